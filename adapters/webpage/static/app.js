@@ -38,10 +38,16 @@ import * as together from './views/together.js';
 import * as signIn from './views/sign-in.js';
 import * as you from './views/you.js';
 
-const views = { '': now, ops: activity, bin, op, guest, record, ask, request, together, settle, freeze, people, you, enrol: you, 'sign-in': signIn };
+const views = {
+  '': now, ops: activity, bin, op, guest, record, ask, request, together, settle, freeze, people, you, enrol: you,
+  'sign-in': signIn,
+};
 
 // Which link of the navigation a view belongs to.
-const partOf = { op: 'ops', guest: 'ops', record: 'ops', ask: '', settle: '', request: '', together: '', freeze: '', people: 'you', enrol: 'you' };
+const partOf = {
+  op: 'ops', guest: 'ops', record: 'ops', ask: '', settle: '', request: '', together: '', freeze: '', people: 'you',
+  enrol: 'you',
+};
 
 let session;
 let leave = new AbortController();
@@ -68,7 +74,8 @@ async function route() {
     const place = element('main', { id: 'main', tabindex: -1 });
     const problem = await open(place, name, params, signal);
     if (signal.aborted) return;
-    const scroll = known ? scrolled.get(known) : filtered ? scrollY : 0, select = filtered && document.activeElement.closest('select')?.name;
+    const scroll = known ? scrolled.get(known) : filtered ? scrollY : 0;
+    const select = filtered && document.activeElement.closest('select')?.name;
     document.getElementById('main').replaceWith(place);
     frame(partOf[name] ?? name);
     if (tries === 0) arrive(first, scroll, select);
@@ -141,7 +148,9 @@ async function watchForBin(look, signal) {
 
 const sorryText = problem => element('div', { class: 'column' },
   element('header', { class: 'head' },
-    element('h1', {}, { 0: 'The service doesn’t answer', 403: 'You can’t see this', 404: 'Nothing is here' }[problem.status] ?? 'This can’t be shown'),
+    element('h1', {},
+      { 0: 'The service doesn’t answer', 403: 'You can’t see this', 404: 'Nothing is here' }[problem.status] ??
+        'This can’t be shown'),
     element('p', { class: 'lead' }, problem.status === 0 ? 'This page opens as soon as it does.' : api.textOf(problem))),
   element('p', {}, element('a', { href: '#/' }, 'Back to the start')));
 
@@ -181,7 +190,9 @@ async function showAudit() {
   const foot = document.getElementById('foot'), link = text => element('a', { href: '#/record' }, text);
   if (!foot.firstChild) renew(foot, link('Check the record'));
   const { at, sound } = await api.get('/v1/audit').catch(() => ({}));
-  renew(foot, at ? element('span', {}, link(sound ? 'The record is sound' : 'The record is not sound'), ', checked ', time(at, 'within')) : link('Check the record'));
+  renew(foot, at
+    ? element('span', {}, link(sound ? 'The record is sound' : 'The record is not sound'), ', checked ', time(at, 'within'))
+    : link('Check the record'));
 }
 
 function mark(link, current) {

@@ -4,9 +4,13 @@ import { capital, kindText } from './words.js';
 
 // What calls do to a guest, by the end of their path. The first match counts.
 const toGuests = [
-  [/^config$|^resize$|^move_(disk|volume)$/, 'changed'], [/^status\/start$/, 'started'], [/^status\/stop$/, 'stopped'], [/^status\/shutdown$/, 'shut down'],
+  [/^config$|^resize$|^move_(disk|volume)$/, 'changed'],
+  [/^status\/start$/, 'started'],
+  [/^status\/stop$/, 'stopped'],
+  [/^status\/shutdown$/, 'shut down'],
   [/^status\/reboot$/, 'restarted'], [/^status\/reset$/, 'reset'], [/^status\/suspend$/, 'suspended'], [/^status\/resume$/, 'resumed'],
-  [/^clone$/, 'cloned'], [/(^|_)migrate$/, 'migrated'], [/^template$/, 'turned into a template'], [/^snapshot$/, 'snapshotted'], [/^firewall\//, 'changed (firewall)'],
+  [/^clone$/, 'cloned'], [/(^|_)migrate$/, 'migrated'], [/^template$/, 'turned into a template'],
+  [/^snapshot$/, 'snapshotted'], [/^firewall\//, 'changed (firewall)'],
 ];
 
 // changeText returns what a call did: 'web-1 was changed'. Calls without words of their own show their path.
@@ -14,7 +18,8 @@ export function changeText(c) {
   if (c.count) return capital(c.reason);
   if (c.outcome === 'refused' && c.status === 401) return 'A sign-in failed';
   const { what, how } = meaningOf(c);
-  return { refused: `${what} was not ${how}`, done: `${what} was ${how}`, failed: `${what} could not be ${how}`, running: `${what} is being ${how}` }[c.outcome] ?? `${what} may have been ${how}`;
+  return { refused: `${what} was not ${how}`, done: `${what} was ${how}`, failed: `${what} could not be ${how}`,
+    running: `${what} is being ${how}` }[c.outcome] ?? `${what} may have been ${how}`;
 }
 
 function meaningOf({ method, path, params, name }) {
@@ -24,7 +29,10 @@ function meaningOf({ method, path, params, name }) {
     const how = part ? toGuests.find(([is]) => is.test(part))?.[1] : method === 'DELETE' && 'destroyed';
     if (how) return { what: name || `${type === 'lxc' ? 'Container' : 'Virtual machine'} ${vmid}`, how };
   } else if (type && method === 'POST') {
-    return { what: valueOf('name') ?? valueOf('hostname') ?? `A ${kindText({ type })}`, how: `created${valueOf('vmid') ? ` as ${valueOf('vmid')}` : ''}` };
+    return {
+      what: valueOf('name') ?? valueOf('hostname') ?? `A ${kindText({ type })}`,
+      how: `created${valueOf('vmid') ? ` as ${valueOf('vmid')}` : ''}`,
+    };
   }
   return { what: path, how: { PUT: 'changed', DELETE: 'deleted' }[method] ?? 'called' };
 }
@@ -33,11 +41,13 @@ const mostSettings = 4;
 
 // settingsText returns what has changed: 'memory: 2048 → 4096'. Tools often send settings that stay as they are.
 export function settingsText({ params }) {
-  const removed = params.find(p => p.name === 'delete')?.value?.split(/[,; ]+/).filter(name => name && !params.some(p => p.name === name)) ?? [];
-  const texts = params.filter(p => !['delete', 'digest'].includes(p.name) && (p.value === undefined || p.value !== p.old)).map(({ name, value, old }) => {
-    if (value !== undefined) return `${name}: ${old === undefined ? '' : `${old} → `}${value}`;
-    return old === undefined ? `${name}: value not recorded` : `${name}: ${old} → removed`;
-  }).concat(removed.map(name => `${name}: removed`));
+  const removed = params.find(p => p.name === 'delete')?.value?.split(/[,; ]+/)
+    .filter(name => name && !params.some(p => p.name === name)) ?? [];
+  const texts = params.filter(p => !['delete', 'digest'].includes(p.name) && (p.value === undefined || p.value !== p.old))
+    .map(({ name, value, old }) => {
+      if (value !== undefined) return `${name}: ${old === undefined ? '' : `${old} → `}${value}`;
+      return old === undefined ? `${name}: value not recorded` : `${name}: ${old} → removed`;
+    }).concat(removed.map(name => `${name}: removed`));
   return [...texts.slice(0, mostSettings), ...texts.length > mostSettings ? [`${texts.length - mostSettings} more`] : []].join(', ');
 }
 
@@ -57,7 +67,9 @@ export function answerText({ outcome, status }) {
 // outcomeOfChange returns the word, the sign and the colour of a change’s outcome.
 export const outcomeOfChange = ({ outcome }) => ({
   refused: { word: 'Refused', sign: 'shield', colour: 'safe' }, started: { word: 'Started', sign: 'tool', colour: 'quiet' },
-  done: { word: 'Accepted', sign: 'tool', colour: 'quiet' }, failed: { word: 'Failed', sign: 'failed', colour: 'harm' }, running: { word: 'Running', sign: 'running', colour: 'quiet' },
+  done: { word: 'Accepted', sign: 'tool', colour: 'quiet' },
+  failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
+  running: { word: 'Running', sign: 'running', colour: 'quiet' },
 })[outcome] ?? { word: 'Unknown', sign: 'unknown', colour: 'look' };
 
 // callerText names who made a change.

@@ -6,7 +6,7 @@ import { noReason } from './words.js';
 
 // mayDecline reports whether the reader may end a request. `role` is the one that approves it, as the policy has it.
 export const mayDecline = (request, role, session) => mayWithdraw(request, session) ||
-  session.scopes.includes('submit') && Boolean(role?.holders.includes(session.person ?? session.name));
+  (session.scopes.includes('submit') && Boolean(role?.holders.includes(session.person ?? session.name)));
 
 // decliner makes the buttons with which a view approves or declines. `draw` shows the view, and `decline` gets the reason.
 export function decliner(draw, decline) {
@@ -30,5 +30,6 @@ export function decliner(draw, decline) {
       },
     },
     element('label', {}, 'Reason (optional)', element('input', { name: 'reason', maxlength: 1024, autocomplete: 'off' })),
-    element('div', { class: 'answers' }, element('button', { class: 'first decline' }, `${label} for good`), element('button', { type: 'button', onclick: () => ask(false) }, 'Back')));
+    element('div', { class: 'answers' }, element('button', { class: 'first decline' }, `${label} for good`),
+      element('button', { type: 'button', onclick: () => ask(false) }, 'Back')));
 }

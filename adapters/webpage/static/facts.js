@@ -23,7 +23,12 @@ export function guestFacts(guest) {
   const onDisks = disks > 0 && `${size ? sized(size) : 'unknown size'} on ${disks}\u00a0disk${disks === 1 ? '' : 's'}`;
   const parts = [cores && `${cores}\u00a0core${cores === 1 ? '' : 's'}`, memory && `${sized(memory)} memory`, onDisks];
   return [
-    ['State', { running: stateText('look', 'Running', up && `, ${up}`), paused: stateText('look', 'Paused'), stopped: 'Switched off' }[state] ?? 'Unknown'],
+    [
+      'State',
+      {
+        running: stateText('look', 'Running', up && `, ${up}`), paused: stateText('look', 'Paused'), stopped: 'Switched off',
+      }[state] ?? 'Unknown',
+    ],
     ['Traffic', trafficText(guest)], ['Size', parts.filter(Boolean).join(', ')],
     ['Tags', tags.length > 0 && element('ul', { class: 'tags' }, tags.map(t => element('li', {}, t)))],
   ];
@@ -46,7 +51,8 @@ export function backupOf({ remains, unknown }) {
   return backups.find(b => !isOwnerUnknown(b)) ?? (backups.length > 0 || unknown.some(isAboutBackups) ? 'unknown' : 'none');
 }
 
-const whyBackupUnknown = ({ unknown }) => unknown.some(isAboutBackups) ? 'writ can’t see every storage' : 'writ can’t tell whether the backups are of this guest';
+const whyBackupUnknown = ({ unknown }) =>
+  unknown.some(isAboutBackups) ? 'writ can’t see every storage' : 'writ can’t tell whether the backups are of this guest';
 
 // backupWarning warns if a guest would be lost without a good backup.
 export function backupWarning(plan) {
@@ -73,6 +79,7 @@ export function backupFact(plan) {
 }
 
 // inHost leads to a page of Proxmox VE's web interface, such as 'qemu/105', if its address is known.
-export const inHost = ({ proxmox_url: url }, page, attributes, ...children) => url && hostLink(`${url.replace(/\/$/, '')}/#v1:0:=${page}`, attributes, ...children);
+export const inHost = ({ proxmox_url: url }, page, attributes, ...children) =>
+  url && hostLink(`${url.replace(/\/$/, '')}/#v1:0:=${page}`, attributes, ...children);
 
 export const openInHost = (session, { type, vmid }) => inHost(session, `${type}/${vmid}`, {}, 'Open in Proxmox VE ', icon('out'));

@@ -50,7 +50,9 @@ function pointOf({ response, rawId }) {
   const starts = (what, at) => what.every((byte, i) => bytes[at + i] === byte);
   const before = [0xa5, 1, 2, 3, 0x26, 0x20, 1, 0x21, 0x58, 0x20], between = [0x22, 0x58, 0x20];
   const at = bytes.findIndex((_, i) => starts(id, i) && starts(before, i + id.length)) + id.length + before.length;
-  if (at < id.length + before.length || !starts(between, at + 32)) throw new Error('This device makes no passkeys that OpenSSH can verify (ES256). Use a phone or a security key.');
+  if (at < id.length + before.length || !starts(between, at + 32)) {
+    throw new Error('This device makes no passkeys that OpenSSH can verify (ES256). Use a phone or a security key.');
+  }
   return join(new Uint8Array([4]), bytes.slice(at, at + 32), bytes.slice(at + 35, at + 67));
 }
 
@@ -95,7 +97,8 @@ async function assertion({ credentials, namespace, message, signal }) {
   const [r, s] = integers(new Uint8Array(response.signature));
   // The origin as the JSON has it, escapes and all: OpenSSH compares bytes.
   const origin = /"origin":"([^"]*)"/.exec(new TextDecoder().decode(client))?.[1] ?? '';
-  const signature = join(string(signatureType), string(join(string(r), string(s))), authenticator.slice(32, 37), string(origin), string(client), string(authenticator.slice(37)));
+  const signature = join(string(signatureType), string(join(string(r), string(s))), authenticator.slice(32, 37),
+    string(origin), string(client), string(authenticator.slice(37)));
   return { credential: urlBase64(rawId), signed, signature, data: join(authenticator, await sha256(client)), r, s };
 }
 

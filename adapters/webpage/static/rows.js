@@ -3,7 +3,9 @@
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
-import { askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, whyText } from './words.js';
+import {
+  askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, whyText,
+} from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
 export const section = (title, rows, more) => rows.length > 0 && element('section', { key: title },
@@ -11,7 +13,8 @@ export const section = (title, rows, more) => rows.length > 0 && element('sectio
 
 const row = ({ key, colour, sign, flag, title, href, about, inside, state, small }) => element('li', { key, class: colour },
   icon(sign, 'mark'),
-  element('div', {}, flag && element('b', { class: 'flag' }, flag), element(href ? 'a' : 'b', { class: 'what', href }, title), element('p', {}, about), inside),
+  element('div', {}, flag && element('b', { class: 'flag' }, flag), element(href ? 'a' : 'b', { class: 'what', href }, title),
+    element('p', {}, about), inside),
   element('div', { class: 'end' }, state && element('span', { class: 'state' }, state), small && element('small', {}, small)));
 
 // requestRow shows a request that waits for approvals, to the person who reads the page.
@@ -19,13 +22,20 @@ function requestRow(r, me) {
   const yours = r.may_sign.includes(me), signed = r.approvals.some(a => a.person === me);
   return row({
     key: r.nonce, href: `#/request/${r.nonce}`, ...lookOf(r, yours), title: named(orderText(r), r),
-    about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
-    state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : r.class === 'host-call' ? 'Runs when it is repeated' : ['Runs ', time(r.runs_at)],
+    about: [
+      askedText(r),
+      !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`,
+    ],
+    state: signedText(r),
+    small: r.wait?.state === 'stranded' ? 'Stranded'
+      : r.missing ? ['Expires ', time(r.expires_at)]
+      : r.class === 'host-call' ? 'Runs when it is repeated' : ['Runs ', time(r.runs_at)],
   });
 }
 
 // lookOf makes a request that can't be undone the loudest thing in its list.
-const lookOf = (r, yours) => r.no_undo ? { colour: 'harm', sign: 'alert', flag: 'No recycle bin' } : { colour: yours ? 'yours' : 'quiet', sign: 'sign' };
+const lookOf = (r, yours) =>
+  r.no_undo ? { colour: 'harm', sign: 'alert', flag: 'No recycle bin' } : { colour: yours ? 'yours' : 'quiet', sign: 'sign' };
 
 const signedText = r => `${r.approvals.length} of ${r.needed} approved`;
 
@@ -36,7 +46,10 @@ const askedText = r => [`${askerText(r).replace(/,$/, '')}, `, time(r.made_at), 
 export function requestRows(requests, me) {
   const alike = new Map();
   for (const r of requests) {
-    const kind = JSON.stringify([r.class, r.class === 'host-call' && r.nonce, askerText(r), r.reason, r.target.guest?.type, r.no_undo, r.may_sign.includes(me)]);
+    const kind = JSON.stringify([
+      r.class, r.class === 'host-call' && r.nonce, askerText(r), r.reason, r.target.guest?.type, r.no_undo,
+      r.may_sign.includes(me),
+    ]);
     alike.set(kind, [...alike.get(kind) ?? [], r]);
   }
   return [...alike.values()].flatMap(group => group.length < 3 ? group.map(r => requestRow(r, me)) : [groupRow(group, me)]);
@@ -54,37 +67,57 @@ function groupRow(alike, me) {
     title: orderText({ ...first, name: `${group.length} ${things}`, target: { guest: first.target.guest ?? {} } }), about: askedText(first),
     href: first.may_sign.includes(me) ? `#/together/${group.slice(0, mostTogether).map(r => r.nonce).join()}` : `#/request/${first.nonce}`,
     inside: element('details', {}, element('summary', {}, `Show all ${group.length}`),
-      element('ul', { class: 'members' }, group.map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, targetText(r)))))),
-    state: Math.min(...counts) === Math.max(...counts) ? signedText(first) : `${Math.min(...counts)} to ${Math.max(...counts)} of ${first.needed} approved`,
+      element('ul', { class: 'members' },
+        group.map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, targetText(r)))))),
+    state: Math.min(...counts) === Math.max(...counts) ? signedText(first)
+      : `${Math.min(...counts)} to ${Math.max(...counts)} of ${first.needed} approved`,
     small: ['Expires ', time(group.map(r => r.expires_at).sort()[0])],
   });
 }
 
 // attentionRow shows an entry of GET /v1/status, and what to do about it.
 export const attentionRow = e => row({
-  key: `${e.kind} ${e.subject}`, href: e.view && `#/${e.view}`, colour: e.level === 'suggestion' ? 'quiet' : 'look', sign: e.kind === 'unknown' ? 'unknown' : 'alert',
+  key: `${e.kind} ${e.subject}`,
+  href: e.view && `#/${e.view}`,
+  colour: e.level === 'suggestion' ? 'quiet' : 'look',
+  sign: e.kind === 'unknown' ? 'unknown' : 'alert',
   title: e.text, about: fullStop(e.remedy),
 });
 
 // stuckRow shows an operation whose outcome people have to settle.
 export const stuckRow = o => row({
-  key: o.op_id ?? o.nonce, href: o.nonce && `#/${o.corrupt ? 'op' : 'settle'}/${o.nonce}`, colour: 'look', sign: 'unknown', title: named(questionText(o), o),
-  about: o.corrupt ? fullStop(o.corrupt) : [stuckText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`], state: o.corrupt ? 'Record damaged' : 'Outcome unknown',
+  key: o.op_id ?? o.nonce,
+  href: o.nonce && `#/${o.corrupt ? 'op' : 'settle'}/${o.nonce}`,
+  colour: 'look',
+  sign: 'unknown',
+  title: named(questionText(o), o),
+  about: o.corrupt ? fullStop(o.corrupt) : [
+    stuckText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
+  ],
+  state: o.corrupt ? 'Record damaged' : 'Outcome unknown',
   small: o.resolutions?.length > 0 ? `${o.resolutions[0].signed_by.length} of ${o.resolutions[0].needed} signed` : time(o.since),
 });
 
 // stuckText explains in a sentence why the outcome is unknown.
-export const stuckText = o => o.state === 'launching' ? 'Proxmox VE never answered the request.' : 'Proxmox VE accepted the request, but the result is unknown.';
+export const stuckText = o => o.state === 'launching' ? 'Proxmox VE never answered the request.'
+  : 'Proxmox VE accepted the request, but the result is unknown.';
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
-  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o), about: `Waiting for ${plain(o.waits_for)}.`,
+  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o),
+  about: `Waiting for ${plain(o.waits_for)}.`,
   small: ['Since ', time(o.since, 'clock')],
 });
 
 // outsideRow shows what others destroyed without an order.
 export const outsideRow = o => row({
-  key: o.upid ?? `missing ${o.target.guest?.vmid} ${o.time}`, colour: 'harm', sign: 'alert', title: targetText(o), about: outsideText(o), state: o.upid ? 'Destroyed' : 'Missing', small: time(o.time),
+  key: o.upid ?? `missing ${o.target.guest?.vmid} ${o.time}`,
+  colour: 'harm',
+  sign: 'alert',
+  title: targetText(o),
+  about: outsideText(o),
+  state: o.upid ? 'Destroyed' : 'Missing',
+  small: time(o.time),
 });
 
 export function outsideText({ upid, user, failed, replaced }) {
@@ -98,7 +131,9 @@ export function endedRow(o) {
   const { word, sign, colour } = outcomeOf(o);
   return row({
     key: o.nonce, href: `#/op/${o.nonce}`, colour, sign, title: named(newsText(o), o),
-    about: named(whyText(o), { name: o.before }) || (o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`), state: word, small: time(o.since ?? o.began, 'clock'),
+    about: named(whyText(o), { name: o.before }) || (o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`),
+    state: word,
+    small: time(o.since ?? o.began, 'clock'),
   });
 }
 

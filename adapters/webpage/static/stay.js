@@ -28,7 +28,7 @@ export function keptText(g, { state, why = '', protected_until: fenced }, reason
 
 // mayWithdraw reports whether the reader may end a request, and with that keep its guest.
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
-  session.scopes.includes('request') && [request.asked_by, request.requested_by].includes(session.name);
+  (session.scopes.includes('request') && [request.asked_by, request.requested_by].includes(session.name));
 
 // keeper makes the buttons with which a view keeps guests. `draw` shows the view, and `look` reads it again.
 export function keeper({ post, session, signal }, draw, look) {
@@ -52,8 +52,12 @@ export function keeper({ post, session, signal }, draw, look) {
   }
 
   return {
-    button: g => !isLeaving(g) && mayWithdraw(g, session) && element('button', { type: 'button', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`, onclick: () => keep(g) },
-      icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
+    button: g =>
+      !isLeaving(g) && mayWithdraw(g, session) &&
+        element('button', {
+          type: 'button', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`, onclick: () => keep(g),
+        },
+          icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
     // said shows what became of the guest.
     said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
   };
@@ -95,7 +99,13 @@ export function requester({ get, post, go, session, signal }, draw) {
 
   return {
     button: g => g.wait?.state === 'stranded' && session.scopes.includes('request') &&
-      element('button', { type: 'button', key: 'again', disabled: busy, 'aria-label': `Request again: ${targetText(g)}`, onclick: () => request(g) }, 'Request again'),
+      element('button', {
+        type: 'button',
+        key: 'again',
+        disabled: busy,
+        'aria-label': `Request again: ${targetText(g)}`,
+        onclick: () => request(g),
+      }, 'Request again'),
     // said shows why there is no request.
     said: () => element('p', { role: 'status', key: 'not again', hidden: !said }, said),
   };
@@ -105,20 +115,27 @@ export function requester({ get, post, go, session, signal }, draw) {
 export function stayNote(g, keep, again) {
   const { state } = g.wait;
   const title = {
-    entering: 'It is on its way into the recycle bin', waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')], due: 'Its day has come',
+    entering: 'It is on its way into the recycle bin',
+    waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')],
+    due: 'Its day has come',
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')].filter(Boolean).join(' ');
+  const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
+    .filter(Boolean).join(' ');
   return element('section', { class: 'note quiet', key: 'stay' }, icon('bin'), element('div', {},
-    element('h2', {}, title), more && element('p', {}, more), !isLeaving(g) && (keep || again) && element('p', {}, keep, keep && again && ' ', again)));
+    element('h2', {}, title),
+    more && element('p', {}, more),
+    !isLeaving(g) && (keep || again) && element('p', {}, keep, keep && again && ' ', again)));
 }
 
 // earlierDecisions lists what an approver must know about the guest of a request, as titles with more text.
 export const earlierDecisions = r => [
   r.guest_in_bin && {
     title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} in the recycle bin`,
-    more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.' : r.set_aside ? 'Once approved, this replaces the order that it has.' : 'Keeping the guest won’t bring back what this takes.',
+    more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.'
+      : r.set_aside ? 'Once approved, this replaces the order that it has.'
+      : 'Keeping the guest won’t bring back what this takes.',
   },
   r.guest_waits && {
     title: `${targetText(r)} ${r.target.guest ? 'waits' : 'belongs to a guest that waits'} for the day of another request`,

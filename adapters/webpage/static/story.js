@@ -11,44 +11,77 @@ const settledBy = r => r ? ` ${capital(people(r.signers))} settled it: “${r.re
 
 const machineText = seen => seen?.smbios_uuid ? `SMBIOS UUID ${seen.smbios_uuid}` : seen?.name ?? '';
 
+const through = ({ asked_by: caller, requested_by: person }) => caller === person ? '' : `, through ${caller}`;
+
+const failures = {
+  none: 'It failed, and nothing was changed',
+  partial: 'It failed half-way',
+  unknown: 'It ended, but its effect is unknown',
+  done: 'It failed, but took effect',
+};
+
 const tellers = {
   OpStarted: e => [{
     text: e.keyless ? `${e.submitted_by} started it. It takes nothing away, so policy ${e.policy_serial} needs no signature.`
-      : e.standing ? `${e.submitted_by} started it under the standing order ${e.standing.order.slice(0, 8)}, which ${people(e.signers)} signed.`
+      : e.standing ? `${e.submitted_by} started it under the standing order ${e.standing.order.slice(0, 8)}, ` +
+        `which ${people(e.signers)} signed.`
         : `Enough people had signed: ${people(e.signers)}, as ${e.role}. Policy ${e.policy_serial} allows it.`,
   }],
   OpLaunching: e => [
-    { text: e.target?.guest ? 'It was still the machine that they had signed for.' : 'Nothing had changed since they signed.', exact: machineText(e.observed) },
-    { text: 'The request went on record, and then to Proxmox VE, once.', exact: `${e.request.method} ${e.request.path}${e.request.query ? `?${e.request.query}` : ''}` },
+    {
+      text: e.target?.guest ? 'It was still the machine that they had signed for.' : 'Nothing had changed since they signed.',
+      exact: machineText(e.observed),
+    },
+    {
+      text: 'The request went on record, and then to Proxmox VE, once.',
+      exact: `${e.request.method} ${e.request.path}${e.request.query ? `?${e.request.query}` : ''}`,
+    },
   ],
-  OpTaskRunning: e => [{ text: e.adopted ? 'The answer was lost, and writ found the task.' : 'Proxmox VE started the task.', exact: e.upid }],
+  OpTaskRunning: e =>
+    [{ text: e.adopted ? 'The answer was lost, and writ found the task.' : 'Proxmox VE started the task.', exact: e.upid }],
   OpSucceeded: e => [{
-    text: `${fullStop(e.evidence.reasons.join('; '))}${settledBy(e.resolution)}`, exact: e.residue?.length > 0 ? `left behind: ${e.residue.join(', ')}` : '', colour: 'final',
+    text: `${fullStop(e.evidence.reasons.join('; '))}${settledBy(e.resolution)}`,
+    exact: e.residue?.length > 0 ? `left behind: ${e.residue.join(', ')}` : '',
+    colour: 'final',
   }],
   OpFailed: e => [e.kind === 'precondition' && e.effect === 'none' && obstaclesIn(e.message).some(isUnexpected)
     ? { text: 'writ looked before it acted, found something else than people had signed for, and sent nothing.', colour: 'safe' }
     : {
-      text: `${{ none: 'It failed, and nothing was changed', partial: 'It failed half-way', unknown: 'It ended, but its effect is unknown', done: 'It failed, but took effect' }[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
+      text: `${failures[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
       exact: e.log_tail?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  OpVoided: (e, kept) => [{ text: isCaller(e.voided_by) ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.` : `${fullStop(e.reason)} It can never run.` }],
+  OpVoided: (e, kept) =>
+    [{ text: isCaller(e.voided_by)
+      ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
+      : `${fullStop(e.reason)} It can never run.` }],
   OpFenced: e => [{
-    text: !e.protection ? 'writ holds a late request back.' : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late request.'
-      : 'writ protected the guest, so that a late request does nothing.',
+    text: !e.protection ? 'writ holds a late request back.'
+      : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late request.'
+        : 'writ protected the guest, so that a late request does nothing.',
   }],
-  OpFenceReleased: e => [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
+  OpFenceReleased: e =>
+    [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
 };
 
 // storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest.
 export const storyOf = (events, kept) => events.flatMap(({ at, type, data, revision }) => {
-  const lines = data && tellers[type]?.(data, kept) || [{ text: `${type}, which this page can’t read.` }];
+  const lines = (data && tellers[type]?.(data, kept)) || [{ text: `${type}, which this page can’t read.` }];
   return lines.map((line, i) => ({ at, key: `${revision}.${i}`, ...line }));
 });
 
 // storyOfRequest returns what happened before that, if there was a request. With `reason`, it says why it was requested.
 export const storyOfRequest = (request, reason) => [
-  { at: request.made_at, key: 'asked', text: `${request.requested_by} requested it${request.asked_by === request.requested_by ? '' : `, through ${request.asked_by}`}${reason ? `: “${request.reason}”` : ''}.` },
-  ...request.approvals.map(a => ({ at: a.at, key: `signed ${a.person}`, colour: 'yours', text: `${a.person} approved it ${a.off_web ? 'in a terminal' : 'with a passkey'}.` })),
+  {
+    at: request.made_at,
+    key: 'asked',
+    text: `${request.requested_by} requested it${through(request)}${reason ? `: “${request.reason}”` : ''}.`,
+  },
+  ...request.approvals.map(a => ({
+    at: a.at,
+    key: `signed ${a.person}`,
+    colour: 'yours',
+    text: `${a.person} approved it ${a.off_web ? 'in a terminal' : 'with a passkey'}.`,
+  })),
   ...request.set_aside_at ? [{ at: request.set_aside_at, key: 'set aside', text: 'It was put into the recycle bin.' }] : [],
 ].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 

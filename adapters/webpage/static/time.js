@@ -8,7 +8,9 @@ const clock = format({ hour: '2-digit', minute: '2-digit' });
 const seconds = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });
 const date = format({ day: 'numeric', month: 'long' });
 const dateOfYear = format({ day: 'numeric', month: 'long', year: 'numeric' });
-const utc = format({ day: 'numeric', month: 'long', year: 'numeric', hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC' });
+const utc = format({
+  day: 'numeric', month: 'long', year: 'numeric', hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC',
+});
 
 // A number and its unit, or a day and its month, stay on one line.
 const space = '\u00a0';
@@ -72,7 +74,9 @@ const shown = {
 // time shows an instant in one of these forms, and keeps it true as time goes by.
 export function time(instant, as = 'relative') {
   const at = new Date(instant);
-  return element('time', { datetime: at.toISOString(), title: `${at.toISOString().replace('T', ' ').replace('Z', '')} UTC`, 'data-as': as }, shown[as](at));
+  return element('time', {
+    datetime: at.toISOString(), title: `${at.toISOString().replace('T', ' ').replace('Z', '')} UTC`, 'data-as': as,
+  }, shown[as](at));
 }
 
 // keepTrue updates all times on the page while it is visible.

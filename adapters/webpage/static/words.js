@@ -25,7 +25,8 @@ export function targetText({ class: cls, target, name }) {
 export const kindText = ({ type }) => type === 'lxc' ? 'container' : 'virtual machine';
 
 // askerText names the author of a request's reason, which may be an AI agent.
-export const askerText = r => !r.by_agent ? r.requested_by : `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
+export const askerText = r =>
+  !r.by_agent ? r.requested_by : `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
 
 // titleOf describes a host-call. Lists of requests have no parameters, and use the service's words.
 const titleOf = op => op.params ? callTitle(op.params) : op.title;
@@ -47,7 +48,7 @@ function means(op) {
 }
 
 // orderText returns what an operation is meant to do: 'Destroy web-3'.
-export const orderText = op => op.class === 'host-call' && titleOf(op) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
+export const orderText = op => (op.class === 'host-call' && titleOf(op)) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
 
 // The recycle bin has its own words and signs, because nothing is lost or changed there.
 const recycling = {
@@ -97,7 +98,9 @@ export function outcomeOf(op, unknown = false) {
   if (isBlocked(op)) return { word: 'Blocked', sign: 'shield', colour: 'safe' };
   if (op.state === 'voided' && isKept(op)) return { word: 'Kept', sign: 'kept', colour: 'safe' };
   return {
-    succeeded: recycling[op.class]?.is ?? { word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet' },
+    succeeded: recycling[op.class]?.is ?? {
+      word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet',
+    },
     failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
     voided: { word: op.ended_by ? 'Declined' : 'Ended', sign: 'withdrawn', colour: 'quiet' },
   }[op.outcome === 'withdrawn' ? 'voided' : op.state] ?? { word: 'Running', sign: 'running', colour: 'quiet' };
@@ -106,7 +109,8 @@ export function outcomeOf(op, unknown = false) {
 // Why an operation can't run. The service's texts begin with a field, such as 'status: the guest is
 // running; stop it first'. Each of these says it of a guest.
 const reasons = {
-  status: 'is still running', protection: 'is protected in Proxmox VE', lock: 'is locked', ha: 'is managed by HA', clones: 'has linked clones',
+  status: 'is still running', protection: 'is protected in Proxmox VE', lock: 'is locked', ha: 'is managed by HA',
+  clones: 'has linked clones',
   users: 'has disks that other guests use', replication: 'is replicated', run: 'was restarted since the request', template: 'is a template',
 };
 
@@ -130,7 +134,12 @@ export function obstacleOf(text, op) {
   const obstacle = decodeObstacle(text), { field, text: rest } = obstacle;
   const what = sentence(targetText(op));
   if (field === 'status' && !isStillRunning(obstacle)) return { title: `${what} can’t be ${done(op)} now`, more: fullStop(rest) };
-  if (isAnotherGuest(obstacle)) return { title: `${what} is another machine`, more: 'It has the number that the order names, and isn’t the machine that was there before.' };
+  if (isAnotherGuest(obstacle)) {
+    return {
+      title: `${what} is another machine`,
+      more: 'It has the number that the order names, and isn’t the machine that was there before.',
+    };
+  }
   if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(rest) };
   if (reasons[field]) return { title: `${what} ${reasons[field]}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
   return { title: unfit, more: fullStop(rest) };
@@ -138,7 +147,12 @@ export function obstacleOf(text, op) {
 
 // interruptionOf warns if an operation also stops the running guest. Orders to stop it say so themselves.
 export function interruptionOf({ class: name, plan: { stops } }) {
-  if (name === 'host-call' && stops.length > 0) return { title: `${countText(stops.length, 'guest is', 'guests are')} running there`, more: `${listText(stops.map(s => s.name))} will be shut down.` };
+  if (name === 'host-call' && stops.length > 0) {
+    return {
+      title: `${countText(stops.length, 'guest is', 'guests are')} running there`,
+      more: `${listText(stops.map(s => s.name))} will be shut down.`,
+    };
+  }
   if (stops.length === 0 || /^guest-(stop|shutdown|reboot|reset)$/.test(name)) return undefined;
   return { title: 'It is running, and will be interrupted', more: fullStop(`it ${stops[0].note.replace(/^as /, 'is stopped as ')}`) };
 }
@@ -157,7 +171,8 @@ export function whyText(op, before) {
   }
   if (op.state !== 'failed') return '';
   const known = obstaclesIn(op.detail).map(o => reasons[o.field]).find(Boolean);
-  const why = known && op.kind === 'precondition' ? `It ${known.replace(/^is /, 'was ').replace(/^has /, 'had ')}.` : fullStop(op.detail ?? '');
+  const why = known && op.kind === 'precondition' ? `It ${known.replace(/^is /, 'was ').replace(/^has /, 'had ')}.`
+    : fullStop(op.detail ?? '');
   return op.effect === 'none' ? `${why} Nothing was changed.` : why;
 }
 
@@ -165,7 +180,8 @@ export function whyText(op, before) {
 export const noReason = 'no reason given';
 
 // quotedReason quotes why a person said no, after a prefix. It is empty for the reasons that writ fills in.
-export const quotedReason = (reason, prefix = '') => !reason || [noReason, 'it is needed', 'the request was withdrawn'].includes(reason) ? '' : `${prefix}“${reason}”`;
+export const quotedReason = (reason, prefix = '') =>
+  !reason || [noReason, 'it is needed', 'the request was withdrawn'].includes(reason) ? '' : `${prefix}“${reason}”`;
 
 // named keeps a guest's name in a text on one line. Longer names may break.
 export function named(text, { name } = {}) {
@@ -189,7 +205,8 @@ const recordedTimes = /(^|[ (])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
 export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;
 
 // sentence begins with a capital letter, unless it begins with a guest's name.
-const sentence = text => /^(a|the|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;
+const sentence = text =>
+  /^(a|the|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine', 'Ten', 'Eleven', 'Twelve'];
 
@@ -197,4 +214,5 @@ const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'E
 export const countText = (n, one, many) => `${numbers[n] ?? n.toLocaleString('en')} ${n === 1 ? one : many}`;
 
 // listText joins names: 'alice, bob and carol'.
-export const listText = (names, last = 'and') => names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`;
+export const listText = (names, last = 'and') =>
+  names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`;

@@ -92,7 +92,10 @@ export function checkCall({ params, target: { node, guest, volume, pool, disk } 
 }
 
 // say fills in the placeholders of one of a call's texts. `target` describes the target.
-export const say = (call, text, target) => text.replace(/\{([a-z-]+)\}/g, (_, name) => name === 'target' ? target : call.named[name] ?? call.form.get(name)?.[0] ?? '');
+export function say(call, text, target) {
+  const valueOf = name => call.named[name] ?? call.form.get(name)?.[0] ?? '';
+  return text.replace(/\{([a-z-]+)\}/g, (_, name) => name === 'target' ? target : valueOf(name));
+}
 
 const joined = values => (values ?? []).join('%2C');
 

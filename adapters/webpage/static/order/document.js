@@ -73,7 +73,9 @@ export function readResolution(payload) {
   if (revision < 1) throw new Malformed('revision', 'nothing was sent by then, so there is nothing to settle');
   const effects = { succeeded: ['done'], failed: ['none', 'partial', 'unknown'] };
   if (!Object.hasOwn(effects, verdict)) throw new Malformed('verdict', 'neither succeeded nor failed');
-  if (!effects[verdict].includes(effect)) throw new Malformed('effect', `for an operation that ${verdict}, it must be one of: ${effects[verdict].join(', ')}`);
+  if (!effects[verdict].includes(effect)) {
+    throw new Malformed('effect', `for an operation that ${verdict}, it must be one of: ${effects[verdict].join(', ')}`);
+  }
   return document;
 }
 

@@ -32,7 +32,9 @@ export function checkExpectations(order) {
   checkSubject(order);
   if (classOf(order).benign || !target.guest) return;
   for (const name of identity(order)) {
-    if (!Object.hasOwn(expect, name)) throw new Malformed(`expect.${name}`, 'missing: it distinguishes the guest from a later one with the same number');
+    if (!Object.hasOwn(expect, name)) {
+      throw new Malformed(`expect.${name}`, 'missing: it distinguishes the guest from a later one with the same number');
+    }
   }
 }
 
@@ -75,7 +77,9 @@ function isSorted(list) {
 function checkSubject(order) {
   const must = classOf(order).expects, { expect } = order;
   for (const name of subjects) {
-    if (Object.hasOwn(expect, name) !== (name === must)) throw new Malformed(`expect.${name}`, name === must ? 'missing' : `${order.class} is not about one`);
+    if (Object.hasOwn(expect, name) !== (name === must)) {
+      throw new Malformed(`expect.${name}`, name === must ? 'missing' : `${order.class} is not about one`);
+    }
   }
   if (!must) return;
   const subject = expect[must];

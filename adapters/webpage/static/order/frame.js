@@ -19,10 +19,21 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
 // host-call changes, outside that fold.
 export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false, showLosses = false }) {
   const words = orderWords(signed);
-  const details = [losses(signed, words, lost), words.changes && theCall(signed.params, words.changes), expectations(signed, lost), document(signed, sha256)];
+  const details = [
+    losses(signed, words, lost),
+    words.changes && theCall(signed.params, words.changes),
+    expectations(signed, lost),
+    document(signed, sha256),
+  ];
   return element('article', { class: 'order', key: 'order' },
     element('header', {}, element('small', {}, label), named(orderTitle(signed, words), signed.expect)),
-    folded ? [showLosses && details.slice(0, 2), seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 2 : 0))] : [details, seals]);
+    folded
+      ? [
+        showLosses && details.slice(0, 2),
+        seals,
+        element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 2 : 0)),
+      ]
+      : [details, seals]);
 }
 
 // withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
@@ -49,7 +60,9 @@ function losses(signed, words, lost) {
   const disks = lostDisks(signed, words, lost);
   const snapshots = lost.filter(i => i.kind === 'snapshot').length;
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
-    .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
+    .flatMap(l => l === 'its configuration and snapshots' && !inBin
+      ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration']
+      : l).filter(Boolean);
   let heading = words.changes ? 'Could be lost' : 'What this costs';
   if (words.takes) heading = ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']];
   return element('div', { key: 'lost' },
@@ -59,7 +72,10 @@ function losses(signed, words, lost) {
       rest.map(l => element('li', {}, capital(l)))),
     waits && element('p', {}, 'Until then it stays in the recycle bin, and one click keeps it.'),
     withoutBin(signed) && element('p', {}, withoutBin(signed)),
-    words.instead.length > 0 && [element('h3', {}, 'In its place'), element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i))))]);
+    words.instead.length > 0 && [
+      element('h3', {}, 'In its place'),
+      element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i)))),
+    ]);
 }
 
 // theCall shows the exact call of a host-call.
@@ -95,21 +111,31 @@ function disksOf({ expect: { volumes = [] } }, lost) {
 }
 
 const labels = {
-  'generation id': 'Generation ID', 'writ id': 'writ ID', 'config digest': 'SHA-1 of its configuration', status: 'State', 'snapshot of': 'Snapshot made', plan: 'SHA-256 of everything that would be lost',
+  'generation id': 'Generation ID',
+  'writ id': 'writ ID',
+  'config digest': 'SHA-1 of its configuration',
+  status: 'State',
+  'snapshot of': 'Snapshot made',
+  plan: 'SHA-256 of everything that would be lost',
 };
 
 // What the kinds of things in the list of losses are called.
 const kinds = {
-  config: 'Configuration', content: 'Everything on', snapshot: 'Snapshots', backup: 'Backups', 'other-backup': 'Backups of other guests', 'disk-pool': 'Pools',
-  replication: 'Replication jobs', 'backup-job': 'Its place in backup jobs', ha: 'Its place in HA', membership: 'Its place in pools', acl: 'Permissions',
-  'active-job': 'Backup jobs that go on', 'linked-clone': 'Linked clones', device: 'Physical disks', storage: 'Storage definitions', guest: 'Guests',
+  config: 'Configuration', content: 'Everything on', snapshot: 'Snapshots', backup: 'Backups',
+  'other-backup': 'Backups of other guests', 'disk-pool': 'Pools',
+  replication: 'Replication jobs', 'backup-job': 'Its place in backup jobs', ha: 'Its place in HA',
+  membership: 'Its place in pools', acl: 'Permissions',
+  'active-job': 'Backup jobs that go on', 'linked-clone': 'Linked clones', device: 'Physical disks',
+  storage: 'Storage definitions', guest: 'Guests',
 };
 
 const field = (name, value, wide) => element('div', { class: wide && 'all', key: name }, element('dt', {}, name), element('dd', {}, value));
 
 const lines = items => items.map((item, i) => [i > 0 && element('br'), item]);
 
-const thing = ({ name, size, time }) => [element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`, time && `, ${utcText(time * 1000)}`];
+const thing = ({ name, size, time }) => [
+  element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`, time && `, ${utcText(time * 1000)}`,
+];
 
 function expectations(signed, lost) {
   const disks = disksOf(signed, lost), others = [...new Set(lost.map(i => i.kind))].filter(k => k !== 'volume');
@@ -117,7 +143,10 @@ function expectations(signed, lost) {
   const mayBeShort = ['name', 'created', 'status', 'running since'];
   const isSizeOrTime = name => / (size|time)$/.test(name);
   const short = ([name, value]) => isSizeOrTime(name) || (mayBeShort.includes(name) && value.length <= 24);
-  const shown = ([name, value]) => [labels[name] ?? capital(name), value.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/, at => utcText(at.replace(' UTC', 'Z').replace(' ', 'T')))];
+  const shown = ([name, value]) => [
+    labels[name] ?? capital(name),
+    value.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/, at => utcText(at.replace(' UTC', 'Z').replace(' ', 'T'))),
+  ];
   return element('div', { key: 'expected' },
     element('h3', {}, signed.target.guest ? 'Only if it is still this machine' : 'Only if nothing has changed'),
     element('dl', { class: 'fields' },
@@ -138,7 +167,9 @@ function document(signed, sha256) {
       field('Valid from', utcText(signed.not_before)), field('Valid until', utcText(signed.expires_at)),
       signed.signed_at && field('Signed on', utcText(signed.signed_at)),
       signed.after && field('Only after this order has shut it down', element('code', {}, signed.after), true),
-      signed.set_aside && field(signed.at_once ? 'Ends this stay in the recycle bin' : 'Only after this stay in the recycle bin', element('code', {}, signed.set_aside), true),
+      signed.set_aside &&
+        field(signed.at_once ? 'Ends this stay in the recycle bin' : 'Only after this stay in the recycle bin',
+          element('code', {}, signed.set_aside), true),
       options.length > 0 && field('Options', element('code', {}, options.join(', ')), true),
       field('For', element('code', {}, signed.audience), true),
       field('Number of the order', element('code', {}, signed.nonce), true),

@@ -6,7 +6,11 @@ import { Malformed, text, truth, whole } from './strict.js';
 import { isDisk, isNode, isSnapshot, isStorage, isVolume } from './text.js';
 
 export const target = {
-  node: text, 'guest?': { type: text, vmid: whole }, 'volume?': text, 'pool?': { kind: text, name: text, 'volume_group?': text }, 'disk?': text,
+  node: text,
+  'guest?': { type: text, vmid: whole },
+  'volume?': text,
+  'pool?': { kind: text, name: text, 'volume_group?': text },
+  'disk?': text,
 };
 
 const forms = { truth, whole, text };
@@ -42,7 +46,10 @@ export function checkIntent(order) {
   }
   for (const [member, kinds] of Object.entries(kindsOf)) {
     const acts = about.on.some(kind => kinds.includes(kind));
-    if (acts !== Object.hasOwn(order.target, member)) throw new Malformed(`target.${member}`, acts ? `missing: ${order.class} acts on one` : `${order.class} does not act on one`);
+    if (acts !== Object.hasOwn(order.target, member)) {
+      throw new Malformed(`target.${member}`,
+        acts ? `missing: ${order.class} acts on one` : `${order.class} does not act on one`);
+    }
   }
   if (!about.on.includes(kindOf(order.target))) throw new Malformed('target', `${order.class} does not act on this kind of target`);
   checkParams(order);

@@ -19,7 +19,9 @@ export function lostItems(items) {
 // the order follows it.
 export async function planDigest(order, lost) {
   const { node, guest, volume, pool, disk } = order.target;
-  const target = { ...(!guest && { node }), ...(guest && { guest }), ...(volume && { volume }), ...(pool && { pool }), ...(disk && { disk }) };
+  const target = {
+    ...(!guest && { node }), ...(guest && { guest }), ...(volume && { volume }), ...(pool && { pool }), ...(disk && { disk }),
+  };
   const sorted = [...lost].sort(compareItems);
   const once = sorted.filter((item, i) => i === 0 || compareItems(sorted[i - 1], item) !== 0);
   return hex(await sha256(bytesOf(JSON.stringify({ class: order.class, target, takes_away: once }))));

@@ -12,7 +12,8 @@ export function passkeysOf(policy, people) {
   const here = passkeys.filter(k => k.origins.includes(location.origin));
   const none = whyNoPasskeys();
   let lacks = '';
-  if (passkeys.length === 0) lacks = theirs.length === 0 ? 'You have no key yet.' : 'You have no passkey yet: your key signs in a terminal.';
+  if (theirs.length === 0) lacks = 'You have no key yet.';
+  else if (passkeys.length === 0) lacks = 'You have no passkey yet: your key signs in a terminal.';
   else if (here.length === 0) lacks = `Your passkey signs on ${passkeys[0].origins.join(' and ')}, but not on this page.`;
   return { keys: none ? [] : here, lacks: lacks || none, make: passkeys.length === 0 && !none };
 }
@@ -23,10 +24,14 @@ export async function sign(kind, payload, passkeys, signal) {
   // Without their ids the browser offers whatever passkeys of this site it has.
   const credentials = passkeys.every(k => k.credential) ? passkeys.map(k => k.credential) : [];
   try {
-    const made = await signWithPasskey({ keys: passkeys.map(k => k.key), credentials, namespace: kind.namespace, message: toSign(kind, payload), signal });
+    const made = await signWithPasskey({
+      keys: passkeys.map(k => k.key), credentials, namespace: kind.namespace, message: toSign(kind, payload), signal,
+    });
     return { key: made.key, signature: base64(made.signature) };
   } catch (err) {
-    if (err.name === 'NotAllowedError') throw new Error('Nothing was signed: it was cancelled, took too long, or this device has no passkey of yours.');
+    if (err.name === 'NotAllowedError') {
+      throw new Error('Nothing was signed: it was cancelled, took too long, or this device has no passkey of yours.');
+    }
     throw err;
   }
 }

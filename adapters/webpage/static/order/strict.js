@@ -47,7 +47,9 @@ function fit(field, value, shape, what) {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new Malformed(at, 'an object is required');
   const inside = name => field ? `${field}.${name}` : name;
   for (const name of Object.keys(value)) {
-    if (!Object.hasOwn(shape, name) && !Object.hasOwn(shape, `${name}?`)) throw new Malformed(inside(name), 'this page does not know what that means');
+    if (!Object.hasOwn(shape, name) && !Object.hasOwn(shape, `${name}?`)) {
+      throw new Malformed(inside(name), 'this page does not know what that means');
+    }
   }
   for (const [name, of] of Object.entries(shape)) {
     const plain = name.replace('?', '');

@@ -31,7 +31,10 @@ const actOf = headline => /^[A-Z]+(?: [A-Z]+)*(?![a-z])/.exec(headline)?.[0] ?? 
 // callWords is orderWords for a host-call. Its losses could follow later, and `changes` lists what the call sets.
 function callWords(order) {
   const call = parseCall(order.params), say = text => sayOfCall(call, text, targetWords(order));
-  return { headline: say(call.headline), act: actOf(call.headline), losses: call.losses.map(say), instead: [], takes: false, changes: changes(call) };
+  return {
+    headline: say(call.headline), act: actOf(call.headline), losses: call.losses.map(say), instead: [], takes: false,
+    changes: changes(call),
+  };
 }
 
 function named(order, name) {
@@ -65,9 +68,16 @@ export function expectationWords({ expect: x, params }) {
     ['uid', x.uid], ['registered', x.rtime && `${momentWords(Math.floor(x.rtime / 1000))} (rtime ${x.rtime})`],
     ['writ id', x.writ_id], ['config digest', x.digest], ['status', x.status], ['running since', x.run && runWords(x.run)],
     ['created', x.ctime && momentWords(x.ctime)], ['MAC addresses', listWords(x.macs)], ['volumes', listWords(x.volumes)],
-    ['snapshot of', x.snapshot && momentWords(x.snapshot.time)], ...subject('archive', x.archive) ?? [], ...subject('volume', x.volume) ?? [],
+    ['snapshot of', x.snapshot && momentWords(x.snapshot.time)],
+    ...subject('archive', x.archive) ?? [],
+    ...subject('volume', x.volume) ?? [],
     ...x.pool ? [['pool size', sizeWords(x.pool.size)], ['pool on', listWords(x.pool.members)]] : [],
-    ...x.disk ? [['disk serial', x.disk.serial], ['disk WWN', x.disk.wwn], ['disk model', x.disk.model], ['disk size', sizeWords(x.disk.size)]] : [],
+    ...x.disk
+      ? [
+        ['disk serial', x.disk.serial], ['disk WWN', x.disk.wwn], ['disk model', x.disk.model],
+        ['disk size', sizeWords(x.disk.size)],
+      ]
+      : [],
     ['plan', x.plan], ...params?.call ? oldValues(parseCall(params)) : [],
   ].filter(([, value]) => value !== undefined);
 }

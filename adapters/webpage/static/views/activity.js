@@ -15,7 +15,10 @@ const daysOf = { week: 7, month: 30, year: 365 };
 const recycled = 'guest-set-aside';
 
 // What the page calls the outcomes of the service.
-const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', started: 'Started', done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin' };
+const outcomes = {
+  running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', started: 'Started',
+  done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin',
+};
 
 // Changes have these outcomes, too. Only operations are counted.
 const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done'];
@@ -37,7 +40,10 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
 
   async function look() {
     const plain = !wanted && !person && span === 'month', lately = ask('/v1/ops/counts', { from: midnight(30) });
-    const [list, matching, all, bin] = await Promise.all([read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin')]);
+    const [list, matching, all,
+      bin] = await Promise.all([
+        read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin'),
+      ]);
     [items, counts, chartOf, inBin] = [list, matching, all, bin?.guests.length ?? 0];
     draw();
     return lags || items.some(i => (i.op ?? i.change)?.outcome === 'running');
@@ -48,7 +54,13 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const found = [];
     let next;
     do {
-      const page = await ask('/v1/activity', { ...filters(), kind, [outcome === recycled ? 'class' : 'outcome']: outcome, limit: Math.min(wants - found.length, most), cursor: next });
+      const page = await ask('/v1/activity', {
+        ...filters(),
+        kind,
+        [outcome === recycled ? 'class' : 'outcome']: outcome,
+        limit: Math.min(wants - found.length, most),
+        cursor: next,
+      });
       found.push(...page.items);
       next = page.next;
       lags = page.caught_up === false;
@@ -61,36 +73,60 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   function draw() {
     const chosen = { wanted, outcome, person, span, kind };
     const go = change => `#/ops/${Object.values({ ...chosen, ...change }).map(encodeURIComponent).join('/').replace(/\/$/, '')}`;
-    const choice = (label, name, options) => element('label', {}, label, element('select', { name, onchange: event => context.go(go({ [name]: event.target.value })) },
-      Object.entries(options).map(([value, text]) => element('option', { value, selected: value === chosen[name] }, text))));
+    const choice = (label, name, options) =>
+      element('label', {}, label, element('select', { name, onchange: event => context.go(go({ [name]: event.target.value })) },
+        Object.entries(options).map(([value, text]) => element('option', { value, selected: value === chosen[name] }, text))));
     const sum = (groups, is = () => true) => groups.filter(is).reduce((n, g) => n + g.ops, 0);
     const week = chartOf.groups.filter(g => g.day >= midnight(7)), blocked = sum(week, g => g.outcome === 'blocked');
     const has = name => g => !name || g.outcome === name || g.class === name;
     const mixed = recorded && kind !== 'operation', counted = name => !mixed || !shared.includes(name);
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
+    const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
-      : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : ''}`;
+      : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blockedText}`;
     const mayBeUncounted = name => !counts.complete && ![recycled, 'refused', 'started'].includes(name);
     const mayOccur = name => !counted(name) || mayBeUncounted(name) || counts.groups.some(has(name));
     const present = Object.keys(outcomes)
       .filter(name => kind !== 'change' || shared.includes(name))
       .filter(name => name === outcome || mayOccur(name));
-    const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
+    const people = [...new Set([
+      ...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person,
+    ])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
       element('header', { class: 'head wide brief' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
-        element('p', { class: 'lead' }, lags ? 'It lags behind the record, so operations may be missing.' : recorded ? 'Everything that writ did, and what other tools changed.' : 'Everything that writ did, and what it refused to do.')),
+        element('p', { class: 'lead' },
+          lags ? 'It lags behind the record, so operations may be missing.'
+            : recorded ? 'Everything that writ did, and what other tools changed.'
+            : 'Everything that writ did, and what it refused to do.')),
       element('div', { class: 'column wide activity' },
         chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30))),
         element('section', { 'aria-label': 'Find' },
-          element('form', { class: 'find', role: 'search', onsubmit: event => { event.preventDefault(); find(event.target.elements.wanted.value.trim()); } },
-            element('label', {}, 'Search', element('input', { type: 'search', name: 'wanted', value: wanted, placeholder: 'Guest, number, person or reason', autocomplete: 'off', spellcheck: 'false', enterkeyhint: 'search' })),
+          element('form', { class: 'find', role: 'search', onsubmit: event => {
+            event.preventDefault();
+            find(event.target.elements.wanted.value.trim());
+          } },
+            element('label', {}, 'Search',
+              element('input', {
+                type: 'search',
+                name: 'wanted',
+                value: wanted,
+                placeholder: 'Guest, number, person or reason',
+                autocomplete: 'off',
+                spellcheck: 'false',
+                enterkeyhint: 'search',
+              })),
             choice('Person', 'person', { '': 'Anyone', ...Object.fromEntries(people.map(p => [p, p])) }), choice('Time', 'span', spans),
             (recorded || kind) && choice('Show', 'kind', kinds)),
-          element('nav', { class: 'filters', 'aria-label': 'Outcome' }, ['', ...present].map(name => element('a', { key: name || 'all', href: go({ outcome: name }), 'aria-current': name === outcome && 'true' },
-            outcomes[name] ?? 'All', ' ', counted(name) && number(sum(counts.groups, has(name)), counts.complete)))),
-          inBin > 0 && element('p', { key: 'bin', class: 'more' }, element('a', { href: '#/bin' }, `${countText(inBin, 'guest is', 'guests are')} in the recycle bin`))),
-        items.length > 0 ? table(items) : element('p', { key: 'none' }, 'Nothing matches. ', span !== 'all' && element('a', { href: go({ span: 'all' }) }, 'Look at any time')),
+          element('nav', { class: 'filters', 'aria-label': 'Outcome' },
+            ['', ...present].map(name =>
+              element('a', { key: name || 'all', href: go({ outcome: name }), 'aria-current': name === outcome && 'true' },
+                outcomes[name] ?? 'All', ' ', counted(name) && number(sum(counts.groups, has(name)), counts.complete)))),
+          inBin > 0 && element('p', { key: 'bin', class: 'more' },
+            element('a', { href: '#/bin' }, `${countText(inBin, 'guest is', 'guests are')} in the recycle bin`))),
+        items.length > 0 ? table(items)
+          : element('p', { key: 'none' }, 'Nothing matches. ',
+            span !== 'all' && element('a', { href: go({ span: 'all' }) }, 'Look at any time')),
         more && moreButton('Show earlier activity', async () => {
           wants = items.length + atOnce;
           await look();
@@ -110,9 +146,11 @@ const atLeast = (complete, n, one, many) => complete ? countText(n, one, many) :
 function table(items) {
   const head = (text, style) => element('th', { role: 'columnheader', scope: 'col', class: style }, text);
   return element('table', { class: 'cards', role: 'table', key: 'table' },
-    element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' }, head('Outcome'), head('What'), head('Who'), head('When', 'right'))),
+    element('thead', { role: 'rowgroup' },
+      element('tr', { role: 'row' }, head('Outcome'), head('What'), head('Who'), head('When', 'right'))),
     byDay(items.map(rowOf), r => r.at).map(([name, of]) => element('tbody', { role: 'rowgroup', key: name },
-      element('tr', { class: 'day', role: 'row' }, element('th', { role: 'rowheader', colspan: 4, scope: 'rowgroup' }, name)), of.map(tableRow))));
+      element('tr', { class: 'day', role: 'row' }, element('th', { role: 'rowheader', colspan: 4, scope: 'rowgroup' }, name)),
+      of.map(tableRow))));
 }
 
 function tableRow({ key, at, is: { word, sign, colour }, what, who }) {
@@ -122,31 +160,42 @@ function tableRow({ key, at, is: { word, sign, colour }, what, who }) {
     cell(undefined, what), cell(undefined, who), cell('right when', time(at, 'clock')));
 }
 
-const rowOf = ({ op, change, gap, destroyed_outside: outside }) => op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : outsideRow(outside);
+const rowOf = ({ op, change, gap, destroyed_outside: outside }) =>
+  op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : outsideRow(outside);
 
 const opRow = o => ({
   key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o), who: o.ended_by ?? listText(o.signers ?? [o.requested_by].filter(Boolean)),
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
-    element('small', {}, whyText(o) || !o.ended_by && o.reason && `“${o.reason}”`)],
+    element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`))],
 });
 
 const changeRow = c => ({
-  key: `change ${c.id}`, at: c.at, is: outcomeOfChange(c), who: !c.count && [callerText(c) || 'Unknown user', element('small', {}, originText(c))],
-  what: c.count ? element('b', { class: 'what' }, changeText(c)) : element('details', {}, element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)), element('small', {}, c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
-    element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
+  key: `change ${c.id}`,
+  at: c.at,
+  is: outcomeOfChange(c),
+  who: !c.count && [callerText(c) || 'Unknown user', element('small', {}, originText(c))],
+  what: c.count ? element('b', { class: 'what' }, changeText(c))
+    : element('details', {},
+      element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)),
+        element('small', {}, c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
+      element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
 });
 
 const gapRow = g => ({
   key: `gap ${g.from}`, at: g.from, is: { word: 'Not recorded', sign: 'alert', colour: 'look' },
-  what: element('b', { class: 'what' }, `${countText(g.missed, 'change', 'changes')} until `, time(g.until, 'within'), ' could not be recorded'),
+  what: element('b', { class: 'what' }, `${countText(g.missed, 'change', 'changes')} until `, time(g.until, 'within'),
+    ' could not be recorded'),
 });
 
 // late reports whether writ noticed it long after it had happened, such as after an outage.
 const late = ({ time: at, found }) => Date.parse(found) - Date.parse(at) > 600_000;
 
 const outsideRow = o => ({
-  key: `outside ${o.upid ?? o.found} ${o.target.guest?.vmid}`, at: o.found, is: { word: o.upid ? 'Destroyed' : 'Missing', sign: 'alert', colour: 'harm' }, who: o.user,
-  what: [element('b', { class: 'what' }, named(`${o.name || capital(targetText(o))} ${!o.upid ? 'is missing' : o.failed ? 'may have been destroyed without an order' : 'was destroyed without an order'}`, o)),
+  key: `outside ${o.upid ?? o.found} ${o.target.guest?.vmid}`,
+  at: o.found,
+  is: { word: o.upid ? 'Destroyed' : 'Missing', sign: 'alert', colour: 'harm' },
+  who: o.user,
+  what: [element('b', { class: 'what' }, named(`${o.name || capital(targetText(o))} ${outsideFate(o)}`, o)),
     element('small', {}, outsideText(o), late(o) && [' ', time(o.time, 'moment'), '.'])],
 });
 
@@ -159,7 +208,8 @@ function chart({ groups, complete }, first) {
     if (at && outcome !== 'withdrawn') at[kinds[outcome] ? outcome : 'done'] = (at[kinds[outcome] ? outcome : 'done'] ?? 0) + ops;
   }
   const most = Math.max(...days.map(d => Object.values(d).reduce((a, b) => a + b, 0)), 1), unit = Math.min(9, 62 / most);
-  const sum = kind => days.reduce((n, d) => n + (d[kind] ?? 0), 0), present = Object.keys(kinds).filter(kind => kind === 'done' || sum(kind) > 0);
+  const sum = kind => days.reduce((n, d) => n + (d[kind] ?? 0), 0);
+  const present = Object.keys(kinds).filter(kind => kind === 'done' || sum(kind) > 0);
   const rects = days.flatMap((d, i) => {
     let y = 63;
     return Object.keys(kinds).filter(kind => d[kind]).map(kind => {
@@ -170,7 +220,14 @@ function chart({ groups, complete }, first) {
   });
   const label = `Up to ${most} operations a day in 30 days. ${present.map(kind => `${outcomes[kind]}: ${sum(kind)}.`).join(' ')}`;
   return element('figure', { key: 'chart' },
-    element('svg', { class: 'plot', viewBox: '0 0 720 64', preserveAspectRatio: 'none', role: 'img', 'aria-label': label }, element('path', { class: 'base', d: 'M0 63.500h720' }), rects),
-    element('figcaption', { class: 'key' }, element('span', {}, `${dayText(new Date(first))} to today, operations a day${complete ? '' : ', without the oldest'}`),
+    element('svg', { class: 'plot', viewBox: '0 0 720 64', preserveAspectRatio: 'none', role: 'img', 'aria-label': label },
+      element('path', { class: 'base', d: 'M0 63.500h720' }), rects),
+    element('figcaption', { class: 'key' },
+      element('span', {}, `${dayText(new Date(first))} to today, operations a day${complete ? '' : ', without the oldest'}`),
       present.map(kind => element('span', { class: kind !== 'done' && kinds[kind] }, element('i', {}), outcomes[kind]))));
+}
+
+function outsideFate({ upid, failed }) {
+  if (!upid) return 'is missing';
+  return failed ? 'may have been destroyed without an order' : 'was destroyed without an order';
 }

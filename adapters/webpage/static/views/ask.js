@@ -20,7 +20,10 @@ function verbOf(name) {
   return verbs[name] ?? `${order} a ${part ?? (on.includes('qemu') ? 'guest' : on[0])}`;
 }
 
-const pools = { zfs: 'ZFS pool', lvm: 'Volume group', lvmthin: 'Thin pool, as GROUP/NAME', directory: 'Directory', disk: 'A whole disk, such as /dev/sdb' };
+const pools = {
+  zfs: 'ZFS pool', lvm: 'Volume group', lvmthin: 'Thin pool, as GROUP/NAME', directory: 'Directory',
+  disk: 'A whole disk, such as /dev/sdb',
+};
 
 export async function show(place, [type, vmid], context) {
   const { get, post, session } = context;
@@ -29,7 +32,9 @@ export async function show(place, [type, vmid], context) {
   // A click on a button ends the input before it. If the page changed before the click is complete, it would miss the button.
   let released = Promise.resolve();
   place.addEventListener('pointerdown', () => {
-    released = new Promise(done => ['pointerup', 'pointercancel'].forEach(end => addEventListener(end, () => setTimeout(done), { once: true, signal: context.signal })));
+    released = new Promise(done =>
+      ['pointerup', 'pointercancel']
+        .forEach(end => addEventListener(end, () => setTimeout(done), { once: true, signal: context.signal })));
   }, { signal: context.signal });
   context.title('Request an operation');
   await context.follow(async () => {
@@ -54,21 +59,37 @@ export async function show(place, [type, vmid], context) {
     const running = needStopped.includes(state.class) && state.plan?.obstacles.some(isRunning);
     renew(place,
       element('div', { class: 'column' },
-        element('header', { class: 'head' }, element('h1', {}, 'Request an operation'), element('p', { class: 'lead' }, 'Nothing happens until enough others have approved it.')),
-        element('form', { key: 'form', onchange: event => preview(event.currentTarget), onsubmit: event => { event.preventDefault(); ask(new FormData(event.target)); } },
+        element('header', { class: 'head' }, element('h1', {}, 'Request an operation'),
+          element('p', { class: 'lead' }, 'Nothing happens until enough others have approved it.')),
+        element('form', { key: 'form', onchange: event => preview(event.currentTarget), onsubmit: event => {
+          event.preventDefault();
+          ask(new FormData(event.target));
+        } },
           field('class', 'Operation', element('select', { name: 'class', onchange: event => { state.class = event.target.value; draw(); } },
             [...new Set(classes.filter(c => !c.benign).map(c => c.name))].map(name => element('option', { value: name }, verbOf(name))))),
           onGuest ? guestFields() : otherFields(state.class),
           names.filter(name => !ticks.includes(name)).map(name => parameter(state.class, name, required(name))),
           field('reason', 'Reason', input('reason', { required: true, maxlength: 1024 }), 'One line, for approvers and the record'),
-          field('days', 'In how many days?', input('days', { type: 'number', min: 0, max: 3650, placeholder: 'Once it is approved', oninput: event => { state.days = Number(event.target.value); draw(); } }), 'Until then, declining the request keeps everything'),
+          field('days', 'In how many days?',
+            input('days', { type: 'number', min: 0, max: 3650, placeholder: 'Once it is approved', oninput: event => {
+              state.days = Number(event.target.value);
+              draw();
+            } }), 'Until then, declining the request keeps everything'),
           (running || ticks.length > 0) && element('fieldset', { key: 'options' }, element('legend', {}, 'Options'),
-            running && [tick('shut_down', 'Shut it down first'), state.shutDown && tick('force_stop', labelOf('guest-shutdown', 'force_stop'))], ticks.map(name => tick(name, labelOf(state.class, name)))),
+            running && [
+              tick('shut_down', 'Shut it down first'),
+              state.shutDown && tick('force_stop', labelOf('guest-shutdown', 'force_stop')),
+            ],
+            ticks.map(name => tick(name, labelOf(state.class, name)))),
           element('details', { key: 'more' }, element('summary', {}, 'More'),
-            element('div', { class: 'column' }, field('valid_for', 'Expires after', input('valid_for', { placeholder: '1d' }), 'Such as 8h or 2d, as long as the role allows'),
+            element('div', { class: 'column' },
+              field('valid_for', 'Expires after', input('valid_for', { placeholder: '1d' }),
+                'Such as 8h or 2d, as long as the role allows'),
               field('role', 'Role that approves', input('role'), 'Without one, the role that needs the fewest people'),
               onGuest && tick('strict', 'Any change of the guest’s configuration ends the request'))),
-          element('p', { key: 'send' }, element('button', { class: 'first', disabled: state.busy }, state.busy ? 'Looking at the target…' : 'Send the request'))),
+          element('p', { key: 'send' },
+            element('button', { class: 'first', disabled: state.busy },
+              state.busy ? 'Looking at the target…' : 'Send the request'))),
         element('p', { role: 'status', key: 'said' }, state.said)),
       element('aside', {}, state.plan && effects(state)));
   }
@@ -77,9 +98,12 @@ export async function show(place, [type, vmid], context) {
     const nameOf = namesOf(guests);
     return [
       field('guest', 'Guest', input('guest', { required: true, list: 'guests' }), 'Its name or its number'),
-      element('datalist', { id: 'guests', key: 'list' }, guests.map(g => element('option', { value: nameOf(g) }, nameOf(g) === g.name ? `${g.vmid} on ${g.node}` : `${g.name} on ${g.node}`))),
+      element('datalist', { id: 'guests', key: 'list' },
+        guests.map(g =>
+          element('option', { value: nameOf(g) }, nameOf(g) === g.name ? `${g.vmid} on ${g.node}` : `${g.name} on ${g.node}`))),
       guests.length === 0 && field('type', 'Type', element('select', { name: 'type' },
-        element('option', { value: 'qemu' }, 'Virtual machine'), element('option', { value: 'lxc', selected: type === 'lxc' }, 'Container'))),
+        element('option', { value: 'qemu' }, 'Virtual machine'),
+        element('option', { value: 'lxc', selected: type === 'lxc' }, 'Container'))),
     ];
   }
 
@@ -143,23 +167,40 @@ const isRunning = obstacle => isStillRunning(decodeObstacle(obstacle));
 
 function effects({ plan, shutDown, days }) {
   const size = totalSize(plan.takes_away), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;
-  const lost = [size === 'unknown size' ? 'Data of unknown size' : size, snapshots > 0 && `${snapshots} snapshot${snapshots === 1 ? '' : 's'}`].filter(Boolean);
+  const lost = [
+    size === 'unknown size' ? 'Data of unknown size' : size,
+    snapshots > 0 && `${snapshots} snapshot${snapshots === 1 ? '' : 's'}`,
+  ].filter(Boolean);
   return element('section', { key: 'effects' }, element('h2', {}, 'What this would do'), factList([
-    ['Guest', element('a', { href: `#/guest/${plan.target.guest.vmid}` }, plan.name || plan.target.guest.vmid), plan.name && `, number ${plan.target.guest.vmid}`],
+    [
+      'Guest',
+      element('a', { href: `#/guest/${plan.target.guest.vmid}` }, plan.name || plan.target.guest.vmid),
+      plan.name && `, number ${plan.target.guest.vmid}`,
+    ],
     ['State', plan.obstacles.some(isRunning) && stateText('look', 'Running')],
     ['Lost', listText(lost) || (plan.takes_away.length > 0 ? `${plan.takes_away.length} things` : 'Nothing for good')],
     ['Backup', backupFact(plan)],
     ['Kept until', days > 0 && dayText(new Date(Date.now() + days * 86_400_000))],
-    ['In the way', plan.obstacles.filter(o => !(shutDown && isRunning(o))).map(o => element('p', {}, stateText('look', inShort(obstacleOf(o, plan)))))],
+    [
+      'In the way',
+      plan.obstacles.filter(o => !(shutDown && isRunning(o)))
+        .map(o => element('p', {}, stateText('look', inShort(obstacleOf(o, plan))))),
+    ],
   ]));
 }
 
 const inShort = ({ title, more }) => title === unfit ? more : title;
 const input = (name, more) => element('input', { name, autocomplete: 'off', ...more });
-const field = (name, label, control, hint) => element('label', { key: name }, label, control, hint && element('span', { class: 'hint' }, hint));
-const tick = (name, label) => element('label', { class: 'choice', key: name }, element('input', { type: 'checkbox', name, value: 'true' }), ` ${label}`);
+const field = (name, label, control, hint) =>
+  element('label', { key: name }, label, control, hint && element('span', { class: 'hint' }, hint));
+const tick = (name, label) =>
+  element('label', { class: 'choice', key: name }, element('input', { type: 'checkbox', name, value: 'true' }), ` ${label}`);
 
-const parameter = (about, name, required) => field(name, labelOf(about, name), input(name, { required, type: parameters[name].is === 'whole' ? 'number' : 'text', min: parameters[name].is === 'whole' && 1 }));
+const parameter = (about, name, required) =>
+  field(name, labelOf(about, name),
+    input(name, {
+      required, type: parameters[name].is === 'whole' ? 'number' : 'text', min: parameters[name].is === 'whole' && 1,
+    }));
 
 // labelOf returns what the command line says about a parameter of a class: 'guest-destroy of a
 // container: stop it first.'
@@ -171,8 +212,11 @@ function labelOf(about, name) {
 }
 
 const otherFields = name => [
-  name === 'storage-wipe' && field('kind', 'Type', element('select', { name: 'kind' }, Object.entries(pools).map(([value, text]) => element('option', { value }, text)))),
-  field('object', name === 'storage-wipe' ? 'Name' : 'Volume', input('object', { required: true }), name !== 'storage-wipe' && 'Its id, such as local-lvm:vm-105-disk-1'),
+  name === 'storage-wipe' &&
+    field('kind', 'Type',
+      element('select', { name: 'kind' }, Object.entries(pools).map(([value, text]) => element('option', { value }, text)))),
+  field('object', name === 'storage-wipe' ? 'Name' : 'Volume', input('object', { required: true }),
+    name !== 'storage-wipe' && 'Its id, such as local-lvm:vm-105-disk-1'),
   field('node', 'Node', input('node', { required: true })),
 ];
 

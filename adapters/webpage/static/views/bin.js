@@ -55,7 +55,12 @@ export async function show(place, _params, context) {
     draw();
     try {
       const { class: cls, params, set_aside } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
-      const made = await post('/v1/requests', { intent: { class: cls, target: { guest: g.target.guest }, params }, reason: 'its space is needed', at_once: true, set_aside });
+      const made = await post('/v1/requests', {
+        intent: { class: cls, target: { guest: g.target.guest }, params },
+        reason: 'its space is needed',
+        at_once: true,
+        set_aside,
+      });
       context.go(`#/request/${made.nonce}`);
       return;
     } catch (problem) {
@@ -70,7 +75,8 @@ export async function show(place, _params, context) {
   // refused shows why there is no request, with the lines that the policy lacks.
   function refused() {
     const [why, ...lines] = refusal.split('\n');
-    return element('div', { role: 'status', key: 'refused', hidden: !refusal }, element('p', {}, why), lines.length > 0 && element('pre', { class: 'lines' }, lines.join('\n')));
+    return element('div', { role: 'status', key: 'refused', hidden: !refusal }, element('p', {}, why),
+      lines.length > 0 && element('pre', { class: 'lines' }, lines.join('\n')));
   }
 
   function draw() {
@@ -80,11 +86,17 @@ export async function show(place, _params, context) {
       : partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
     renew(place,
       element('header', { class: 'head wide' },
-        element('h1', {}, guests.length === 0 ? none : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
+        element('h1', {},
+          guests.length === 0 ? none
+            : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
-          : waiting.length > 0 && `${one ? 'It is' : 'They are'} switched off and protected. Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`)),
+          : waiting.length > 0 &&
+            `${one ? 'It is' : 'They are'} switched off and protected. ` +
+              `Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day` +
+              (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide' },
-        unreadable > 0 && element('p', { key: 'unreadable' }, stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} a damaged record`),
+        unreadable > 0 && element('p', { key: 'unreadable' },
+          stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} a damaged record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
         keep.said(),
         again.said(),
@@ -92,9 +104,12 @@ export async function show(place, _params, context) {
         guests.length > 0 && table(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
-          offersNow && element('p', { class: 'more' }, '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
+          offersNow && element('p', { class: 'more' },
+            '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
         guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
-          element('p', { class: 'measure' }, 'It gets its autostart back, loses its protection, and stays switched off until it is started. The record says who kept it.'))));
+          element('p', { class: 'measure' },
+            'It gets its autostart back, loses its protection, and stays switched off until it is started. ' +
+              'The record says who kept it.'))));
   }
 
   function table() {
@@ -109,14 +124,18 @@ export async function show(place, _params, context) {
     const { guest, node } = g.target, plan = plans.get(g.nonce);
     const cell = (label, ...children) => element('td', { role: 'cell', 'data-label': label }, children);
     return element('tr', { role: 'row', key: g.nonce },
-      cell(undefined, element('a', { class: 'what', href: `#/guest/${guest.vmid}` }, targetText(g)), element('small', {}, `${capital(kindText(guest))} ${guest.vmid}, ${node}`)),
+      cell(undefined, element('a', { class: 'what', href: `#/guest/${guest.vmid}` }, targetText(g)),
+        element('small', {}, `${capital(kindText(guest))} ${guest.vmid}, ${node}`)),
       cell('Destroyed', dayOf(g)),
       cell('Size', g.size > 0 ? sized(g.size) : 'Unknown'),
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
       element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
         offersNow && g.since && !isLeaving(g) && !g.at_once &&
-          element('button', { type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`, onclick: () => destroyNow(g) }, 'Destroy now'))));
+          element('button', {
+            type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
+            onclick: () => destroyNow(g),
+          }, 'Destroy now'))));
   }
 }
 

@@ -39,7 +39,8 @@ export async function show(place, _params, context) {
       element('article', { class: 'order' },
         element('header', {}, element('small', {}, 'What you sign'), `Freeze ${freeze.freeze} ends`),
         element('div', {}, element('h3', { class: 'lost' }, 'Guests can be destroyed again'),
-          element('p', { class: 'ink' }, 'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day. That may be at once.'),
+          element('p', { class: 'ink' },
+            'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day. That may be at once.'),
           session.recycle_bin && element('p', {}, element('a', { href: '#/bin' }, 'Check the recycle bin first')))),
       decide(),
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said)));
@@ -52,17 +53,24 @@ export async function show(place, _params, context) {
     const no = (...why) => element('p', { key: 'no' }, why);
     if (roles.length === 0) return no('No role can end a freeze. Add unfreeze: true to a role of the policy.');
     if (mine.length === 0) return no(`Only ${listText([...new Set(roles.flatMap(r => r.holders))], 'or')} can end it.`);
-    if (!role) return no('Your role needs more than one passkey for this. Sign in the terminal: ', element('code', {}, `writ sign --unfreeze ${freeze.freeze}`));
+    if (!role) {
+      return no('Your role needs more than one passkey for this. Sign in the terminal: ',
+        element('code', {}, `writ sign --unfreeze ${freeze.freeze}`));
+    }
     const { keys, lacks } = passkeysOf(policy, local ? role.holders : [me]);
     if (lacks) return no(lacks);
     const others = [...new Set(policy.keys.map(k => k.person))].filter(person => person !== me);
     const number = freeze.freeze;
     // The key makes a newer freeze clear the form, so that no reason is signed for a freeze that the reader hasn't seen.
-    return element('form', { key: `end-${number}`, onsubmit: event => { event.preventDefault(); end(number, role, keys, new FormData(event.target)); } },
+    return element('form', { key: `end-${number}`, onsubmit: event => {
+      event.preventDefault();
+      end(number, role, keys, new FormData(event.target));
+    } },
       element('label', {}, 'Why can it end?', element('input', { name: 'why', required: true, maxlength: 1024, autocomplete: 'off' }),
         element('span', { class: 'hint' }, 'One line, for the record')),
       !role.requester_counts && element('label', {}, 'Who asked you to end it?',
-        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(name => element('option', { value: name }, name))),
+        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'),
+          others.map(name => element('option', { value: name }, name))),
         element('span', { class: 'hint' }, `The role ${role.name} needs a second person`)),
       element('p', {}, element('button', { class: 'first', disabled: state.busy }, 'End the freeze')));
   }

@@ -54,7 +54,8 @@ export async function show(place, _params, context) {
     const entries = attention?.filter(e => e.kind !== 'outcome') ?? []; // unknown outcomes have fuller rows
     const blocked = entries.some(e => e.level === 'stopped'), problems = entries.filter(e => e.level === 'problem').length;
     const news = newsOf({
-      yours: rows.yours.length, stuck, others: rows.others.length, running: running.length, known: session.by !== 'local', partly: Boolean(next),
+      yours: rows.yours.length, stuck, others: rows.others.length, running: running.length, known: session.by !== 'local',
+      partly: Boolean(next),
       blocked, problems, checking: !attention,
     });
 
@@ -65,7 +66,8 @@ export async function show(place, _params, context) {
     renew(place,
       element('header', { class: 'head with wide' },
         element('div', {}, element('h1', {}, headline), element('p', { class: 'lead' }, named(news.more, stuck[0]))),
-        may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'), element('span', {}, 'Request an operation'))),
+        may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'),
+          element('span', {}, 'Request an operation'))),
       element('div', { class: 'column' },
         section(blocked && headline !== standstill ? standstill : 'Needs attention', entries.slice(0, lately).map(attentionRow),
           entries.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${entries.length - lately} more`),
@@ -75,28 +77,36 @@ export async function show(place, _params, context) {
         section('Needs your approval', [...stuck.map(stuckRow), ...rows.yours]),
         section('Running', running.map(runningRow)),
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
-        next && element('p', { key: 'next' }, element('button', { type: 'button', onclick: () => { pages++; look(); } }, 'Show more requests')),
-        byDay(ended.ops, o => o.since ?? o.began).map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(endedRow),
-          i === all.length - 1 && element('p', { class: 'more' }, element('a', { href: '#/ops' }, 'All activity'))))),
+        next && element('p', { key: 'next' },
+          element('button', { type: 'button', onclick: () => { pages++; look(); } }, 'Show more requests')),
+        byDay(ended.ops, o => o.since ?? o.began)
+          .map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(endedRow),
+            i === all.length - 1 && element('p', { class: 'more' }, element('a', { href: '#/ops' }, 'All activity'))))),
       element('aside', {},
         keep.said(),
         bin.guests.length > 0 && recycled(bin.guests, keep),
-        !may.read && element('section', {}, element('h2', {}, 'You see your own requests'), element('p', {}, 'To see everything, your access needs the scope read.')),
+        !may.read && element('section', {}, element('h2', {}, 'You see your own requests'),
+          element('p', {}, 'To see everything, your access needs the scope read.')),
         fresh && may.request && element('section', {}, element('h2', {}, 'From a terminal'),
           element('p', {}, element('code', { class: 'command' }, 'writ request --qemu 100 \\\n  --reason "not needed any more"'))),
         policy && session.by !== 'local' && passkeysOf(policy, [me]).keys.length === 0 && element('section', {},
-          element('h2', {}, 'To approve on this device'), element('p', {}, 'You need a passkey. ', element('a', { href: '#/you' }, 'Make one')))));
+          element('h2', {}, 'To approve on this device'),
+          element('p', {}, 'You need a passkey. ', element('a', { href: '#/you' }, 'Make one')))));
   }
 }
 
 // recycled lists the guests that are destroyed next.
 const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h2', {}, 'Recycle bin'),
-  factList(byDay(guests.filter(g => ['entering', 'waiting', 'due'].includes(g.wait.state)).slice(0, 5), g => g.destroyed_at).map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
-    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), g.size > 0 && `, ${sized(g.size)}`, g.missing && [element('br'), stateText('look', missingText(g))],
-    g.wait.state === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
+  factList(byDay(guests.filter(g => ['entering', 'waiting', 'due'].includes(g.wait.state)).slice(0, 5), g => g.destroyed_at)
+    .map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
+      element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
+      g.size > 0 && `, ${sized(g.size)}`,
+      g.missing && [element('br'), stateText('look', missingText(g))],
+      g.wait.state === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
   guests.filter(g => g.wait.state === 'stranded').slice(0, 5).map(g => element('p', { key: g.nonce },
     element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', 'Stranded'))),
-  element('p', { class: 'more' }, guests.length === 1 ? keep.button(guests[0]) : element('a', { href: '#/bin' }, `Keep one of these ${guests.length}`)));
+  element('p', { class: 'more' },
+    guests.length === 1 ? keep.button(guests[0]) : element('a', { href: '#/bin' }, `Keep one of these ${guests.length}`)));
 
 // openRequests returns the newest open requests, as many pages as the reader has asked for.
 async function openRequests({ get }, pages) {
@@ -119,7 +129,8 @@ export function newsOf({ yours, stuck, others, running, known, partly, blocked, 
   const more = rest || 'No open requests, and nothing is running.';
   if (blocked && toDecide === 0) return { headline: standstill, more };
   if (needs === 0) return { headline: checking ? 'Checking what needs you…' : 'Nothing needs you', more };
-  const headline = `${partly ? `At least ${countText(needs, '', '').trim().toLowerCase()}` : countText(needs, '', '').trim()} ${needs === 1 ? 'thing needs' : 'things need'} you`;
+  const howMany = countText(needs, '', '').trim();
+  const headline = `${partly ? `At least ${howMany.toLowerCase()}` : howMany} ${needs === 1 ? 'thing needs' : 'things need'} you`;
   return { headline, more: stuck.length > 0 ? `Start with this one: ${questionText(stuck[0])}` : rest };
 }
 
@@ -130,10 +141,11 @@ const attentionOf = ({ get }) => get('/v1/status').then(status => status.attenti
   problem => [{ kind: 'unknown', level: 'problem', text: 'What needs attention is unknown', remedy: textOf(problem) }]);
 
 // steps explains a request to people who have never seen one.
-const steps = ({ recycle_bin: waits }) => element('section', { key: 'steps' }, element('h2', {}, 'What happens to a request'), element('ol', { class: 'list checks' }, [
-  ['Somebody requests an operation', 'They say which guest, and why. Nothing happens yet.'],
-  ['Others approve or decline it', 'They read what would be lost, and approve with a passkey.'],
-  ['writ carries it out once', 'It checks first that it is still the same guest.'],
-  ...waits ? [['A destroyed guest can still be kept', 'It waits in the recycle bin, and one click brings it back.']] : [],
-].map(([title, text], i) => element('li', { class: 'quiet' }, element('span', { class: 'mark' }, i + 1),
-  element('div', {}, element('b', { class: 'what' }, title), element('p', {}, text))))));
+const steps = ({ recycle_bin: waits }) =>
+  element('section', { key: 'steps' }, element('h2', {}, 'What happens to a request'), element('ol', { class: 'list checks' }, [
+    ['Somebody requests an operation', 'They say which guest, and why. Nothing happens yet.'],
+    ['Others approve or decline it', 'They read what would be lost, and approve with a passkey.'],
+    ['writ carries it out once', 'It checks first that it is still the same guest.'],
+    ...waits ? [['A destroyed guest can still be kept', 'It waits in the recycle bin, and one click brings it back.']] : [],
+  ].map(([title, text], i) => element('li', { class: 'quiet' }, element('span', { class: 'mark' }, i + 1),
+    element('div', {}, element('b', { class: 'what' }, title), element('p', {}, text))))));

@@ -36,14 +36,28 @@ export async function show(place, [nonce], context) {
   async function verify(redraw) {
     if (verified || !/:backup\/(vm|ct)\//.test(left?.name)) return;
     verified = true;
-    const plan = await get(`/v1/plan?${new URLSearchParams({ class: 'backup-delete', node: request.plan.target.node, volume: left.name })}`).catch(() => undefined);
+    const planQuery = new URLSearchParams({ class: 'backup-delete', node: request.plan.target.node, volume: left.name });
+    const plan = await get(`/v1/plan?${planQuery}`).catch(() => undefined);
     left.verification = plan?.takes_away[0]?.verification;
     if (!context.signal.aborted) redraw();
   }
 
   function draw(answer, waiting) {
-    const events = answer.events, started = events.find(e => e.type === 'OpStarted')?.data, failed = events.findLast(e => e.type === 'OpFailed')?.data;
-    const op = { class: request?.class, target: request?.target, name: request?.name, set_aside: request?.set_aside, ended_by: request ? request.ended_by : events.find(e => e.type === 'OpVoided')?.data?.voided_by, wait: request?.wait, at_once: request?.at_once, ...answer, params: started?.intent?.params, kind: failed?.kind };
+    const events = answer.events;
+    const started = events.find(e => e.type === 'OpStarted')?.data;
+    const failed = events.findLast(e => e.type === 'OpFailed')?.data;
+    const op = {
+      class: request?.class,
+      target: request?.target,
+      name: request?.name,
+      set_aside: request?.set_aside,
+      ended_by: request ? request.ended_by : events.find(e => e.type === 'OpVoided')?.data?.voided_by,
+      wait: request?.wait,
+      at_once: request?.at_once,
+      ...answer,
+      params: started?.intent?.params,
+      kind: failed?.kind,
+    };
     const headline = newsText(op, waiting?.indeterminate), blocked = isBlocked(op);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
@@ -55,10 +69,13 @@ export async function show(place, [nonce], context) {
         log = await get(`/v1/ops/${encodeURIComponent(nonce)}/log`).then(({ lines }) => lines.join('\n'), textOf);
         if (!context.signal.aborted) draw(answer, waiting);
       },
-    }, element('summary', {}, 'Task log'), element('p', {}, log === undefined ? 'Asking Proxmox VE…' : element('code', { class: 'command' }, log || 'Proxmox VE logged nothing.')));
+    }, element('summary', {}, 'Task log'),
+    element('p', {},
+      log === undefined ? 'Asking Proxmox VE…' : element('code', { class: 'command' }, log || 'Proxmox VE logged nothing.')));
     renew(place,
       element('div', { class: 'column' },
-        element('header', { class: 'head' }, element('h1', {}, named(headline, op)), element('p', { class: 'lead' }, leadOf(op, waiting, request))),
+        element('header', { class: 'head' }, element('h1', {}, named(headline, op)),
+          element('p', { class: 'lead' }, leadOf(op, waiting, request))),
         waiting && (waiting.indeterminate || waiting.corrupt) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
@@ -66,8 +83,14 @@ export async function show(place, [nonce], context) {
           story([...request ? storyOfRequest(request, Boolean(whyText(op))) : [], ...storyOf(events, isKept(op))]))),
       element('aside', {},
         (op.target?.guest || op.upid) && element('section', { key: 'left' },
-          request && op.target?.guest && op.state === 'succeeded' && [element('h2', {}, 'What is left'), factList([['Backup', backupFact(request.plan)], ['Where', left.name && element('code', {}, left.name)]])],
-          op.target?.guest && element('p', { class: 'links' }, element('a', { href: `#/guest/${op.target.guest.vmid}` }, `History of ${targetText(op)}`), !isGone(op) && openInHost(context.session, op.target.guest)),
+          request && op.target?.guest && op.state === 'succeeded' && [
+            element('h2', {}, 'What is left'),
+            factList([['Backup', backupFact(request.plan)], ['Where', left.name && element('code', {}, left.name)]]),
+          ],
+          op.target?.guest &&
+            element('p', { class: 'links' },
+              element('a', { href: `#/guest/${op.target.guest.vmid}` }, `History of ${targetText(op)}`),
+              !isGone(op) && openInHost(context.session, op.target.guest)),
           op.upid && taskLog()),
         element('section', { key: 'check' }, element('h2', {}, 'Check it yourself'), factList([
           ['Order', element('code', {}, nonce)],
@@ -87,9 +110,13 @@ function leadOf(op, waiting, request) {
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),
   element('div', {}, element('h2', {}, item.corrupt ? 'Its record is damaged' : 'The outcome is unknown'),
-    element('p', {}, item.corrupt ? fullStop(item.corrupt) : ['writ can’t find out what happened. ', element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it')])));
+    element('p', {},
+      item.corrupt ? fullStop(item.corrupt) : [
+        'writ can’t find out what happened. ', element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it'),
+      ])));
 
-const fields = { ctime: 'Created', volumes: 'Disks', 'snapshot.time': 'Snapshot made', macs: 'MAC addresses', smbios_uuid: 'SMBIOS UUID', writ_id: 'writ ID',
+const fields = { ctime: 'Created', volumes: 'Disks', 'snapshot.time': 'Snapshot made', macs: 'MAC addresses',
+  smbios_uuid: 'SMBIOS UUID', writ_id: 'writ ID',
   uid: 'Unique ID', rtime: 'Registered' };
 
 const isMoment = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
@@ -99,11 +126,17 @@ function versus({ target, name }, request, reasons) {
   const differs = reasons.map(decodeObstacle).map(differenceOf).filter(Boolean).map(d => [d.member, d.signed, d.found]);
   const rows = Object.keys(fields).flatMap(name => differs.filter(([field]) => field === name));
   if (rows.length === 0) return undefined;
-  const cell = value => element('td', { role: 'cell' }, value === '' || value === 'none' ? 'None' : isMoment.test(value) ? utcText(value.replace(' UTC', 'Z').replace(' ', 'T')) : element('code', {}, value));
-  const head = (text, who) => element('th', { role: 'columnheader', scope: 'col' }, text, who && element('b', { class: who.length <= 24 && 'guest' }, who));
+  const cell = value =>
+    element('td', { role: 'cell' },
+      value === '' || value === 'none' ? 'None'
+        : isMoment.test(value) ? utcText(value.replace(' UTC', 'Z').replace(' ', 'T')) : element('code', {}, value));
+  const head = (text, who) => element('th', { role: 'columnheader', scope: 'col' }, text,
+    who && element('b', { class: who.length <= 24 && 'guest' }, who));
   return element('table', { class: 'versus', role: 'table', key: 'versus' },
     element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
-      head(target.guest ? `Number ${target.guest.vmid}` : ''), head('The order was for', request?.name ?? differs.find(([f]) => f === 'name')?.[1] ?? name), head('It is now', name))),
+      head(target.guest ? `Number ${target.guest.vmid}` : ''),
+      head('The order was for', request?.name ?? differs.find(([f]) => f === 'name')?.[1] ?? name),
+      head('It is now', name))),
     element('tbody', { role: 'rowgroup' }, rows.map(([field, want, got]) => element('tr', { role: 'row' },
       element('th', { role: 'rowheader', scope: 'row' }, fields[field]), cell(want), cell(got)))));
 }

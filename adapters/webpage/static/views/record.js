@@ -30,24 +30,35 @@ export async function show(place, _params, context) {
         alarms.map(([title, text, href]) => element('section', { class: 'note look', key: title }, icon('alert'),
           element('div', {}, element('h2', {}, title), element('p', {}, text, href && [' ', element('a', { href }, 'Look')])))),
         element('section', { key: 'sound' }, element('h2', {}, 'Is it sound?'),
-          report ? verdict(report) : element('p', {}, 'writ can read all of it, check every chain and signature, and repeat every decision.'),
+          report ? verdict(report)
+            : element('p', {}, 'writ can read all of it, check every chain and signature, and repeat every decision.'),
           failure && element('p', { role: 'alert' }, textOf(failure)),
-          element('p', { class: 'after' }, element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running }, running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
+          element('p', { class: 'after' },
+            element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running },
+              running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
         element('section', { key: 'alarms' }, element('h2', {}, 'Alarms'), alarmList(state.recorded, alarms.length)),
         element('section', { key: 'report' }, element('h2', {}, 'A report for auditors'),
-          element('p', {}, 'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. Leave a field empty for all.'),
+          element('p', {},
+            'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. ' +
+              'Leave a field empty for all.'),
           element('form', { class: 'after', onsubmit: download },
-            field('first', 'First day (UTC)', { type: 'date', max: scope.last || '9998-12-31' }), field('last', 'Last day (UTC)', { type: 'date', max: '9998-12-31' }),
+            field('first', 'First day (UTC)', { type: 'date', max: scope.last || '9998-12-31' }),
+            field('last', 'Last day (UTC)', { type: 'date', max: '9998-12-31' }),
             field('vmid', 'Number of one guest', { type: 'number', min: 100, max: 999999999 }),
             element('p', {}, element('button', {}, 'Download the report'))))),
       element('aside', {},
-        element('section', {}, element('h2', {}, 'Check it yourself'), element('p', {}, 'This page only repeats what the service says about itself. Verify a copy on your own machine:'),
-          element('p', { class: 'after' }, element('code', { class: 'command' }, 'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
-        state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'), factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
+        element('section', {}, element('h2', {}, 'Check it yourself'),
+          element('p', {}, 'This page only repeats what the service says about itself. Verify a copy on your own machine:'),
+          element('p', { class: 'after' },
+            element('code', { class: 'command' },
+              'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
+        state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'),
+          factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
   }
 
   function field(name, label, attributes) {
-    return element('label', { key: name }, label, element('input', { name, ...attributes, oninput: event => { scope[name] = event.target.value; draw(); } }));
+    return element('label', { key: name }, label,
+      element('input', { name, ...attributes, oninput: event => { scope[name] = event.target.value; draw(); } }));
   }
 
   // The browser shows the download's progress, and continues it after the person has left this view.
@@ -77,19 +88,23 @@ export async function show(place, _params, context) {
   }
 }
 
-const headlineOf = ({ sound, complete }) => sound ? 'The record is sound' : complete ? 'The record is not sound' : 'The record couldn’t be read to its end';
+const headlineOf = ({ sound, complete }) =>
+  sound ? 'The record is sound' : complete ? 'The record is not sound' : 'The record couldn’t be read to its end';
 
 function verdict(report) {
   const { counts, findings } = report;
   const all = Object.values(report.findings_by_kind ?? {}).reduce((a, b) => a + b, 0);
   return [
-    element('p', {}, stateText(report.sound ? 'safe' : 'harm', report.sound ? 'Yes' : 'No'), ', checked ', time(report.at, 'within'), '. ', report.stopped && `${fullStop(report.stopped)} `,
-      `${countText(counts.events, 'event was', 'events were')} read, ${countText(counts.signatures_verified, 'signature', 'signatures').toLowerCase()} verified, and ${countText(counts.claims_confirmed, 'decision', 'decisions').toLowerCase()} repeated.`),
+    element('p', {}, stateText(report.sound ? 'safe' : 'harm', report.sound ? 'Yes' : 'No'), ', checked ',
+      time(report.at, 'within'), '. ', report.stopped && `${fullStop(report.stopped)} `,
+      `${countText(counts.events, 'event was', 'events were')} read, ` +
+        `${countText(counts.signatures_verified, 'signature', 'signatures').toLowerCase()} verified, ` +
+        `and ${countText(counts.claims_confirmed, 'decision', 'decisions').toLowerCase()} repeated.`),
     element('p', {}, 'Completeness was not checked: that takes seals that were kept elsewhere. ',
       report.alarms?.count > 0 && `${countText(report.alarms.count, 'alarm is', 'alarms are')} on record: see below.`),
     all > 0 && element('p', {}, `${countText(all, 'thing is', 'things are')} wrong:`),
     findings?.length > 0 && element('ul', { class: 'plain' }, findings.slice(0, 50).map(f => element('li', {},
-      `${f.kind}, ${f.kind === 'changes-altered' ? `line ${f.position} of the changes` : `${f.stream ?? 'the record'}, event ${f.revision}`}: expected ${f.expected}, found ${f.found}`))),
+      `${f.kind}, ${placeOfFinding(f)}: expected ${f.expected}, found ${f.found}`))),
     element('p', {}, element('a', { href: '/v1/audit/report' }, 'The whole report, as JSON')),
   ];
 }
@@ -98,7 +113,8 @@ function verdict(report) {
 function alarmList({ count, newest }, present) {
   if (count === 0) return element('p', {}, present > 0 ? 'Only those at the top of this page.' : 'None.');
   return [
-    element('ul', { class: 'plain' }, newest.map(({ at, text }) => element('li', {}, element('b', {}, time(at, 'moment')), ': ', plain(text)))),
+    element('ul', { class: 'plain' },
+      newest.map(({ at, text }) => element('li', {}, element('b', {}, time(at, 'moment')), ': ', plain(text)))),
     count > newest.length && element('p', {}, `The report for auditors has ${count - newest.length} more.`),
   ];
 }
@@ -107,18 +123,21 @@ function alarmList({ count, newest }, present) {
 function alarmsOf({ halted, halted_remedy: remedy, ops, fenced }) {
   return [
     halted && ['Nothing can run now', `${fullStop(halted)} ${fullStop(remedy ?? '')}`],
-    ...ops.filter(o => o.corrupt).map(o => [`The record of an operation on ${targetText(o)} is damaged`, fullStop(o.corrupt), o.nonce && `#/op/${o.nonce}`]),
-    ...fenced.filter(g => g.left_to_people).map(g => [`Remove the protection of ${targetText(g)} yourself`, fullStop(g.detail), `#/op/${g.nonce}`]),
+    ...ops.filter(o => o.corrupt)
+    .map(o => [`The record of an operation on ${targetText(o)} is damaged`, fullStop(o.corrupt), o.nonce && `#/op/${o.nonce}`]),
+    ...fenced.filter(g => g.left_to_people)
+    .map(g => [`Remove the protection of ${targetText(g)} yourself`, fullStop(g.detail), `#/op/${g.nonce}`]),
   ].filter(Boolean);
 }
 
 // noticesOf reads from the service's metrics how its notices fare.
 export function noticesOf(figures) {
   const all = new Map();
-  for (const [, name, recipient, value] of figures.matchAll(/^writ_notices?_(sent_total|given_up_total|waiting_seconds)\{recipient="((?:[^"\\]|\\.)*)"\} (\S+)$/gm)) {
-    const of = recipient.replace(/\\(.)/g, (_, c) => c === 'n' ? '\n' : c);
-    all.set(of, { recipient: of, ...all.get(of), [name]: Number(value) });
-  }
+  for (const [, name, recipient,
+    value] of figures.matchAll(/^writ_notices?_(sent_total|given_up_total|waiting_seconds)\{recipient="((?:[^"\\]|\\.)*)"\} (\S+)$/gm)) {
+      const of = recipient.replace(/\\(.)/g, (_, c) => c === 'n' ? '\n' : c);
+      all.set(of, { recipient: of, ...all.get(of), [name]: Number(value) });
+    }
   return [...all.values()];
 }
 
@@ -128,4 +147,9 @@ function noticeText({ sent_total: sent, given_up_total: lost, waiting_seconds: w
     lost > 0 && `${countText(lost, 'notice was', 'notices were')} given up. `,
     sent > 0 ? `${countText(sent, 'notice', 'notices')} sent.` : !(waits > 0 || lost > 0) && 'None yet.',
   ];
+}
+
+function placeOfFinding(f) {
+  if (f.kind === 'changes-altered') return `line ${f.position} of the changes`;
+  return `${f.stream ?? 'the record'}, event ${f.revision}`;
 }

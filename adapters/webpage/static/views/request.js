@@ -12,7 +12,10 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
-import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, whyText } from '../words.js';
+import {
+  askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
+  plain, quotedReason, targetText, whyText,
+} from '../words.js';
 
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
@@ -52,14 +55,19 @@ export async function show(place, [nonce], context) {
       if (problem.status === 403) return undefined; // callers that only request need no policy
       throw problem;
     };
-    const [now, rules, open, bin] = await Promise.all([get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'), order.signed?.set_aside && get('/v1/bin')]);
+    const [now, rules, open,
+      bin] = await Promise.all([
+        get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
+        order.signed?.set_aside && get('/v1/bin'),
+      ]);
     if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another order than a moment ago.';
     request = { ...now, params: order.signed?.params };
     policy = rules;
     stay = bin?.guests.find(g => g.nonce === nonce);
     next = open.requests.filter(r => r.nonce !== nonce && r.may_sign.includes(me));
     draw();
-    return request.state === 'submitted' && isRunning(opOf(request)) || request.obstacles?.length > 0; // people remove obstacles on the host
+    return (request.state === 'submitted' && isRunning(opOf(request))) ||
+      request.obstacles?.length > 0; // people remove obstacles on the host
   }
 
   function draw() {
@@ -67,18 +75,28 @@ export async function show(place, [nonce], context) {
     context.title(headline);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
-    const frame = order.signed && orderFrame(order, { seals: seals(request, me), folded: request.state !== 'open', label: { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ?? 'The order' });
+    const frame = order.signed &&
+      orderFrame(order, {
+        seals: seals(request, me),
+        folded: request.state !== 'open',
+        label: { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ??
+          'The order',
+      });
     renew(place,
       element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, request.state === 'open' && hasNoUndo(order) && noUndoBand(', no undo'), element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
+        element('header', { class: 'head' }, request.state === 'open' && hasNoUndo(order) && noUndoBand(', no undo'),
+          element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
-          element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${order.refused} Tell the people who run the service.`))),
+          element('div', {}, element('h2', {}, 'Don’t sign this'),
+            element('p', {}, `${order.refused} Tell the people who run the service.`))),
         body,
         stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay), again.button(stay)),
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
         again.said(),
         request.state === 'open' && keep.said(),
-        frame, shutdown?.order.signed && element('section', { key: 'shutdown' }, orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
+        frame,
+        shutdown?.order.signed && element('section', { key: 'shutdown' },
+          orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
       element('aside', { class: request.state === 'open' && 'beside', key: 'aside' },
         request.state === 'open' ? [besides(request, guest, plan, session), decide()] : nextForYou(next)));
   }
@@ -101,11 +119,19 @@ export async function show(place, [nonce], context) {
 
   function asked() {
     return {
-      headline: approved() ? stay ? `${targetText(request)} is in the recycle bin` : newsText({ ...request, state: 'approved' }) : { withdrawn: newsText({ ...request, state: 'voided' }), expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
+      headline: approved()
+        ? stay ? `${targetText(request)} is in the recycle bin` : newsText({ ...request, state: 'approved' })
+        : { withdrawn: newsText({ ...request, state: 'voided' }),
+          expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
       lead: [
-        request.state === 'withdrawn' && [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'declined'} it ` : 'It ended ', time(request.ended_at),
-          request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
-        approved() && [`${haveSigned()} `, stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request)],
+        request.state === 'withdrawn' &&
+          [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'declined'} it ` : 'It ended ',
+            time(request.ended_at),
+            request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
+        approved() && [
+          `${haveSigned()} `,
+          stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
+        ],
         `${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason),
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
@@ -119,7 +145,8 @@ export async function show(place, [nonce], context) {
     return {
       headline: newsText(op, unknown),
       lead: running ? `${haveSigned()} It goes on by itself, so you can close this page.`
-        : unknown ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')] : named(whyText(op, request.name), request) || `It was done ${relativeText(Date.parse(op.since))}.`,
+        : unknown ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')]
+        : named(whyText(op, request.name), request) || `It was done ${relativeText(Date.parse(op.since))}.`,
       body: [steps(request, op), element('p', { key: 'story' }, element('a', { href: `#/op/${nonce}` }, 'Everything that happened'))],
     };
   }
@@ -136,16 +163,23 @@ export async function show(place, [nonce], context) {
   // decide offers yes and no, or says why the reader can't approve here.
   function decide() {
     const said = text => element('small', { role: 'status', key: 'said' }, state.said || text);
-    if (approved() || stranded()) return declines() && element('section', { class: 'act decide', key: 'decide' }, answers(undefined, state), said(''));
+    if (approved() || stranded()) {
+      return declines() && element('section', { class: 'act decide', key: 'decide' }, answers(undefined, state), said(''));
+    }
     const { passkeys, why, command, make } = standing(request, order, policy, session);
     const missing = request.needed - request.approvals.length;
     const first = hasNoUndo(order) ? 'first harm' : 'first';
-    const yes = !why && (request.after ? element('a', { class: `button ${first}`, key: 'both', href: `#/together/${nonce}` }, 'Approve it with the shutdown')
-      : element('button', { class: first, type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
-        state.busy || (state.signature ? 'Send the signature again' : `Approve: ${lower(orderText(request))}`)));
+    const yes = !why &&
+      (request.after ? element('a', { class: `button ${first}`, key: 'both', href: `#/together/${nonce}` },
+        'Approve it with the shutdown')
+        : element('button', { class: first, type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
+          state.busy || (state.signature ? 'Send the signature again' : `Approve: ${lower(orderText(request))}`)));
     return element('section', { class: 'act decide', key: 'decide' },
-      element('header', {}, element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'), element('p', {}, 'Expires ', time(request.expires_at))),
-      why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)], make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
+      element('header', {},
+        element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'),
+        element('p', {}, 'Expires ', time(request.expires_at))),
+      why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)],
+        make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
       declines() ? answers(yes, state) : yes,
       said(!why && 'Read the frame: your device won’t repeat it.'));
   }
@@ -161,7 +195,8 @@ export async function show(place, [nonce], context) {
   }
 
   async function decline(reason) {
-    await act('Declining…', async () => { request = await post(`${path}/withdraw`, { reason }); }, () => request.state === 'withdrawn' ? 'It is declined.' : '');
+    await act('Declining…', async () => { request = await post(`${path}/withdraw`, { reason }); },
+      () => request.state === 'withdrawn' ? 'It is declined.' : '');
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`
@@ -178,7 +213,8 @@ export async function show(place, [nonce], context) {
       state.said = fullStop(problem.errors?.map(e => e.message).join('; ') || problem.message);
       const lost = problem.status === 0 || problem.status === 429 || problem.status >= 500; // it may have been taken
       if (!lost) state.signature = undefined; // rejected, or never made
-      else await look().then(() => { state.said = done() || `${state.said} It is not on record yet. Sending it again is safe.`; }, () => {});
+      else await look().then(() => { state.said = done() ||
+        `${state.said} It is not on record yet. Sending it again is safe.`; }, () => {});
       if (done()) state.signature = undefined;
     }
     state.busy = '';
@@ -199,7 +235,9 @@ export async function readRequest(nonce, request) {
     if (order.signed.set_aside !== undefined) return order; // it lists no losses, which change in the recycle bin
     const lost = lostItems(request.plan.takes_away);
     if (order.signed.expect.plan === undefined) throw new Error('The order holds no digest of what would be lost.');
-    if (order.signed.expect.plan !== await planDigest(order.signed, lost)) throw new Error('The service’s list of what would be lost is not the one that the order was made for.');
+    if (order.signed.expect.plan !== await planDigest(order.signed, lost)) {
+      throw new Error('The service’s list of what would be lost is not the one that the order was made for.');
+    }
     order.lost = lost;
   } catch (err) {
     order.refused = err.field ? `The order is malformed: ${err.message}.` : err.message;
@@ -214,8 +252,9 @@ export const lacksShutdown = order => problem => {
 };
 
 // waitsFor says why an approved operation doesn't run yet.
-const waitsFor = ({ runs_at: day, wait, why }) => wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
-  : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
+const waitsFor = ({ runs_at: day, wait, why }) =>
+  wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
+    : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
 function warnings(request, guest, fresh, signed) {
@@ -226,8 +265,13 @@ function warnings(request, guest, fresh, signed) {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
       return { title, more: up ? `${capital(up)}. ${more}` : more };
     }),
-    obstacles.length > 0 && { more: `If it ${signed ? 'runs' : 'is signed'} before that, nothing ${signed ? 'is done' : 'runs'} and it must be requested again.` },
-    users.length > 0 && !obstacles.map(decodeObstacle).some(isInUse) && { title: 'Others use what would be lost', more: `${listText(users)}.` },
+    obstacles.length > 0 &&
+      {
+        more: `If it ${signed ? 'runs' : 'is signed'} before that, ` +
+          `nothing ${signed ? 'is done' : 'runs'} and it must be requested again.`,
+      },
+    users.length > 0 && !obstacles.map(decodeObstacle).some(isInUse) &&
+      { title: 'Others use what would be lost', more: `${listText(users)}.` },
     ...earlierDecisions(request),
     !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
@@ -235,18 +279,26 @@ function warnings(request, guest, fresh, signed) {
     ...pruneWarnings(plan),
   ].filter(Boolean);
   return all.length > 0 && element('section', { class: 'note look', key: 'warnings' }, icon('alert'),
-    element('div', {}, all.map(({ title, more }) => [title && element('h2', { key: title }, named(title, request)), more && element('p', { key: `${title} more` }, more)])));
+    element('div', {},
+      all.map(({ title, more }) => [
+        title && element('h2', { key: title }, named(title, request)), more && element('p', { key: `${title} more` }, more),
+      ])));
 }
 
 // besides shows what writ knows and the signature doesn't cover.
 function besides(request, guest, fresh, session) {
   const { plan } = request;
-  const notes = plan.takes_away.filter(i => i.note && !/^[a-z]+\d*$/.test(i.note)).map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
+  const notes = plan.takes_away.filter(i => i.note && !/^[a-z]+\d*$/.test(i.note))
+    .map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
   const remains = plan.remains.filter(i => !['backup', 'active-job'].includes(i.kind)).map(i => i.name);
   return element('section', { key: 'besides' },
     element('h2', {}, 'Not part of what you sign'),
     factList([
-      ['Runs', Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded' && [time(request.runs_at, 'moment'), ' at the earliest']],
+      [
+        'Runs',
+        Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded' &&
+          [time(request.runs_at, 'moment'), ' at the earliest'],
+      ],
       ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
       ...guestFacts(guest),
       ['Backup', plan.target.guest && backupFact(fresh ?? plan)],
@@ -256,19 +308,27 @@ function besides(request, guest, fresh, session) {
       ['Also lost', notes.map(n => element('p', {}, plain(n)))],
       ['Requested through', request.asked_by !== request.requested_by && request.asked_by],
     ]),
-    request.target.guest && element('p', { class: 'links' }, element('a', { href: `#/guest/${request.target.guest.vmid}` }, `History of ${targetText(request)}`), openInHost(session, request.target.guest)));
+    request.target.guest &&
+      element('p', { class: 'links' },
+        element('a', { href: `#/guest/${request.target.guest.vmid}` }, `History of ${targetText(request)}`),
+        openInHost(session, request.target.guest)));
 }
 
 function seals(request, me) {
   const { approvals, state, may_sign: may, needed } = request, missing = needed - approvals.length, yours = may.includes(me);
   return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
-    approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person), element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
-    state === 'open' && missing > 0 && element('li', { key: 'open', class: 'open' }, element('b', {}, yours ? 'You' : listText(may, 'or') || 'No one'),
-      element('small', {}, may.length === 0 ? plain(request.why || request.missing || '') : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
+    approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person),
+      element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
+    state === 'open' && missing > 0 &&
+      element('li', { key: 'open', class: 'open' }, element('b', {}, yours ? 'You' : listText(may, 'or') || 'No one'),
+        element('small', {},
+          may.length === 0 ? plain(request.why || request.missing || '')
+            : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
 }
 
 const nextForYou = next => next.length > 0 && element('section', { key: 'next' }, element('h2', {}, 'Next for you'),
-  element('ul', { class: 'links' }, next.slice(0, 5).map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r))))));
+  element('ul', { class: 'links' },
+    next.slice(0, 5).map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r))))));
 
 // opOf returns how the operation of a submitted request stands, as the list of operations has it.
 function opOf(request) {
@@ -282,12 +342,17 @@ function opOf(request) {
 const isRunning = op => !op.indeterminate && ['started', 'launching', 'task-running'].includes(op.state);
 
 function steps(request, op) {
-  const sent = op.state !== 'started' && op.state !== 'failed', running = isRunning(op), { word, sign, colour } = outcomeOf(op, op.indeterminate);
-  const step = (key, style, sign, text, at, current) => element('li', { key, class: style, 'aria-current': current && 'step' }, icon(sign, 'mark'), element('b', {}, text), at && time(at, 'seconds'));
+  const sent = op.state !== 'started' && op.state !== 'failed';
+  const running = isRunning(op);
+  const { word, sign, colour } = outcomeOf(op, op.indeterminate);
+  const step = (key, style, sign, text, at, current) =>
+    element('li', { key, class: style, 'aria-current': current && 'step' }, icon(sign, 'mark'), element('b', {}, text),
+      at && time(at, 'seconds'));
   return element('section', { key: 'steps' }, element('ol', { class: 'steps' },
     step('signed', 'safe', 'done', `Signed by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
     sent && step('same', 'safe', 'done', op.target.guest ? 'Still the same machine' : 'Nothing has changed'),
-    running ? step('now', 'yours', 'running', op.state === 'started' ? 'Looking at the target again' : 'Proxmox VE is working on it', undefined, true)
+    running ? step('now', 'yours', 'running',
+      op.state === 'started' ? 'Looking at the target again' : 'Proxmox VE is working on it', undefined, true)
       : step('end', colour, sign, word, op.since)));
 }
 
@@ -301,16 +366,21 @@ export function standing(request, order, policy, session) {
   if (!session.scopes.includes('submit') || !policy) return { why: 'You can read this, but not sign it: that needs the scope submit.' };
   // On the service's own machine callers aren't told apart. The key shows who has signed.
   const local = session.by === 'local', me = session.person ?? session.name;
-  const signed = new Set(request.approvals.map(a => a.person)), offWeb = new Set(request.approvals.filter(a => a.off_web).map(a => a.person));
+  const signed = new Set(request.approvals.map(a => a.person));
+  const offWeb = new Set(request.approvals.filter(a => a.off_web).map(a => a.person));
   const role = policy.roles.find(r => r.name === order.signed.role);
   if (!local && !request.may_sign.includes(me)) {
-    if (signed.has(me)) return { why: `You have signed.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
+    if (signed.has(me)) {
+      return { why: `You have signed.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
+    }
     if (alike(order.signed.requested_by, me) && !role?.requester_counts) return { why: 'You requested this, so others must approve it.' };
     if (!role?.holders.includes(me)) return { why: `People sign this as ${order.signed.role}, and you don’t hold that role.` };
     const none = !policy.keys.some(k => k.person === me && k.counts);
     return { why: none ? 'You have no key yet.' : 'None of your keys counts for this role.', make: none };
   }
-  if (request.needed - signed.size <= (role?.off_web ?? 0) - offWeb.size) return { why: 'The missing signature must be made in a terminal, with another key than a passkey.', command };
+  if (request.needed - signed.size <= (role?.off_web ?? 0) - offWeb.size) {
+    return { why: 'The missing signature must be made in a terminal, with another key than a passkey.', command };
+  }
   const { keys, lacks, make } = passkeysOf(policy, local ? request.may_sign : [me]);
   return lacks ? { why: lacks, command, make } : { passkeys: keys };
 }

@@ -37,7 +37,9 @@ export async function show(place, [nonce, handedOn], context) {
     item = recovery.ops.find(o => o.nonce === nonce);
     policy = rules;
     roles = policy.roles.filter(r => r.resolves);
-    if (item && !item.corrupt && sent?.attempt !== item.attempt) sent = (await get(`/v1/ops/${nonce}`)).events.findLast(e => e.type === 'OpLaunching')?.data;
+    if (item && !item.corrupt && sent?.attempt !== item.attempt) {
+      sent = (await get(`/v1/ops/${nonce}`)).events.findLast(e => e.type === 'OpLaunching')?.data;
+    }
     if (!state.busy && !handedOn && !state.own) {
       // Add new signatures to what the reader sees. Don't replace it with another resolution: they may be about to sign.
       const open = (item?.resolutions ?? []).map(r => JSON.parse(atob(r.envelope)));
@@ -64,7 +66,8 @@ export async function show(place, [nonce, handedOn], context) {
       sent && ['It began to send the request to ', sent.node, ' ', time(sent.at, 'within'), ', and won’t repeat it.'],
       ...new Set(item.detail?.split('; ').map(fullStop)),
     ].filter(Boolean);
-    return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'), element('ul', { class: 'plain' }, lines.map(l => element('li', {}, l))));
+    return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'),
+      element('ul', { class: 'plain' }, lines.map(l => element('li', {}, l))));
   }
 
   function draw() {
@@ -80,17 +83,30 @@ export async function show(place, [nonce, handedOn], context) {
     context.title(title);
     renew(place,
       element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, element('h1', {}, named(title, item)), element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : stuckText(item))),
+        element('header', { class: 'head' }, element('h1', {}, named(title, item)),
+          element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : stuckText(item))),
         !state.draft && known(),
         sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
-          element('ol', { class: 'list checks' }, checksOf(item, sent).map(([title, about, page], i) => element('li', { class: 'quiet', key: title }, element('span', { class: 'mark' }, i + 1),
-            element('div', {}, inHost(session, page, { class: 'what' }, title) || element('b', { class: 'what' }, title), element('p', {}, about)), session.proxmox_url && element('div', { class: 'end' }, icon('out')))))),
-        state.draft ? [frame(state.draft), element('p', { key: 'other' }, element('button', { type: 'button', onclick: startOver }, isStale(state.draft) ? 'Look again' : 'I saw something else'))] : choices(),
+          element('ol', { class: 'list checks' },
+            checksOf(item, sent).map(([title, about, page], i) =>
+              element('li', { class: 'quiet', key: title }, element('span', { class: 'mark' }, i + 1),
+                element('div', {}, inHost(session, page, { class: 'what' }, title) || element('b', { class: 'what' }, title),
+                  element('p', {}, about)),
+                session.proxmox_url && element('div', { class: 'end' }, icon('out')))))),
+        state.draft
+          ? [
+            frame(state.draft),
+            element('p', { key: 'other' },
+              element('button', { type: 'button', onclick: startOver },
+                isStale(state.draft) ? 'Look again' : 'I saw something else')),
+          ]
+          : choices(),
         state.draft && known(), // what people are about to sign comes first
         element('details', { key: 'more', open: !sent }, element('summary', {}, 'More to check'),
           element('ul', { class: 'plain' }, item.look.map(l => element('li', {}, fullStop(l)))))),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
-        element('section', {}, element('h2', {}, 'Waiting for this'), element('p', {}, `writ holds back every other order for ${targetText(item)} until this is settled.`)),
+        element('section', {}, element('h2', {}, 'Waiting for this'),
+          element('p', {}, `writ holds back every other order for ${targetText(item)} until this is settled.`)),
         state.draft && decide(state.draft)));
   }
 
@@ -101,15 +117,28 @@ export async function show(place, [nonce, handedOn], context) {
   }
 
   function choices() {
-    if (item.corrupt || !item.revision) return element('p', { key: 'no' }, item.corrupt ? `It can’t be settled, because its record is damaged: ${plain(item.corrupt)}` : 'Nothing was sent to Proxmox VE yet. It ends by itself, and there is nothing to settle.');
+    if (item.corrupt || !item.revision) {
+      return element('p', { key: 'no' },
+        item.corrupt ? `It can’t be settled, because its record is damaged: ${plain(item.corrupt)}`
+          : 'Nothing was sent to Proxmox VE yet. It ends by itself, and there is nothing to settle.');
+    }
     if (roles.length === 0) return element('p', { key: 'no' }, 'The policy has no role that settles operations (resolve: true).');
     const others = [...new Set(policy.keys.map(k => k.person))].filter(p => p !== me);
     const option = name => element('option', { value: name }, name);
     return element('form', { key: 'claim', onsubmit: event => { event.preventDefault(); claim(new FormData(event.target)); } },
       element('fieldset', {}, element('legend', {}, 'What did you see?'),
-        Object.entries(claims).map(([effect, [, text]]) => element('label', { class: 'choice', key: effect }, element('input', { type: 'radio', name: 'effect', value: effect, required: true, checked: state.before?.effect === effect }), ` ${text}`))),
-      element('label', {}, 'How do you know?', element('input', { name: 'why', value: state.before?.reason, required: true, maxlength: 1024, autocomplete: 'off' }), element('span', { class: 'hint' }, 'One line, for the next person and for the record')),
-      element('label', {}, 'Who asked you to settle it?', element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(option), !local && option(me)),
+        Object.entries(claims).map(([effect, [, text]]) =>
+          element('label', { class: 'choice', key: effect },
+            element('input', {
+              type: 'radio', name: 'effect', value: effect, required: true, checked: state.before?.effect === effect,
+            }),
+            ` ${text}`))),
+      element('label', {}, 'How do you know?',
+        element('input', { name: 'why', value: state.before?.reason, required: true, maxlength: 1024, autocomplete: 'off' }),
+        element('span', { class: 'hint' }, 'One line, for the next person and for the record')),
+      element('label', {}, 'Who asked you to settle it?',
+        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(option),
+          !local && option(me)),
         element('span', { class: 'hint' }, 'Their own signature counts only if the role says so')),
       roles.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, roles.map(r => option(r.name)))),
       element('p', {}, element('button', { class: 'first' }, 'Read what you would sign')), element('p', { role: 'status' }, state.said));
@@ -121,7 +150,8 @@ export async function show(place, [nonce, handedOn], context) {
     const at = ms => new Date(ms).toISOString().replace('.000Z', 'Z');
     try {
       const payload = payloadOf({
-        version: 1, nonce, audience: session.audience, attempt: item.attempt, revision: item.revision, verdict: claims[effect][0], effect, role: form.get('role') ?? roles[0].name,
+        version: 1, nonce, audience: session.audience, attempt: item.attempt, revision: item.revision,
+        verdict: claims[effect][0], effect, role: form.get('role') ?? roles[0].name,
         requested_by: form.get('asked'), not_before: at(now), expires_at: at(now + validFor * 1000), reason: form.get('why').trim(),
       });
       state.draft = await draftOf({ payload: base64(payload), payloadType: resolutions.type, signatures: [] }, nonce);
@@ -136,7 +166,8 @@ export async function show(place, [nonce, handedOn], context) {
 
   // missingFor counts the signatures that a resolution still needs.
   function missingFor(draft) {
-    const role = roleOf(draft), counted = signersOf(draft.envelope, policy).filter(p => role?.requester_counts || p !== draft.said.requested_by);
+    const role = roleOf(draft);
+    const counted = signersOf(draft.envelope, policy).filter(p => role?.requester_counts || p !== draft.said.requested_by);
     return Math.max(0, (role?.quorum ?? 1) - counted.length);
   }
 
@@ -145,15 +176,31 @@ export async function show(place, [nonce, handedOn], context) {
     const field = (name, value, wide) => element('div', { class: wide && 'all' }, element('dt', {}, name), element('dd', {}, value));
     return element('article', { class: 'order', key: 'order' },
       element('header', {}, element('small', {}, 'What you sign'), claims[said.effect][1]),
-      element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'), element('blockquote', {}, `“${said.reason}”`)),
-      element('div', {}, element('h3', { class: said.effect === 'none' && 'lost' }, said.effect === 'none' ? 'If this is wrong, it could be done twice' : 'The order can’t run again'),
+      element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'),
+        element('blockquote', {}, `“${said.reason}”`)),
+      element('div', {},
+        element('h3', { class: said.effect === 'none' && 'lost' },
+          said.effect === 'none' ? 'If this is wrong, it could be done twice' : 'The order can’t run again'),
         element('p', { class: 'ink' }, plain(claimWords(said).follows)),
-        said.effect !== 'none' && element('p', {}, 'writ then stops holding back other orders for this target. A late request of this job could still act on whatever has the target’s number by then.')),
+        said.effect !== 'none' &&
+          element('p', {},
+            'writ then stops holding back other orders for this target. ' +
+              'A late request of this job could still act on whatever has the target’s number by then.')),
       element('div', {}, element('dl', { class: 'fields' },
-        field('Order', [element('code', {}, said.nonce)], true), field('Attempt', said.attempt), field('After event', said.revision), field('Signed as', said.role), field('Requested by', said.requested_by),
-        field('Valid from', utcText(said.not_before)), field('Valid until', utcText(said.expires_at)), field('For', element('code', {}, said.audience), true), field('SHA-256', element('code', {}, digest), true))),
-      element('ul', { class: 'seals', 'aria-label': 'Signatures' }, signers.map(name => element('li', { key: name }, element('b', {}, name), element('small', {}, 'Has signed'))),
-        missing > 0 && element('li', { class: 'open', key: 'open' }, element('b', {}, signers.includes(me) ? 'Another person' : 'You'), element('small', {}, missing === 1 ? 'The last signature it needs' : `${missing} signatures are missing`))));
+        field('Order', [element('code', {}, said.nonce)], true),
+        field('Attempt', said.attempt),
+        field('After event', said.revision),
+        field('Signed as', said.role),
+        field('Requested by', said.requested_by),
+        field('Valid from', utcText(said.not_before)),
+        field('Valid until', utcText(said.expires_at)),
+        field('For', element('code', {}, said.audience), true),
+        field('SHA-256', element('code', {}, digest), true))),
+      element('ul', { class: 'seals', 'aria-label': 'Signatures' },
+        signers.map(name => element('li', { key: name }, element('b', {}, name), element('small', {}, 'Has signed'))),
+        missing > 0 &&
+          element('li', { class: 'open', key: 'open' }, element('b', {}, signers.includes(me) ? 'Another person' : 'You'),
+            element('small', {}, missing === 1 ? 'The last signature it needs' : `${missing} signatures are missing`))));
   }
 
   // isStale reports whether something has happened to the operation since. The service only sends resolutions that still fit.
@@ -168,9 +215,15 @@ export async function show(place, [nonce, handedOn], context) {
     const { keys, lacks } = passkeysOf(policy, able);
     const why = stale ? 'This no longer counts: the operation, the policy or a key has changed. Look again, and sign what you see.'
       : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.` : lacks;
-    const button = (text, onclick, first) => element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
+    const button = (text, onclick, first) =>
+      element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
     return element('section', { class: 'act decide', key: 'decide' },
-      element('header', {}, element('h2', {}, missing === 0 ? 'Enough people have signed' : signers.includes(me) ? 'You have signed' : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'), element('p', {}, 'Expires ', time(said.expires_at))),
+      element('header', {},
+        element('h2', {},
+          missing === 0 ? 'Enough people have signed'
+            : signers.includes(me) ? 'You have signed'
+            : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'),
+        element('p', {}, 'Expires ', time(said.expires_at))),
       why && element('p', { key: 'why' }, why),
       !stale && missing === 0 && button('Settle it now', handIn, true),
       !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),
@@ -226,27 +279,41 @@ export async function show(place, [nonce, handedOn], context) {
 function presenceText({ vmid, name, identity }, before) {
   const was = before.smbios_uuid || before.writ_id, now = name || 'A guest';
   if (!identity || !was) return `${now} has the number ${vmid} now.`;
-  return identity.toLowerCase() === was.toLowerCase() ? `${now} is still there, and is the same guest.` : `${now} has the number ${vmid} now, with another identity.`;
+  return identity.toLowerCase() === was.toLowerCase() ? `${now} is still there, and is the same guest.`
+    : `${now} has the number ${vmid} now, with another identity.`;
 }
 
 // checksOf lists what people look at in Proxmox VE: a question, what it is about, and the page that answers it.
 function checksOf({ class: cls, target, upid }, { node, at, observed }) {
-  const { guest, volume } = target, gone = ['guest-destroy', 'restore-overwrite'].includes(cls), disks = gone && observed.volumes || [];
+  const { guest, volume } = target, gone = ['guest-destroy', 'restore-overwrite'].includes(cls), disks = (gone && observed.volumes) || [];
   const storageOf = id => `storage/${node}/${id.split(':')[0]}`;
   return [
-    guest && [{ 'guest-destroy': 'Is the guest still there?', 'restore-overwrite': 'Is it still the old guest?' }[cls] ?? 'How is the guest now?',
+    guest && [{ 'guest-destroy': 'Is the guest still there?', 'restore-overwrite': 'Is it still the old guest?' }[cls] ??
+      'How is the guest now?',
       [`Number ${guest.vmid} on ${node}`, observed.name && named(`, named ${observed.name}`, observed)], `${guest.type}/${guest.vmid}`],
-    disks.length > 0 && [disks.length === 1 ? 'Is its disk still there?' : 'Are its disks still there?', element('code', {}, disks.join(', ')), storageOf(disks[0])],
-    !guest && ['Is it still there?', element('code', {}, volume ?? targetText({ class: cls, target })), volume ? storageOf(volume) : `node/${node}`],
-    upid ? ['Has the task ended?', 'Read its log', `node/${node}:=tasks`] : ['Did Proxmox VE start a task?', [`Tasks of ${node} since `, time(at, 'within')], `node/${node}:=tasks`],
+    disks.length > 0 && [
+      disks.length === 1 ? 'Is its disk still there?' : 'Are its disks still there?',
+      element('code', {}, disks.join(', ')),
+      storageOf(disks[0]),
+    ],
+    !guest && [
+      'Is it still there?',
+      element('code', {}, volume ?? targetText({ class: cls, target })),
+      volume ? storageOf(volume) : `node/${node}`,
+    ],
+    upid ? ['Has the task ended?', 'Read its log', `node/${node}:=tasks`]
+      : ['Did Proxmox VE start a task?', [`Tasks of ${node} since `, time(at, 'within')], `node/${node}:=tasks`],
   ].filter(Boolean);
 }
 
 // envelopeOf reads the resolution in a link.
 function envelopeOf(text) {
   try {
-    const { payload, payloadType, signatures } = JSON.parse(new TextDecoder().decode(fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'))));
-    if (payloadType !== resolutions.type || !signatures.every(s => typeof s.keyid === 'string' && typeof s.sig === 'string')) throw new Error();
+    const bytes = fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'));
+    const { payload, payloadType, signatures } = JSON.parse(new TextDecoder().decode(bytes));
+    if (payloadType !== resolutions.type || !signatures.every(s => typeof s.keyid === 'string' && typeof s.sig === 'string')) {
+      throw new Error();
+    }
     return { payload, payloadType, signatures: signatures.map(({ keyid, sig }) => ({ keyid, sig })) };
   } catch {
     throw Object.assign(new Error('The link is damaged. Ask for the whole link again.'), { status: 400 });
@@ -256,9 +323,12 @@ function envelopeOf(text) {
 // draftOf reads a resolution from the exact bytes that are signed.
 async function draftOf(envelope, nonce) {
   const payload = fromBase64(envelope.payload), said = readResolution(payload);
-  if (said.nonce !== nonce) throw Object.assign(new Error('The resolution is about another operation than the link says.'), { status: 400 });
+  if (said.nonce !== nonce) {
+    throw Object.assign(new Error('The resolution is about another operation than the link says.'), { status: 400 });
+  }
   return { envelope, said, digest: hex(await sha256(payload)) };
 }
 
 // signersOf names the people whose keys have signed, as the signatures claim.
-const signersOf = ({ signatures }, policy) => [...new Set(signatures.map(s => policy.keys.find(k => k.fingerprint === s.keyid)?.person ?? 'a person without a known key'))];
+const signersOf = ({ signatures }, policy) =>
+  [...new Set(signatures.map(s => policy.keys.find(k => k.fingerprint === s.keyid)?.person ?? 'a person without a known key'))];

@@ -14,7 +14,9 @@ export async function show(place, [secret, next], context) {
     return;
   }
   const button = element('button', { class: 'first', type: 'button', onclick: signIn }, 'Sign in');
-  renew(place, page('Sign in?', 'This link works once, and signs in this browser.', 'If the link has expired', element('p', { class: 'acts' }, button)));
+  renew(place,
+    page('Sign in?', 'This link works once, and signs in this browser.', 'If the link has expired',
+      element('p', { class: 'acts' }, button)));
 
   async function signIn() {
     button.disabled = true;
@@ -59,7 +61,9 @@ export function signInText(context, problem) {
       const { challenge } = await context.get('/v1/session/challenge');
       await context.post('/v1/session/passkey', await proveWithPasskey(challenge, context.signal));
     } catch (err) {
-      renew(said, err.name === 'NotAllowedError' ? 'You aren’t signed in: it was cancelled, took too long, or this device has no passkey for this page.' : textOf(err));
+      renew(said, err.name === 'NotAllowedError'
+        ? 'You aren’t signed in: it was cancelled, took too long, or this device has no passkey for this page.'
+        : textOf(err));
       button.disabled = false;
       return;
     }
@@ -72,9 +76,12 @@ const page = (title, lead, otherwise, act) => [
   element('div', { class: 'column' },
     element('header', { class: 'head' }, element('h1', {}, title), element('p', { class: 'lead' }, lead)),
     act,
-    element('section', {}, element('h2', {}, otherwise), element('p', {}, 'Ask the people who run writ for a link. They make it where the service runs:'),
+    element('section', {}, element('h2', {}, otherwise),
+      element('p', {}, 'Ask the people who run writ for a link. They make it where the service runs:'),
       element('p', { class: 'after' }, element('code', { class: 'command' }, 'writ token create YOU --web')))),
   element('aside', {}, element('section', { class: 'note look' }, icon('key'),
     element('div', {}, element('h2', {}, 'Use your passkey only here'),
-      element('p', {}, 'Signing in on this page approves nothing. But the same passkey approves orders, so if another page asks for it, close that page.')))),
+      element('p', {},
+        'Signing in on this page approves nothing. ' +
+          'But the same passkey approves orders, so if another page asks for it, close that page.')))),
 ];

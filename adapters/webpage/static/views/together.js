@@ -63,16 +63,22 @@ export async function show(place, [list], context) {
     for (const [i, entry] of open.entries()) {
       Object.assign(state, { busy: `Declining: ${i + 1} of ${open.length}…`, said: '', signature: undefined });
       if (!context.signal.aborted) draw();
-      await post(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; }, problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
+      await post(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
+        problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
     }
     if (context.signal.aborted) return;
-    Object.assign(state, { busy: '', said: failed.length > 0 ? `Not declined: ${failed.join(' ')}` : `You declined ${countText(open.length, 'request', 'requests').toLowerCase()}.` });
+    Object.assign(state, {
+      busy: '',
+      said: failed.length > 0 ? `Not declined: ${failed.join(' ')}`
+        : `You declined ${countText(open.length, 'request', 'requests').toLowerCase()}.`,
+    });
     draw();
   }
 
   function draw() {
     const open = undecided();
-    const title = open.length === 0 ? 'Nothing is left to sign here' : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
+    const title = open.length === 0 ? 'Nothing is left to sign here'
+      : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
     const pruned = open.flatMap(({ request }) => pruneWarnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const refused = all.find(({ order }) => order.refused);
@@ -81,16 +87,22 @@ export async function show(place, [list], context) {
     context.title(title);
     renew(place,
       element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, final.length > 0 && noUndoBand(final.length === open.length ? ', no undo' : ` for ${listText([...new Set(final)])}`),
+        element('header', { class: 'head' },
+          final.length > 0 && noUndoBand(final.length === open.length ? ', no undo' : ` for ${listText([...new Set(final)])}`),
           element('h1', {}, title),
-          element('p', { class: 'lead' }, open.length > 0 ? `One signature approves exactly these, and nothing else. ${open.length > 2 ? 'Open each to read its whole order.' : ''}` : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
-          [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))].map(asked => element('p', { key: asked }, asked))),
+          element('p', { class: 'lead' },
+            open.length > 0
+              ? `One signature approves exactly these, and nothing else. ${open.length > 2 ? 'Open each to read its whole order.' : ''}`
+              : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
+          [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))]
+            .map(asked => element('p', { key: asked }, asked))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
-          element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
+          element('div', {}, element('h2', {}, 'Don’t sign this'),
+            element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
           element('div', {}, [...new Set(warned.map(w => w.warning.title))].map(title => [
             element('h2', { key: title }, title),
-            element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '')))}.`),
+            element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(warnedTarget))}.`),
           ]))),
         pruned.length > 0 && element('section', { class: 'note look', key: 'pruned' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
@@ -101,24 +113,37 @@ export async function show(place, [list], context) {
 
   function frameOf({ request, order }, folded) {
     return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded, showLosses: true }),
-      Date.parse(request.runs_at) > Date.now() && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
-      request.plan.unknown.filter(gap => !isAboutBackups(gap)).map(({ what, why }, i) => element('p', { key: `gap ${i}` }, `Not seen: ${what}: ${fullStop(why)}`)),
-      [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)].map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
+      Date.parse(request.runs_at) > Date.now() &&
+        element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
+      request.plan.unknown.filter(gap => !isAboutBackups(gap))
+        .map(({ what, why }, i) => element('p', { key: `gap ${i}` }, `Not seen: ${what}: ${fullStop(why)}`)),
+      [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)]
+        .map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
   }
 
   function decide(open, refused) {
     const each = open.map(({ request, order }) => standing(request, order, policy, session));
     const stops = refused ? { why: 'These can’t be signed.' } : each.find(s => s.why);
     // A passkey must count for all of them.
-    const passkeys = stops ? [] : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
-    const yes = !stops && element('button', { class: open.some(({ order }) => hasNoUndo(order)) ? 'first harm' : 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(open, passkeys) },
-      state.busy || (state.signature ? 'Send the signature again' : `Approve all ${open.length}`));
-    const declines = open.every(({ request, order }) => mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
+    const passkeys = stops ? []
+      : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
+    const yes = !stops &&
+      element('button', {
+        class: open.some(({ order }) => hasNoUndo(order)) ? 'first harm' : 'first',
+        type: 'button',
+        key: 'sign',
+        disabled: Boolean(state.busy),
+        onclick: () => approve(open, passkeys),
+      },
+        state.busy || (state.signature ? 'Send the signature again' : `Approve all ${open.length}`));
+    const declines = open.every(({ request, order }) =>
+      mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
     return element('section', { class: 'act decide', key: 'decide' },
-      element('header', {}, element('h2', {}, stops ? 'Approval' : 'They need your approval'), element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
+      element('header', {}, element('h2', {}, stops ? 'Approval' : 'They need your approval'),
+        element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
       stops && element('p', { key: 'why' }, stops.why),
       declines ? answers(yes, { label: `Decline all ${open.length}`, busy: state.busy }) : yes,
-      element('small', { role: 'status', key: 'said' }, state.said || !stops && 'Read the frames: your device won’t repeat them.'));
+      element('small', { role: 'status', key: 'said' }, state.said || (!stops && 'Read the frames: your device won’t repeat them.')));
   }
 
   async function approve(open, passkeys) {
@@ -145,10 +170,14 @@ export async function show(place, [list], context) {
       const rejected = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
       if (rejected) state.signature = undefined;
       state.said = `${fullStop(problem.message)}${state.signature ? ' Sending it again is safe.' : ''}`;
-      if (rejected) for (const entry of open) entry.request = await get(pathOf(entry.request.nonce)).catch(() => entry.request); // one may have ended
+      if (rejected) { // one may have ended
+        for (const entry of open) entry.request = await get(pathOf(entry.request.nonce)).catch(() => entry.request);
+      }
       if (context.signal.aborted) return;
     }
     state.busy = '';
     draw();
   }
 }
+
+const warnedTarget = ({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '');

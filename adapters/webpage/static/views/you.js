@@ -65,25 +65,44 @@ export async function show(place, _params, context) {
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, headline),
-          element('p', { class: 'lead' }, state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.' : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
+          element('p', { class: 'lead' },
+            state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.'
+              : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
         state.made && made(keys.length > 0), passkeys(keys)),
       element('aside', {},
         element('section', {}, element('h2', {}, local ? 'Local access' : session.name), factList([
-          ['Signed in', local ? 'Not needed: this service has no tokens' : session.until ? ['Until ', time(session.until, 'within')] : 'Yes'], ['Roles', listText(roles)],
+          [
+            'Signed in',
+            local ? 'Not needed: this service has no tokens'
+              : session.until ? ['Until ', time(session.until, 'within')] : 'Yes',
+          ],
+          ['Roles', listText(roles)],
         ])),
-        element('section', {}, element('h2', {}, 'What you can do'), element('ul', { class: 'plain' }, Object.keys(can).filter(s => session.scopes.includes(s)).map(s => element('li', {}, can[s])))),
-        policy && element('section', {}, element('h2', {}, 'Everyone'), element('p', {}, element('a', { href: '#/people' }, 'People and their keys'))),
-        session.by === 'sign-in' && element('section', { class: 'act' }, element('button', { type: 'button', onclick: signOut }, 'Sign out'))));
+        element('section', {}, element('h2', {}, 'What you can do'),
+          element('ul', { class: 'plain' },
+            Object.keys(can).filter(s => session.scopes.includes(s)).map(s => element('li', {}, can[s])))),
+        policy && element('section', {}, element('h2', {}, 'Everyone'),
+          element('p', {}, element('a', { href: '#/people' }, 'People and their keys'))),
+        session.by === 'sign-in' &&
+          element('section', { class: 'act' }, element('button', { type: 'button', onclick: signOut }, 'Sign out'))));
   }
 
   function passkeys(keys) {
     const lacks = whyNoPasskeys(), has = Boolean(state.made) || keys.some(k => k.format === 'webauthn');
     return element('section', { key: 'passkeys' }, element('h2', {}, 'Your keys'),
       keys.length > 0 && element('ul', { class: 'list' }, keys.map(keyRow)),
-      lacks ? element('p', { key: 'lacks', class: 'after' }, lacks) : element('form', { key: 'make', class: 'after', onsubmit: event => { event.preventDefault(); make(); } },
-        local && element('label', {}, 'Your name, as the policy has it', element('input', { name: 'person', autocomplete: 'off', maxlength: 64, required: true, oninput: event => { state.person = event.target.value.trim(); draw(); } })),
-        element('p', {}, element('button', { class: !has && 'first', disabled: state.busy || !isName(state.person) }, has ? 'Make another passkey' : 'Make a passkey')),
-        element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: orders that destroy`, '”, and asks twice: to make it, and to try it. If you ever see these words on another site, cancel.')),
+      lacks ? element('p', { key: 'lacks', class: 'after' }, lacks)
+        : element('form', { key: 'make', class: 'after', onsubmit: event => { event.preventDefault(); make(); } },
+          local && element('label', {}, 'Your name, as the policy has it',
+            element('input', { name: 'person', autocomplete: 'off', maxlength: 64, required: true, oninput: event => {
+              state.person = event.target.value.trim();
+              draw();
+            } })),
+          element('p', {},
+            element('button', { class: !has && 'first', disabled: state.busy || !isName(state.person) },
+              has ? 'Make another passkey' : 'Make a passkey')),
+          element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: orders that destroy`,
+            '”, and asks twice: to make it, and to try it. If you ever see these words on another site, cancel.')),
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said));
   }
 
@@ -91,12 +110,15 @@ export async function show(place, _params, context) {
     const { person, key, credential, origin, number } = state.made;
     const entry = `{key: "${key} ${person} credential:${credential}", format: webauthn, origins: ["${origin}"]}`;
     return element('section', { class: 'tell', key: 'made' },
-      element('h2', {}, 'Read this number to the people who maintain the policy'), element('p', { class: 'under' }, 'Face to face or on the phone, not in a chat'),
+      element('h2', {}, 'Read this number to the people who maintain the policy'),
+      element('p', { class: 'under' }, 'Face to face or on the phone, not in a chat'),
       element('p', { class: 'number' }, number.replace('-', ' ')),
-      element('p', {}, 'They run one command where writ runs:'), element('p', { class: 'after' }, element('code', { class: 'command' }, `writ passkey confirm ${person} ${number}`)),
+      element('p', {}, 'They run one command where writ runs:'),
+      element('p', { class: 'after' }, element('code', { class: 'command' }, `writ passkey confirm ${person} ${number}`)),
       element('details', {}, element('summary', {}, 'Or they add a line to policy.yaml'),
         element('p', {}, hasKeys ? `Among the keys of ${person}:` : 'Below people:'),
-        element('p', { class: 'after' }, element('code', { class: 'command', id: 'line' }, hasKeys ? `- ${entry}` : `${person}: {keys: [${entry}]}`))));
+        element('p', { class: 'after' },
+          element('code', { class: 'command', id: 'line' }, hasKeys ? `- ${entry}` : `${person}: {keys: [${entry}]}`))));
   }
 
   async function make() {
@@ -131,8 +153,10 @@ export async function show(place, _params, context) {
 function keyRow(k) {
   const passkey = k.format === 'webauthn', here = passkey && k.origins?.includes(location.origin);
   return element('li', { class: k.counts ? 'safe' : 'quiet', key: k.fingerprint }, icon('key', 'mark'),
-    element('div', {}, element('b', { class: 'what' }, passkey ? 'Passkey' : 'Key for the terminal'), element('p', {}, element('code', {}, k.fingerprint))),
-    element('div', { class: 'end' }, element('span', { class: 'state' }, k.counts ? 'Can sign' : 'Doesn’t count'), passkey && !here && element('small', {}, `On ${listText(k.origins ?? [])}`)));
+    element('div', {}, element('b', { class: 'what' }, passkey ? 'Passkey' : 'Key for the terminal'),
+      element('p', {}, element('code', {}, k.fingerprint))),
+    element('div', { class: 'end' }, element('span', { class: 'state' }, k.counts ? 'Can sign' : 'Doesn’t count'),
+      passkey && !here && element('small', {}, `On ${listText(k.origins ?? [])}`)));
 }
 
 // remembered is the new passkey of this browser.
