@@ -131,7 +131,7 @@ export async function show(place, _params, context) {
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
       element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
-        offersNow && g.since && !isLeaving(g) && !g.at_once &&
+        offersNow && waitsForItsDay(g) &&
           element('button', {
             type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
             onclick: () => destroyNow(g),
@@ -157,3 +157,5 @@ function dayOf(g) {
     g.no_backup && noBackup(), g.wait.state === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
   ];
 }
+
+const waitsForItsDay = g => g.since && !isLeaving(g) && !g.at_once;
