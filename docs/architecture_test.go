@@ -11,7 +11,7 @@ var rowForm = regexp.MustCompile("(?m)^\\| .* \\| `([\\w./]+)` \\| (.*) \\|$")
 
 func TestWhereToLook(t *testing.T) {
 	_, table, _ := strings.Cut(readText(t, "architecture.md"), "### Where to look\n")
-	table, _, _ = strings.Cut(table, "\n### ")
+	table, _, _ = strings.Cut(table, "\n#")
 	rows := rowForm.FindAllStringSubmatch(table, -1)
 	if len(rows) == 0 {
 		t.Fatal("architecture.md has no table under Where to look")

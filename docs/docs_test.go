@@ -31,15 +31,8 @@ const made = ".ci/tools"
 
 func TestDocsNameExistingFilesAndTests(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	pages, err := filepath.Glob("*.md")
-	if err != nil || len(pages) < 9 {
-		t.Fatalf("got %d pages (error %v), want all of them", len(pages), err)
-	}
-	runbooks, err := filepath.Glob("runbooks/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range slices.Concat(pages, runbooks, []string{"../README.md", "../CONTRIBUTING.md"}) {
+	others := []string{"../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md"}
+	for _, page := range slices.Concat(manualPages(t), pagesIn(t, "runbooks"), others) {
 		data, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -89,11 +82,7 @@ func TestPagesAreLinkedFromReadme(t *testing.T) {
 			}
 		}
 	}
-	pages, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
+	for _, page := range manualPages(t) {
 		if !reached[filepath.Join("docs", page)] {
 			t.Errorf("no page leads to %s: link it from docs/README.md", page)
 		}

@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -9,11 +8,7 @@ import (
 func TestIndexListsEveryPageOnce(t *testing.T) {
 	index := readText(t, "README.md")
 	_, tables, _ := strings.Cut(index, "\n## ") // the introduction may link to pages, too
-	pages, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range pages {
+	for _, page := range manualPages(t) {
 		if n := strings.Count(tables, "]("+page+")"); n != 1 && page != "README.md" {
 			t.Errorf("docs/README.md lists %s %d times, want once", page, n)
 		}
@@ -40,7 +35,7 @@ func TestGuidesQuoteMessages(t *testing.T) {
 			"is stuck in the recycle bin", "stays protected after a lost request", "destroyed without approval", "Look at:",
 		},
 	} {
-		text := readText(t, page)
+		text := readText(t, "guides/"+page)
 		for _, message := range messages {
 			if quoted, printed := strings.Contains(text, message), strings.Contains(source, message); !quoted || !printed {
 				t.Errorf("%q: quoted in %s: %t, in the source: %t; want both", message, page, quoted, printed)

@@ -33,6 +33,7 @@ contents:
   - {dst: /etc/writ/credentials, type: dir, file_info: {mode: 0700}}
   - {src: "source/docs/*.md", dst: /usr/share/doc/writ/docs/, file_info: {mode: 0644}}
   - {src: "source/docs/examples", dst: /usr/share/doc/writ/docs/examples, type: tree}
+  - {src: "source/docs/guides", dst: /usr/share/doc/writ/docs/guides, type: tree}
   - {src: "source/docs/monitoring", dst: /usr/share/doc/writ/docs/monitoring, type: tree}
   - {src: "source/docs/runbooks", dst: /usr/share/doc/writ/docs/runbooks, type: tree}
   - {src: "source/docs/pictures", dst: /usr/share/doc/writ/docs/pictures, type: tree}

@@ -16,10 +16,10 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// guideCommands returns the commands that docs/auditors.md prints, in order.
+// guideCommands returns the commands that docs/guides/auditors.md prints, in order.
 func guideCommands(t *testing.T) (lines []string) {
 	t.Helper()
-	page := read(t, filepath.Join(repository, "docs", "auditors.md"))
+	page := read(t, filepath.Join(repository, "docs", "guides", "auditors.md"))
 	for _, block := range regexp.MustCompile("(?s)```(\\w*)\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
 		if block[1] == "" { // the others show output
 			lines = append(lines, strings.Split(strings.ReplaceAll(block[2], "\\\n", ""), "\n")...)

@@ -1,0 +1,56 @@
+package docs_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// releasedLinks are the pages and headings that released messages, help texts, templates, units and alerts name.
+// Installations keep those texts, so never remove an entry.
+var releasedLinks = []string{
+	"agents.md",
+	"audit.md",
+	"classes.md",
+	"configuration.md",
+	"containers.md#upgrading-the-database",
+	"examples/compose-secrets.sh",
+	"incidents.md#alarms",
+	"incidents.md#an-old-copy-of-the-ledger",
+	"installing.md#another-disk",
+	"installing.md#in-an-lxc-container",
+	"operations.md#alarms",
+	"operations.md#an-old-copy-of-the-ledger",
+	"policy.md",
+	"security.md",
+	"upgrade.md#going-back",
+	"runbooks/WritAppendsUncertain.md",
+	"runbooks/WritBypassed.md",
+	"runbooks/WritDown.md",
+	"runbooks/WritHostUnreachable.md",
+	"runbooks/WritLateTask.md",
+	"runbooks/WritLaunchingStopped.md",
+	"runbooks/WritLedgerDiskFilling.md",
+	"runbooks/WritNotReady.md",
+	"runbooks/WritNoticesGivenUp.md",
+	"runbooks/WritNoticesNotDelivered.md",
+	"runbooks/WritOpUnreadable.md",
+	"runbooks/WritOpWaitsForPerson.md",
+	"runbooks/WritOtherCopy.md",
+	"runbooks/WritQueueNearlyFull.md",
+	"runbooks/WritUserConfigFilling.md",
+	"runbooks/WritViewBehind.md",
+}
+
+func TestReleasedLinksStillWork(t *testing.T) {
+	for _, link := range releasedLinks {
+		page, anchor, hasAnchor := strings.Cut(link, "#")
+		if _, err := os.Stat(page); err != nil {
+			t.Errorf("a released version names docs/%s: %v", page, err)
+			continue
+		}
+		if hasAnchor && !hasHeading(t, page, anchor) {
+			t.Errorf("a released version names the heading #%s of docs/%s, which is gone", anchor, page)
+		}
+	}
+}
