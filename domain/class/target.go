@@ -42,7 +42,11 @@ func (k Kind) IsGuest() bool { return k == VM || k == Container }
 
 // IsPool reports whether it is a pool on the disks of a node.
 func (k Kind) IsPool() bool {
-	return k == ZFSPool || k == VolumeGroup || k == ThinPool || k == Directory
+	switch k { //nolint:exhaustive // the others are no pools
+	case ZFSPool, VolumeGroup, ThinPool, Directory:
+		return true
+	}
+	return false
 }
 
 // A Subject is what an op acts on besides a guest, or instead of one. Names of subjects are reused, so

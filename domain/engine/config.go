@@ -71,7 +71,7 @@ type Config struct {
 // complete validates the configuration and sets defaults.
 func (c Config) complete() (Config, error) {
 	switch {
-	case c.Store == nil || c.Policies == nil || c.Host == nil || c.Clock == nil || c.Draw == nil || c.Log == nil:
+	case c.Store == nil, c.Policies == nil, c.Host == nil, c.Clock == nil, c.Draw == nil, c.Log == nil:
 		return c, errors.New("engine: store, policies, host, clock, draw and log are required")
 	case c.Queue < 0 || c.Parallel < 0:
 		return c, fmt.Errorf("engine: queue %d and parallel %d must not be negative", c.Queue, c.Parallel)

@@ -51,7 +51,9 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{targets: newTargetLocks(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
-	e.keeping, e.owners, e.wipes = make(map[int]int), make(map[string]int), make(map[op.Nonce]bool)
+	e.keeping = make(map[int]int)
+	e.owners = make(map[string]int)
+	e.wipes = make(map[op.Nonce]bool)
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
 	e.detector = leader.NewDetector(e.running, leader.DetectorConfig{
@@ -150,7 +152,8 @@ func (e *Engine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 		}
 		select {
 		case <-l.done:
-			if o := l.answer.Outcome; o != job.Indeterminate && o != job.InFlight || e.running.Err() != nil {
+			ended := l.answer.Outcome != job.Indeterminate && l.answer.Outcome != job.InFlight
+			if ended || e.running.Err() != nil {
 				return l.answer
 			}
 			// Read it again: another writer may have ended it.

@@ -38,11 +38,13 @@ func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job
 
 // readStreams fills in what follows from the stream of an op's guest and, for a volume, from its own.
 func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner bin.Guest, r *job.GuestRecordRead) (err error) {
-	doc, own, streams := c.Document, owner, []bin.Guest{owner}
+	doc, own := c.Document, owner
+	streams := []bin.Guest{owner}
 	waits := doc.SetAside != ""
 	if waits {
 		stay, err := bin.LoadStay(ctx, e.cfg.Store, doc.SetAside)
-		if r.Record = stay.SetAside; err != nil || r.Record == nil {
+		r.Record = stay.SetAside
+		if err != nil || r.Record == nil {
 			return err // the gate refuses a guest that was never put into the recycle bin
 		}
 	} else if waits, err = e.cfg.Waits(ctx, doc.Nonce); err != nil {
@@ -53,7 +55,8 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		if own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
 			return err
 		}
-		if streams = append(streams, own); waits || owner.State != bin.StateNone || own.State != bin.StateNone {
+		streams = append(streams, own)
+		if waits || owner.State != bin.StateNone || own.State != bin.StateNone {
 			if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
 				return err
 			}
@@ -203,7 +206,8 @@ func (e *Engine) ownerOf(volume string) int {
 func (e *Engine) countKeeping(vmid, n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.keeping[vmid] += n; e.keeping[vmid] == 0 {
+	e.keeping[vmid] += n
+	if e.keeping[vmid] == 0 {
 		delete(e.keeping, vmid)
 	}
 }

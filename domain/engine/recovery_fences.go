@@ -106,7 +106,10 @@ func (r *recovery) protectedBy(o op.Op, f host.Fence) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, other := range r.fences {
-		if n != o.Nonce && other.target == o.Started.Target.Key() && other.protection != nil && other.protection.After == f.Digest {
+		if n == o.Nonce || other.target != o.Started.Target.Key() {
+			continue
+		}
+		if other.protection != nil && other.protection.After == f.Digest {
 			return other.opID
 		}
 	}

@@ -42,7 +42,8 @@ func (r *recovery) hold(n op.Nonce) {
 func (r *recovery) release(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.holds[n]--; r.holds[n] <= 0 {
+	r.holds[n]--
+	if r.holds[n] <= 0 {
 		delete(r.holds, n)
 		delete(r.progress, n)
 	}
@@ -53,13 +54,16 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	now := r.cfg.Clock.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	parked, backsOff := r.parked[n]
-	backsOff = backsOff && now.Before(parked.retryAt) || now.Before(r.fences[n].retryAt)
-	if !first && (r.holds[n] > 0 || r.preempting[n] > 0 || backsOff) {
+	parked, isParked := r.parked[n]
+	parkedBacksOff := isParked && now.Before(parked.retryAt)
+	backsOff := parkedBacksOff || now.Before(r.fences[n].retryAt)
+	busy := r.holds[n] > 0 || r.preempting[n] > 0
+	if !first && (busy || backsOff) {
 		return false
 	}
 	// Before the op is read, so that people can't settle it between the reading and the first append.
-	if r.holds[n]++; r.holds[n] == 1 {
+	r.holds[n]++
+	if r.holds[n] == 1 {
 		r.progress[n] = "its record is being read"
 	}
 	return true
@@ -111,7 +115,8 @@ func (r *recovery) beginPreempt(n op.Nonce) {
 func (r *recovery) endPreempt(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.preempting[n]--; r.preempting[n] <= 0 {
+	r.preempting[n]--
+	if r.preempting[n] <= 0 {
 		delete(r.preempting, n)
 	}
 }
@@ -129,7 +134,8 @@ func (r *recovery) makePreemptible(j *recoveryJob, n op.Nonce) (over func()) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		j.preempt()
-		if r.preemptible[n] = slices.DeleteFunc(r.preemptible[n], func(o *recoveryJob) bool { return o == j }); len(r.preemptible[n]) == 0 {
+		r.preemptible[n] = slices.DeleteFunc(r.preemptible[n], func(o *recoveryJob) bool { return o == j })
+		if len(r.preemptible[n]) == 0 {
 			delete(r.preemptible, n)
 		}
 	}

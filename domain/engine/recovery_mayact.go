@@ -53,7 +53,11 @@ func (r *recovery) fenceBeforeSettling(ctx context.Context, h op.Header, o *op.O
 func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fenced, awaitListing bool) (why string, active bool) {
 	s := r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
 	pause := r.cfg.Timing.HostRetry
-	for try := 1; awaitListing && f.Err == nil && f.Fence.Confirmed && s.Err == nil && len(s.Search.UPIDs) == 0 && try < r.cfg.Timing.FindTries; try++ {
+	awaitListing = awaitListing && f.Err == nil && f.Fence.Confirmed
+	for try := 1; awaitListing && try < r.cfg.Timing.FindTries; try++ {
+		if s.Err != nil || len(s.Search.UPIDs) > 0 {
+			break
+		}
 		if err := r.cfg.Clock.Wait(ctx, pause); err != nil {
 			return "the host had no time to list a task: " + journal.FitText(err.Error()), false
 		}

@@ -59,7 +59,8 @@ func unneededFrom(o *op.Op) (time.Time, bool) {
 // launchIsOver reports whether the launcher of the newest attempt will not send its request any more:
 // there is a task, or the launcher itself has recorded that the host refused.
 func launchIsOver(o *op.Op) bool {
-	return o.Running != nil || o.Failed != nil && o.Failed.Kind == op.KindRejected
+	rejected := o.Failed != nil && o.Failed.Kind == op.KindRejected
+	return o.Running != nil || rejected
 }
 
 func later(a, b time.Time) time.Time {

@@ -151,7 +151,8 @@ func (l *targetLocks) Block(key, blocker, why string) {
 func (l *targetLocks) Unblock(key, blocker string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.blocked[key], blocker); len(l.blocked[key]) == 0 {
+	delete(l.blocked[key], blocker)
+	if len(l.blocked[key]) == 0 {
 		delete(l.blocked, key)
 	}
 }

@@ -162,7 +162,8 @@ func (c *copier) appendFrom(ctx context.Context, from Cursor) error {
 			continue
 		}
 		more := len(e.Data) + len(e.Metadata)
-		if len(batch) > 0 && (batch[0].Stream != e.Stream || len(batch) == MaxAppendEvents || size+more > MaxEventBytes) {
+		full := len(batch) == MaxAppendEvents || size+more > MaxEventBytes
+		if len(batch) > 0 && (full || batch[0].Stream != e.Stream) {
 			if err := flush(); err != nil {
 				return err
 			}
@@ -234,7 +235,7 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 	defer stop()
 	at := Cursor{}
 	c.foreign = "" // the source may have this stream by now
-	events, streams, foreign := uint64(0), uint64(0), uint64(0)
+	var events, streams, foreign uint64
 	waiting, have := Recorded{}, false // the source's next event, not yet found in the target
 	for t, err := range c.target.ReadAll(ctx, Cursor{}, Filter{}) {
 		if err != nil {
@@ -265,7 +266,9 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 		}
 		c.tell(phase, events, waiting.Position)
 	}
-	c.report.Events, c.report.Streams, c.report.Foreign = events, streams, foreign
+	c.report.Events = events
+	c.report.Streams = streams
+	c.report.Foreign = foreign
 	return at, nil
 }
 
@@ -311,8 +314,11 @@ func (c *copier) mustBeForeign(ctx context.Context, t, want Recorded, have bool)
 
 // same ignores positions and times, which aren't copied.
 func same(a, b Recorded) bool {
-	return a.Stream == b.Stream && a.Revision == b.Revision && a.ID == b.ID && a.Type == b.Type &&
-		bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Metadata, b.Metadata)
+	samePlace := a.Stream == b.Stream && a.Revision == b.Revision
+	if !samePlace || a.ID != b.ID || a.Type != b.Type {
+		return false
+	}
+	return bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Metadata, b.Metadata)
 }
 
 // verify compares everything, checks every chain in the target, and checks that the source has no

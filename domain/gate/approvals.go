@@ -88,7 +88,8 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	n := r.count(t.requestedBy, sigs)
 	a := Approvals{Signatures: states(sigs, n.each), Needed: r.quorum}
 	people, offWeb := max(0, r.quorum-len(n.signers)), max(0, r.offWeb-len(n.offWeb))
-	if a.Enough = people == 0 && offWeb == 0; a.Enough {
+	a.Enough = people == 0 && offWeb == 0
+	if a.Enough {
 		return a
 	}
 	left, leftOffWeb := 0, 0

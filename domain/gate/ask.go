@@ -42,7 +42,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	undo := make(map[*role]time.Duration)
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
 		r := p.roles[name]
-		if named != "" && named != name || !r.allows(in.Class) {
+		anotherIsNamed := named != "" && named != name
+		if anotherIsNamed || !r.allows(in.Class) {
 			continue
 		}
 		if granted, why := r.grantsSigned(in, facts); granted == "" {

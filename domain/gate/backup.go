@@ -30,7 +30,8 @@ type BackupDemand struct {
 
 // AtLeast returns the stricter of two demands, member by member.
 func (d BackupDemand) AtLeast(o BackupDemand) BackupDemand {
-	return BackupDemand{backups[max(0, slices.Index(backups, d.Backup), slices.Index(backups, o.Backup))], d.ProtectBackup || o.ProtectBackup}
+	stricter := max(0, slices.Index(backups, d.Backup), slices.Index(backups, o.Backup))
+	return BackupDemand{backups[stricter], d.ProtectBackup || o.ProtectBackup}
 }
 
 // easier reports whether a demand is easier to meet than another. Verification counts for more, as writ can't do it itself.
@@ -105,7 +106,8 @@ func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, r
 
 // LacksBackup returns the backup that a guest in the recycle bin still needs before it may be destroyed, by the facts.
 func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) BackupDemand {
-	if p == nil || p.roles[doc.Role] == nil || doc.Class != op.GuestDestroy || doc.AtOnce || record == nil {
+	destroysFromBin := doc.Class == op.GuestDestroy && !doc.AtOnce && record != nil
+	if p == nil || p.roles[doc.Role] == nil || !destroysFromBin {
 		return BackupDemand{}
 	}
 	lacks, _ := p.roles[doc.Role].lacksBackup(now, doc, facts, record)

@@ -17,7 +17,10 @@ type benignRule struct {
 // names reports whether the rule names this caller and class. No rule can name a
 // caller without a token.
 func (r benignRule) names(caller string, c op.Class) bool {
-	return caller != "" && caller != Tokenless && slices.Contains(r.callers, caller) && slices.Contains(r.scope.classes, c)
+	if caller == "" || caller == Tokenless {
+		return false
+	}
+	return slices.Contains(r.callers, caller) && slices.Contains(r.scope.classes, c)
 }
 
 // authenticateBenign runs the checks of a benign class that need no facts.

@@ -218,7 +218,8 @@ func (c *compiler) key(path, person string, k Key) {
 		notAfter:  c.time(path+".not_after", k.NotAfter),
 		revokedAt: c.time(path+".revoked_at", k.RevokedAt),
 	}
-	if k.NotBefore != "" && k.NotAfter != "" && !e.notAfter.IsZero() && !e.notBefore.Before(e.notAfter) {
+	hasBothLimits := k.NotBefore != "" && k.NotAfter != "" && !e.notAfter.IsZero()
+	if hasBothLimits && !e.notBefore.Before(e.notAfter) {
 		c.problem(path+".not_after", "%s is not after not_before, %s: the key would never count", k.NotAfter, k.NotBefore)
 	}
 	format, err := signedop.ParseFormat(k.Format)

@@ -58,7 +58,7 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 // readers could take "none" for "any".
 func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) string) scope {
 	s := scope{classes: c.classes(path+".classes", said.Classes, misplaced)}
-	if on := said.On; on.VMIDs == nil && on.Pools == nil && on.Storages == nil && on.Topics == nil {
+	if !said.On.listsTargets() && said.On.Topics == nil {
 		c.problem(path+".on", "empty: grant targets by vmids, pools or storages")
 	}
 	s.topics = c.topics(path, said)
@@ -243,10 +243,16 @@ func checkChars(s, also string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		if !alnum && !strings.ContainsRune("._-"+also, rune(c)) {
+		letter := 'a' <= c && c <= 'z'
+		capital := 'A' <= c && c <= 'Z'
+		digit := '0' <= c && c <= '9'
+		alphanumeric := letter || capital || digit
+		if !alphanumeric && !strings.ContainsRune("._-"+also, rune(c)) {
 			return fmt.Errorf("%s: %s is not allowed here", quote(s), quote(s[i:i+1]))
 		}
 	}
 	return nil
 }
+
+// listsTargets reports whether vmids, pools or storages is present, even if empty.
+func (on On) listsTargets() bool { return on.VMIDs != nil || on.Pools != nil || on.Storages != nil }

@@ -84,8 +84,17 @@ type Decision struct {
 
 // Allowed reports whether the op may run. Only Permit can make an allowed Decision.
 func (d Decision) Allowed() bool {
-	return d.permitted && (d.Reason == Signed && d.Verified != nil || d.Reason == Benign && d.Verified == nil ||
-		d.Reason == Standing && d.Verified == nil && d.StandingOrder != "")
+	switch {
+	case !d.permitted:
+		return false
+	case d.Reason == Signed:
+		return d.Verified != nil
+	case d.Reason == Benign:
+		return d.Verified == nil
+	case d.Reason == Standing:
+		return d.Verified == nil && d.StandingOrder != ""
+	}
+	return false
 }
 
 // MaxDetailBytes bounds a Decision's detail.
@@ -94,7 +103,8 @@ const MaxDetailBytes = 1024
 // Refuse returns a refusal that does not come from the policy, such as the engine's
 // for a reused nonce. It panics if the reason allows.
 func Refuse(reason Reason, detail string) Decision {
-	if reason == Benign || reason == Signed || reason == Standing || !reason.Known() {
+	allows := reason == Benign || reason == Signed || reason == Standing
+	if allows || !reason.Known() {
 		panic("gate: internal error: refusal for the reason " + string(reason))
 	}
 	return Decision{Reason: reason, Detail: text.Shorten(detail, MaxDetailBytes)}

@@ -34,7 +34,7 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 		c.problem(path+".on.topics", "missing: %s can only be granted by topics: list some of %v", op.HostCall, class.Topics())
 	case !calls && on.Topics != nil:
 		c.problem(path+".on.topics", "only %s is granted by topics, and the rule doesn't allow that: add the class, or leave them out", op.HostCall)
-	case calls && (len(said.Classes) > 1 || on.VMIDs != nil || on.Pools != nil || on.Storages != nil):
+	case calls && (len(said.Classes) > 1 || on.listsTargets()):
 		// Readers would assume that the other members of on limit the calls.
 		c.problem(path, "%s needs a rule of its own, with only topics in on: vmids, pools and storages don't limit it", op.HostCall)
 	case calls && said.Standing:

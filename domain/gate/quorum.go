@@ -150,9 +150,10 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			continue
 		}
 		fault, fit := r.accepts(requestedBy, s)
+		countsOffWeb := s.state == Signed && fit == "" && s.offWeb
 		// A second signature of a person can still count as one off the web.
-		offWebToo := s.state == Signed && fit == "" && s.offWeb && !t.offWeb[s.person] && len(t.offWeb) < r.offWeb
-		if s.state == Signed && fit == "" && s.offWeb {
+		offWebToo := countsOffWeb && !t.offWeb[s.person] && len(t.offWeb) < r.offWeb
+		if countsOffWeb {
 			t.offWeb[s.person] = true
 		}
 		t.held = t.held || slices.Contains(r.holders, s.person)
@@ -202,7 +203,9 @@ func (r *role) others(holders []string, requestedBy string) int {
 // takes reports whether a key can meet the role's requirements fido and off_web.
 func (r *role) takes(k signedop.Key, offWeb bool) bool {
 	fido := strings.HasPrefix(k.Public.Type(), "sk-")
-	return (fido || r.fido == FIDO{}) && (!offWeb || k.Format != signedop.WebAuthn)
+	meetsFIDO := fido || r.fido == FIDO{}
+	meetsOffWeb := !offWeb || k.Format != signedop.WebAuthn
+	return meetsFIDO && meetsOffWeb
 }
 
 // hasKey reports whether a person has a key with some property.

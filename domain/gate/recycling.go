@@ -16,7 +16,9 @@ func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 	if err := in.Check(); err != nil {
 		return Malformed, "intent." + err.Error()
 	}
-	if doc.Class != op.GuestDestroy || string(doc.SetAside) != in.Params.SetAside || in.Target.Guest != nil && *doc.Target.Guest != *in.Target.Guest {
+	sameStay := doc.Class == op.GuestDestroy && string(doc.SetAside) == in.Params.SetAside
+	otherGuest := sameStay && in.Target.Guest != nil && *doc.Target.Guest != *in.Target.Guest
+	if !sameStay || otherGuest {
 		return NotPermitted, "set_aside: the request is for another guest, or for another stay in the recycle bin"
 	}
 	return "", ""

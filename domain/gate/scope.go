@@ -80,7 +80,8 @@ func (r *role) allowsStanding(c op.Class) bool {
 func (r *role) grants(c op.Class, t op.Target, facts op.Facts, by orderedBy) (granted, why string) {
 	var missed []string
 	for i, s := range r.rules {
-		if !slices.Contains(s.classes, c) || by == underStandingOrder && !s.standing {
+		needsSignatures := by == underStandingOrder && !s.standing
+		if needsSignatures || !slices.Contains(s.classes, c) {
 			continue
 		}
 		by, not := s.grants(c, t, facts)

@@ -283,7 +283,8 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 
 // scopeOf compiles the targets of a standing order like a rule of a policy.
 func scopeOf(order signedop.StandingOrder) (scope, error) {
-	if slices.Contains(order.On.Storages, AllStorages) { // nobody is asked, so the signers must have seen each storage
+	// No person approves each use, so the signers must have seen each storage.
+	if slices.Contains(order.On.Storages, AllStorages) {
 		return scope{}, fmt.Errorf("on.storages: %s is only allowed in a policy: name the storages", quote(AllStorages))
 	}
 	rule := Rule{

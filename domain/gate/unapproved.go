@@ -47,7 +47,8 @@ func (p *Policy) MayPass(c op.Class) bool {
 
 // Passes reports whether a call with this intent needs no approval, by the present facts of its guest.
 func (p *Policy) Passes(site Site, in op.Intent, facts op.Facts) bool {
-	if p == nil || !facts.Found || facts.Node != in.Target.Node || site.touchesSelf(in.Class, in.Target, facts) != "" {
+	foundThere := facts.Found && facts.Node == in.Target.Node
+	if p == nil || !foundThere || site.touchesSelf(in.Class, in.Target, facts) != "" {
 		return false
 	}
 	passes := func(c op.Class) bool {

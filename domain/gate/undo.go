@@ -27,7 +27,8 @@ func (d PolicyDocument) HasUndo() bool {
 // time of the rules that grant the target. It is 0 if one of them has no undo. With inBin, only rules with undo count.
 func (r *role) undo(c op.Class, t op.Target, facts op.Facts, inBin bool) (shortest time.Duration, any bool) {
 	for _, s := range r.rules {
-		if !slices.Contains(s.classes, c) || inBin && s.undo == 0 {
+		lacksUndo := inBin && s.undo == 0
+		if lacksUndo || !slices.Contains(s.classes, c) {
 			continue
 		}
 		if by, _ := s.grants(c, t, facts); by != "" && (!any || s.undo < shortest) {

@@ -81,14 +81,19 @@ func (p *Policy) undoRulesOverlapping(s scope) []string {
 func (s scope) mayOverlap(o scope) bool {
 	// A guest has a VMID, a pool and storages at the same time, so grants of different kinds can always meet.
 	differentKinds := func(a, b scope) bool {
-		return len(a.vmids) > 0 && len(b.pools)+len(b.stores) > 0 || len(a.pools) > 0 && len(b.stores) > 0
+		vmidsAndOthers := len(a.vmids) > 0 && len(b.pools)+len(b.stores) > 0
+		poolsAndStorages := len(a.pools) > 0 && len(b.stores) > 0
+		return vmidsAndOthers || poolsAndStorages
+	}
+	if differentKinds(s, o) || differentKinds(o, s) {
+		return true
 	}
 	share := func(a, b []string) bool {
 		return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 	}
 	shareStorage := slices.ContainsFunc(s.stores, o.hasStorage) || slices.ContainsFunc(o.stores, s.hasStorage)
-	return differentKinds(s, o) || differentKinds(o, s) || share(s.pools, o.pools) || shareStorage ||
-		slices.ContainsFunc(s.vmids, func(a vmidRange) bool {
-			return slices.ContainsFunc(o.vmids, func(b vmidRange) bool { return a.first <= b.last && b.first <= a.last })
-		})
+	shareVMID := slices.ContainsFunc(s.vmids, func(a vmidRange) bool {
+		return slices.ContainsFunc(o.vmids, func(b vmidRange) bool { return a.first <= b.last && b.first <= a.last })
+	})
+	return share(s.pools, o.pools) || shareStorage || shareVMID
 }

@@ -33,7 +33,7 @@ func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
 }
 
 // keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to
-// remove its protection first. One that was put there again for another request waits anew.
+// remove its protection first. If another request has put the guest there again, its wait starts over.
 func keptInBin(doc signedop.Document, seen op.Observed) op.Obstacles {
 	switch {
 	case !seen.Protection:
@@ -135,8 +135,9 @@ func absent(in op.Intent, seen op.Observed) op.Obstacles {
 	case t.Guest == nil && !in.About().CarriesCall:
 		there = false
 	}
+	boundToNode := t.Guest == nil || in.About().CarriesCall // a call's path names the node
 	switch {
-	case there && (t.Guest == nil || in.About().CarriesCall) && seen.Node != t.Node: // a call's path names the node
+	case there && boundToNode && seen.Node != t.Node:
 		return op.Obstacles{op.Obstaclef("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)}
 	case there:
 		return nil

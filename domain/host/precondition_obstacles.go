@@ -186,7 +186,8 @@ func disksElsewhere(in op.Intent, seen op.Observed) string {
 // them as missing. Volumes that no node has don't matter, so that an interrupted destroy can be repeated.
 func disksLost(x signedop.Expect, seen op.Observed) op.Obstacles {
 	d := seen.Disks
-	if d == nil || len(d.Missing) == 0 || len(d.NotAsked) == 0 || x.Plan != "" {
+	mayBeElsewhere := d != nil && len(d.Missing) > 0 && len(d.NotAsked) > 0
+	if !mayBeElsewhere || x.Plan != "" {
 		return nil
 	}
 	return op.Obstacles{op.Obstaclef("volumes",

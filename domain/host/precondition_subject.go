@@ -35,7 +35,9 @@ func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obsta
 func otherRun(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	now := signedop.RunOf(seen)
 	switch {
-	case now == nil || x.Run != nil && x.Run.Same(*now):
+	case now == nil:
+		return nil
+	case x.Run != nil && x.Run.Same(*now):
 		return nil
 	case x.Run != nil:
 		return op.Obstacles{op.Obstaclef("run", "the guest was restarted since this was requested (or migrated live, or woken from hibernation), "+

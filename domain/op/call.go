@@ -117,7 +117,10 @@ func fitPath(template, path string) (map[string]string, bool) {
 // vmidOf returns a VMID in plain digits, or 0.
 func vmidOf(s string) int {
 	n, err := strconv.Atoi(s)
-	if err != nil || strconv.Itoa(n) != s || n < MinVMID || n > MaxVMID {
+	if err != nil || strconv.Itoa(n) != s {
+		return 0
+	}
+	if n < MinVMID || n > MaxVMID {
 		return 0
 	}
 	return n
@@ -152,8 +155,10 @@ func (c Call) checkForm() error {
 		_, must := c.Must[name]
 		_, may := c.May[name]
 		_, inPath := c.Named[name]
+		neverAllowed := inPath || name == "digest" || name == "skiplock"
+		allowed := must || may || c.Open
 		switch only, values := c.Must[name]+c.May[name], c.Form[name]; {
-		case inPath || name == "digest" || name == "skiplock" || !must && !may && !c.Open:
+		case neverAllowed || !allowed:
 			return fmt.Errorf("%s: people can't approve it together with this change: send it in a call of its own", name)
 		case !c.Open && len(values) != 1:
 			return fmt.Errorf("%s: give it once", name)
@@ -241,13 +246,17 @@ func (c Call) Setting(name string) string {
 // MayCover reports whether a backup job may include a guest after the call. The members of pools aren't known here.
 func (c Call) MayCover(vmid int) bool {
 	// The host drops the other ways to select guests if a call names one. Even an empty exclude selects all other guests.
-	excludes := c.Form.Has("exclude") || c.Old.Has("exclude") && !slices.Contains(c.Deleted(), "exclude")
-	switch all := c.Setting("all"); {
-	case c.Form.Has("vmid") && !c.Form.Has("exclude") && c.Form.Get("pool") == "" && cmp.Or(c.Form.Get("all"), "0") == "0":
+	keepsExclude := c.Old.Has("exclude") && !slices.Contains(c.Deleted(), "exclude")
+	excludes := c.Form.Has("exclude") || keepsExclude
+	setsAll := cmp.Or(c.Form.Get("all"), "0") != "0"
+	selectsOtherwise := c.Form.Has("exclude") || c.Form.Get("pool") != "" || setsAll
+	selectsAll := cmp.Or(c.Setting("all"), "0") != "0"
+	switch {
+	case c.Form.Has("vmid") && !selectsOtherwise:
 		return slices.Contains(vmidsIn(c.Form["vmid"]), vmid)
 	case c.Setting("pool") != "" || c.Form.Has("vmid"):
 		return true
-	case all != "" && all != "0" || excludes:
+	case selectsAll || excludes:
 		return !slices.Contains(vmidsIn([]string{c.Setting("exclude")}), vmid)
 	}
 	return slices.Contains(vmidsIn([]string{c.Setting("vmid")}), vmid)
@@ -260,7 +269,8 @@ func (i Intent) checkCall() error {
 		return err
 	}
 	want := c.Target()
-	if want.Node = cmp.Or(want.Node, i.Target.Node); !want.Equal(i.Target) {
+	want.Node = cmp.Or(want.Node, i.Target.Node)
+	if !want.Equal(i.Target) {
 		return FieldErrorf("target.node", "the call is about %s, not %s", want, i.Target)
 	}
 	return nil

@@ -35,8 +35,9 @@ func (c Call) Changes() []string {
 	deleted := c.Deleted()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(deleted, maps.Keys(c.Form))))) {
 		now, old := strings.Join(c.Form[name], ","), strings.Join(c.Old[name], ",")
+		unchanged := c.Form.Has(name) && c.Old.Has(name) && now == old
 		switch {
-		case name == "delete" || c.Form.Has(name) && c.Old.Has(name) && now == old:
+		case name == "delete" || unchanged:
 		case !c.Form.Has(name) && !c.Old.Has(name):
 			unknown = append(unknown, name)
 		case !c.Form.Has(name):
@@ -63,7 +64,7 @@ func (c Call) OldValues() (all [][2]string) {
 
 // shownValue quotes a value. It stays URL-encoded unless it only has Latin characters, none of which can deceive a signer.
 func shownValue(s string) string {
-	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' && r < 0xc0 || r > 0x24f }) {
+	if !utf8.ValidString(s) || strings.ContainsFunc(s, mayDeceive) {
 		return url.QueryEscape(s)
 	}
 	return strconv.Quote(s)
@@ -79,4 +80,11 @@ func (p Params) CallTitle() string {
 		return ""
 	}
 	return c.Say(c.Title, "")
+}
+
+// mayDeceive reports whether r is neither printable ASCII nor in the range of accented Latin letters.
+func mayDeceive(r rune) bool {
+	ascii := ' ' <= r && r <= '~'
+	latin := 0xc0 <= r && r <= 0x24f
+	return !ascii && !latin
 }

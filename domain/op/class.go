@@ -61,7 +61,7 @@ func (c Class) Benign() bool { return c.About().Benign }
 // OrderedBy returns the command that leads to such an operation, if callers can't submit it themselves.
 func (c Class) OrderedBy() string { return c.About().OrderedBy }
 
-// Recycles reports whether the request desk orders such operations by itself, for a guest in the recycle bin.
+// Recycles reports whether only the request desk orders such operations, for a guest in the recycle bin.
 func (c Class) Recycles() bool { return c.OrderedBy() != "" && c.Benign() }
 
 // ActsOnGuest reports whether the class acts on a guest. The targets of other classes name no guest, because a

@@ -72,12 +72,15 @@ func (*FenceReleased) Type() string { return TypeFenceReleased }
 // attempt may start until then: the guest is protected, and a request that the host has already accepted may be
 // waiting for the protection to end.
 func (o *Op) FenceStands() bool {
-	return o.State == StateFailedClean && o.Fenced != nil && !o.Fenced.VoidAt.IsZero() && o.Released == nil
+	fenced := o.Fenced != nil && !o.Fenced.VoidAt.IsZero()
+	return o.State == StateFailedClean && fenced && o.Released == nil
 }
 
 func (o *Op) fence(e *Fenced) error {
-	if p := e.Protection; p != nil && (p.Before == "" || p.After == "" || p.Before == p.After) {
-		return errors.New("protection: the digests before and after must be set, and differ")
+	if p := e.Protection; p != nil {
+		if p.Before == "" || p.After == "" || p.Before == p.After {
+			return errors.New("protection: the digests before and after must be set, and differ")
+		}
 	}
 	o.Fenced = e
 	return nil

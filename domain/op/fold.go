@@ -191,7 +191,12 @@ func (o *Op) begin(e *Started) error {
 	o.Payload, o.Pinned = e.PayloadSHA256, true
 	o.Attempt, o.OpID = e.Attempt, e.OpID
 	o.Started = e
-	o.Launching, o.Running, o.Succeeded, o.Failed, o.Fenced, o.Released = nil, nil, nil, nil, nil, nil
+	o.Launching = nil
+	o.Running = nil
+	o.Succeeded = nil
+	o.Failed = nil
+	o.Fenced = nil
+	o.Released = nil
 	return nil
 }
 

@@ -14,8 +14,9 @@ func CheckNodeName(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		if !alnum && (c != '-' || i == 0 || i == len(s)-1) {
+		inner := i > 0 && i < len(s)-1
+		innerHyphen := inner && c == '-'
+		if !isAlphanumeric(c) && !innerHyphen {
 			return fmt.Errorf("%q is not a node name: letters, digits and inner hyphens only", clip(s))
 		}
 	}
@@ -30,9 +31,10 @@ func CheckStorageName(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
-		digit := '0' <= c && c <= '9'
-		if letter || digit && i > 0 || strings.IndexByte("-_.", c) >= 0 && i > 0 && i < len(s)-1 {
+		inner := i > 0 && i < len(s)-1
+		laterDigit := i > 0 && isDigit(c)
+		innerMark := inner && strings.IndexByte("-_.", c) >= 0
+		if isLetter(c) || laterDigit || innerMark {
 			continue
 		}
 		return fmt.Errorf("%q is not a storage's name: a letter, then letters, digits and inner - _ . only", clip(s))
@@ -54,8 +56,7 @@ func CheckVolumeID(s string) error {
 	}
 	for i := range len(name) {
 		c := name[i]
-		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		if !alnum && strings.IndexByte("-_.+=@:/", c) < 0 {
+		if !isAlphanumeric(c) && strings.IndexByte("-_.+=@:/", c) < 0 {
 			return fmt.Errorf("%q is not a volume id that can be acted on: letters, digits and - _ . + = @ : / only", clip(s))
 		}
 	}
@@ -78,8 +79,7 @@ func checkDisk(s string) error {
 			return fmt.Errorf("%q is not the path of a device: it has an empty part", clip(s))
 		}
 		for i := range len(part) {
-			c := part[i]
-			if ('a' > c || c > 'z') && ('A' > c || c > 'Z') && ('0' > c || c > '9') {
+			if !isAlphanumeric(part[i]) {
 				return fmt.Errorf("%q is not the path of a device: letters, digits and slashes only", clip(s))
 			}
 		}
@@ -95,8 +95,11 @@ func CheckSnapshotName(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
-		if !letter && (i == 0 || ('0' > c || c > '9') && c != '-' && c != '_') {
+		allowed := isLetter(c)
+		if i > 0 {
+			allowed = isAlphanumeric(c) || c == '-' || c == '_'
+		}
+		if !allowed {
 			return fmt.Errorf("%q is not a snapshot's name: a letter, then letters, digits, - and _ only", clip(s))
 		}
 	}
@@ -186,3 +189,13 @@ func parseHex(dst, text []byte) error {
 
 // DigestOf returns the SHA-256 hash of b.
 func DigestOf(b []byte) Digest { return sha256.Sum256(b) }
+
+func isAlphanumeric(c byte) bool { return isLetter(c) || isDigit(c) }
+
+func isLetter(c byte) bool {
+	lower := 'a' <= c && c <= 'z'
+	upper := 'A' <= c && c <= 'Z'
+	return lower || upper
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }

@@ -17,7 +17,7 @@ type Observed struct {
 	CTime      int64    `json:"ctime,omitzero"`        // creation time of the configuration, UNIX seconds; clones copy it
 	MACs       []string `json:"macs,omitempty"`        // upper case, in order of the interfaces
 	Volumes    []string `json:"volumes,omitempty"`     // the guest's own volumes, which a destroy removes; sorted
-	// UID and RTime are the identity that Proxmox VE gives a guest since 9.3, with the first write to its configuration.
+	// UID and RTime identify a guest in Proxmox VE 9.3 and later. The first write to its configuration sets them.
 	// RTime is when the guest got its uid in this cluster, in UNIX milliseconds.
 	UID   string `json:"uid,omitempty"`
 	RTime int64  `json:"rtime,omitzero"`

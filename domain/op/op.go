@@ -44,7 +44,7 @@ func ParseNonce(s string) (Nonce, error) {
 // NonceOf returns the nonce of 128 bits.
 func NonceOf(random Claim) Nonce { return Nonce(hexText(random[:])) }
 
-func isHexDigit(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' }
+func isHexDigit(c byte) bool { return isDigit(c) || ('a' <= c && c <= 'f') }
 
 // StreamPrefix is the prefix of all operations' streams.
 const StreamPrefix = "op-"

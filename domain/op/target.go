@@ -69,8 +69,10 @@ type Target struct {
 
 // Equal compares values, not pointers.
 func (t Target) Equal(o Target) bool {
-	return t.Node == o.Node && t.Volume == o.Volume && t.Disk == o.Disk &&
-		equalPointed(t.Guest, o.Guest) && equalPointed(t.Pool, o.Pool)
+	if t.Node != o.Node || t.Volume != o.Volume || t.Disk != o.Disk {
+		return false
+	}
+	return equalPointed(t.Guest, o.Guest) && equalPointed(t.Pool, o.Pool)
 }
 
 // Clone returns a deep copy.

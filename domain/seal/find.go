@@ -72,7 +72,8 @@ type finder struct {
 }
 
 func (f *finder) add(piece []byte) {
-	if f.text = append(f.text, bytes.ToLower(piece)...); len(f.text) > 16*maxWritten {
+	f.text = append(f.text, bytes.ToLower(piece)...)
+	if len(f.text) > 16*maxWritten {
 		f.search(maxWritten)
 	}
 }

@@ -77,7 +77,8 @@ func (s Sealer) Run(ctx context.Context) {
 func (s Sealer) next(newest Sealed, now State) journal.Event {
 	at := s.Clock.Now().UTC()
 	daily := at.Format(time.DateOnly) != newest.At.Format(time.DateOnly)
-	if now.Events <= newest.Events || !daily && now.Due <= newest.Events {
+	due := daily || now.Due > newest.Events
+	if now.Events <= newest.Events || !due {
 		return nil
 	}
 	return Sealed{Seal: now.Seal, Agent: s.Agent, Instance: s.Instance, At: at, Daily: daily, Changes: s.Changes()}

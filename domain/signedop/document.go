@@ -181,7 +181,9 @@ func (d Document) Encode() ([]byte, error) {
 	if err := d.Check(); err != nil {
 		return nil, err
 	}
-	d.NotBefore, d.ExpiresAt, d.SignedAt = d.NotBefore.UTC(), d.ExpiresAt.UTC(), d.SignedAt.UTC()
+	d.NotBefore = d.NotBefore.UTC()
+	d.ExpiresAt = d.ExpiresAt.UTC()
+	d.SignedAt = d.SignedAt.UTC()
 	data, err := json.Marshal(d)
 	if err != nil {
 		return nil, malformed("document", "%v", err)
@@ -196,6 +198,8 @@ func parseDocument(payload []byte) (Document, error) {
 
 // clone returns a deep copy.
 func (d Document) clone() Document {
-	d.Target, d.Params, d.Expect = d.Target.Clone(), d.Params.Clone(), d.Expect.clone()
+	d.Target = d.Target.Clone()
+	d.Params = d.Params.Clone()
+	d.Expect = d.Expect.clone()
 	return d
 }

@@ -62,7 +62,8 @@ func readEnvelope(raw []byte, allowed []kind) (envelope, bool) {
 	payload, rest, ok2 := strings.Cut(rest, envelopeType)
 	typ, rest, ok3 := strings.Cut(rest, envelopeSignatures)
 	is := slices.IndexFunc(allowed, func(k kind) bool { return typ == k.payloadType() })
-	if !ok || !ok2 || !ok3 || is < 0 {
+	wellFormed := ok && ok2 && ok3
+	if !wellFormed || is < 0 {
 		return envelope{}, false
 	}
 	env := envelope{kind: allowed[is]}
@@ -84,7 +85,8 @@ func readEnvelope(raw []byte, allowed []kind) (envelope, bool) {
 		rest = strings.TrimPrefix(rest, signatureBegin)
 		keyID, rest, ok = strings.Cut(rest, signatureSig)
 		sig, rest, ok2 = strings.Cut(rest, signatureEnd)
-		if !ok || !ok2 || len(env.signatures) == MaxSignatures || checkFingerprint(keyID) != nil {
+		wellFormed = ok && ok2
+		if !wellFormed || len(env.signatures) == MaxSignatures || checkFingerprint(keyID) != nil {
 			return envelope{}, false
 		}
 		s := signature{keyID: strings.Clone(keyID), batch: batch} // don't retain the whole envelope

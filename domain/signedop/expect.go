@@ -24,7 +24,7 @@ type Expect struct {
 	MACs       []string `json:"macs,omitzero"`        // upper case, in order of the interfaces
 	Volumes    []string `json:"volumes,omitzero"`     // sorted volume ids without duplicates
 
-	// UID and RTime are the identity that Proxmox VE gives a guest since 9.3. RTime is in UNIX milliseconds.
+	// UID and RTime identify a guest in Proxmox VE 9.3 and later. RTime is in UNIX milliseconds.
 	UID   string `json:"uid,omitzero"`
 	RTime int64  `json:"rtime,omitzero"`
 
@@ -112,7 +112,11 @@ func (e Expect) check(in op.Intent, inBin bool) error {
 
 // ofGuest returns only the members about a guest.
 func (e Expect) ofGuest() Expect {
-	e.Snapshot, e.Archive, e.Volume, e.Pool, e.Disk = nil, nil, nil, nil, nil
+	e.Snapshot = nil
+	e.Archive = nil
+	e.Volume = nil
+	e.Pool = nil
+	e.Disk = nil
 	e.Plan = ""
 	return e
 }
@@ -124,9 +128,12 @@ func (e Expect) isZero() bool {
 func (e Expect) clone() Expect {
 	e.CTime = op.CloneOf(e.CTime)
 	e.MACs, e.Volumes = slices.Clone(e.MACs), slices.Clone(e.Volumes)
-	e.Run, e.Snapshot, e.Disk = op.CloneOf(e.Run), op.CloneOf(e.Snapshot), op.CloneOf(e.Disk)
+	e.Run = op.CloneOf(e.Run)
+	e.Snapshot = op.CloneOf(e.Snapshot)
+	e.Disk = op.CloneOf(e.Disk)
 	e.Archive, e.Volume = e.Archive.clone(), e.Volume.clone()
-	if e.Pool = op.CloneOf(e.Pool); e.Pool != nil {
+	e.Pool = op.CloneOf(e.Pool)
+	if e.Pool != nil {
 		e.Pool.Members = slices.Clone(e.Pool.Members)
 	}
 	return e

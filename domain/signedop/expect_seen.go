@@ -17,7 +17,8 @@ func ExpectSeen(in op.Intent, seen op.Observed, strict bool) Expect {
 	}
 	if in.About().Requires(class.Running) {
 		// A guest that isn't running has no run to end. Without its status, the writ would end a later run.
-		if x.Run = RunOf(seen); seen.Status == "stopped" {
+		x.Run = RunOf(seen)
+		if seen.Status == "stopped" {
 			x.Status = seen.Status
 		}
 	}
@@ -53,14 +54,17 @@ func expectGuest(seen op.Observed, strict bool) Expect {
 			x.CTime = &seen.CTime
 		}
 	}
-	if seen.Type != op.QEMU || x.SMBIOSUUID == "" && x.VMGenID == "" {
+	hasUUID := x.SMBIOSUUID != "" || x.VMGenID != ""
+	if seen.Type != op.QEMU || !hasUUID {
 		x.MACs = notNil(seen.MACs)
 		if seen.WritID == "" {
 			x.Digest = seen.Digest
 		}
 	}
 	if strict {
-		x.MACs, x.Digest, x.Status = notNil(seen.MACs), seen.Digest, seen.Status
+		x.MACs = notNil(seen.MACs)
+		x.Digest = seen.Digest
+		x.Status = seen.Status
 	}
 	return x
 }

@@ -45,8 +45,8 @@ func CheckName(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		if !alnum && (i == 0 || !strings.ContainsRune("._-@", rune(c))) {
+		laterMark := i > 0 && strings.ContainsRune("._-@", rune(c))
+		if !isAlphanumeric(c) && !laterMark {
 			return fmt.Errorf("%s is not a name: letters, digits and . _ - @ are allowed, the first a letter or digit", quote(s))
 		}
 	}
@@ -150,10 +150,11 @@ func checkUUID(s string) error {
 func checkMAC(s string) error {
 	ok := len(s) == 17
 	for i := 0; ok && i < len(s); i++ {
-		if c := s[i]; i%3 == 2 {
+		c := s[i]
+		if i%3 == 2 {
 			ok = c == ':'
 		} else {
-			ok = '0' <= c && c <= '9' || 'A' <= c && c <= 'F'
+			ok = isDigit(c) || ('A' <= c && c <= 'F')
 		}
 	}
 	if !ok {
@@ -170,3 +171,11 @@ const clipBytes = 48
 
 // quote clips untrusted text, and escapes control characters.
 func quote(s string) string { return text.Quote(s, clipBytes) }
+
+func isAlphanumeric(c byte) bool {
+	lower := 'a' <= c && c <= 'z'
+	upper := 'A' <= c && c <= 'Z'
+	return lower || upper || isDigit(c)
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }

@@ -54,7 +54,10 @@ func (f frame) checkTimes() error {
 }
 
 func checkWholeSeconds(field string, t time.Time) error {
-	if _, offset := t.Zone(); t.IsZero() || offset != 0 || t.Nanosecond() != 0 || t.Year() < 1 || t.Year() > 9999 {
+	_, offset := t.Zone()
+	wholeSecondsInUTC := offset == 0 && t.Nanosecond() == 0
+	inRange := !t.IsZero() && t.Year() >= 1 && t.Year() <= 9999
+	if !wholeSecondsInUTC || !inRange {
 		return malformed(field, "%s is %v", t.Format(time.RFC3339Nano), errTimeForm)
 	}
 	return nil

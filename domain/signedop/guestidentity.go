@@ -80,7 +80,8 @@ func (g GuestIdentity) check() error {
 		if err := checkUUID(id); err != nil {
 			return fmt.Errorf("%s: %w", field, err)
 		}
-		if g.Name != "" || g.MACs != nil || g.SMBIOSUUID != "" && g.VMGenID != "" {
+		hasBothIDs := g.SMBIOSUUID != "" && g.VMGenID != ""
+		if g.Name != "" || g.MACs != nil || hasBothIDs {
 			return errors.New("a virtual machine is identified only by its SMBIOS UUID, or if it has none, by its generation id")
 		}
 		return nil

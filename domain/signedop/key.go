@@ -90,7 +90,8 @@ func newKey(public ssh.PublicKey, format Format) (Key, error) {
 		return Key{}, op.FieldErrorf("key", "%s", printable(err.Error()))
 	}
 	k := Key{Fingerprint: ssh.FingerprintSHA256(pub), Format: format, Public: pub}
-	if app, _ := k.application(); format == WebAuthn {
+	if format == WebAuthn {
+		app, _ := k.application()
 		k.Origins = []string{"https://" + app}
 	}
 	if err := k.check(); err != nil {

@@ -22,7 +22,8 @@ const sameStart = time.Minute
 // like a restart, so it counts as another run.
 func (r RunExpect) Same(o RunExpect) bool {
 	apart := time.Duration(r.Started-o.Started) * time.Second
-	return apart.Abs() <= sameStart && (r.PID == o.PID || r.PID == 0 || o.PID == 0)
+	pidsAgree := r.PID == o.PID || r.PID == 0 || o.PID == 0
+	return apart.Abs() <= sameStart && pidsAgree
 }
 
 // RunOf returns the observed run; nil if the guest wasn't running.

@@ -228,7 +228,9 @@ func (s StandingOrder) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	s.NotBefore, s.ExpiresAt, s.SignedAt = s.NotBefore.UTC(), s.ExpiresAt.UTC(), s.SignedAt.UTC()
+	s.NotBefore = s.NotBefore.UTC()
+	s.ExpiresAt = s.ExpiresAt.UTC()
+	s.SignedAt = s.SignedAt.UTC()
 	data, err := json.Marshal(s)
 	if err != nil {
 		return nil, malformed("standing order", "%v", err)

@@ -242,7 +242,7 @@ func memberName(s string) string {
 	plain := s != ""
 	for i := range len(s) {
 		c := s[i]
-		plain = plain && (c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9')
+		plain = plain && (c == '_' || isAlphanumeric(c))
 	}
 	if plain && len(s) <= limit {
 		return s

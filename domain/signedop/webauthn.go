@@ -53,15 +53,18 @@ func checkOrigin(origin, application string) error {
 	scheme, rest, ok := strings.Cut(origin, "://")
 	host, port, hasPort := strings.Cut(rest, ":")
 	number, err := strconv.ParseUint(port, 10, 16)
-	below := strings.Contains(application, ".") && strings.HasSuffix(host, "."+application) // the subdomains of a top-level domain belong to others
+	validPort := err == nil && number != 0 && strconv.FormatUint(number, 10) == port
+	badPort := hasPort && !validPort
+	// The subdomains of a top-level domain belong to others.
+	below := strings.Contains(application, ".") && strings.HasSuffix(host, "."+application)
 	switch {
-	case !ok || !isHostName(host) || hasPort && (err != nil || number == 0 || strconv.FormatUint(number, 10) != port):
+	case !ok || !isHostName(host) || badPort:
 		return fmt.Errorf("%s is not an origin: scheme, host and port as a browser shows them, such as https://%s", quote(origin), printable(application))
 	case scheme != "https" && (scheme != "http" || host != "localhost"):
 		return fmt.Errorf("%s: browsers have no passkeys on such a page: https is required", quote(origin))
 	case host != application && !below:
 		return fmt.Errorf("%s: a passkey of %s is not to be had there", quote(origin), quote(application))
-	case scheme == "https" && port == "443" || scheme == "http" && port == "80":
+	case scheme == "https" && port == "443", scheme == "http" && port == "80":
 		return fmt.Errorf("%s: browsers leave out the port that goes without saying", quote(origin))
 	}
 	return nil
@@ -84,8 +87,10 @@ func isHostName(s string) bool {
 	}
 	last := ""
 	for last = range strings.SplitSeq(s, ".") {
-		if last == "" || len(last) > 63 || strings.Trim(last, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" ||
-			strings.HasPrefix(last, "-") || strings.HasSuffix(last, "-") {
+		badLength := last == "" || len(last) > 63
+		badCharacter := strings.Trim(last, "abcdefghijklmnopqrstuvwxyz0123456789-") != ""
+		outerHyphen := strings.HasPrefix(last, "-") || strings.HasSuffix(last, "-")
+		if badLength || badCharacter || outerHyphen {
 			return false
 		}
 	}

@@ -72,7 +72,10 @@ func (c Class) ReactsTo(s State) Reaction {
 // the guest's configuration, which says nothing about volumes that are gone, about running guests, or about
 // backups.
 func (c Class) Shows(s State) bool {
-	return c.marks && s != Untouched && (c.Class != op.GuestDestroy || s == Done)
+	if c.Class == op.GuestDestroy {
+		return c.marks && s == Done
+	}
+	return c.marks && s != Untouched
 }
 
 // Synchronous reports whether the host carries out the request before it answers. If the class is guarded, the request names the
@@ -87,7 +90,9 @@ func (c Class) Over(s State) bool { return c.Class == op.GuestDestroy && s == Do
 // Excuses reports whether an attempt that did nothing may be recorded as succeeded because others did its
 // work, given the exit status of its task.
 func (c Class) Excuses(said string) bool {
-	return c.ByState || c.ByAnyTask && said != "" || c.ByOKStatus && said == SaidOK
+	byTask := c.ByAnyTask && said != ""
+	byStatus := c.ByOKStatus && said == SaidOK
+	return c.ByState || byTask || byStatus
 }
 
 // Of returns a class.

@@ -39,7 +39,8 @@ func Classes() []Class {
 		if !known {
 			panic("add class " + string(name) + " to the map in domain/engine/enginetest/classes.go")
 		}
-		if c.Class = name; c.HalfWay == 0 {
+		c.Class = name
+		if c.HalfWay == 0 {
 			c.HalfWay = Half
 		}
 		classes = append(classes, c)
@@ -145,7 +146,7 @@ func lookAtStop(l Look) Sight {
 	case l.ok():
 		return is(op.EffectDone)
 	case !running:
-		return l.unclear() // guests also stop by themselves
+		return l.unclear() // a guest can also stop without a task
 	case l.began():
 		return is(op.EffectPartial)
 	}

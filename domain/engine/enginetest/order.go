@@ -190,7 +190,8 @@ func (o Order) Seen(s State) op.Observed {
 	case op.SnapshotCreate:
 		seen.Snapshot = map[State]*op.SnapshotSeen{Half: snapshot(madeAt), Done: snapshot(madeAt)}[s]
 	case op.VolumeDelete, op.BackupDelete:
-		if v := *seen.Volume; s == Undone {
+		if s == Undone {
+			v := *seen.Volume
 			v.CTime++
 			seen.Volume = &v
 		}
@@ -198,7 +199,8 @@ func (o Order) Seen(s State) op.Observed {
 			seen.Found, seen.Volume = false, nil
 		}
 	case op.StorageWipe:
-		if p := *seen.Pool; s == Undone {
+		if s == Undone {
+			p := *seen.Pool
 			p.Members = []string{"/dev/sdd"}
 			seen.Pool = &p
 		}
@@ -220,7 +222,9 @@ func (o Order) Seen(s State) op.Observed {
 func (o Order) Facts(s State) op.Facts {
 	f := op.Facts{Found: true, Node: "pve1", Storages: []string{"tank"}}
 	if o.Intent.Target.Guest != nil {
-		f.Name, f.Storages, f.Found = "web-3", []string{"local-lvm"}, o.Class.Class != op.GuestDestroy || s != Done
+		f.Name = "web-3"
+		f.Storages = []string{"local-lvm"}
+		f.Found = o.Class.Class != op.GuestDestroy || s != Done
 	}
 	return f
 }

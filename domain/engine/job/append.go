@@ -153,7 +153,9 @@ func (j *Job) onContestRead(now time.Time, in OpRead) Command {
 		return j.rereadFailed(in.Err, fmt.Sprintf("the host started %s, which can't be put on record", journal.FitText(upid)))
 	}
 	lost, newer := j.op, in.Op
-	if newer.OpID == lost.OpID && (newer.State.InFlight() && newer.Running == nil || newer.Running != nil && newer.Running.UPID == upid) {
+	mayFindTask := newer.State.InFlight() && newer.Running == nil
+	knowsTask := newer.Running != nil && newer.Running.UPID == upid
+	if newer.OpID == lost.OpID && (mayFindTask || knowsTask) {
 		// Another writer follows this attempt, and knows or will find the task.
 		return j.finishAsRecorded(newer)
 	}

@@ -88,7 +88,8 @@ func (j *Job) MayStillAct() bool {
 	case op.StateLaunching:
 		return true
 	case op.StateTaskRunning:
-		return j.op.Running.UPID != "" && !j.task.ended || j.task.childMayRun
+		taskMayRun := j.op.Running.UPID != "" && !j.task.ended
+		return taskMayRun || j.task.childMayRun
 	}
 	return false
 }
@@ -149,7 +150,8 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			// an op on that one.
 			break
 		}
-		if j.task.alarm = j.beganTooLate(in.Finding); j.task.alarm != "" {
+		j.task.alarm = j.beganTooLate(in.Finding)
+		if j.task.alarm != "" {
 			return j.indeterminate(said + ", but " + j.task.alarm)
 		}
 		return j.record(phaseEnd, &op.Succeeded{
@@ -168,7 +170,8 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		}
 		// The task has ended and the target is untouched, so nothing of ours can act any more. But if the task
 		// claims success, the two disagree, and a forgotten task may still be running.
-		if !host.Succeeded(j.task.exitStatus) && !j.task.forgotten && !j.task.childMayRun && j.op.Running.UPID != "" {
+		mayStillRun := j.task.forgotten || j.task.childMayRun
+		if !host.Succeeded(j.task.exitStatus) && !mayStillRun && j.op.Running.UPID != "" {
 			return j.fail(now, op.KindTaskFailed, op.EffectNone, said+", and the target is untouched", &ev)
 		}
 	case op.EffectUnknown:

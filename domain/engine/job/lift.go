@@ -51,7 +51,8 @@ func (j *Job) onReadBeforeLift(in OpRead) Command {
 // onFenceLifted records the end of the protection. If the process dies before that, the next one finds the
 // guest unprotected, and records it.
 func (j *Job) onFenceLifted(now time.Time, in FenceLifted) Command {
-	if in.Err != nil || in.Lifting.State != host.Lifted && in.Lifting.State != host.LeftToPeople {
+	fenceIsOver := in.Lifting.State == host.Lifted || in.Lifting.State == host.LeftToPeople
+	if in.Err != nil || !fenceIsOver {
 		return j.finish(AnswerFor(&j.op)) // later, by another job
 	}
 	return j.record(phaseReleased, &op.FenceReleased{

@@ -153,7 +153,8 @@ func (j *Job) inherited() bool {
 // it is completed first.
 func (j *Job) halfFenced() bool {
 	f := j.op.Fenced
-	if f == nil || f.Protection == nil || j.recovery.fenceConfirmed || j.recovery.fenceFailure != "" {
+	fenceHasResult := j.recovery.fenceConfirmed || j.recovery.fenceFailure != ""
+	if f == nil || f.Protection == nil || fenceHasResult {
 		return false
 	}
 	_, planned := f.Protection.Planned()
@@ -230,7 +231,8 @@ const MaxFencePlans = 3
 // onFenceRecorded continues once the fence's changes are on record.
 func (j *Job) onFenceRecorded() Command {
 	if _, planned := j.recovery.fence.Protection.Planned(); planned {
-		if j.recovery.fencePlans++; j.recovery.fencePlans > MaxFencePlans {
+		j.recovery.fencePlans++
+		if j.recovery.fencePlans > MaxFencePlans {
 			return j.indeterminate("no task was found, and the guest could not be protected against a late request: its configuration changes all the time")
 		}
 		return j.raiseFence()

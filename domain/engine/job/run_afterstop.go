@@ -14,8 +14,12 @@ import (
 
 // Stopped reports whether an op has stopped a guest.
 func Stopped(o *op.Op, g *op.Guest) bool {
-	return o.State == op.StateSucceeded && (o.Started.Class == op.GuestShutdown || o.Started.Class == op.GuestStop) &&
-		o.Started.Target.Guest != nil && g != nil && *o.Started.Target.Guest == *g
+	if o.State != op.StateSucceeded || g == nil {
+		return false
+	}
+	stops := o.Started.Class == op.GuestShutdown || o.Started.Class == op.GuestStop
+	target := o.Started.Target.Guest
+	return stops && target != nil && *target == *g
 }
 
 func (j *Job) onStopOpRead(now time.Time, in OpRead) Command {

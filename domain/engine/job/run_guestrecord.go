@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // The second look reads the guest's stream while the job holds its target. A keep is only recorded while no op has the guest or
@@ -25,7 +26,7 @@ func (j *Job) readGuestRecord(now time.Time) Command {
 		})
 	case j.MayWait && doc.Class == op.StorageWipe:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc})
-	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
+	case doc.SetAside != "", j.MayWait && owner != 0 && dependsOnGuestRecord(doc):
 		// The guest may have been used, and switched off again, while the op waited for it.
 		j.run.offSince = now.Round(0) // it is compared with the dates of the node's tasks
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc, Owner: owner})
@@ -106,4 +107,9 @@ func (j *Job) holds(guest op.Observed) (why op.Obstacles) {
 		}
 	}
 	return why
+}
+
+// dependsOnGuestRecord reports whether what happened to a guest can forbid the document's op.
+func dependsOnGuestRecord(doc signedop.Document) bool {
+	return bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()
 }

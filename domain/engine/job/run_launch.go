@@ -103,7 +103,8 @@ func (j *Job) refuseLate(now time.Time, d gate.Decision) Command {
 // Nothing has been sent, so giving up is safe: the effect is none, and the caller may deliver the writ
 // again.
 func (j *Job) lookAgain(now time.Time, what string, err error) Command {
-	if j.run.lookTries++; j.run.lookTries >= j.timing.LookTries {
+	j.run.lookTries++
+	if j.run.lookTries >= j.timing.LookTries {
 		return j.interrupted(now, fmt.Sprintf("%s, tried %d times: %v", what, j.run.lookTries, err))
 	}
 	j.phase, j.tries = phaseLookPolicy, j.run.lookTries-1
@@ -122,8 +123,9 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 		j.run.survey = nil // the target may have changed since
 		return j.lookAgain(now, "the target could not be looked at", in.Err)
 	}
-	if v := in.Seen.Volume; j.MayWait && v != nil && v.VMID != 0 && v.VMID != j.ownerOfTarget() {
-		j.run.owner = v.VMID // its name doesn't show that
+	volumeHasOwner := in.Seen.Volume != nil && in.Seen.Volume.VMID != 0
+	if j.MayWait && volumeHasOwner && in.Seen.Volume.VMID != j.ownerOfTarget() {
+		j.run.owner = in.Seen.Volume.VMID // the volume's name doesn't show its owner
 		return j.enter(phaseLookPolicy, ReadPolicy{})
 	}
 	if why := j.unmet(in.Seen); len(why) > 0 {

@@ -29,7 +29,7 @@ func (e *Elector) ReasonNotToSend(epoch uint64) string {
 	var superseded *SupersededError
 	switch {
 	case errors.As(err, &superseded):
-		t.end() // keepLeading finds out by itself, and now at once
+		t.end() // wakes keepLeading, which would otherwise notice only at its next check
 		return "another instance launches: " + err.Error()
 	case err != nil:
 		return "it isn't known whether this instance still leads: " + journal.FitText(err.Error())

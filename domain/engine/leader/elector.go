@@ -188,7 +188,9 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t.ready = e.ready
-	e.term, e.standby, e.leader = t, false, ""
+	e.term = t
+	e.standby = false
+	e.leader = ""
 	close(e.began)
 	e.cfg.Log.Info("this instance leads", "epoch", lead.Epoch())
 	return t
@@ -204,7 +206,9 @@ func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
 	t.end()
 	if superseded != nil {
 		e.mu.Lock()
-		e.term, e.standby, e.leader = nil, true, superseded.Instance
+		e.term = nil
+		e.standby = true
+		e.leader = superseded.Instance
 		e.ready, e.began = make(chan struct{}), make(chan struct{})
 		e.mu.Unlock()
 		if e.cfg.Lease == 0 {

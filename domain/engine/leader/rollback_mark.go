@@ -161,19 +161,26 @@ func missingEventError(seen Mark) error {
 // attempts among them.
 func (d *Detector) SaveMark() {
 	d.mu.Lock()
-	m, saved, tried, compared, had := d.newest, d.saved, d.tried, d.compared, d.unsaved
+	m := d.newest
+	saved := d.saved
+	tried := d.tried
+	compared := d.compared
+	had := d.unsaved
 	d.mu.Unlock()
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
 	mayBeOldCopy := !compared || d.cfg.Suspension.Any(OldLedger, OtherCopy, Usurped, MaybeOtherCopy, HostNotAsked)
-	if d.cfg.HighWater == nil || mayBeOldCopy || m.Ledger == "" || m.Position == saved.Position && saved.Ledger != "" {
+	upToDate := m.Position == saved.Position && saved.Ledger != ""
+	nothingToSave := m.Ledger == "" || upToDate
+	if d.cfg.HighWater == nil || mayBeOldCopy || nothingToSave {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.running), d.cfg.SaveTimeout)
 	defer cancel()
 	now, err := d.replaceMark(ctx, m, saved, tried)
 	d.mu.Lock()
-	if d.unsaved = err; err == nil {
+	d.unsaved = err
+	if err == nil {
 		d.saved = now
 	}
 	d.mu.Unlock()

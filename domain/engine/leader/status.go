@@ -39,7 +39,8 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 		// Before the checks, so that a reason that comes up after them wakes us.
 		changed := e.cfg.Suspension.changed()
 		e.mu.Lock()
-		t, began, standby, leader := e.term, e.began, e.standby, e.leader
+		t, began := e.term, e.began
+		standby, leader := e.standby, e.leader
 		e.mu.Unlock()
 		if t != nil {
 			return t, ""

@@ -74,7 +74,7 @@ func (s *Suspension) resume(c Cause) {
 	}
 }
 
-// Suspended returns the gravest reason, or nil. If launching resumes by itself, it is a [TemporaryError].
+// Suspended returns the gravest reason, or nil. If launching resumes automatically, the error is a [TemporaryError].
 func (s *Suspension) Suspended() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,7 +31,8 @@ func Params(c op.Class, on op.Target, values map[string]string) op.Params {
 		if !isText {
 			panic(fmt.Sprintf("optest.Params: %s requires %s, which is not a string: set it here", c, f.Name))
 		}
-		if *text = cmp.Or(values[f.Name], usual[f.Name]); *text == "" {
+		*text = cmp.Or(values[f.Name], usual[f.Name])
+		if *text == "" {
 			panic(fmt.Sprintf("%s requires %s: add a value to this call of optest.Params", c, f.Name))
 		}
 	}
