@@ -30,7 +30,10 @@ var guestKeep = Description{
 		Must: map[string]string{"digest": "{digest}"},
 		May:  map[string]string{"delete": "protection", "onboot": "1", "description": "{set_aside}"},
 	}),
-	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"}, {Name: "autostart"}},
+	Params: []Param{
+		{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"},
+		{Name: "autostart"},
+	},
 	Needs:         []Condition{AsOrdered, Unlocked, NothingPending},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},

@@ -7,8 +7,14 @@ var snapshotCreate = Description{
 	Name:   "snapshot-create",
 	Benign: true,
 	Requests: map[Kind]Request{
-		VM:        {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot", Must: map[string]string{"snapname": "{snapshot}"}, Task: "qmsnapshot"},
-		Container: {Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot", Must: map[string]string{"snapname": "{snapshot}"}, Task: "vzsnapshot"},
+		VM: {
+			Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot",
+			Must: map[string]string{"snapname": "{snapshot}"}, Task: "qmsnapshot",
+		},
+		Container: {
+			Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot",
+			Must: map[string]string{"snapname": "{snapshot}"}, Task: "vzsnapshot",
+		},
 	},
 	Params:        []Param{{Name: "snapshot", Required: true}},
 	Needs:         []Condition{Unlocked, NoTemplateToChange, SnapshotNameFree},
@@ -66,6 +72,9 @@ var vzdump = Request{
 // vzdumpOffline has the compression and notes that Proxmox VE's own page proposes.
 var vzdumpOffline = Request{
 	Method: "POST", Path: "/nodes/{node}/vzdump",
-	Must: map[string]string{"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0", "compress": "zstd", "notes-template": "{{guestname}}"},
+	Must: map[string]string{
+		"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0", "compress": "zstd",
+		"notes-template": "{{guestname}}",
+	},
 	Task: "vzdump",
 }

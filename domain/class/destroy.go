@@ -18,10 +18,14 @@ var guestDestroy = Description{
 	Params: []Param{
 		{Name: "purge", Loss: "its places in backup jobs, replication and HA (purge)"},
 		{Name: "force", On: []Kind{Container}, Loss: "whatever it is doing: a running container is stopped first (force)"},
-		{Name: "destroy_unreferenced_disks", Loss: "disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"},
+		{
+			Name: "destroy_unreferenced_disks", Loss: "disks that its configuration does not name, " +
+				"as far as they are listed here (destroy_unreferenced_disks)",
+		},
 	},
 	Needs: []Condition{
-		Unprotected, UnlockedOrAsleep, Stopped, OutsideHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable, NotReplicated, DisksInPlace,
+		Unprotected, UnlockedOrAsleep, Stopped, OutsideHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable,
+		NotReplicated, DisksInPlace,
 	},
 	Takes:         TakesGuest,
 	Stops:         "as by pulling the plug (force)",

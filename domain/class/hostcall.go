@@ -118,7 +118,8 @@ var calls = []Call{
 	opensShell("spiceshell", map[string]string{"cmd": "", "proxy": ""}),
 	unprotects("PUT", "qemu"), unprotects("POST", "qemu"), unprotects("PUT", "lxc"),
 	{
-		Topic: Unprotection, Method: "PUT", Path: "/nodes/{node}/storage/{storage}/content/{volume}", Must: map[string]string{"protected": "0"},
+		Topic: Unprotection, Method: "PUT", Path: "/nodes/{node}/storage/{storage}/content/{volume}",
+		Must:  map[string]string{"protected": "0"},
 		Title: "Remove the protection of backup {volume}", Headline: "REMOVE THE PROTECTION of backup {volume} (node {node})",
 		Losses: []string{"this backup: the host may prune it after the next one, without asking"},
 	},
@@ -150,7 +151,8 @@ var calls = []Call{
 	},
 	{
 		Topic: Restart, Method: "POST", Path: "/nodes/{node}/migrateall", Open: true,
-		Title: "Migrate the guests of node {node}", Headline: "RESTART CONTAINERS to migrate the guests of node {node}", Losses: restartLosses,
+		Title: "Migrate the guests of node {node}", Headline: "RESTART CONTAINERS to migrate the guests of node {node}",
+		Losses: restartLosses,
 	},
 	{
 		Topic: Restart, Method: "POST", Path: "/cluster/bulk-action/guest/migrate", Open: true,
@@ -169,10 +171,12 @@ var calls = []Call{
 }
 
 var (
-	jobLosses       = []string{"older backups of its guests: each run deletes those that the job's retention, or else its storage's, doesn't keep"}
-	retentionLosses = []string{"older backups on it: after each backup, the host deletes those of that guest that the retention doesn't keep"}
-	poolLosses      = []string{"older backups of these guests: each run of the pool's job deletes those that its retention doesn't keep"}
-	restartLosses   = []string{"whatever the running containers are doing: each is shut down, and started on the other node"}
+	jobLosses = []string{"older backups of its guests: each run deletes those that the job's retention, " +
+		"or else its storage's, doesn't keep"}
+	retentionLosses = []string{"older backups on it: after each backup, " +
+		"the host deletes those of that guest that the retention doesn't keep"}
+	poolLosses    = []string{"older backups of these guests: each run of the pool's job deletes those that its retention doesn't keep"}
+	restartLosses = []string{"whatever the running containers are doing: each is shut down, and started on the other node"}
 )
 
 func unprotects(method, guests string) Call {

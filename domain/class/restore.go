@@ -10,7 +10,10 @@ var restoreOverwrite = Description{
 		VM: {
 			Method: "POST", Path: "/nodes/{node}/qemu",
 			Must: map[string]string{"vmid": "{vmid}", "force": "1", "archive": "{archive}"},
-			May:  map[string]string{"storage": "{storage}", "unique": "{unique}", "start": "{start}", "allow-identity-mismatch": "{allow_identity_mismatch}"},
+			May: map[string]string{
+				"storage": "{storage}", "unique": "{unique}", "start": "{start}",
+				"allow-identity-mismatch": "{allow_identity_mismatch}",
+			},
 			Task: "qmrestore", Protection: Respected,
 		},
 		// The protection is only checked before the worker waits for the lock and reads storages

@@ -9,7 +9,10 @@ var snapshotRollback = Description{
 			Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", Task: "qmrollback",
 			May: map[string]string{"start": "{start}", "sync-time-on-resume": "{sync_time_on_resume}"},
 		},
-		Container: {Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}/rollback", May: map[string]string{"start": "{start}"}, Task: "vzrollback"},
+		Container: {
+			Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}/rollback",
+			May: map[string]string{"start": "{start}"}, Task: "vzrollback",
+		},
 	},
 	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}, {Name: "sync_time_on_resume", On: []Kind{VM}}},
 	Expects: SnapshotThere,

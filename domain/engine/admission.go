@@ -229,7 +229,8 @@ func (e *Engine) recordRefusal(r op.Refused) error {
 func (e *Engine) recordContested(c op.Contested) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
-	journal.Alarm(e.cfg.Log, "the host started a task for an op that has ended", "op_id", c.OpID, "nonce", c.NonceShort, "upid", c.UPID, "state", c.State)
+	journal.Alarm(e.cfg.Log, "the host started a task for an op that has ended",
+		"op_id", c.OpID, "nonce", c.NonceShort, "upid", c.UPID, "state", c.State)
 	_, err := e.refusals.journal.Append(ctx, c.NonceShort, op.TypeContested, func(uint64) ([]byte, error) { return op.Marshal(c) })
 	if err != nil {
 		journal.Alarm(e.cfg.Log, "the contested task could not be recorded", "op_id", c.OpID, "err", err)

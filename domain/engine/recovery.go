@@ -272,7 +272,8 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
 			r.engine.targets.Block(parked.target,
-				string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
+				string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. "+
+					"Settle it first (writ recovery ls)", a.OpID, a.Outcome))
 		} else {
 			r.engine.targets.Unblock(parked.target, string(n))
 		}
@@ -287,7 +288,8 @@ func (r *recovery) waiting() map[op.Nonce]string {
 	defer r.mu.Unlock()
 	all := maps.Clone(r.progress)
 	for n, f := range r.fences {
-		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later", f.since.Add(r.cfg.Timing.LiftFence).UTC().Format(time.RFC3339))
+		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later",
+			f.since.Add(r.cfg.Timing.LiftFence).UTC().Format(time.RFC3339))
 		if f.why != "" {
 			all[n] = "the guest stays protected; the last try to lift that came to nothing: " + journal.FitText(f.why)
 		}

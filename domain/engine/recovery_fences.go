@@ -32,7 +32,8 @@ func (r *recovery) noteFenceLocked(o *op.Op) {
 		r.dropFenceLocked(o.Nonce)
 	case !known || f.opID != o.OpID:
 		r.fences[o.Nonce] = standingFence{
-			opID: o.OpID, target: o.Started.Target.Key(), voidAt: o.Fenced.VoidAt, since: r.cfg.Clock.Now(), protection: o.Fenced.Protection,
+			opID: o.OpID, target: o.Started.Target.Key(), voidAt: o.Fenced.VoidAt, since: r.cfg.Clock.Now(),
+			protection: o.Fenced.Protection,
 		}
 	}
 }
@@ -137,7 +138,8 @@ func (r *recovery) whyProtected(target string) string {
 	defer r.mu.Unlock()
 	for n, p := range r.parked {
 		if p.target == target {
-			return fmt.Sprintf("writ can't tell yet what has become of operation %s on this guest, and protects it until that is settled (writ recovery show %s): try again after that",
+			return fmt.Sprintf("writ can't tell yet what has become of operation %s on this guest, "+
+				"and protects it until that is settled (writ recovery show %s): try again after that",
 				p.answer.OpID, n.Short())
 		}
 	}
@@ -147,9 +149,11 @@ func (r *recovery) whyProtected(target string) string {
 	case !stands:
 		return ""
 	case r.cfg.Clock.Now().Before(due):
-		return fmt.Sprintf("writ protects the guest against a late request of operation %s until %s: try again after that", last.opID, due.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("writ protects the guest against a late request of operation %s until %s: "+
+			"try again after that", last.opID, due.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("writ is about to remove its protection of the guest, which operation %s had needed: try again in a minute", last.opID)
+	return fmt.Sprintf("writ is about to remove its protection of the guest, which operation %s had needed: "+
+		"try again in a minute", last.opID)
 }
 
 // newestFenceLocked finds the newest fence on a target. Called with the lock held.

@@ -31,7 +31,8 @@ func (r *recovery) parkUnreadable(o *op.Op, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, known := r.parked[o.Nonce]; !known {
-		journal.Alarm(r.cfg.Log, "an op in flight can't be read as one; it is left as it is", "nonce", o.Nonce.Short(), "err", journal.Redacted(o.Nonce, err))
+		journal.Alarm(r.cfg.Log, "an op in flight can't be read as one; it is left as it is",
+			"nonce", o.Nonce.Short(), "err", journal.Redacted(o.Nonce, err))
 	}
 	a := job.AnswerFor(o)
 	a.Outcome, a.Detail = job.Corrupt, journal.Redacted(o.Nonce, err)

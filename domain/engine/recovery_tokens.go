@@ -152,7 +152,9 @@ func (s *tokenSweep) run() error {
 
 // selectRemovable returns the credentials that can be removed, the oldest first, and the newest of all if its op has
 // ended.
-func (s *tokenSweep) selectRemovable(ctx context.Context, kept []host.KeptCredential, now time.Time) (removable []string, newest string, err error) {
+func (s *tokenSweep) selectRemovable(
+	ctx context.Context, kept []host.KeptCredential, now time.Time,
+) (removable []string, newest string, err error) {
 	type known struct {
 		host.KeptCredential
 		leader.Announcement

@@ -51,7 +51,8 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 	}
 	doc := d.Verified.Resolution()
 	return e.recovery.settle(ctx, t, now, doc, &op.Resolved{
-		Envelope: raw, PayloadSHA256: d.Verified.Digest(), Signers: d.Signers, Role: d.Role, PolicySerial: d.PolicySerial, Reason: doc.Reason,
+		Envelope: raw, PayloadSHA256: d.Verified.Digest(), Signers: d.Signers, Role: d.Role, PolicySerial: d.PolicySerial,
+		Reason: doc.Reason,
 	})
 }
 
@@ -95,7 +96,10 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 		case errors.As(err, &corrupt):
 			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: journal.Redacted(n, err)}
 		case err != nil:
-			return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + journal.Redacted(n, err) + "; the writ may still run"}
+			return job.Answer{
+				Outcome: job.Unavailable, Nonce: n,
+				Detail: "the ledger could not be read: " + journal.Redacted(n, err) + "; the writ may still run",
+			}
 		case o.State != op.Absent && o.State != op.StateFailedClean:
 			return job.AnswerFor(&o)
 		}
@@ -104,7 +108,8 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 		left := ""
 		if o.FenceStands() {
 			// No job will lift the protection later, as nothing follows a voided writ.
-			left = "the writ was voided while the guest was protected against a late request. Remove the protection in a few minutes: " + unprotectCommand(o.Launching)
+			left = "the writ was voided while the guest was protected against a late request. " +
+				"Remove the protection in a few minutes: " + unprotectCommand(o.Launching)
 			events = []op.Event{&op.FenceReleased{Header: h, Reason: left}, events[0]}
 		}
 		recs, after, err := journal.ProposeAll(o, events)

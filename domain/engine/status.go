@@ -75,7 +75,8 @@ func (e *Engine) logEnd(l *liveJob) {
 		case r.Lifted:
 			e.cfg.Log.Info("a fence is over: its op may be attempted again", "op_id", a.OpID, "nonce", a.Nonce.Short(), "reason", r.Reason)
 		default:
-			e.cfg.Log.Warn("a fence is over, and the guest's protection is left to people", "op_id", a.OpID, "nonce", a.Nonce.Short(), "reason", r.Reason)
+			e.cfg.Log.Warn("a fence is over, and the guest's protection is left to people",
+				"op_id", a.OpID, "nonce", a.Nonce.Short(), "reason", r.Reason)
 		}
 		return
 	}

@@ -21,7 +21,10 @@ type targetLocks struct {
 
 // newTargetLocks returns locks that let so many ops run in parallel.
 func newTargetLocks(parallel int) *targetLocks {
-	return &targetLocks{slots: make(chan struct{}, parallel), queues: make(map[string][]*targetLock), blocked: make(map[string]map[string]string)}
+	return &targetLocks{
+		slots: make(chan struct{}, parallel), queues: make(map[string][]*targetLock),
+		blocked: make(map[string]map[string]string),
+	}
 }
 
 // A targetLock is a locked target, or a place in the queue for it.

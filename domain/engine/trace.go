@@ -67,7 +67,8 @@ func (l *liveJob) traceContext(ctx context.Context) context.Context {
 func (l *liveJob) traced() TracedOp {
 	o, in := l.job.Op(), l.job.Intent()
 	s := TracedOp{
-		Nonce: l.job.Nonce(), OpID: o.OpID, Attempt: o.Attempt, Class: in.Class, Target: in.Target, Node: in.Target.Node, Recovery: l.recovery != nil,
+		Nonce: l.job.Nonce(), OpID: o.OpID, Attempt: o.Attempt, Class: in.Class, Target: in.Target, Node: in.Target.Node,
+		Recovery: l.recovery != nil,
 	}
 	if o.Launching != nil {
 		s.Node = o.Launching.Node // guests migrate

@@ -111,7 +111,8 @@ func Copy(ctx context.Context, source, target Store, o CopyOptions) (CopyReport,
 	}
 	// The id is part of every chain and audience.
 	if have, want := target.LedgerID(), source.LedgerID(); have != want {
-		return c.report, fmt.Errorf("copy the ledger: the target is ledger %s, the source %s: create the target with the source's id", have, want)
+		return c.report, fmt.Errorf("copy the ledger: the target is ledger %s, the source %s: "+
+			"create the target with the source's id", have, want)
 	}
 	from, err := c.compare(ctx, Comparing)
 	if err == nil {
@@ -187,7 +188,10 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 	events := make([]Proposed, len(batch))
 	for i, e := range batch {
 		if e.Revision != first.Revision+Revision(i) {
-			return &CorruptError{Stream: e.Stream, Why: fmt.Sprintf("the source returned revision %d, want %d", e.Revision, first.Revision+Revision(i))}
+			return &CorruptError{
+				Stream: e.Stream,
+				Why:    fmt.Sprintf("the source returned revision %d, want %d", e.Revision, first.Revision+Revision(i)),
+			}
 		}
 		events[i] = Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}
 	}
@@ -198,10 +202,14 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 		case err == nil && done.Revision == batch[len(batch)-1].Revision:
 			return nil
 		case err == nil:
-			return &DifferentError{Stream: first.Stream, Revision: first.Revision, Why: fmt.Sprintf("the append returned revision %d", done.Revision)}
+			return &DifferentError{
+				Stream: first.Stream, Revision: first.Revision,
+				Why: fmt.Sprintf("the append returned revision %d", done.Revision),
+			}
 		case errors.As(err, &wrong):
 			return &DifferentError{
-				Stream: first.Stream, Revision: first.Revision, Why: fmt.Sprintf("the stream is at %s: another process writes to the target", wrong.Actual),
+				Stream: first.Stream, Revision: first.Revision,
+				Why: fmt.Sprintf("the stream is at %s: another process writes to the target", wrong.Actual),
 			}
 		case Definite(err), errors.Is(err, ErrClosed):
 			return fmt.Errorf("the target: %w", err)
@@ -333,7 +341,8 @@ func (c *copier) verify(ctx context.Context) error {
 			return fmt.Errorf("the source: %w", err)
 		}
 		if !c.leaves(e.Stream) {
-			return fmt.Errorf("revision %d of %.16q in the source is not in the target: stop the process that writes to the source, and copy again",
+			return fmt.Errorf("revision %d of %.16q in the source is not in the target: "+
+				"stop the process that writes to the source, and copy again",
 				e.Revision, e.Stream)
 		}
 	}

@@ -156,7 +156,8 @@ func (p *Policy) Shortages(now time.Time) []string {
 		case able < r.quorum:
 			all = append(all, fmt.Sprintf("role %s requires %d people, but only %d of its holders have a valid key", name, r.quorum, able))
 		case offWeb < r.offWeb:
-			all = append(all, fmt.Sprintf("role %s: %d must sign off the web, but only %d of its holders have a valid key for that, other than a passkey",
+			all = append(all, fmt.Sprintf("role %s: %d must sign off the web, "+
+				"but only %d of its holders have a valid key for that, other than a passkey",
 				name, r.offWeb, offWeb))
 		}
 	}

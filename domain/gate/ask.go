@@ -53,7 +53,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		if in.Class == op.GuestDestroy {
 			least, _ := r.undo(in.Class, in.Target, facts, !atOnce)
 			if atOnce && least > 0 {
-				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", r.name, text.DurationInWords(least)))
+				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)",
+					r.name, text.DurationInWords(least)))
 				continue
 			}
 			undo[r] = least
@@ -65,7 +66,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	case len(missed) > 0:
 		return RoleTerms{}, p.refuse(OutOfScope, strings.Join(missed, "; "))
 	case named != "":
-		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: %s does not allow %s: name one that does, or none", named, in.Class))
+		return RoleTerms{}, p.refuse(RoleNotPermitted,
+			fmt.Sprintf("role: %s does not allow %s: name one that does, or none", named, in.Class))
 	default:
 		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: no role of the policy allows %s", in.Class))
 	}
@@ -85,7 +87,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		return 0
 	}
 	r := slices.MinFunc(may, func(a, b *role) int {
-		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(canBeMet(a), canBeMet(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(canBeMet(a), canBeMet(b)),
+			cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
 	})
 	return RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}, Decision{}
 }

@@ -71,7 +71,8 @@ func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts,
 			return BackupDemand{}, ""
 		}
 		if why == "" || s.backup.easier(least) {
-			least, why = s.backup, fmt.Sprintf("roles.%s.allow[%d] demands a backup (%s) that began after %s, when the guest was put into the recycle bin: %s",
+			least, why = s.backup, fmt.Sprintf("roles.%s.allow[%d] demands a backup (%s) that began after %s, "+
+				"when the guest was put into the recycle bin: %s",
 				r.name, i, s.backup.Backup, stamp(record.At), fault)
 		}
 	}

@@ -45,7 +45,8 @@ func (p *Policy) authenticateBenign(s Submission) (*Authenticated, Decision) {
 // any.
 func (p *Policy) mayAsk(caller string, in op.Intent) (Reason, string) {
 	if p == nil || !slices.ContainsFunc(p.benign, func(r benignRule) bool { return r.names(caller, in.Class) }) {
-		return NotPermitted, fmt.Sprintf("caller: no rule under benign allows %s to call %s: add one to the policy", callerText(caller), in.Class)
+		return NotPermitted, fmt.Sprintf("caller: no rule under benign allows %s to call %s: add one to the policy",
+			callerText(caller), in.Class)
 	}
 	// An unsigned intent was not checked by the parser of documents. Check allows a
 	// benign class only harmless parameters.

@@ -225,7 +225,8 @@ func (c *compiler) key(path, person string, k Key) {
 	format, err := signedop.ParseFormat(k.Format)
 	if err != nil {
 		c.problem(path+".format",
-			"%s is not one of ssh, raw and webauthn: say how the key signs (ssh for ssh-keygen, agents and FIDO, webauthn for passkeys)", quote(k.Format))
+			"%s is not one of ssh, raw and webauthn: say how the key signs (ssh for ssh-keygen, agents and FIDO, "+
+				"webauthn for passkeys)", quote(k.Format))
 		return
 	}
 	if e.key, err = signedop.ParseKey(k.Key, format); err != nil {
@@ -336,10 +337,14 @@ func (c *compiler) holders(path string, r *role, people map[string]Person) {
 			r.offWeb, len(r.signOffWeb), demand)
 	case r.quorum == n && !r.requesterCounts:
 		c.policy.warnings = append(c.policy.warnings, fmt.Sprintf(
-			"%s.quorum: all %d holders must sign and the requester does not count, so nothing that a holder requests can be allowed: give the role another holder, or requester_counts: true", path, n))
+			"%s.quorum: all %d holders must sign and the requester does not count, "+
+				"so nothing that a holder requests can be allowed: give the role another holder, "+
+				"or requester_counts: true", path, n))
 	case r.offWeb > 0 && r.offWeb == len(r.signOffWeb) && !r.requesterCounts:
 		c.policy.warnings = append(c.policy.warnings, fmt.Sprintf(
-			"%s.off_web: all %d holders who can sign off the web must do so and the requester does not count, so nothing that one of them requests can be allowed: enrol another key of one more holder, or give the role requester_counts: true", path, r.offWeb))
+			"%s.off_web: all %d holders who can sign off the web must do so and the requester does not count, "+
+				"so nothing that one of them requests can be allowed: enrol another key of one more holder, "+
+				"or give the role requester_counts: true", path, r.offWeb))
 	}
 }
 

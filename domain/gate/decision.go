@@ -51,7 +51,8 @@ func Reasons() []Reason {
 	return []Reason{
 		Benign, Signed, UnknownClass, Unsigned, Malformed, BadSignature, UnknownKey, KeyRevoked, KeyExpired,
 		QuorumNotMet, RoleNotPermitted, OutOfScope, WrongAudience, Expired, NotYetValid, LifetimeTooLong,
-		IntentMismatch, NotPermitted, NonceReused, NonceSpent, TooEarly, Self, Standing, StandingVoid, StandingFrozen, NotCovered, LimitReached,
+		IntentMismatch, NotPermitted, NonceReused, NonceSpent, TooEarly, Self, Standing, StandingVoid, StandingFrozen,
+		NotCovered, LimitReached,
 	}
 }
 

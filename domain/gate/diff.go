@@ -112,7 +112,8 @@ func (d *diff) role(name string, was, is Role) {
 	if was.Quorum != is.Quorum {
 		d.say("%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
 	}
-	d.flag(was.RequesterCounts, is.RequesterCounts, role+" now counts the requester's own approval.", role+" no longer counts the requester's own approval.")
+	d.flag(was.RequesterCounts, is.RequesterCounts, role+" now counts the requester's own approval.",
+		role+" no longer counts the requester's own approval.")
 	d.flag(was.FIDO.Touch, is.FIDO.Touch, role+" now needs a touch of the key.", role+" no longer needs a touch of the key.")
 	d.flag(was.FIDO.PIN, is.FIDO.PIN, role+" now needs a PIN.", role+" no longer needs a PIN.")
 	if was.OffWeb != is.OffWeb {

@@ -130,7 +130,8 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 	}
 	if s.Intent.About().UsesCallersCredential && s.Caller != s.Intent.Params.Caller {
 		return nil, p.refuse(NotPermitted,
-			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), s.Intent.Class))
+			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway",
+				quote(s.Intent.Params.Caller), s.Intent.Class))
 	}
 	u := s.Parsed
 	if u == nil || !u.IsOf(s.Envelope) {

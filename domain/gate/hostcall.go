@@ -33,7 +33,8 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 	case calls && on.Topics == nil:
 		c.problem(path+".on.topics", "missing: %s can only be granted by topics: list some of %v", op.HostCall, class.Topics())
 	case !calls && on.Topics != nil:
-		c.problem(path+".on.topics", "only %s is granted by topics, and the rule doesn't allow that: add the class, or leave them out", op.HostCall)
+		c.problem(path+".on.topics", "only %s is granted by topics, and the rule doesn't allow that: add the class, "+
+			"or leave them out", op.HostCall)
 	case calls && (len(said.Classes) > 1 || on.listsTargets()):
 		// Readers would assume that the other members of on limit the calls.
 		c.problem(path, "%s needs a rule of its own, with only topics in on: vmids, pools and storages don't limit it", op.HostCall)
@@ -92,13 +93,15 @@ func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) string {
 	for _, g := range s.Self {
 		switch {
 		case call.Topic == class.ReplicationRemoval && slices.Contains(call.OtherGuests(), g.VMID):
-			return fmt.Sprintf("params.call: it deletes the copies of guest %d, which writ itself runs in: do it on the node itself", g.VMID)
+			return fmt.Sprintf("params.call: it deletes the copies of guest %d, which writ itself runs in: "+
+				"do it on the node itself", g.VMID)
 		case slices.Contains(call.OtherGuests(), g.VMID):
 			return fmt.Sprintf("params.call: it affects guest %d, which writ itself runs in: leave that guest out", g.VMID)
 		case call.StopsNode() && slices.Contains(facts.Guests, g.VMID):
 			return fmt.Sprintf("target.node: writ itself runs in guest %d on node %s: migrate that guest first", g.VMID, in.Target.Node)
 		case call.IsJob() && call.Setting("mode") == "stop" && call.MayCover(g.VMID):
-			return fmt.Sprintf("params.form: the job may stop guest %d, which writ itself runs in: list its guests without that one", g.VMID)
+			return fmt.Sprintf("params.form: the job may stop guest %d, which writ itself runs in: "+
+				"list its guests without that one", g.VMID)
 		}
 	}
 	return ""

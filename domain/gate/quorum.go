@@ -94,7 +94,8 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 		return n.signers, "", ""
 	case len(n.signers) >= r.quorum:
 		return nil, QuorumNotMet,
-			fmt.Sprintf("signatures: role %s requires %d people who sign off the web, %d did: let a holder cosign with a key that is not a passkey (writ cosign)",
+			fmt.Sprintf("signatures: role %s requires %d people who sign off the web, %d did: "+
+				"let a holder cosign with a key that is not a passkey (writ cosign)",
 				r.name, r.offWeb, len(n.offWeb))
 	case !n.held:
 		// Not even with a revoked or expired key.

@@ -15,6 +15,7 @@ func (d PolicyDocument) WarnAboutRequester(name string) error {
 			return nil
 		}
 	}
-	return op.FieldErrorf("requested_by", "%s is not among the policy's people. If one of them is meant, sign again with the name in the policy "+
-		"(--requested-by): otherwise that person's own signature counts as another person's", quote(name))
+	return op.FieldErrorf("requested_by",
+		"%s is not among the policy's people. If one of them is meant, sign again with the name in the policy "+
+			"(--requested-by): otherwise that person's own signature counts as another person's", quote(name))
 }

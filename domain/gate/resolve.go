@@ -75,7 +75,8 @@ func Resolve(now time.Time, p *Policy, site Site, raw []byte) ResolutionDecision
 	}
 	detail := fmt.Sprintf("roles.%s may resolve; signed by %s", res.Role, people(signers))
 	return ResolutionDecision{
-		Reason: Signed, Detail: text.Shorten(detail, MaxDetailBytes), Verified: verified, Signers: signers, Role: res.Role, PolicySerial: p.Serial(), permitted: true,
+		Reason: Signed, Detail: text.Shorten(detail, MaxDetailBytes), Verified: verified, Signers: signers,
+		Role: res.Role, PolicySerial: p.Serial(), permitted: true,
 	}
 }
 

@@ -90,7 +90,8 @@ func (r *role) grants(c op.Class, t op.Target, facts op.Facts, by orderedBy) (gr
 		}
 		missed = append(missed, fmt.Sprintf("allow[%d]: %s", i, not))
 	}
-	return "", fmt.Sprintf("target: %s is not in the scope of role %s for %s (sign in a role that grants it): %s", t, r.name, c, strings.Join(missed, "; "))
+	return "", fmt.Sprintf("target: %s is not in the scope of role %s for %s (sign in a role that grants it): %s",
+		t, r.name, c, strings.Join(missed, "; "))
 }
 
 // grants returns by what the rule grants the target, or why it does not.
@@ -117,7 +118,8 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by, not string) {
 	}
 	if !facts.Found {
 		if len(s.vmids) > 0 && guest {
-			return "", fmt.Sprintf("vmid %d is not in %v, and the host has no such target, so no pool or storage can grant it", t.Guest.VMID, s.vmids)
+			return "", fmt.Sprintf("vmid %d is not in %v, and the host has no such target, "+
+				"so no pool or storage can grant it", t.Guest.VMID, s.vmids)
 		}
 		return "", "the host has no such target, so no pool or storage can grant it"
 	}

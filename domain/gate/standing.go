@@ -90,7 +90,9 @@ func (a *Authenticated) Again(r StandingRecord) *Authenticated {
 }
 
 // authenticateStanding runs the checks of an op under a standing order that need no facts.
-func (p *Policy) authenticateStanding(now time.Time, site Site, intent op.Intent, u *signedop.Unverified, r *StandingRecord) (signedop.Document, Decision) {
+func (p *Policy) authenticateStanding(
+	now time.Time, site Site, intent op.Intent, u *signedop.Unverified, r *StandingRecord,
+) (signedop.Document, Decision) {
 	if p == nil {
 		p = &Policy{}
 	}
@@ -110,7 +112,8 @@ func (p *Policy) authenticateStanding(now time.Time, site Site, intent op.Intent
 	case r.Voided != "":
 		return refuse(StandingVoid, "standing_order: it was revoked %s: sign a new one", r.Voided)
 	case r.Frozen != "":
-		return refuse(StandingFrozen, "all standing orders are frozen %s: sign urgent ops, or end the freeze (writ freeze --help)", r.Frozen)
+		return refuse(StandingFrozen,
+			"all standing orders are frozen %s: sign urgent ops, or end the freeze (writ freeze --help)", r.Frozen)
 	}
 	order := r.Order.Unverified()
 	_, outcomes := r.Order.Verify(p.trusted)
@@ -132,7 +135,9 @@ func (p *Policy) authenticateStanding(now time.Time, site Site, intent op.Intent
 }
 
 // checkUse returns a reason if the standing order or its limits do not cover an op.
-func (p *Policy) checkUse(now time.Time, site Site, order signedop.StandingOrder, doc signedop.Document, digest op.Digest, uses []StandingUse) (Reason, string) {
+func (p *Policy) checkUse(
+	now time.Time, site Site, order signedop.StandingOrder, doc signedop.Document, digest op.Digest, uses []StandingUse,
+) (Reason, string) {
 	at := len(uses) - 1 // it is nearly always the newest
 	for at >= 0 && uses[at].Nonce != doc.Nonce {
 		at--
@@ -224,7 +229,8 @@ func notOwn(order signedop.StandingOrder, doc signedop.Document, use StandingUse
 	case use.Made != nil && use.Made.Same(guest), slices.ContainsFunc(order.Guests, guest.Same):
 		return ""
 	}
-	return fmt.Sprintf("only.own: guest %d was not made by %s or was replaced since, and the standing order doesn't list it", guest.VMID, quote(order.Client))
+	return fmt.Sprintf("only.own: guest %d was not made by %s or was replaced since, "+
+		"and the standing order doesn't list it", guest.VMID, quote(order.Client))
 }
 
 // checkCooldown returns an objection if the client recently destroyed another guest with the same
@@ -249,7 +255,8 @@ func checkCooldown(doc signedop.Document, uses []StandingUse) string {
 	if before.IsZero() || use.At.Sub(before) >= VMIDCooldown {
 		return ""
 	}
-	return fmt.Sprintf("target.guest.vmid: the client destroyed another guest with VMID %d within the last hour, and may still mean that one", guest.VMID)
+	return fmt.Sprintf("target.guest.vmid: the client destroyed another guest with VMID %d within the last hour, "+
+		"and may still mean that one", guest.VMID)
 }
 
 // permitStanding runs all checks of an op under a standing order.

@@ -91,7 +91,8 @@ func (p *Policy) agree(now time.Time, site Site, t terms, sigs []signature) ([]o
 // checkPlaceAndTime runs checks 6 and 7. The role must exist.
 func (p *Policy) checkPlaceAndTime(now time.Time, site Site, t terms) (Reason, string) {
 	if want := site.Audience(); t.audience != want {
-		return WrongAudience, fmt.Sprintf("audience: the %s is for %s, this is %s: sign one for this ledger", t.noun, quote(t.audience), quote(want))
+		return WrongAudience, fmt.Sprintf("audience: the %s is for %s, this is %s: sign one for this ledger",
+			t.noun, quote(t.audience), quote(want))
 	}
 	return p.checkTime(now, t)
 }
@@ -100,10 +101,12 @@ func (p *Policy) checkPlaceAndTime(now time.Time, site Site, t terms) (Reason, s
 // applies only to the start of its validity; expiry is exact.
 func (p *Policy) checkTime(now time.Time, t terms) (Reason, string) {
 	if now.Add(p.skew).Before(t.notBefore) {
-		return NotYetValid, fmt.Sprintf("not_before: the %s is valid from %s, now it is %s: submit it then", t.noun, stamp(t.notBefore), stamp(now))
+		return NotYetValid, fmt.Sprintf("not_before: the %s is valid from %s, now it is %s: submit it then",
+			t.noun, stamp(t.notBefore), stamp(now))
 	}
 	if !now.Before(t.expiresAt) {
-		return Expired, fmt.Sprintf("expires_at: the %s expired at %s, now it is %s: sign a new one", t.noun, stamp(t.expiresAt), stamp(now))
+		return Expired, fmt.Sprintf("expires_at: the %s expired at %s, now it is %s: sign a new one",
+			t.noun, stamp(t.expiresAt), stamp(now))
 	}
 	limit, member := p.roles[t.role].maxLifetime, "max_lifetime"
 	if t.standing {

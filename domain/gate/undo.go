@@ -60,16 +60,19 @@ func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, r
 		return "", ""
 	case doc.SetAside == "":
 		return OutOfScope, fmt.Sprintf(
-			"set_aside: role %s may only destroy this guest after %s in the recycle bin (undo): request it (writ request), which puts it there",
+			"set_aside: role %s may only destroy this guest after %s in the recycle bin (undo): "+
+				"request it (writ request), which puts it there",
 			r.name, text.DurationInWords(undo))
 	case doc.AtOnce && undo > 0:
-		return OutOfScope, fmt.Sprintf("at_once: role %s may only destroy this guest after %s in the recycle bin (undo)", r.name, text.DurationInWords(undo))
+		return OutOfScope, fmt.Sprintf("at_once: role %s may only destroy this guest after %s in the recycle bin (undo)",
+			r.name, text.DurationInWords(undo))
 	case record == nil || record.SetAside != doc.SetAside || record.Guest != *doc.Target.Guest:
 		return NotYetValid, "set_aside: the record doesn't say that this guest was put into the recycle bin"
 	case doc.AtOnce:
 		return "", ""
 	case now.Before(record.At.Add(undo)):
-		return NotYetValid, fmt.Sprintf("set_aside: the guest was put into the recycle bin at %s, and role %s may only destroy it %s after that (undo)",
+		return NotYetValid, fmt.Sprintf("set_aside: the guest was put into the recycle bin at %s, "+
+			"and role %s may only destroy it %s after that (undo)",
 			stamp(record.At), r.name, text.DurationInWords(undo))
 	}
 	if _, why := r.lacksBackup(now, doc, facts, record); why != "" {

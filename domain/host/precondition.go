@@ -29,7 +29,8 @@ func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
 	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
 		return nil
 	}
-	return op.Obstacles{op.Obstaclef("users", "%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
+	return op.Obstacles{op.Obstaclef("users",
+		"%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
 }
 
 // keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to
@@ -37,7 +38,8 @@ func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
 func keptInBin(doc signedop.Document, seen op.Observed) op.Obstacles {
 	switch {
 	case !seen.Protection:
-		return op.Obstacles{op.Obstaclef(op.FieldProtection, "the guest is not protected any more, as guests in the recycle bin are, so it is kept")}
+		return op.Obstacles{op.Obstaclef(op.FieldProtection,
+			"the guest is not protected any more, as guests in the recycle bin are, so it is kept")}
 	case !strings.HasPrefix(string(doc.SetAside), seen.InBin): // people may have edited the notes that say it
 		return op.Obstacles{op.Obstaclef("set_aside", "the guest was kept, and has been put into the recycle bin again since")}
 	case doc.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
@@ -64,7 +66,8 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 			gone = fmt.Sprintf(" (%s)", gone)
 		}
 		why = append(why, op.Obstaclef(op.FieldExpect+".plan",
-			"signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
+			"signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), "+
+				"and sign what it shows", x.Plan, seen.Plan, gone))
 	}
 	why = append(why, otherRun(in, x, seen)...)
 	if !seen.NodeOnline {
@@ -159,7 +162,8 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	g := *in.Target.Guest
 	changed := op.CompareGuests(x.Identity(g), seen.Identity()).SinceSigning()
 	if changed.Guest {
-		why = append(why, op.Obstaclef("target", "signed for %s, the host has %s", guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
+		why = append(why, op.Obstaclef("target", "signed for %s, the host has %s",
+			guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
 	}
 	if in.Class.Benign() {
 		return why

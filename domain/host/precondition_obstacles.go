@@ -25,7 +25,8 @@ func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	var why op.Obstacles
 	for _, c := range in.About().Needs {
 		switch c { //nolint:exhaustive // the others are about disks, snapshots and storages
-		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA, class.NoTemplateToChange, class.NothingPending:
+		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA,
+			class.NoTemplateToChange, class.NothingPending:
 			why = append(why, obstacle(c, in, seen)...)
 		}
 	}
@@ -73,12 +74,14 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
-		return failIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+
+		return failIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not "+
+			"name are on storages where it has no others (%s); "+
 			"delete them by themselves first, or sign without destroy_unreferenced_disks", list(apart))
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
 		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
-			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first", list(seen.Stays.Strings()))
+			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first",
+			list(seen.Stays.Strings()))
 	case class.NotReplicated:
 		return failIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
 			"replication", "the guest is replicated (%s); remove that first, or sign with purge", list(seen.Replication))
@@ -89,15 +92,18 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		gone := missingVolumes(seen)
 		return failIf(gone != "", "volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
 	case class.SnapshotNameFree:
-		return failIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name", in.Params.Snapshot)
+		return failIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name",
+			in.Params.Snapshot)
 	case class.AsOrdered:
 		return failIf(seen.Digest != in.Params.Digest, "params.digest", "the guest's configuration has changed")
 	case class.NothingPending:
 		return failIf(len(seen.Config.Pending) > 0, op.FieldPending, "%s", op.PendingAdvice(seen.Node, seen.VMID, seen.Config.Pending))
 	case class.HoldsBackup:
-		return failIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+		return failIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for",
+			seen.Volume.Content, in.Class)
 	case class.HoldsNoBackup:
-		return failIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+		return failIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for",
+			seen.Volume.Content, in.Class)
 	case class.VolumeNotUsed:
 		return failIf(len(seen.Volume.Users) > 0, "target.volume",
 			"it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
@@ -121,7 +127,8 @@ func IgnoredByHA(in op.Intent, seen op.Observed) op.Obstacles {
 	if !seen.HAIgnored || !refused {
 		return nil
 	}
-	return op.Obstacles{op.Obstaclef("ha", "the guest is still an HA resource, in the state ignored; take it out of HA first, or sign with purge")}
+	return op.Obstacles{op.Obstaclef("ha",
+		"the guest is still an HA resource, in the state ignored; take it out of HA first, or sign with purge")}
 }
 
 // sharedDisks returns the format of the obstacle that names the other users of a guest's disks.
@@ -130,7 +137,8 @@ func sharedDisks(in op.Intent) string {
 	case class.TakesSince:
 		return "other guests use disks that would be rolled back (%s); take them away there, or give those guests disks of their own, first"
 	case class.TakesSnapshot:
-		return "other guests use the same snapshot of a disk, or its memory (%s); they would lose it too, so delete it in Proxmox VE if none of them needs it"
+		return "other guests use the same snapshot of a disk, or its memory (%s); they would lose it too, " +
+			"so delete it in Proxmox VE if none of them needs it"
 	}
 	return "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first"
 }
@@ -160,7 +168,8 @@ func locked(seen op.Observed) string {
 	if seen.Type == op.LXC {
 		tool = "pct"
 	}
-	return fmt.Sprintf("the guest is locked (%s): wait until the task that holds the lock has ended; if none is running, one that died has left it: run %s unlock %d on node %s",
+	return fmt.Sprintf("the guest is locked (%s): wait until the task that holds the lock has ended; "+
+		"if none is running, one that died has left it: run %s unlock %d on node %s",
 		seen.Lock, tool, seen.VMID, seen.Node)
 }
 
@@ -176,7 +185,8 @@ func disksElsewhere(in op.Intent, seen op.Observed) string {
 	case len(d.Wrong) > 0:
 		return list(d.Wrong.Strings())
 	case in.Target.Node != seen.Node && slices.Contains(d.NotAsked, in.Target.Node):
-		return fmt.Sprintf("the guest has moved from node %s to node %s since this was signed, and node %s can't be asked whether its disks have moved too; "+
+		return fmt.Sprintf("the guest has moved from node %s to node %s since this was signed, "+
+			"and node %s can't be asked whether its disks have moved too; "+
 			"turn that node on or make its storage usable, or sign again", in.Target.Node, seen.Node, in.Target.Node)
 	}
 	return ""
@@ -191,7 +201,8 @@ func disksLost(x signedop.Expect, seen op.Observed) op.Obstacles {
 		return nil
 	}
 	return op.Obstacles{op.Obstaclef("volumes",
-		"%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
+		"%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, "+
+			"or sign with a plan (writ sign --plan) that shows the volume as missing",
 		list(d.Missing), list(d.NotAsked))}
 }
 

@@ -40,11 +40,13 @@ func otherRun(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	case x.Run != nil && x.Run.Same(*now):
 		return nil
 	case x.Run != nil:
-		return op.Obstacles{op.Obstaclef("run", "the guest was restarted since this was requested (or migrated live, or woken from hibernation), "+
-			"and has been running since %s; to end this run, too, request it again", moment(now.Started))}
+		return op.Obstacles{op.Obstaclef("run",
+			"the guest was restarted since this was requested (or migrated live, or woken from hibernation), "+
+				"and has been running since %s; to end this run, too, request it again", moment(now.Started))}
 	case requestedStopped(in, x):
-		return op.Obstacles{op.Obstaclef("run", "the guest wasn't running when this was requested. It was started (or woken from hibernation) since, "+
-			"and has been running since %s; to end this run, request it again", moment(now.Started))}
+		return op.Obstacles{op.Obstaclef("run",
+			"the guest wasn't running when this was requested. It was started (or woken from hibernation) since, "+
+				"and has been running since %s; to end this run, request it again", moment(now.Started))}
 	}
 	return nil
 }
@@ -79,7 +81,8 @@ func (c *comparison) snapshot(name string, x signedop.SnapshotExpect, seen *op.S
 	}
 	c.differs("snapshot.time", moment(x.Time), moment(seen.Time))
 	if seen.State != "" {
-		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): something was begun with it and not ended", name, seen.State))
+		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): something was begun with it and not ended",
+			name, seen.State))
 	}
 }
 

@@ -223,7 +223,8 @@ func (s Stream[S]) redact(err error) error {
 	var corrupt *op.CorruptStreamError
 	if errors.As(err, &corrupt) {
 		return &op.CorruptStreamError{
-			Stream: Redacted(s.Nonce, errors.New(corrupt.Stream)), Revision: corrupt.Revision, Why: Redacted(s.Nonce, errors.New(corrupt.Why)),
+			Stream: Redacted(s.Nonce, errors.New(corrupt.Stream)), Revision: corrupt.Revision,
+			Why: Redacted(s.Nonce, errors.New(corrupt.Why)),
 		}
 	}
 	return errors.New(Redacted(s.Nonce, err))

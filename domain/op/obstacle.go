@@ -99,5 +99,6 @@ func (all Obstacles) String() string { return strings.Join(all.Strings(), "; ") 
 // PendingAdvice says what to do about the pending changes of a stopped virtual machine.
 func PendingAdvice(node string, vmid int, options []string) string {
 	return fmt.Sprintf("the virtual machine has pending changes (%s), which any write to its configuration would apply; "+
-		"start and stop it to apply them, or discard them with qm set %d --revert %s on node %s", strings.Join(options, ", "), vmid, strings.Join(options, ","), node)
+		"start and stop it to apply them, or discard them with qm set %d --revert %s on node %s",
+		strings.Join(options, ", "), vmid, strings.Join(options, ","), node)
 }

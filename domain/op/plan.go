@@ -183,7 +183,8 @@ func (p Plan) checkWhole() error {
 		return nil
 	}
 	slices.Sort(missing)
-	return fmt.Errorf("the plan has no digest, because it may not list everything that the operation destroys: %s", strings.Join(missing, "; "))
+	return fmt.Errorf("the plan has no digest, because it may not list everything that the operation destroys: %s",
+		strings.Join(missing, "; "))
 }
 
 // canonical returns the JSON text for the digest.

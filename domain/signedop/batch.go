@@ -100,7 +100,8 @@ func ParseBatch(payload []byte) (Batch, error) {
 func openWrit(raw []byte) (envelope, error) {
 	env, err := open(raw)
 	if err == nil && env.kind != kindOp {
-		err = malformed("payloadType", "%s, %s is required: other documents are signed one by one", quote(env.kind.payloadType()), PayloadType)
+		err = malformed("payloadType", "%s, %s is required: other documents are signed one by one",
+			quote(env.kind.payloadType()), PayloadType)
 	}
 	return env, err
 }

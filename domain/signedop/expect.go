@@ -231,7 +231,8 @@ func checkRegistration(uid string, rtime int64) (field string, err error) {
 func checkSorted(field, what string, items []string) error {
 	for i := 1; i < len(items); i++ {
 		if items[i-1] >= items[i] {
-			return malformed(fmt.Sprintf("%s[%d]", field, i), "%s does not sort after the one before it: sorted %s, each once, are required", quote(items[i]), what)
+			return malformed(fmt.Sprintf("%s[%d]", field, i),
+				"%s does not sort after the one before it: sorted %s, each once, are required", quote(items[i]), what)
 		}
 	}
 	return nil

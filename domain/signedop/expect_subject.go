@@ -88,9 +88,12 @@ func (d *DiskExpect) check() error {
 		return err
 	}
 	if d.Serial == "" && d.WWN == "" {
-		return malformed("expect.disk", "neither serial nor wwn: a device path is given to another disk at the next boot, so one of them is required")
+		return malformed("expect.disk",
+			"neither serial nor wwn: a device path is given to another disk at the next boot, so one of them is required")
 	}
-	for _, x := range []struct{ field, value string }{{"expect.disk.serial", d.Serial}, {"expect.disk.wwn", d.WWN}, {"expect.disk.model", d.Model}} {
+	for _, x := range []struct{ field, value string }{
+		{"expect.disk.serial", d.Serial}, {"expect.disk.wwn", d.WWN}, {"expect.disk.model", d.Model},
+	} {
 		if x.value == "" {
 			continue
 		}

@@ -126,7 +126,8 @@ func (k Key) check() error {
 			return err
 		}
 	} else if fido && !strings.HasPrefix(app, "ssh:") {
-		return fmt.Errorf("its FIDO application %s is not one of OpenSSH: it must begin with \"ssh:\", or is that of a passkey, which has format webauthn",
+		return fmt.Errorf("its FIDO application %s is not one of OpenSSH: it must begin with \"ssh:\", "+
+			"or is that of a passkey, which has format webauthn",
 			quote(app))
 	}
 	switch pub := k.cryptoKey().(type) {
@@ -136,7 +137,8 @@ func (k Key) check() error {
 		}
 	case *rsa.PublicKey:
 		if bits := pub.N.BitLen(); bits < minRSABits || pub.N.Sign() < 0 {
-			return fmt.Errorf("an RSA key of %d bits is too weak, %d or more are required: make another key with ssh-keygen -t ed25519", bits, minRSABits)
+			return fmt.Errorf("an RSA key of %d bits is too weak, %d or more are required: "+
+				"make another key with ssh-keygen -t ed25519", bits, minRSABits)
 		}
 	case *ecdsa.PublicKey:
 	default:

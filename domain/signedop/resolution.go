@@ -85,7 +85,8 @@ func (r Resolution) Check() error {
 		return malformed("attempt", "%d is not the number of an attempt: they count from 1", r.Attempt)
 	}
 	if r.Revision < 1 || r.Revision > maxInteger {
-		return malformed("revision", "%d is not the revision of an event after the claim: 1 to %d is required", r.Revision, int64(maxInteger))
+		return malformed("revision", "%d is not the revision of an event after the claim: 1 to %d is required",
+			r.Revision, int64(maxInteger))
 	}
 	return r.checkVerdict()
 }
@@ -104,7 +105,8 @@ func (r Resolution) checkVerdict() error {
 	case VerdictFailed:
 		// If others caused the effect, the attempt's own effect is none, or unknown if that is uncertain.
 		if r.Effect == op.EffectDone {
-			return malformed("effect", "done: an attempt whose effect is done has succeeded; if others did it, say none, or unknown if that is not certain")
+			return malformed("effect", "done: an attempt whose effect is done has succeeded; if others did it, "+
+				"say none, or unknown if that is not certain")
 		}
 		return nil
 	}

@@ -138,7 +138,8 @@ func sameForm(what string, data, canonical []byte) error {
 		at++
 	}
 	return malformed(what,
-		"byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest strings and numbers, nothing empty that may be left out)", at)
+		"byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest strings and numbers, "+
+			"nothing empty that may be left out)", at)
 }
 
 // errTimeForm is the error for an invalid time.
@@ -182,7 +183,8 @@ func explain(what string, err error) error {
 	case errors.Is(e.Err, errTimeForm):
 		return malformed(field, "byte %d: %v", e.ByteOffset, errTimeForm)
 	case e.GoType != nil:
-		return malformed(field, "byte %d: %s does not fit, %s is required", e.ByteOffset, kindName(e.JSONKind), goKindName(e.GoType.Kind().String()))
+		return malformed(field, "byte %d: %s does not fit, %s is required",
+			e.ByteOffset, kindName(e.JSONKind), goKindName(e.GoType.Kind().String()))
 	}
 	return malformed(field, "byte %d: wrong value", e.ByteOffset)
 }

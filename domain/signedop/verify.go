@@ -202,7 +202,8 @@ func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
 	case !bytes.Equal(claimed.PublicKey.Marshal(), k.Public.Marshal()):
 		return flags{}, errors.New("the SSHSIG blob holds another public key than the trusted one")
 	case claimed.Namespace != namespace:
-		return flags{}, fmt.Errorf("SSHSIG namespace %s, %s is required (ssh-keygen -Y sign -n %s)", quote(claimed.Namespace), namespace, namespace)
+		return flags{}, fmt.Errorf("SSHSIG namespace %s, %s is required (ssh-keygen -Y sign -n %s)",
+			quote(claimed.Namespace), namespace, namespace)
 	case claimed.HashAlgorithm != sshsig.HashSHA512:
 		return flags{}, fmt.Errorf("SSHSIG hash %s, %s is required", quote(claimed.HashAlgorithm.String()), sshsig.HashSHA512)
 	case !bytes.Equal(required.Marshal(), blob):

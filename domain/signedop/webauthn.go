@@ -59,7 +59,8 @@ func checkOrigin(origin, application string) error {
 	below := strings.Contains(application, ".") && strings.HasSuffix(host, "."+application)
 	switch {
 	case !ok || !isHostName(host) || badPort:
-		return fmt.Errorf("%s is not an origin: scheme, host and port as a browser shows them, such as https://%s", quote(origin), printable(application))
+		return fmt.Errorf("%s is not an origin: scheme, host and port as a browser shows them, such as https://%s",
+			quote(origin), printable(application))
 	case scheme != "https" && (scheme != "http" || host != "localhost"):
 		return fmt.Errorf("%s: browsers have no passkeys on such a page: https is required", quote(origin))
 	case host != application && !below:

@@ -13,7 +13,10 @@ func Classes() []Class {
 	running := map[State]string{Done: "running"}
 	stop := Class{ByOKStatus: true, status: map[State]string{Half: "running", Done: "stopped"}, reacts: idlesDone, look: lookAtStop}
 	all := map[op.Class]Class{
-		op.GuestDestroy:     {Guarded: true, ByState: true, marks: true, reacts: map[State]Reaction{Done: Refuses, Half: Acts}, look: lookAtDestroyed},
+		op.GuestDestroy: {
+			Guarded: true, ByState: true, marks: true, reacts: map[State]Reaction{Done: Refuses, Half: Acts},
+			look: lookAtDestroyed,
+		},
 		op.RestoreOverwrite: {Guarded: true, marks: true, look: lookAtRestored},
 		op.SnapshotRollback: {marks: true, look: lookAtRolledBack},
 		op.SnapshotDelete:   {marks: true, reacts: refusesDone, look: lookAtSnapshotDeleted},
@@ -25,13 +28,16 @@ func Classes() []Class {
 		op.GuestReboot:      {status: map[State]string{Half: "stopped"}, look: lookAtRebooted},
 		op.GuestReset:       {ByOKStatus: true, look: lookAtReset},
 		op.GuestStart:       {status: running, HalfWay: Untouched, reacts: refusesDone, look: lookAtStarted}, // a start that fails leaves the guest down
-		op.GuestResume:      {ByOKStatus: true, status: running, HalfWay: Untouched, reacts: map[State]Reaction{Done: Idles}, look: lookAtStarted},
-		op.SnapshotCreate:   {marks: true, reacts: refusesDone, look: lookAtSnapshotMade},
-		op.BackupCreate:     {look: lookAtBackup},
-		op.BackupOffline:    {look: lookAtBackup},
-		op.GuestSetAside:    {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
-		op.BackupProtect:    {ByState: true, reacts: map[State]Reaction{Done: Idles}, look: lookAtNotes},
-		op.GuestKeep:        {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
+		op.GuestResume: {
+			ByOKStatus: true, status: running, HalfWay: Untouched, reacts: map[State]Reaction{Done: Idles},
+			look: lookAtStarted,
+		},
+		op.SnapshotCreate: {marks: true, reacts: refusesDone, look: lookAtSnapshotMade},
+		op.BackupCreate:   {look: lookAtBackup},
+		op.BackupOffline:  {look: lookAtBackup},
+		op.GuestSetAside:  {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
+		op.BackupProtect:  {ByState: true, reacts: map[State]Reaction{Done: Idles}, look: lookAtNotes},
+		op.GuestKeep:      {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
 	}
 	classes := make([]Class, 0, len(all))
 	for _, name := range optest.Classes() {

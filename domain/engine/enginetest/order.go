@@ -168,7 +168,8 @@ func RecyclingFor(in op.Intent) *signedop.Document {
 		in.Target = op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	}
 	return &signedop.Document{
-		Class: op.GuestDestroy, Target: in.Target, SetAside: op.Nonce(in.Params.SetAside), Role: "operator", Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b",
+		Class: op.GuestDestroy, Target: in.Target, SetAside: op.Nonce(in.Params.SetAside), Role: "operator",
+		Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b",
 	}
 }
 

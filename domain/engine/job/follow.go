@@ -166,7 +166,8 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+strings.Join(ev.Reasons, "; "), &ev)
 	case op.EffectNone:
 		if in.Finding.NeverStarted {
-			return j.fail(now, op.KindNotExecuted, op.EffectNone, "the host could not start the task, and the target is untouched. "+j.retryAdvice(), &ev)
+			return j.fail(now, op.KindNotExecuted, op.EffectNone,
+				"the host could not start the task, and the target is untouched. "+j.retryAdvice(), &ev)
 		}
 		// The task has ended and the target is untouched, so nothing of ours can act any more. But if the task
 		// claims success, the two disagree, and a forgotten task may still be running.
@@ -216,7 +217,8 @@ func (j *Job) beganTooLate(f host.Finding) string {
 	if late <= most {
 		return ""
 	}
-	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: what it found there may have been another one by then, "+
+	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: "+
+		"what it found there may have been another one by then, "+
 		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second),
 		j.task.beganAt.UTC().Format(time.RFC3339))
 }

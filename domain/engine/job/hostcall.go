@@ -44,4 +44,5 @@ func (j *Job) endCall(now time.Time) Command {
 }
 
 // lostCallReason is why recovery leaves an announced host-call to people.
-const lostCallReason = "the host's answer to the call is lost, and writ can neither fence the call nor verify its effect: look at the host, and settle it"
+const lostCallReason = "the host's answer to the call is lost, " +
+	"and writ can neither fence the call nor verify its effect: look at the host, and settle it"

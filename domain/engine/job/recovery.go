@@ -122,7 +122,8 @@ func (j *Job) onTasksFound(now time.Time, in TasksFound) Command {
 		// With a shared credential, the tasks of two ops can look alike. The first op to record the UPID has it.
 		return j.enter(phaseTake, TakeTask{UPID: j.task.upid, OpID: j.op.OpID, Target: j.op.Started.Target})
 	case len(s.UPIDs) > 1:
-		return j.indeterminate(fmt.Sprintf("%d tasks of the host can be this attempt's: %s", len(s.UPIDs), strings.Join(journal.FitLines(s.UPIDs), ", ")))
+		return j.indeterminate(fmt.Sprintf("%d tasks of the host can be this attempt's: %s",
+			len(s.UPIDs), strings.Join(journal.FitLines(s.UPIDs), ", ")))
 	case j.recovery.fenceConfirmed && (j.phase != phaseFind || j.tries+1 >= j.timing.FindTries):
 		// Allow as much time as before the fence: a task that began right before it, and was killed since, may
 		// not be listed yet.
@@ -168,7 +169,8 @@ func (j *Job) onTaskTaken(now time.Time, in TaskTaken) Command {
 			TakeTask{UPID: j.task.upid, OpID: j.op.OpID, Target: j.op.Started.Target})
 	case !in.Ours:
 		return j.indeterminate(
-			fmt.Sprintf("the task %s that was found belongs to another op, or can be that of one on the same target which people settled", j.task.upid))
+			fmt.Sprintf("the task %s that was found belongs to another op, "+
+				"or can be that of one on the same target which people settled", j.task.upid))
 	}
 	return j.adopt(now)
 }
@@ -233,7 +235,8 @@ func (j *Job) onFenceRecorded() Command {
 	if _, planned := j.recovery.fence.Protection.Planned(); planned {
 		j.recovery.fencePlans++
 		if j.recovery.fencePlans > MaxFencePlans {
-			return j.indeterminate("no task was found, and the guest could not be protected against a late request: its configuration changes all the time")
+			return j.indeterminate("no task was found, and the guest could not be protected against a late request: " +
+				"its configuration changes all the time")
 		}
 		return j.raiseFence()
 	}
@@ -292,7 +295,8 @@ func (j *Job) onProbeFenced(now time.Time, in Probed) Command {
 		// Someone else removed the target after the fence was raised, and with it the guest's protection. A
 		// request that the host has accepted and delays would act on the next guest with the VMID.
 		return j.indeterminate(
-			"the target was removed outside writ after it was fenced, and with it what held back a request that the host may have accepted before: " +
+			"the target was removed outside writ after it was fenced, " +
+				"and with it what held back a request that the host may have accepted before: " +
 				strings.Join(journal.FitLines(ev.Reasons), "; "))
 	case op.EffectPartial, op.EffectUnknown:
 	}

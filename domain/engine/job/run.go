@@ -148,7 +148,8 @@ func (j *Job) onDedupeRead(now time.Time, in OpRead) Command {
 	case in.Err != nil:
 		return j.finish(Answer{
 			Outcome: Unavailable, Nonce: j.run.unverified.Nonce(),
-			Detail: fmt.Sprintf("the ledger could not be read: %s; deliver the same writ again", journal.Redacted(j.run.unverified.Nonce(), in.Err)),
+			Detail: fmt.Sprintf("the ledger could not be read: %s; deliver the same writ again",
+				journal.Redacted(j.run.unverified.Nonce(), in.Err)),
 		})
 	}
 	j.op = in.Op
@@ -176,7 +177,8 @@ func (j *Job) onDedupeRead(now time.Time, in OpRead) Command {
 	case o.State.InFlight():
 		return j.finish(AnswerFor(o))
 	case o.FenceStands():
-		return j.unavailable("the attempt before had no effect, and its fence stands: %v", errors.New(FencedUntil(o.OpID, o.Failed.At.Add(j.timing.LiftFence))))
+		return j.unavailable("the attempt before had no effect, and its fence stands: %v",
+			errors.New(FencedUntil(o.OpID, o.Failed.At.Add(j.timing.LiftFence))))
 	}
 	return j.enter(phaseGatePolicy, ReadPolicy{})
 }
@@ -333,7 +335,8 @@ func (j *Job) onReserved(now time.Time, in Reserved) Command {
 	if !in.OK {
 		return j.finish(Answer{
 			Outcome: QueueFull, Nonce: j.op.Nonce, State: j.op.State,
-			Detail: "the queue is full (limits.queue), and writ ops ls lists what is in it; nothing was done, " + j.sub.WhatNext() + " later",
+			Detail: "the queue is full (limits.queue), and writ ops ls lists what is in it; " +
+				"nothing was done, " + j.sub.WhatNext() + " later",
 		})
 	}
 	j.identity.Epoch = in.Epoch

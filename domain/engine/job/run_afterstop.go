@@ -28,10 +28,12 @@ func (j *Job) onStopOpRead(now time.Time, in OpRead) Command {
 	case in.Err != nil:
 		return j.finish(Answer{
 			Outcome: Unavailable, Nonce: j.run.unverified.Nonce(),
-			Detail: fmt.Sprintf("the operation that this one follows could not be read: %s; nothing was done, %s", journal.Redacted(after, in.Err), j.sub.WhatNext()),
+			Detail: fmt.Sprintf("the operation that this one follows could not be read: %s; nothing was done, %s",
+				journal.Redacted(after, in.Err), j.sub.WhatNext()),
 		})
 	case !Stopped(&in.Op, j.sub.Intent.Target.Guest):
-		return j.refuse(now, gate.Refuse(gate.TooEarly, fmt.Sprintf("after: %s has not stopped the guest: submit this once it has succeeded", after.Short())))
+		return j.refuse(now, gate.Refuse(gate.TooEarly,
+			fmt.Sprintf("after: %s has not stopped the guest: submit this once it has succeeded", after.Short())))
 	}
 	return j.enter(phaseGateFacts, ReadFacts{Target: j.sub.Intent.Target})
 }

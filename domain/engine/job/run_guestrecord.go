@@ -41,7 +41,8 @@ func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 		return j.lookAgain(now, "writ can't confirm that the guest may go", in.Err)
 	case j.sub.Recycling != nil && !in.Wait.Wants(intent):
 		// So no guest gets into the recycle bin after people have kept it.
-		return j.fail(now, op.KindPrecondition, op.EffectNone, "set_aside: the guest's state is "+string(in.Wait.State)+" by now; nothing was sent", nil)
+		return j.fail(now, op.KindPrecondition, op.EffectNone,
+			"set_aside: the guest's state is "+string(in.Wait.State)+" by now; nothing was sent", nil)
 	case j.sub.Recycling == nil:
 		j.run.guestRecord = in
 	}
@@ -94,7 +95,8 @@ func (j *Job) pendingKeeps(guest op.Observed) (why op.Obstacles) {
 			keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
 		}
 		why = append(why, op.Obstaclef("kept",
-			"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
+			"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, "+
+				"and order it again", keep))
 	}
 	return why
 }

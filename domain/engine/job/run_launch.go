@@ -161,7 +161,8 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 }
 
 func (j *Job) tooSlow(now time.Time, what string, age, allowed time.Duration) Command {
-	return j.lookAgain(now, "the host is slow or busy", fmt.Errorf("%s took %s, %s are allowed", what, age.Round(time.Millisecond), allowed))
+	return j.lookAgain(now, "the host is slow or busy",
+		fmt.Errorf("%s took %s, %s are allowed", what, age.Round(time.Millisecond), allowed))
 }
 
 // asIfOnline returns the observation as if the node were online and the cluster quorate. What is still unmet

@@ -59,7 +59,8 @@ func (e *Elector) suspendUnlessSuperseded(epoch uint64, why error) bool {
 		e.cfg.Suspension.Suspend(OtherCopy, why)
 		e.cfg.Suspension.resume(MaybeOtherCopy)
 	default:
-		e.cfg.Suspension.Suspend(MaybeOtherCopy, fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
+		e.cfg.Suspension.Suspend(MaybeOtherCopy,
+			fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
 		return false
 	}
 	return true

@@ -28,7 +28,9 @@ func TakeOver(ctx context.Context, store eventstore.Store, identity journal.Iden
 
 // takeOverFrom is TakeOver, but fails with a *SupersededError unless the newest epoch is the given one; 0
 // means that no instance ever led.
-func takeOverFrom(ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock, epoch uint64) (*Lead, error) {
+func takeOverFrom(
+	ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock, epoch uint64,
+) (*Lead, error) {
 	lead, err := takeOver(ctx, store, identity, clock, func(newest uint64) error {
 		if newest != epoch {
 			return &SupersededError{Epoch: newest, Held: epoch}
@@ -37,14 +39,18 @@ func takeOverFrom(ctx context.Context, store eventstore.Store, identity journal.
 	})
 	var overtaken *SupersededError
 	if errors.As(err, &overtaken) {
-		if rec, ok, headErr := journal.NewAppender(store, op.AgentStream(identity.Site.Agent)).Head(ctx); headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
+		if rec, ok, headErr := journal.NewAppender(store,
+			op.AgentStream(identity.Site.Agent)).Head(ctx); headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
 			overtaken.Instance = instanceOf(rec)
 		}
 	}
 	return lead, err
 }
 
-func takeOver(ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock, checkEpoch func(newest uint64) error) (*Lead, error) {
+func takeOver(
+	ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock,
+	checkEpoch func(newest uint64) error,
+) (*Lead, error) {
 	j := journal.NewAppender(store, op.AgentStream(identity.Site.Agent))
 	revision, err := j.Append(ctx, identity.Site.Agent, op.TypeTookOver, func(revision uint64) ([]byte, error) {
 		if err := checkEpoch(revision); err != nil {

@@ -101,9 +101,10 @@ func (c *ClosedError) Error() string {
 // CloseStore records in this store that the ledger has moved. Take over first: a leader only notices at its
 // next takeover.
 func CloseStore(ctx context.Context, store eventstore.Store, c op.StoreClosed) error {
-	_, err := journal.NewAppender(store, op.StoreStream).Append(ctx, string(store.LedgerID()), op.TypeStoreClosed, func(uint64) ([]byte, error) {
-		return op.Marshal(c)
-	})
+	_, err := journal.NewAppender(store, op.StoreStream).Append(ctx, string(store.LedgerID()), op.TypeStoreClosed,
+		func(uint64) ([]byte, error) {
+			return op.Marshal(c)
+		})
 	if err != nil {
 		return fmt.Errorf("close the store: %w", err)
 	}
@@ -121,7 +122,8 @@ func readClosed(ctx context.Context, store eventstore.Reader) (*ClosedError, err
 	}
 	var c op.StoreClosed
 	if err := op.Unmarshal(head.Data, &c); err != nil || head.Type != op.TypeStoreClosed {
-		return nil, fmt.Errorf("stream %s at revision %d: %q can't be read: %w", op.StoreStream, head.Revision, journal.FitText(head.Type), err)
+		return nil, fmt.Errorf("stream %s at revision %d: %q can't be read: %w",
+			op.StoreStream, head.Revision, journal.FitText(head.Type), err)
 	}
 	return &ClosedError{c}, nil
 }

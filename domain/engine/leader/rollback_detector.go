@@ -53,7 +53,9 @@ type watchedStore struct {
 }
 
 // Append implements eventstore.Appender.
-func (w watchedStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (w watchedStore) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	got, err := w.Store.Append(ctx, stream, expected, events...)
 	if err == nil && len(events) > 0 {
 		w.detector.noteAppend(got.Position, events[len(events)-1].ID)

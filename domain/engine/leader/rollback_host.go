@@ -38,7 +38,8 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 				due = now.Add(hostRetry)
 				d.cfg.Log.Warn("the host's tokens and time could not be read, trying again", "err", err)
 				if first {
-					d.cfg.Suspension.Suspend(HostNotAsked, fmt.Errorf("the host has not been asked yet whether this ledger is the newest copy: %w", err))
+					d.cfg.Suspension.Suspend(HostNotAsked,
+						fmt.Errorf("the host has not been asked yet whether this ledger is the newest copy: %w", err))
 				}
 			} else if first {
 				first = false
@@ -89,7 +90,8 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 		if len(foreign) > shown {
 			more = fmt.Sprintf(" and %d more", len(foreign)-shown)
 		}
-		d.cfg.Suspension.Suspend(OtherCopy, &host.OtherCopyError{Why: fmt.Sprintf("the host has tokens of attempts that this ledger knows nothing of: %s%s. "+
+		d.cfg.Suspension.Suspend(OtherCopy, &host.OtherCopyError{Why: fmt.Sprintf("the host has tokens of attempts "+
+			"that this ledger knows nothing of: %s%s. "+
 			"Stop whatever else acts for this agent; then put the newest copy of the ledger back, or run writ store accept-rollback",
 			journal.FitText(strings.Join(foreign[:min(len(foreign), shown)], ", ")), more)})
 	}

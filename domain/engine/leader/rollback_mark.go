@@ -45,7 +45,8 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 		return fmt.Errorf("find out what the ledger says about itself: %w", err)
 	case provenance.Audience != d.cfg.Audience:
 		d.cfg.Suspension.Suspend(OldLedger,
-			fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. Start the service again",
+			fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. "+
+				"Start the service again",
 				provenance.Audience, d.cfg.Audience))
 		return nil
 	}
@@ -93,7 +94,8 @@ func CheckMark(ctx context.Context, store eventstore.Store, detection Detection)
 type oldLedgerError struct{ why string }
 
 func (o *oldLedgerError) Error() string {
-	return o.why + ". Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, run writ store accept-rollback, which makes every writ void that was signed so far"
+	return o.why + ". Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, " +
+		"run writ store accept-rollback, which makes every writ void that was signed so far"
 }
 
 type ledgerEnd struct {
@@ -153,7 +155,8 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 }
 
 func missingEventError(seen Mark) error {
-	return &oldLedgerError{fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s: it is an old copy, or another one",
+	return &oldLedgerError{fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s: "+
+		"it is an old copy, or another one",
 		seen.Position, seen.At.UTC().Format(time.RFC3339))}
 }
 

@@ -26,7 +26,10 @@ func digestOf(e eventstore.Recorded) string {
 
 // Witness makes sure that the host has an entry for an event, or for a later one, and removes the entries that this makes
 // needless. It may be repeated, also concurrently and out of order. Accepted is Provenance.Accepted.
-func Witness(ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position, stream string, revision uint64) error {
+func Witness(
+	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
+	stream string, revision uint64,
+) error {
 	e, found, err := eventAt(ctx, store, stream, revision)
 	if err != nil {
 		return err
@@ -55,7 +58,9 @@ func Witness(ctx context.Context, store eventstore.Reader, register host.Entries
 
 // knownEntries returns the position at which the ledger has recorded or accepted each of the host's entries, and that of the
 // newest recorded one; nil if there is none.
-func knownEntries(ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position) (known map[string]eventstore.Position, newest *eventstore.Position, err error) {
+func knownEntries(
+	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
+) (known map[string]eventstore.Position, newest *eventstore.Position, err error) {
 	all, err := register.Entries(ctx)
 	if err != nil {
 		return nil, nil, err

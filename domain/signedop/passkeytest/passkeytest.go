@@ -77,7 +77,8 @@ func (p *Passkey) Sign(pae []byte) ([]byte, error) {
 
 // SignAs returns the SSHSIG blob for a document in a namespace.
 func (p *Passkey) SignAs(namespace string, pae []byte) ([]byte, error) {
-	clientData := fmt.Sprintf(`{"type":"webauthn.get","challenge":"%s","origin":"%s","crossOrigin":false}`, Challenge(namespace, pae), p.origin)
+	clientData := fmt.Sprintf(`{"type":"webauthn.get","challenge":"%s","origin":"%s","crossOrigin":false}`,
+		Challenge(namespace, pae), p.origin)
 	return p.Assert(namespace, Assertion{Flags: UserPresent | UserVerified, Origin: p.origin, ClientData: []byte(clientData)})
 }
 
