@@ -255,7 +255,7 @@ roles:
 		return append([]string{"cosign", path("x.writ"), "--attach", path(person + ".sig"), "--key-pub", path(person + ".pub"), "--format", "webauthn"}, more...)
 	}
 	writ(2, "a passkey signs on a web page, not here", "cosign", path("x.writ"), "--key", path("bob.pub"), "--format", "webauthn", "--yes")
-	writ(2, "is not to be had there", attach("bob", "--origin", "https://example.net")...)
+	writ(2, "can't be used there", attach("bob", "--origin", "https://example.net")...)
 	writ(1, "signed on a page of", attach("bob")...)
 	writ(0, "it holds 1 now", attach("bob", "--origin", page)...)
 	writ(0, "it holds 2 now", attach("carol", "--origin", page)...)

@@ -179,7 +179,8 @@ func clientOwns(e *client.Owns) string {
 	if e.Protection {
 		parts = append(parts, "the protection")
 	}
-	if parts = append(parts, e.Disks...); len(parts) == 0 {
+	parts = append(parts, e.Disks...)
+	if len(parts) == 0 {
 		return fmt.Sprintf("%s owns no protection or disk of guest %d", e.Client, e.VMID)
 	}
 	return fmt.Sprintf("%s may remove from guest %d: %s", e.Client, e.VMID, strings.Join(parts, ", "))

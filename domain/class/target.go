@@ -42,7 +42,7 @@ func (k Kind) IsGuest() bool { return k == VM || k == Container }
 
 // IsPool reports whether it is a pool on the disks of a node.
 func (k Kind) IsPool() bool {
-	switch k { //nolint:exhaustive // the others are no pools
+	switch k { //nolint:exhaustive // the other kinds aren't pools
 	case ZFSPool, VolumeGroup, ThinPool, Directory:
 		return true
 	}

@@ -600,7 +600,7 @@ func TestProtectsSaysWhenToTryAgain(t *testing.T) {
 		unsettled bool
 		want      string
 	}{
-		"a fence that goes by itself":          {want: " until "},
+		"a fence that ends automatically":      {want: " until "},
 		"an operation that people must settle": {unsettled: true, want: " until that is settled (writ recovery show "},
 	} {
 		t.Run(name, func(t *testing.T) {

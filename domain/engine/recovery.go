@@ -45,20 +45,20 @@ type recovery struct {
 }
 
 const (
-	// readsAtOnce limits how many ops are read at a time. More would need more memory and not be faster.
-	readsAtOnce = 8
-	// rereadsAtOnce limits how many recoveries read their ops again after they have locked their targets.
+	// maxReads limits how many ops are read at a time. More would need more memory and not be faster.
+	maxReads = 8
+	// maxRereads limits how many recoveries read their ops again after they have locked their targets.
 	// After a crash, there can be thousands, and the service must still answer callers.
-	rereadsAtOnce = 16
+	maxRereads = 16
 )
 
 // newRecovery returns a recovery that does nothing until run is called. Its jobs let go of their ops when the engine stops.
 func newRecovery(e *Engine) *recovery {
 	return &recovery{
 		engine: e, cfg: &e.cfg,
-		reads:         newFairSemaphore(readsAtOnce),
+		reads:         newFairSemaphore(maxReads),
 		hostQuestions: make(chan struct{}, 2*e.cfg.Parallel), // so that a host that hangs doesn't stop all recoveries
-		rereads:       make(chan struct{}, rereadsAtOnce),
+		rereads:       make(chan struct{}, maxRereads),
 		parked:        make(map[op.Nonce]parkedOp),
 		fences:        make(map[op.Nonce]standingFence),
 		holds:         make(map[op.Nonce]int),
@@ -291,7 +291,7 @@ func (r *recovery) waiting() map[op.Nonce]string {
 		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later",
 			f.since.Add(r.cfg.Timing.LiftFence).UTC().Format(time.RFC3339))
 		if f.why != "" {
-			all[n] = "the guest stays protected; the last try to lift that came to nothing: " + journal.FitText(f.why)
+			all[n] = "the guest stays protected; the last attempt to remove the protection failed: " + journal.FitText(f.why)
 		}
 	}
 	return all

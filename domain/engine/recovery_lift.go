@@ -34,7 +34,8 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	}
 	if r.cfg.Timing.LiftFence == 0 {
 		return job.FenceLifted{Lifting: host.Lifting{
-			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. To remove it: " + unprotectCommand(c.Announced),
+			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. " +
+				"To remove it: " + unprotectCommand(c.Announced),
 		}}
 	}
 	x := r.cfg.Executors[c.Announced.Class]
@@ -68,7 +69,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	case err != nil:
 		r.retryLiftAfter(n, liftRetry, err.Error())
 	case got.State == host.LeftToPeople && !alone:
-		got.State = host.NotYet // the other op lifts it, whose fence has set it
+		got.State = host.NotYet // another op's fence set the protection, so that op lifts it
 		r.retryLiftAfter(n, liftRetry, "")
 	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(dueHere) >= giveUpLiftAfter:
 		// For example a stale lock, which people must remove.
@@ -81,7 +82,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 }
 
 // liftDue returns when the protection of a guest may be lifted, by this process's clock and by that of the
-// guest's node: once all requests have been void for long enough that any fence on the guest holds back.
+// guest's node: once the requests behind all fences on the guest have been void for long enough.
 // alone means that no other op's fence set the protection. A fence that is no longer known, for example
 // because its op was voided, is never due.
 func (r *recovery) liftDue(n op.Nonce) (dueHere, dueOnHost time.Time, alone bool) {
@@ -133,8 +134,11 @@ func (r *recovery) handOverFences(ctx context.Context, t *leader.Term, settled *
 			return err
 		}
 		if o.FenceStands() {
-			rec, after, err := o.Propose(&op.FenceReleased{Header: r.resolutionHeader(t, r.engine.detector.Now(), o), Reason: fmt.Sprintf(
-				"people settle op %s on the same guest, whose request may still act, and then remove the protection: %s", settled.OpID, unprotectCommand(o.Launching))})
+			h := r.resolutionHeader(t, r.engine.detector.Now(), o)
+			reason := fmt.Sprintf(
+				"people settle op %s on the same guest, whose request may still act, and then remove the protection: %s",
+				settled.OpID, unprotectCommand(o.Launching))
+			rec, after, err := o.Propose(&op.FenceReleased{Header: h, Reason: reason})
 			if err != nil {
 				return err
 			}

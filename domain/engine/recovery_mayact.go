@@ -12,9 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// mayStillAct raises a fence if needed, and returns what of the attempt can still have an effect; empty if
-// certainly nothing can. awaitListing gives the host time to list a new task. active means that the attempt's task
-// is running.
+// mayStillAct raises a fence if needed, and returns why the attempt may still take effect; empty if it provably can't.
+// awaitListing allows the host time to list a new task. active means that the attempt's task is running.
 func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, awaitListing bool) (why string, active bool, raised job.Fenced) {
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
 		t, why, active := r.checkTaskEnded(ctx, o.Running.UPID)
@@ -79,11 +78,12 @@ func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fence
 	case s.Err != nil:
 		return "the host could not be asked for its tasks: " + journal.FitText(s.Err.Error()), false
 	case len(s.Search.UPIDs) > 0:
-		return "the host has a task that can be its own: " + strings.Join(journal.FitLines(s.Search.UPIDs), ", "), false
+		return "the host has a task that may belong to this attempt: " + strings.Join(journal.FitLines(s.Search.UPIDs), ", "), false
 	case !s.Search.Complete:
 		// Even if the target is untouched: a forgotten task's worker may have been killed, and its child
 		// still be at work.
-		return "the host's history of tasks does not reach far enough to say that none ran: " + strings.Join(journal.FitLines(s.Search.Reasons), "; "), false
+		reasons := strings.Join(journal.FitLines(s.Search.Reasons), "; ")
+		return "the host's history of tasks does not reach far enough to say that none ran: " + reasons, false
 	}
 	return r.whyFenceFailed(ctx, o, f.Fence), false
 }
@@ -96,7 +96,8 @@ func (r *recovery) whyFenceFailed(ctx context.Context, o *op.Op, f host.Fence) s
 	case p.Err != nil:
 		return "the target could not be read since it was fenced: " + journal.FitText(p.Err.Error())
 	case p.Finding.Evidence.Effect == op.EffectDone:
-		return "the target was removed outside writ after it was fenced: " + strings.Join(journal.FitLines(p.Finding.Evidence.Reasons), "; ")
+		reasons := strings.Join(journal.FitLines(p.Finding.Evidence.Reasons), "; ")
+		return "the target was removed outside writ after it was fenced: " + reasons
 	}
 	return ""
 }
@@ -110,7 +111,7 @@ func (r *recovery) checkTaskEnded(ctx context.Context, upid string) (t host.Task
 	case t.Phase == host.TaskActive:
 		return t, "its task is running: " + journal.FitText(upid), true
 	case t.Phase != host.TaskEnded:
-		return t, "its task has not ended for all the host knows", false
+		return t, "the host can't confirm that its task has ended", false
 	}
 	return t, "", false
 }

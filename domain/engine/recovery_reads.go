@@ -101,7 +101,7 @@ type permit struct {
 	granted   chan struct{} // closed when the permit is granted
 }
 
-func newFairSemaphore(atOnce int) *fairSemaphore { return &fairSemaphore{free: atOnce} }
+func newFairSemaphore(permits int) *fairSemaphore { return &fairSemaphore{free: permits} }
 
 // enqueue returns a permit at the end of the queue. It must be released.
 func (s *fairSemaphore) enqueue() *permit {

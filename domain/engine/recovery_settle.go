@@ -18,26 +18,35 @@ import (
 // Conflict and changes nothing.
 func (r *recovery) settle(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved) job.Answer {
 	if !r.holdExclusively(ctx, doc.Nonce) {
-		return job.Answer{Outcome: job.Conflict, Nonce: doc.Nonce, Detail: "the op is being worked on right now; look at it again and settle it then"}
+		return job.Answer{
+			Outcome: job.Conflict, Nonce: doc.Nonce,
+			Detail: "the op is being worked on right now; look at it again and settle it then",
+		}
 	}
 	defer r.release(doc.Nonce)
 	a := r.settleHeld(ctx, t, now, doc, resolved)
 	if a.Outcome == job.Succeeded || a.Outcome == job.Failed {
 		r.unpark(&op.Op{Nonce: doc.Nonce, Attempt: a.Attempt})
-		r.cfg.Log.Info("op settled by a signed resolution", "op_id", a.OpID, "nonce", doc.Nonce.Short(), "verdict", string(doc.Verdict), "effect", string(doc.Effect))
+		r.cfg.Log.Info("op settled by a signed resolution",
+			"op_id", a.OpID, "nonce", doc.Nonce.Short(), "verdict", string(doc.Verdict), "effect", string(doc.Effect))
 	}
 	return a
 }
 
 // settleHeld is settle while the op is held.
-func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved) job.Answer {
+func (r *recovery) settleHeld(
+	ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved,
+) job.Answer {
 	o, err := journal.LoadOp(ctx, r.cfg.Store, r.cfg.Store.LedgerID(), doc.Nonce)
 	var corrupt *op.CorruptStreamError
 	switch {
 	case errors.As(err, &corrupt):
 		return job.Answer{Outcome: job.Corrupt, Nonce: doc.Nonce, Detail: journal.Redacted(doc.Nonce, err)}
 	case err != nil:
-		return job.Answer{Outcome: job.Unavailable, Nonce: doc.Nonce, Detail: "the ledger could not be read: " + journal.Redacted(doc.Nonce, err)}
+		return job.Answer{
+			Outcome: job.Unavailable, Nonce: doc.Nonce,
+			Detail: "the ledger could not be read: " + journal.Redacted(doc.Nonce, err),
+		}
 	}
 	conflict := func(format string, args ...any) job.Answer {
 		a := job.AnswerFor(&o)
@@ -50,7 +59,8 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 	case o.Attempt != doc.Attempt:
 		return conflict("attempt: the resolution is about attempt %d, the op is in attempt %d", doc.Attempt, o.Attempt)
 	case !journal.OnlyFencedSince(ctx, r.cfg.Store, &o, doc.Revision):
-		return conflict("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; look again and sign another resolution",
+		return conflict("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; "+
+			"look again and sign another resolution",
 			doc.Revision, o.Tail.Next-1)
 	}
 	h := r.resolutionHeader(t, now, o)
@@ -58,9 +68,11 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 	switch {
 	case active:
 		// The task may prove the verdict wrong, and the next op on the target must not run beside it.
-		return conflict("the host is at work on it: %s. Wait for its end, or stop the task at the host; then look again and sign another resolution", why)
+		return conflict("the host is at work on it: %s. Wait for its end, or stop the task at the host; "+
+			"then look again and sign another resolution", why)
 	case why != "" && doc.Effect == op.EffectNone:
-		return conflict("effect: none can't be recorded while something of the attempt may still act: %s. Resolve it as unknown: the nonce stays spent, and a new writ can be signed", why)
+		return conflict("effect: none can't be recorded while the attempt may still take effect: %s. "+
+			"Resolve it as unknown: the nonce stays spent, and a new writ can be signed", why)
 	case why != "":
 		// People decide. What may still act is fenced as far as possible.
 		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why)
@@ -79,12 +91,13 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 			return job.Answer{
 				Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
 				Detail: "nothing was settled: the fence of another op on the same target could not be left to people: " +
-					journal.Redacted(o.Nonce, err) + "; hand the resolution in again",
+					journal.Redacted(o.Nonce, err) + "; submit the resolution again",
 			}
 		}
 	}
 	a := r.appendVerdict(ctx, o, events)
-	if doc.Effect != op.EffectNone && raised.Fence.Digest != "" && (a.Outcome == job.Succeeded || a.Outcome == job.Failed) {
+	settled := a.Outcome == job.Succeeded || a.Outcome == job.Failed
+	if settled && doc.Effect != op.EffectNone && raised.Fence.Digest != "" {
 		// The nonce is spent, so no list will show the guest.
 		a.Detail += ". The guest stays protected against a late request. To remove the protection: " + unprotectCommand(o.Launching)
 	}
@@ -93,8 +106,11 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 
 func (r *recovery) resolutionHeader(t *leader.Term, now time.Time, o op.Op) op.Header {
 	h, who := o.Started.Header, r.cfg.Identity.In(t.Epoch())
-	h.Agent, h.Instance, h.Epoch = who.Site.Agent, who.Instance, who.Epoch
-	if h.At = now.UTC(); h.At.Before(o.Since) {
+	h.Agent = who.Site.Agent
+	h.Instance = who.Instance
+	h.Epoch = who.Epoch
+	h.At = now.UTC()
+	if h.At.Before(o.Since) {
 		h.At = o.Since
 	}
 	return h
@@ -104,12 +120,15 @@ func (r *recovery) resolutionHeader(t *leader.Term, now time.Time, o op.Op) op.H
 func verdictEvents(h op.Header, o *op.Op, doc signedop.Resolution, resolved *op.Resolved) []op.Event {
 	if doc.Verdict != signedop.VerdictSucceeded {
 		return []op.Event{&op.Failed{
-			Header: h, Kind: op.KindResolved, Effect: doc.Effect, Message: "settled by a signed resolution: " + doc.Reason, Resolution: resolved,
+			Header: h, Kind: op.KindResolved, Effect: doc.Effect,
+			Message: "settled by a signed resolution: " + doc.Reason, Resolution: resolved,
 		}}
 	}
 	succeeded := &op.Succeeded{
 		Header: h, ExitStatus: op.ExitResolved, Resolution: resolved,
-		Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"on the word of the people who signed the resolution: " + doc.Reason}},
+		Evidence: op.Evidence{
+			Effect: op.EffectDone, Reasons: []string{"on the word of the people who signed the resolution: " + doc.Reason},
+		},
 	}
 	if o.State == op.StateLaunching {
 		// Success can't follow launching directly. Both events are in one append, so that a crash can't leave

@@ -355,7 +355,7 @@ func TestNothingIsLaunchedBeforeFirstScan(t *testing.T) {
 
 func TestWaitingSaysWhatRecoveryWaitsFor(t *testing.T) {
 	for question, want := range map[string]string{
-		"FindTasks": "the host's tasks could not be looked through, asked ",
+		"FindTasks": "the host's tasks could not be searched, asked ",
 		"Fence":     "no task was found, and the fence could not be raised, asked ",
 		"Probe":     "fenced and no task found, and the target could not be read, asked ",
 	} {

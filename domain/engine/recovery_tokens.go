@@ -30,14 +30,14 @@ const (
 //   - Signed op: once its writ has expired. Until then the credential's name, which is derived from the
 //     nonce, keeps an old copy of the ledger from launching the op again.
 //   - Unsigned op: at once, as its nonce is never submitted again.
-//   - Op that recovery or people ended before its launcher was through: once the attempt has expired.
+//   - Op that recovery or people ended before its launcher had finished: once the attempt has expired.
 //     Otherwise a paused launcher could make the credential again, and launch.
 //   - The newest credential of all: never. It reveals any older copy of the ledger.
 //
 // Only the leader removes credentials, and only those that its ledger knows: others reveal another copy.
 // These conditions stay true once they are, so an instance that was paused meanwhile may go on.
 
-// removableFrom returns when the credentials of an op's attempts are no longer needed; false if that isn't known
+// unneededFrom returns when the credentials of an op's attempts are no longer needed; false if that isn't known
 // yet.
 func unneededFrom(o *op.Op) (time.Time, bool) {
 	switch s := o.Started; {

@@ -38,7 +38,7 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 		if s := e.Leadership(); !s.Leads {
 			why = "this instance is not the leader (" + s.WhoLeads() + ")"
 		}
-		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, hand the resolution in again"}
+		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, submit the resolution again"}
 	}
 	policy, err := e.cfg.Policies.Current(ctx)
 	if err != nil {

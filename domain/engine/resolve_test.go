@@ -82,7 +82,7 @@ func TestResolve(t *testing.T) {
 		"running, effect none, but the task may run": {
 			forgotten, as("failed", op.EffectNone),
 			[]signedop.Signer{alice},
-			job.Conflict, "", "has not ended",
+			job.Conflict, "", "confirm that its task has ended",
 			"OpStarted OpLaunching OpTaskRunning",
 		},
 		"unsigned": {

@@ -232,7 +232,7 @@ func (s muteStore) Head(ctx context.Context, stream eventstore.StreamID) (events
 func TestWaitEndsWithEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.Failures["Task"] = 1 << 30 // the task's end is not to be had
+		w.host.Failures["Task"] = 1 << 30 // the task's result can't be read
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Second)

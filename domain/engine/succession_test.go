@@ -197,7 +197,7 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 			pass(100 * time.Millisecond)
 		}
 		<-a.engine.Ready()
-		synctest.Wait() // by now it stands in line for its target; the fence is its next step, and no time passes before it
+		synctest.Wait() // the job now waits for its target, and then raises the fence without delay
 		o := a.op(d.Nonce)
 		since := 0
 		h.Do(func(h *hosttest.Host) { since = h.Fences - fences })

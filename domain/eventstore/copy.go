@@ -22,7 +22,7 @@ import (
 // execute the other's writs. The final comparison detects appends to the source. An append to the
 // target makes the copy fail.
 
-// CopyOptions of a copy.
+// CopyOptions configure [Copy].
 type CopyOptions struct {
 	// Chain returns a function that checks the hash chain of one stream. It is called with each
 	// event, from revision 0. Its errors are reported as findings.
@@ -30,7 +30,7 @@ type CopyOptions struct {
 	// Leave lists streams that aren't copied and that the target must not have, such as the one
 	// that records that the source is closed.
 	Leave []StreamID
-	// CopyProgress, if set, is called regularly.
+	// Progress, if set, is called regularly.
 	Progress func(CopyProgress)
 }
 
@@ -134,8 +134,8 @@ type copier struct {
 	foreign StreamID // the last stream that the source doesn't have
 }
 
-// tell reports progress for every 256th event.
-func (c *copier) tell(phase CopyPhase, events uint64, at Position) {
+// reportProgress calls Progress for every 256th event.
+func (c *copier) reportProgress(phase CopyPhase, events uint64, at Position) {
 	if c.Progress != nil && events%progressEvery == 0 {
 		c.Progress(CopyProgress{Phase: phase, Events: events, At: at})
 	}
@@ -172,7 +172,7 @@ func (c *copier) appendFrom(ctx context.Context, from Cursor) error {
 		batch = append(batch, e)
 		size += more
 		c.report.Copied++
-		c.tell(Copying, c.report.Copied, e.Position)
+		c.reportProgress(Copying, c.report.Copied, e.Position)
 	}
 	return flush()
 }
@@ -272,7 +272,7 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 				}
 			}
 		}
-		c.tell(phase, events, waiting.Position)
+		c.reportProgress(phase, events, waiting.Position)
 	}
 	c.report.Events = events
 	c.report.Streams = streams

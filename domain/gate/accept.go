@@ -20,7 +20,7 @@ type Acceptance struct {
 	Role         string
 	PolicySerial uint64
 
-	accepted bool // set here alone: no other package can make one that accepts
+	accepted bool // only this package sets it, so no other can forge an acceptance
 }
 
 // Accepted reports whether enough people with the right to sign have signed.

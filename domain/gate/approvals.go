@@ -95,15 +95,15 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	left, leftOffWeb := 0, 0
 	for _, h := range r.holders {
 		signed := slices.ContainsFunc(n.signers, func(s op.Signer) bool { return s.Person == h })
-		another := !signed && people > 0 && p.canSign(now, r, h, t.requestedBy, false)
-		otherwise := offWeb > 0 && !n.offWeb[h] && p.canSign(now, r, h, t.requestedBy, true)
-		if another {
+		helpsQuorum := !signed && people > 0 && p.canSign(now, r, h, t.requestedBy, false)
+		helpsOffWeb := offWeb > 0 && !n.offWeb[h] && p.canSign(now, r, h, t.requestedBy, true)
+		if helpsQuorum {
 			left++
 		}
-		if otherwise {
+		if helpsOffWeb {
 			leftOffWeb++
 		}
-		if another || otherwise {
+		if helpsQuorum || helpsOffWeb {
 			a.MaySign = append(a.MaySign, h)
 		}
 	}

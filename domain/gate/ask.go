@@ -74,7 +74,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	if why := site.signedTouchesSelf(in, facts); why != "" {
 		return RoleTerms{}, p.refuse(Self, why)
 	}
-	canBeMet := func(r *role) int {
+	lacksSigners := func(r *role) int {
 		if r.others(r.holders, requestedBy) < r.quorum || r.others(r.signOffWeb, requestedBy) < r.offWeb {
 			return 1
 		}
@@ -87,7 +87,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		return 0
 	}
 	r := slices.MinFunc(may, func(a, b *role) int {
-		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(canBeMet(a), canBeMet(b)),
+		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(lacksSigners(a), lacksSigners(b)),
 			cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
 	})
 	return RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}, Decision{}

@@ -27,7 +27,8 @@ func (p *Policy) MayPassWith(site Site, in op.Intent, known op.Facts) (pool, sto
 	for _, s := range p.power {
 		applies := slices.Contains(s.classes, in.Class) || (forced && slices.Contains(s.classes, op.GuestStop))
 		if applies && s.except(known) == "" {
-			pool, storages = pool || len(s.pools) > 0, storages || len(s.stores) > 0
+			pool = pool || len(s.pools) > 0
+			storages = storages || len(s.stores) > 0
 		}
 	}
 	return pool, storages

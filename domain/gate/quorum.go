@@ -150,8 +150,8 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			t.each = append(t.each, worth{Fault(s.state), note})
 			continue
 		}
-		fault, fit := r.accepts(requestedBy, s)
-		countsOffWeb := s.state == Signed && fit == "" && s.offWeb
+		fault, unfit := r.accepts(requestedBy, s)
+		countsOffWeb := s.state == Signed && unfit == "" && s.offWeb
 		// A second signature of a person can still count as one off the web.
 		offWebToo := countsOffWeb && !t.offWeb[s.person] && len(t.offWeb) < r.offWeb
 		if countsOffWeb {
@@ -161,11 +161,11 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 		switch {
 		case s.state != Signed:
 			fault = Fault(s.state)
-			if fit == "" && (t.lost[s.person] == "" || s.state == KeyRevoked) {
+			if unfit == "" && (t.lost[s.person] == "" || s.state == KeyRevoked) {
 				t.lost[s.person] = s.state
 			}
-		case fit != "":
-			note = fit
+		case unfit != "":
+			note = unfit
 		case slices.ContainsFunc(t.signers, func(o op.Signer) bool { return o.Person == s.person }):
 			note = s.person + " has signed already and counts once"
 			if !offWebToo {

@@ -34,7 +34,7 @@ func resolverPolicy() gate.PolicyDocument {
 	return doc
 }
 
-// A settling is a resolution handed in, with all that the gate decides by.
+// A settling is a submitted resolution, with everything that the gate needs to decide.
 // Tests begin with one that is allowed and spoil it.
 type settling struct {
 	now     time.Time

@@ -281,7 +281,8 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 	if why := site.touchesSelf(doc.Class, doc.Target, facts); why != "" {
 		return p.refuse(Self, why)
 	}
-	d.StandingOrder, d.Use = order.Nonce, 1+slices.IndexFunc(a.standing.Uses, func(u StandingUse) bool { return u.Nonce == doc.Nonce })
+	d.StandingOrder = order.Nonce
+	d.Use = 1 + slices.IndexFunc(a.standing.Uses, func(u StandingUse) bool { return u.Nonce == doc.Nonce })
 	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role,
 		granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
 	d.permitted = true
@@ -298,7 +299,7 @@ func scopeOf(order signedop.StandingOrder) (scope, error) {
 		Classes: order.Classes, On: On{VMIDs: order.On.VMIDs, Pools: order.On.Pools, Storages: order.On.Storages},
 		Only: Only{Names: order.Only.Names, Tags: order.Only.Tags, Nodes: order.Only.Nodes},
 	}
-	if rule.On.VMIDs == nil && rule.On.Pools == nil && rule.On.Storages == nil {
+	if !rule.On.listsTargets() {
 		// The order covers the client's own guests, with any VMID.
 		rule.On.VMIDs = []string{fmt.Sprintf("%d-%d", op.MinVMID, op.MaxVMID)}
 	}

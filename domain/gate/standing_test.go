@@ -186,7 +186,7 @@ func TestStandingRecordAndWritMustBelongTogether(t *testing.T) {
 	for name, s := range map[string]gate.Submission{
 		"a writ without signatures beside a standing order": {Intent: bare.intent, Envelope: bare.raw(), Standing: &record},
 		"a signed writ beside a standing order":             {Intent: bare.intent, Envelope: allowed().raw(), Standing: &record},
-		"an op under a standing order, handed in as a writ": {Intent: u.intent, Envelope: u.raw()},
+		"an op under a standing order, submitted as a writ": {Intent: u.intent, Envelope: u.raw()},
 	} {
 		if a, d := gate.Authenticate(now, p, site, s); a != nil || d.Allowed() {
 			t.Errorf("%s is let in", name)

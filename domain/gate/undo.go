@@ -25,17 +25,17 @@ func (d PolicyDocument) HasUndo() bool {
 
 // undo returns how long a guest must have been in the recycle bin before the role may have it destroyed: the shortest
 // time of the rules that grant the target. It is 0 if one of them has no undo. With inBin, only rules with undo count.
-func (r *role) undo(c op.Class, t op.Target, facts op.Facts, inBin bool) (shortest time.Duration, any bool) {
+func (r *role) undo(c op.Class, t op.Target, facts op.Facts, inBin bool) (shortest time.Duration, granted bool) {
 	for _, s := range r.rules {
 		lacksUndo := inBin && s.undo == 0
 		if lacksUndo || !slices.Contains(s.classes, c) {
 			continue
 		}
-		if by, _ := s.grants(c, t, facts); by != "" && (!any || s.undo < shortest) {
-			shortest, any = s.undo, true
+		if by, _ := s.grants(c, t, facts); by != "" && (!granted || s.undo < shortest) {
+			shortest, granted = s.undo, true
 		}
 	}
-	return shortest, any
+	return shortest, granted
 }
 
 // Undo returns how long the guest of a document must have been in the recycle bin, by the present facts.

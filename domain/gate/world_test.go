@@ -54,7 +54,7 @@ func sshSigner(n byte) signedop.Signer {
 	return must(signedop.NewSSHSigner(must(ssh.NewSignerFromKey(private(n)))))
 }
 
-// fidoSigner stands in for an authenticator, touched at every use.
+// fidoSigner fakes an authenticator that is touched at every use.
 func fidoSigner(n byte, pin bool) signedop.Signer {
 	return must(signedop.NewSSHSigner(authenticator{key: private(n), pin: pin}))
 }

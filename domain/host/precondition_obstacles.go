@@ -74,9 +74,9 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
-		return failIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not "+
-			"name are on storages where it has no others (%s); "+
-			"delete them by themselves first, or sign without destroy_unreferenced_disks", list(apart))
+		return failIf(len(apart) > 0, "volumes", "disks with the guest's number "+
+			"that its configuration does not name are on storages where it has no others (%s); "+
+			"delete them separately first, or sign without destroy_unreferenced_disks", list(apart))
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
 		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,

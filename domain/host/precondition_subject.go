@@ -81,7 +81,7 @@ func (c *comparison) snapshot(name string, x signedop.SnapshotExpect, seen *op.S
 	}
 	c.differs("snapshot.time", moment(x.Time), moment(seen.Time))
 	if seen.State != "" {
-		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): something was begun with it and not ended",
+		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): an action on it has not finished",
 			name, seen.State))
 	}
 }

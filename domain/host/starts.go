@@ -10,7 +10,7 @@ var ErrNodeOff = errors.New("a node is off")
 
 // Since is where a search for a guest's starts begins.
 //
-// The service's clock may have been set since it gave At, or At is from another instance. So the search also takes the tasks of
+// The service's clock may have been set since At was read, or At may be from another instance. So the search also takes the tasks of
 // the Skew before At, if their node's own clock dates them at OnNode or later. A start is only missed if both clocks were set.
 type Since struct {
 	At     time.Time

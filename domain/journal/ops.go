@@ -85,7 +85,7 @@ func AppendRecord(ctx context.Context, store eventstore.Appender, stream string,
 	case err == nil && uint64(got.Revision) == rec.Revision:
 		return Appended{Outcome: AppendOK}
 	case err == nil:
-		// The store took it for a repetition of another append. Our record isn't in its place.
+		// The store mistook it for a repetition of another append. Our record isn't in its place.
 		return Appended{
 			Outcome: AppendLost,
 			Err:     fmt.Errorf("append at revision %d was answered with revision %d", rec.Revision, got.Revision),
@@ -181,7 +181,8 @@ func FitLines(all []string) []string {
 	size := 0
 	for _, s := range slices.Backward(all) {
 		s = FitText(s)
-		if size += len(s); size > maxListBytes {
+		size += len(s)
+		if size > maxListBytes {
 			break
 		}
 		out = append(out, s)

@@ -180,7 +180,7 @@ func (c Call) Target() Target {
 	return t
 }
 
-// OtherGuests returns the guests besides the target that the call gives a disk, restarts, or takes copies from.
+// OtherGuests returns the guests besides the target that receive a disk, are restarted, or lose copies.
 func (c Call) OtherGuests() []int {
 	if c.Topic == class.ReplicationRemoval {
 		guest, _, _ := strings.Cut(c.Named["id"], "-")

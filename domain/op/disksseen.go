@@ -6,9 +6,9 @@ import "slices"
 // list right before the launch. A volume's name says nothing about which node it is on: where
 // nodes have storages of their own, each can have another volume of that name.
 type DisksSeen struct {
-	// Volumes are as the node lists them that carries out the op.
+	// Volumes are as listed by the node that carries out the op.
 	Volumes []ListedVolume `json:"volumes,omitempty"`
-	// Missing are the ids of those that no node lists that could be asked.
+	// Missing are the ids of volumes that no reachable node lists.
 	Missing []string `json:"missing,omitempty"`
 	// NotAsked are other nodes that may have volumes of these names, such as nodes that are off.
 	NotAsked []string `json:"not_asked,omitempty"`

@@ -102,7 +102,8 @@ func (f *finder) from(word string, end int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for at := 0; ; at += len(word) {
 			i := bytes.Index(f.text[at:], []byte(word))
-			if at += i; i < 0 || at >= end {
+			at += i
+			if i < 0 || at >= end {
 				return
 			}
 			if !yield(f.text[at:min(at+maxWritten, len(f.text))]) {

@@ -75,7 +75,7 @@ func (p *PoolExpect) check() error {
 		return err
 	}
 	if len(p.Members) == 0 {
-		return malformed("expect.pool.members", "missing or empty: a pool lies on something")
+		return malformed("expect.pool.members", "missing or empty: a pool has at least one device")
 	}
 	if err := checkList("expect.pool.members", p.Members, checkHostText); err != nil {
 		return err

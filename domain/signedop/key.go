@@ -72,7 +72,7 @@ func ParseKey(line string, format Format) (Key, error) {
 	pub, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(line))
 	switch {
 	case strings.Contains(line, "PRIVATE KEY-----"):
-		return Key{}, op.FieldErrorf("key", "this is a private key, which its owner alone may have: give the line of its .pub file")
+		return Key{}, op.FieldErrorf("key", "this is a private key, which must stay with its owner: give the line of its .pub file")
 	case err != nil:
 		return Key{}, op.FieldErrorf("key", "not a line of type, base64 and comment as in a .pub file: copy it whole, on one line")
 	case len(options) > 0:

@@ -6,7 +6,7 @@ import "errors"
 // signatures OpenSSH rejects. The namespace is that of no document, so the signature approves nothing.
 const (
 	NewPasskeySSHNamespace = "writ-passkey@v1"
-	NewPasskeyMessage      = "A test of a new passkey. It approves nothing." //nolint:gosec // no secret: everybody may know it
+	NewPasskeyMessage      = "A test of a new passkey. It approves nothing." //nolint:gosec // not a secret
 )
 
 // CheckNewPasskey checks the signature of a new passkey over NewPasskeyMessage.

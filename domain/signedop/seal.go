@@ -102,7 +102,8 @@ func seal(k kind, payload []byte, err error, signers []Signer) ([]byte, error) {
 }
 
 // errOfStandingOrder prevents signatures on documents under a standing order, where they would have no effect.
-var errOfStandingOrder = malformed("standing_order", "a program orders this by itself, as people have allowed it: there is nothing to sign")
+var errOfStandingOrder = malformed("standing_order",
+	"a program orders this under a standing order: there is nothing to sign")
 
 // open parses the envelope of a document that people can sign.
 func open(raw []byte) (envelope, error) {

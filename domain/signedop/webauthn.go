@@ -64,9 +64,9 @@ func checkOrigin(origin, application string) error {
 	case scheme != "https" && (scheme != "http" || host != "localhost"):
 		return fmt.Errorf("%s: browsers have no passkeys on such a page: https is required", quote(origin))
 	case host != application && !below:
-		return fmt.Errorf("%s: a passkey of %s is not to be had there", quote(origin), quote(application))
+		return fmt.Errorf("%s: a passkey of %s can't be used there", quote(origin), quote(application))
 	case scheme == "https" && port == "443", scheme == "http" && port == "80":
-		return fmt.Errorf("%s: browsers leave out the port that goes without saying", quote(origin))
+		return fmt.Errorf("%s: browsers leave out the default port", quote(origin))
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func checkOrigin(origin, application string) error {
 // suffixes (com, co.uk). That list changes, but recorded policies must stay valid, so it is not checked here.
 func checkApplication(app string) error {
 	if !isHostName(app) {
-		return fmt.Errorf("its application %s is not the name of a host, which a passkey's is", quote(app))
+		return fmt.Errorf("its application %s is not the name of a host, which a passkey requires", quote(app))
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (k Key) verifyWebAuthn(data []byte, sig *ssh.Signature) (flags, error) {
 		return flags{}, errors.New("the trusted key is unusable: no ECDSA key")
 	}
 	if sig.Format != webAuthnSignature {
-		return flags{}, fmt.Errorf("signature of type %s by a passkey, whose are of type %s", quote(sig.Format), webAuthnSignature)
+		return flags{}, fmt.Errorf("signature of type %s by a passkey, which must sign with type %s", quote(sig.Format), webAuthnSignature)
 	}
 	var rs struct{ R, S *big.Int }
 	if err := ssh.Unmarshal(sig.Blob, &rs); err != nil || !bytes.Equal(ssh.Marshal(rs), sig.Blob) {

@@ -27,7 +27,8 @@ func Classes() []Class {
 		op.GuestShutdown:    stop,
 		op.GuestReboot:      {status: map[State]string{Half: "stopped"}, look: lookAtRebooted},
 		op.GuestReset:       {ByOKStatus: true, look: lookAtReset},
-		op.GuestStart:       {status: running, HalfWay: Untouched, reacts: refusesDone, look: lookAtStarted}, // a start that fails leaves the guest down
+		// A start that fails leaves the guest down.
+		op.GuestStart: {status: running, HalfWay: Untouched, reacts: refusesDone, look: lookAtStarted},
 		op.GuestResume: {
 			ByOKStatus: true, status: running, HalfWay: Untouched, reacts: map[State]Reaction{Done: Idles},
 			look: lookAtStarted,

@@ -84,7 +84,7 @@ func (j *Job) askAgain(what string, err error, again Command) Command {
 
 // MayStillAct reports whether the attempt's request, or a task that it started, may still have an effect.
 func (j *Job) MayStillAct() bool {
-	switch j.op.State { //nolint:exhaustive // in the others nothing of the attempt is at the host
+	switch j.op.State { //nolint:exhaustive // in other states the host has no request or task of the attempt
 	case op.StateLaunching:
 		return true
 	case op.StateTaskRunning:
@@ -218,7 +218,7 @@ func (j *Job) beganTooLate(f host.Finding) string {
 		return ""
 	}
 	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: "+
-		"what it found there may have been another one by then, "+
+		"by then the name may have belonged to another target, "+
 		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second),
 		j.task.beganAt.UTC().Format(time.RFC3339))
 }

@@ -110,7 +110,7 @@ func (j *Job) onTasksFound(now time.Time, in TasksFound) Command {
 	s := in.Search
 	switch {
 	case in.Err != nil:
-		return j.askAgain("the host's tasks could not be looked through", in.Err, FindTasks{Announced: j.op.Launching})
+		return j.askAgain("the host's tasks could not be searched", in.Err, FindTasks{Announced: j.op.Launching})
 	case len(s.UPIDs) == 1:
 		j.task.upid = s.UPIDs[0]
 		if j.halfFenced() {
@@ -170,7 +170,7 @@ func (j *Job) onTaskTaken(now time.Time, in TaskTaken) Command {
 	case !in.Ours:
 		return j.indeterminate(
 			fmt.Sprintf("the task %s that was found belongs to another op, "+
-				"or can be that of one on the same target which people settled", j.task.upid))
+				"or may belong to a settled op on the same target", j.task.upid))
 	}
 	return j.adopt(now)
 }
@@ -256,7 +256,8 @@ func (j *Job) onFenceRecorded() Command {
 // onNoTaskBehindFence continues after a search behind the fence that found no task.
 func (j *Job) onNoTaskBehindFence(s host.TaskSearch) Command {
 	if !s.Complete {
-		return j.indeterminate("fenced, but the host's history does not reach far enough to say that no task ran: " + strings.Join(journal.FitLines(s.Reasons), "; "))
+		reasons := strings.Join(journal.FitLines(s.Reasons), "; ")
+		return j.indeterminate("fenced, but the host's history does not reach far enough to say that no task ran: " + reasons)
 	}
 	return j.enter(phaseProbeFenced, ProbeHost{Announced: AsFenced(j.op.Launching, &j.recovery.fence)})
 }

@@ -67,9 +67,9 @@ func waitsFor(cmd Command) string {
 	case RaiseFence:
 		return "the fence against a late request is raised"
 	case LiftFence:
-		return "the guest is looked at, whose protection is to be lifted"
+		return "the guest is being checked before its protection is removed"
 	case AskTask:
-		return "the host is asked how its task stands: " + journal.FitText(c.UPID)
+		return "the host is being asked for the status of its task: " + journal.FitText(c.UPID)
 	case ProbeHost:
 		return "the target is compared with what was announced"
 	case Append:

@@ -132,7 +132,7 @@ func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
 	return takeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
 }
 
-// mustNotLead reports whether the ledger is an old copy, or its store was closed. It wakes those who wait for
+// mustNotLead reports whether the ledger is an old copy, or its store was closed. It wakes callers that wait for
 // a term.
 func (e *Elector) mustNotLead() bool {
 	if !e.cfg.Suspension.Any(OldLedger) {

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Lead is the right to launch. The instance has it whose AgentTookOver is the newest event of the agent's
+// A Lead is the right to launch. It belongs to the instance that wrote the newest AgentTookOver in the agent's
 // stream. Every event of an op names the epoch under which it was written.
 type Lead struct {
 	journal *journal.Appender
@@ -39,8 +39,8 @@ func takeOverFrom(
 	})
 	var overtaken *SupersededError
 	if errors.As(err, &overtaken) {
-		if rec, ok, headErr := journal.NewAppender(store,
-			op.AgentStream(identity.Site.Agent)).Head(ctx); headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
+		rec, ok, headErr := journal.NewAppender(store, op.AgentStream(identity.Site.Agent)).Head(ctx)
+		if headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
 			overtaken.Instance = instanceOf(rec)
 		}
 	}

@@ -90,9 +90,9 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 		if len(foreign) > shown {
 			more = fmt.Sprintf(" and %d more", len(foreign)-shown)
 		}
-		d.cfg.Suspension.Suspend(OtherCopy, &host.OtherCopyError{Why: fmt.Sprintf("the host has tokens of attempts "+
-			"that this ledger knows nothing of: %s%s. "+
-			"Stop whatever else acts for this agent; then put the newest copy of the ledger back, or run writ store accept-rollback",
+		d.cfg.Suspension.Suspend(OtherCopy, &host.OtherCopyError{Why: fmt.Sprintf(
+			"the host has tokens of attempts that this ledger knows nothing of: %s%s. "+
+				"Stop whatever else acts for this agent; then put the newest copy of the ledger back, or run writ store accept-rollback",
 			journal.FitText(strings.Join(foreign[:min(len(foreign), shown)], ", ")), more)})
 	}
 	return nil

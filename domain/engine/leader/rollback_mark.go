@@ -168,7 +168,7 @@ func (d *Detector) SaveMark() {
 	saved := d.saved
 	tried := d.tried
 	compared := d.compared
-	had := d.unsaved
+	lastErr := d.unsaved
 	d.mu.Unlock()
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
@@ -188,9 +188,9 @@ func (d *Detector) SaveMark() {
 	}
 	d.mu.Unlock()
 	switch {
-	case err != nil && had == nil:
+	case err != nil && lastErr == nil:
 		d.cfg.Log.Error("the high-water mark can't be saved; an old copy of the ledger may be noticed late", "err", err)
-	case err == nil && had != nil:
+	case err == nil && lastErr != nil:
 		d.cfg.Log.Info("the high-water mark is saved again")
 	}
 }

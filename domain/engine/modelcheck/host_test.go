@@ -110,7 +110,7 @@ func (h *fakeHost) refusesTasks() bool {
 	return h.holdsBack() || h.class.ReactsTo(h.target) == enginetest.Refuses
 }
 
-// halfWay is how a killed task leaves the target. A guest that was to start comes up by itself.
+// halfWay is how a killed task leaves the target. A guest that was to start starts anyway.
 func (h *fakeHost) halfWay() enginetest.State {
 	if h.class.HalfWay == enginetest.Untouched {
 		return enginetest.Done
@@ -143,7 +143,7 @@ func (h *fakeHost) mayAct(attempt uint8) bool {
 	})
 }
 
-// What the host does by itself.
+// The spontaneous actions of the host.
 func (w *world) hostMoves(s *state, add func(move, *state)) {
 	for i, r := range s.host.requests {
 		then := func(what string, do func(h *fakeHost, r *request)) {
