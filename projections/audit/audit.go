@@ -82,7 +82,8 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	}
 	a := &auditor{
 		ledger: string(src.LedgerID()), limit: o.Limit, today: o.Today, known: o.Known, seen: newSeenNames(),
-		agents: make(map[string]*chain), adopted: make(map[string]*adoption), asked: make(map[op.Nonce]*askedOp), audiences: make(map[string]bool),
+		agents: make(map[string]*chain), adopted: make(map[string]*adoption),
+		asked: make(map[op.Nonce]*askedOp), audiences: make(map[string]bool),
 		types: make(map[string]uint64), unknownStreams: make(map[string]int),
 	}
 	a.seals, a.observe = newSealing(a.ledger, o.Seals), o.Observe
@@ -96,7 +97,8 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	_, a.part = src.(*ledgerSubset)
 	a.main = a.newTally()
 	a.ops = &opsAuditor{
-		auditor: a, tally: a.main, ops: make(map[string]*opState), retryable: make(map[uint64]retryableOp), otherStreams: make(map[string]*chain),
+		auditor: a, tally: a.main, ops: make(map[string]*opState),
+		retryable: make(map[uint64]retryableOp), otherStreams: make(map[string]*chain),
 	}
 	err := a.dispatch(ctx, src, o.Workers, o.Progress)
 	a.stopped = err != nil

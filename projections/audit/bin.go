@@ -66,7 +66,8 @@ func (w *opsAuditor) opInBin(ev *eventstore.Recorded, s *opState) {
 	}
 	started := s.op.Started
 	g := w.bin.guest(op.Nonce(started.Intent.Params.SetAside))
-	if g.kept = started.Class == op.GuestKeep; !g.kept {
+	g.kept = started.Class == op.GuestKeep
+	if !g.kept {
 		g.marks = append(g.marks, marking{s.op.OpID, *started.Target.Guest, s.op.Succeeded.At})
 	}
 }
@@ -99,7 +100,8 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 		if !a.part && !slices.ContainsFunc(g.marks, func(m marking) bool {
 			return m.opID == s.OpID && m.guest == s.Guest && !s.At.Before(m.at.Add(-clocksApart))
 		}) {
-			a.main.find(Contradiction, e, s.OpID, "an op that had put this guest into the recycle bin by "+stamp(s.At), "none on record before")
+			expected := "an op that had put this guest into the recycle bin by " + stamp(s.At)
+			a.main.find(Contradiction, e, s.OpID, expected, "none on record before")
 		}
 	}
 }
@@ -126,19 +128,30 @@ func (a *auditor) recycling(e *op.Started) *signedop.Document {
 	stay := op.Nonce(e.Intent.Params.SetAside)
 	if g := a.bin.guests[stay]; g != nil {
 		for _, o := range slices.Backward(g.orders) {
-			if e.Class != op.GuestKeep && o.askedBy == e.SubmittedBy || e.Class == op.GuestKeep && slices.Contains(g.keptBy, e.SubmittedBy) {
-				return &signedop.Document{Class: o.class, Target: op.Target{Guest: &o.guest}, Role: o.role, SetAside: stay, AtOnce: o.atOnce}
+			entitled := o.askedBy == e.SubmittedBy
+			if e.Class == op.GuestKeep {
+				entitled = slices.Contains(g.keptBy, e.SubmittedBy)
+			}
+			if entitled {
+				target := op.Target{Guest: &o.guest}
+				return &signedop.Document{Class: o.class, Target: target, Role: o.role, SetAside: stay, AtOnce: o.atOnce}
 			}
 		}
 	}
 	// Older versions have no such stream.
 	for _, n := range a.bin.asked[e.Intent.Params.SetAside] {
 		r := a.asked[n]
-		if r.damaged || r.end.Type != "" || e.Target.Guest != nil && *r.history.Order.Target.Guest != *e.Target.Guest {
+		if r.damaged || r.end.Type != "" {
 			continue
 		}
-		own := r.history.Made.AskedBy == e.SubmittedBy // people may withdraw it right after the decision
-		if e.Class != op.GuestKeep && own || e.Class == op.GuestKeep && (r.voidedBy == e.SubmittedBy || r.failed) {
+		if e.Target.Guest != nil && *r.history.Order.Target.Guest != *e.Target.Guest {
+			continue
+		}
+		entitled := r.history.Made.AskedBy == e.SubmittedBy // people may withdraw it right after the decision
+		if e.Class == op.GuestKeep {
+			entitled = r.voidedBy == e.SubmittedBy || r.failed
+		}
+		if entitled {
 			return &r.history.Order
 		}
 	}

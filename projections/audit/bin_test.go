@@ -119,7 +119,7 @@ func deedNamed(t *testing.T, name string) deed {
 	return all[i]
 }
 
-// The wait of a kept guest begins anew.
+// The wait of a kept guest starts over.
 func TestVerifyDestroyOfAKeptGuest(t *testing.T) {
 	for _, kept := range []bool{false, true} {
 		r := recycled(t, 14, func(*op.SetAside, *op.Observed) {})

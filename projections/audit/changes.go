@@ -73,7 +73,9 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	r.ChangesOf = changesOf(a.records, r.instances)
 	if err != nil {
 		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
-		r.Sound, r.Complete, r.Stopped = false, false, SafeLine(err.Error())
+		r.Sound = false
+		r.Complete = false
+		r.Stopped = SafeLine(err.Error())
 		return err
 	}
 	a.checkSealed()

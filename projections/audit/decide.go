@@ -37,7 +37,8 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 	s.writ, s.allowed = w.prepared.writ, nil
 	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Parsed: s.writ, Caller: e.SubmittedBy, SetAside: w.setAside(s.writ)}
 	if e.Class.Recycles() {
-		if sub.Recycling = w.recycling(e); sub.Recycling == nil && w.part {
+		sub.Recycling = w.recycling(e)
+		if sub.Recycling == nil && w.part {
 			w.notRerun[notRerunRecycling]++
 			return
 		}
@@ -66,14 +67,17 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 	}
 	if e.Keyless && !launch.Benign(e.Intent) { // the gate believes domain/class
 		s.allowed = nil
-		w.find(DecisionDiffers, ev, e.OpID, fmt.Sprintf("an order that people have signed, as %s takes something away", e.Class), "one without a signature")
+		expected := fmt.Sprintf("an order that people have signed, as %s takes something away", e.Class)
+		w.find(DecisionDiffers, ev, e.OpID, expected, "one without a signature")
 		return
 	}
 	w.counts.Claims++
 	w.counts.Signatures += uint64(len(d.Signers))
 }
 
-func (w *opsAuditor) claimDecision(ev *eventstore.Recorded, p *gate.Policy, e *op.Started, sub gate.Submission, at time.Time, s *opState) gate.Decision {
+func (w *opsAuditor) claimDecision(
+	ev *eventstore.Recorded, p *gate.Policy, e *op.Started, sub gate.Submission, at time.Time, s *opState,
+) gate.Decision {
 	site := w.snapshot.site(e.Agent)
 	auth, d := gate.Authenticate(at, p, site, sub)
 	if auth == nil {
@@ -103,9 +107,11 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 	}
 	switch newest := w.snapshot.policy; {
 	case p == newest && at.Before(p.at.Add(-lookDelay)):
-		w.find(PolicyMissing, ev, opID, fmt.Sprintf("a decision not before its policy %d, of %s", serial, stamp(p.at)), "one dated "+stamp(at))
+		expected := fmt.Sprintf("a decision not before its policy %d, of %s", serial, stamp(p.at))
+		w.find(PolicyMissing, ev, opID, expected, "one dated "+stamp(at))
 	case !w.snapshot.inForce(p, at):
-		w.find(PolicySuperseded, ev, opID, fmt.Sprintf("a decision by policy %d of %s, the newest on record before it", newest.serial, stamp(newest.at)),
+		w.find(PolicySuperseded, ev, opID,
+			fmt.Sprintf("a decision by policy %d of %s, the newest on record before it", newest.serial, stamp(newest.at)),
 			fmt.Sprintf("one by policy %d, replaced at %s, dated %s", serial, stamp(p.replaced), stamp(at)))
 	}
 	if p.policy == nil {
@@ -118,21 +124,29 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 // inForce reports whether a policy can have taken a decision that is recorded here. It is the newest, or was replaced at
 // about that time. A much earlier time is a lie, because the newest policy was on record first.
 func (w *snapshot) inForce(p *policyOnRecord, at time.Time) bool {
-	return p == w.policy || !at.After(p.replaced.Add(lookDelay)) && !at.Before(w.policy.at.Add(-lookDelay))
+	if p == w.policy {
+		return true
+	}
+	return !at.After(p.replaced.Add(lookDelay)) && !at.Before(w.policy.at.Add(-lookDelay))
 }
 
 // sameDecision reports whether the gate allowed the recorded claim again: the same document and nonce, by the same
 // signatures.
 func sameDecision(e *op.Started, d gate.Decision, u *signedop.Unverified) bool {
+	sameAuthority := d.PolicySerial == e.PolicySerial && d.Role == e.Role && slices.Equal(d.Signers, e.Signers)
 	switch {
-	case !d.Allowed() || d.PolicySerial != e.PolicySerial || d.Role != e.Role || !slices.Equal(d.Signers, e.Signers):
+	case !d.Allowed() || !sameAuthority:
 		return false
 	case d.Reason == gate.Standing || e.Standing != nil:
-		return e.Standing != nil && d.StandingOrder == e.Standing.Order && d.Use == e.Standing.Use &&
-			!e.Keyless && u.Digest() == e.PayloadSHA256 && u.Nonce() == e.Nonce
+		sameUse := e.Standing != nil && d.StandingOrder == e.Standing.Order && d.Use == e.Standing.Use
+		if !sameUse || e.Keyless {
+			return false
+		}
+		return u.Digest() == e.PayloadSHA256 && u.Nonce() == e.Nonce
 	case d.Verified == nil:
-		asked, err := op.Marshal(e.Intent)
-		return err == nil && e.Keyless && len(e.Envelope) == 0 && e.PayloadSHA256 == op.DigestOf(asked)
+		unsigned := e.Keyless && len(e.Envelope) == 0
+		intent, err := op.Marshal(e.Intent)
+		return err == nil && unsigned && e.PayloadSHA256 == op.DigestOf(intent)
 	}
 	return !e.Keyless && d.Verified.Digest() == e.PayloadSHA256 && u.Nonce() == e.Nonce
 }
@@ -195,7 +209,8 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 	}
 	if s.allowed.Document().SetAside != "" {
 		if !seen.Protection {
-			w.find(ExpectationUnmet, ev, e.OpID, "a protected guest, as those in the recycle bin are", "it was not protected, so it was kept")
+			expected := "a protected guest, as those in the recycle bin are"
+			w.find(ExpectationUnmet, ev, e.OpID, expected, "it was not protected, so it was kept")
 		}
 		seen.Protection = false // writ removes it right before the request
 	}
@@ -251,7 +266,9 @@ func withSeen(f op.Facts, in op.Intent, seen op.Observed) op.Facts {
 
 // decideLate repeats the gate's decision right before a launch, by the newest policy or one that was replaced during the
 // look at the target. It returns the first wanted decision, or else that of the newest policy.
-func (w *opsAuditor) decideLate(ev *eventstore.Recorded, s *opState, at time.Time, wanted func(gate.Decision) bool) (d gate.Decision, known bool) {
+func (w *opsAuditor) decideLate(
+	ev *eventstore.Recorded, s *opState, at time.Time, wanted func(gate.Decision) bool,
+) (d gate.Decision, known bool) {
 	site := w.snapshot.site(s.op.Started.Agent)
 	allowed := s.allowed
 	if s.op.Started.Standing != nil {

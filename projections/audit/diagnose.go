@@ -29,7 +29,9 @@ func diagnose(ledger, stream string, tail op.Tail, rec op.Record, err error) dia
 	switch {
 	case rec.ID != id && unread == nil && meta.Chain != want:
 		return diagnosis{
-			Altered, "bytes of the id " + rec.ID.String() + " and the chain hash " + meta.Chain.String(), "id " + id.String() + " and chain hash " + want.String(),
+			Altered,
+			"bytes of the id " + rec.ID.String() + " and the chain hash " + meta.Chain.String(),
+			"id " + id.String() + " and chain hash " + want.String(),
 		}
 	case rec.ID != id:
 		return diagnosis{WrongID, "id " + id.String(), "id " + rec.ID.String()}
@@ -54,7 +56,8 @@ func diagnoseOp(o *op.Op, rec op.Record, err error) diagnosis {
 		return diagnosis{BadEvent, "data in the form of " + rec.Type, bad.Error()}
 	}
 	if _, illegal := op.Transition(o.State, op.TriggerOf(e)); illegal != nil {
-		return diagnosis{IllegalTransition, "one of " + strings.Join(legal(o.State), ", "), fmt.Sprintf("%s when the op is %s", op.TriggerOf(e), o.State)}
+		found := fmt.Sprintf("%s when the op is %s", op.TriggerOf(e), o.State)
+		return diagnosis{IllegalTransition, "one of " + strings.Join(legal(o.State), ", "), found}
 	}
 	return diagnosis{Contradiction, "an event that agrees with its stream", why(err)}
 }

@@ -77,12 +77,12 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 	if m, ok := src.(interface{ Measure() }); ok && progress != nil {
 		m.Measure()
 	}
-	tell := func(done, total uint64) {
+	report := func(done, total uint64) {
 		if progress != nil {
 			progress(Progress{Events: a.main.counts.Events, Done: done, Total: total})
 		}
 	}
-	defer func() { tell(src.Progress()) }()
+	defer func() { report(src.Progress()) }()
 	for next := range readAhead(ctx, src, workers) {
 		if next.err != nil {
 			if !a.damaged(next.err) {
@@ -99,7 +99,7 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 			a.observe(a.observed)
 		}
 		if a.main.counts.Events%ProgressEvery == 0 {
-			tell(next.done, next.total)
+			report(next.done, next.total)
 		}
 	}
 	return ctx.Err()
@@ -225,8 +225,9 @@ func ours(typ string) bool {
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut:
 		return true
 	}
-	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||
-		decodes(standing.Decode, typ) || decodes(client.Decode, typ) || decodes(outside.Decode, typ)
+	ofOrder := decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ)
+	ofProgram := decodes(standing.Decode, typ) || decodes(client.Decode, typ)
+	return ofOrder || ofProgram || decodes(outside.Decode, typ)
 }
 
 // decodes reports whether a package's decoder knows a type.

@@ -17,8 +17,9 @@ const (
 	notedVoid       = "writs taken back at an instance that did not lead"
 	notedMissing    = "volumes that were missing before their op began, which no signed plan shows"
 	notedClosed     = "the ledger has moved to another store, which has what came after"
-	notedHeld       = "ops that took data from a waiting guest by a standing order or an earlier order, as versions up to commit 338f3d93 allowed"
-	notedCall       = "announced host-calls: writ does not verify their effect"
+	notedHeld       = "ops that took data from a waiting guest by a standing order or an earlier order, " +
+		"as versions up to commit 338f3d93 allowed"
+	notedCall = "announced host-calls: writ does not verify their effect"
 )
 
 // checkEpoch checks that the writer of an event was the leader, if the ledger has take-overs.
@@ -30,9 +31,15 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 	newest, found, next := w.takeOvers.find(h.Agent, h.Epoch)
 	typ := ev.Type
 	// An event has no epoch if its op was claimed without one, by the same agent, or if a standby withdrew a writ.
-	without := h.Epoch == 0 && (typ == op.TypeVoided || s.op.Started.Epoch == 0 && s.op.Started.Agent == h.Agent)
-	current := len(w.takeOvers) == 0 && without || newest != nil && found == newest
-	late := !current && next != nil && (found != nil || without)
+	epochless := false
+	if h.Epoch == 0 {
+		epochless = typ == op.TypeVoided || claimedWithoutEpoch(s.op.Started, h.Agent)
+	}
+	beforeTakeOvers := epochless && len(w.takeOvers) == 0
+	newestEpoch := newest != nil && found == newest
+	current := beforeTakeOvers || newestEpoch
+	hasLed := found != nil || epochless
+	late := !current && hasLed && next != nil
 	switch {
 	case current && (found == nil || found.instance == h.Instance):
 	case typ == op.TypeVoided && h.Epoch == 0:
@@ -41,7 +48,8 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 		w.find(WrongEpoch, ev, h.OpID, fmt.Sprintf("epoch %d of instance %s", found.epoch, found.instance),
 			fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
 	case !late:
-		w.find(WrongEpoch, ev, h.OpID, "an epoch of agent "+h.Agent+" that is on record before", fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
+		w.find(WrongEpoch, ev, h.OpID, "an epoch of agent "+h.Agent+" that is on record before",
+			fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
 	case claims(typ) && h.At.After(next.at.Add(leadDelay)), typ == op.TypeTaskRunning && s.late && !s.op.Running.Adopted:
 		w.find(WrongEpoch, ev, h.OpID,
 			fmt.Sprintf("nothing claimed or launched by epoch %d, superseded by instance %s at %s", h.Epoch, next.instance, stamp(next.at)),
@@ -56,6 +64,8 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 		s.late = late
 	}
 }
+
+func claimedWithoutEpoch(e *op.Started, agent string) bool { return e.Epoch == 0 && e.Agent == agent }
 
 func claims(typ string) bool { return typ == op.TypeStarted || typ == op.TypeLaunching }
 

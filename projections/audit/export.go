@@ -162,8 +162,8 @@ func (x *Exporter) sameHistory(ctx context.Context, l Ledger) error {
 }
 
 func (x *Exporter) anotherCopy() error {
-	return fmt.Errorf("resume an export: the store doesn't have its last event, at position %d, so the ledger is another copy now; begin a new export",
-		x.resumed.Position)
+	return fmt.Errorf("resume an export: the store doesn't have its last event, at position %d, "+
+		"so the ledger is another copy now; begin a new export", x.resumed.Position)
 }
 
 func (x *Exporter) foreign(ledger eventstore.LedgerID) error {
@@ -205,7 +205,10 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	x := &Exporter{w: w, sum: sha256.New(), begun: true, behind: h.After, manifest: Manifest{Ledger: h.Ledger, After: h.After, Last: h.After}}
+	x := &Exporter{
+		w: w, sum: sha256.New(), begun: true, behind: h.After,
+		manifest: Manifest{Ledger: h.Ledger, After: h.After, Last: h.After},
+	}
 	good := lines.read
 	for {
 		before, err := cloneHash(lines.sum)
@@ -233,7 +236,8 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 			x.manifest.Unreadable++
 			x.behind = gap.Position
 		case uint64(e.Position) <= x.behind && x.manifest.Events > 0:
-			return nil, 0, fmt.Errorf("resume an export: line %d: position %d after %d; begin a new one", lines.number, e.Position, x.behind)
+			return nil, 0, fmt.Errorf("resume an export: line %d: position %d after %d; begin a new one",
+				lines.number, e.Position, x.behind)
 		default:
 			x.before = eventstore.Position(x.manifest.Last)
 			x.manifest.Events++

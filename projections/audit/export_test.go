@@ -76,7 +76,7 @@ func TestDamagedExports(t *testing.T) {
 		"a line that is far too long":  {append(append(join(lines[:5]), strings.Repeat("x", 3<<20)+"\n"...), join(lines[5:])...), audit.Unreadable, "longer than"},
 		"an id in another form":        {bytes.Replace(whole, []byte(`"id":"`), []byte(`"id":"{`), 1), audit.Unreadable, "UUID"},
 		"a member that is not known":   {bytes.Replace(whole, []byte(`{"position":`), []byte(`{"place":1,"position":`), 1), audit.Unreadable, "place"},
-		"an export from the middle on": {fromMiddle(t), audit.Incomplete, "from behind position"},
+		"an export from the middle on": {fromMiddle(t), audit.Incomplete, "starts after position"},
 		"an event that its store lost": {lost(t), audit.Unreadable, "a checksum does not fit"},
 	}
 	for name, tt := range tests {

@@ -49,7 +49,8 @@ func (l *lineReader) next() ([]byte, error) {
 		part, err := l.in.ReadSlice('\n')
 		l.sum.Write(part)
 		l.read += int64(len(part))
-		if tooLong = tooLong || len(l.buf)+len(part) > maxExportLine; !tooLong {
+		tooLong = tooLong || len(l.buf)+len(part) > maxExportLine
+		if !tooLong {
 			l.buf = append(l.buf, part...)
 		}
 		switch {
@@ -95,8 +96,9 @@ func readHeader(l *lineReader) (h exportHeader, err error) {
 	if bytes.HasSuffix(line, []byte("\r")) {
 		why = "its line ends were changed to those of Windows" + copyAgain
 	}
+	badLine := errors.Is(err, io.EOF) || errors.Is(err, errLineCutOff) || errors.Is(err, errLineTooLong)
 	switch {
-	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, errLineCutOff) && !errors.Is(err, errLineTooLong):
+	case err != nil && !badLine:
 		return h, fmt.Errorf("read an export: %w", err)
 	case why != "":
 		return h, errors.New("read an export: " + why)
@@ -142,9 +144,11 @@ func (x *Export) Progress() (done, total uint64) { return uint64(x.lines.read), 
 func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		read := Manifest{Ledger: x.header.Ledger, After: x.header.After, Last: x.header.After}
-		if x.header.After > 0 &&
-			!yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", fmt.Sprintf("one from behind position %d", x.header.After)}) {
-			return
+		if x.header.After > 0 {
+			found := fmt.Sprintf("one that starts after position %d", x.header.After)
+			if !yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", found}) {
+				return
+			}
 		}
 		for ctx.Err() == nil {
 			read.SHA256 = op.Digest{} // of all lines before the manifest
@@ -155,18 +159,20 @@ func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2
 			line, err := x.lines.next()
 			switch {
 			case errors.Is(err, errLineTooLong):
-				if !yield(eventstore.Recorded{}, &UnreadableError{Position: eventstore.Position(read.Last), Line: x.lines.number, Why: err.Error()}) {
+				if !yield(eventstore.Recorded{}, x.unreadable(read.Last, err.Error())) {
 					return
 				}
 				continue
 			case errors.Is(err, io.EOF):
-				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", "an end without one: the export was cut off or is not finished"})
+				found := "an end without one: the export was cut off or is not finished"
+				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", found})
 				return
 			case errors.Is(err, errLineCutOff):
 				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", "a line that was cut off"})
 				return
 			case errors.Is(err, io.ErrUnexpectedEOF):
-				yield(eventstore.Recorded{}, fmt.Errorf("read an export: the connection broke, which says nothing about the ledger; try again: %w", err))
+				err = fmt.Errorf("read an export: the connection broke, which says nothing about the ledger; try again: %w", err)
+				yield(eventstore.Recorded{}, err)
 				return
 			case err != nil:
 				yield(eventstore.Recorded{}, fmt.Errorf("read an export: %w", err))
@@ -175,13 +181,13 @@ func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2
 			e, gap, manifest, err := parseLine(line)
 			switch {
 			case err != nil:
-				err = &UnreadableError{Position: eventstore.Position(read.Last), Line: x.lines.number, Why: err.Error()}
+				err = x.unreadable(read.Last, err.Error())
 			case manifest != nil:
 				x.end(read, *manifest, yield)
 				return
 			case gap != nil:
 				read.Unreadable++
-				err = &UnreadableError{Position: eventstore.Position(gap.Position), Line: x.lines.number, Why: "the store couldn't read it either: " + SafeLine(gap.Why)}
+				err = x.unreadable(gap.Position, "the store couldn't read it either: "+SafeLine(gap.Why))
 			default:
 				read.Events++
 				read.Last = uint64(e.Position)
@@ -197,6 +203,11 @@ func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2
 	}
 }
 
+// unreadable returns the error for the line that was just read.
+func (x *Export) unreadable(position uint64, why string) error {
+	return &UnreadableError{Position: eventstore.Position(position), Line: x.lines.number, Why: why}
+}
+
 const manifestStart = `{"manifest":`
 
 // end compares what was read with what the manifest says.
@@ -208,7 +219,7 @@ func (x *Export) end(read, manifest Manifest, yield func(eventstore.Recorded, er
 		}
 	}
 	if _, err := x.lines.next(); !errors.Is(err, io.EOF) {
-		yield(eventstore.Recorded{}, &IncompleteError{"nothing behind the manifest", "more lines"})
+		yield(eventstore.Recorded{}, &IncompleteError{"nothing after the manifest", "more lines"})
 	}
 }
 

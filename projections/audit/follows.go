@@ -39,8 +39,11 @@ func (w *opsAuditor) opInOrder(ev *eventstore.Recorded, s *opState) {
 // read.
 func (a *auditor) checkOrder() {
 	for _, f := range a.follows {
-		if at, stopped := a.stops[f.stop]; !a.part && (!stopped || at > f.event.Position) {
-			a.main.find(DecisionDiffers, &f.event, f.opID, "a shutdown or stop of the guest that had succeeded, as the document requires", "none on record before")
+		at, stopped := a.stops[f.stop]
+		stoppedBefore := stopped && at <= f.event.Position
+		if !a.part && !stoppedBefore {
+			expected := "a shutdown or stop of the guest that had succeeded, as the document requires"
+			a.main.find(DecisionDiffers, &f.event, f.opID, expected, "none on record before")
 		}
 	}
 }

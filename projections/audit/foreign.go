@@ -23,7 +23,7 @@ const maxShown = 512
 // SafeLine returns the text as one line of limited length, without control characters.
 func SafeLine(s string) string { return SafeText(s, maxShown) }
 
-// SafeText is Line with another limit in bytes.
+// SafeText is SafeLine with another limit in bytes.
 func SafeText(s string, most int) string {
 	if len(s) > 2*most {
 		s = s[:2*most]

@@ -71,16 +71,18 @@ func (b *gateHistory) refused(r *op.Refused) {
 	if r.Resolution {
 		of = "resolution"
 	}
-	told := b.refusals[of+" "+reason]
-	if told == nil {
-		told = &Refusal{Of: of, Reason: reason, First: r.At}
+	refusal := b.refusals[of+" "+reason]
+	if refusal == nil {
+		refusal = &Refusal{Of: of, Reason: reason, First: r.At}
 		if b.refusals == nil {
 			b.refusals = make(map[string]*Refusal)
 		}
-		b.refusals[of+" "+reason] = told
+		b.refusals[of+" "+reason] = refusal
 	}
-	told.Times++
-	told.Last, told.Detail, told.SubmittedBy = r.At, SafeLine(r.Detail), SafeLine(r.SubmittedBy)
+	refusal.Times++
+	refusal.Last = r.At
+	refusal.Detail = SafeLine(r.Detail)
+	refusal.SubmittedBy = SafeLine(r.SubmittedBy)
 }
 
 // addTo adds the history to the story of an op with these attempts. A damaged op may have more attempts, so then every event
@@ -95,11 +97,13 @@ func (b *gateHistory) addTo(s *Story, attempts map[string]bool, damaged bool) {
 		if !damaged && !attempts[c.OpID] {
 			continue
 		}
-		s.Steps = append(s.Steps, otherStreamStep(&c.event, c.At, fmt.Sprintf(
-			"ALARM: the host started a task for attempt %d, although the op was %s on record. Look at the host. The task: %s", c.Attempt, c.State, c.UPID)))
+		alarm := fmt.Sprintf("ALARM: the host started a task for attempt %d, although the op was %s on record. "+
+			"Look at the host. The task: %s", c.Attempt, c.State, c.UPID)
+		s.Steps = append(s.Steps, otherStreamStep(&c.event, c.At, alarm))
 		expected, found := contestedWords(&c.Contested)
 		s.Findings = append(s.Findings, Finding{
-			Kind: Contested, Stream: streamShown(c.event.Stream), Revision: uint64(c.event.Revision), Position: uint64(c.event.Position), OpID: SafeLine(c.OpID),
+			Kind: Contested, Stream: streamShown(c.event.Stream), Revision: uint64(c.event.Revision),
+			Position: uint64(c.event.Position), OpID: SafeLine(c.OpID),
 			Expected: expected, Found: found,
 		})
 	}
@@ -107,7 +111,8 @@ func (b *gateHistory) addTo(s *Story, attempts map[string]bool, damaged bool) {
 
 // contestedWords returns what a finding expected and found.
 func contestedWords(c *op.Contested) (expected, found string) {
-	return "no task for an op that has ended", SafeLine(fmt.Sprintf("%s, for attempt %d of nonce %s, %s on record", c.UPID, c.Attempt, c.NonceShort, c.State))
+	found = fmt.Sprintf("%s, for attempt %d of nonce %s, %s on record", c.UPID, c.Attempt, c.NonceShort, c.State)
+	return "no task for an op that has ended", SafeLine(found)
 }
 
 // adoptionStep describes the adoption of a task.

@@ -105,7 +105,9 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 // disagrees compares an event in a guest's stream with the guest's request and its op. It returns empty texts if they agree.
 func (a *auditor) disagrees(g bin.Guest, ev bin.Event) (expected, found string) {
 	r := a.asked[g.Request]
-	if r == nil && a.part || r != nil && r.damaged {
+	notRead := r == nil && a.part
+	damaged := r != nil && r.damaged
+	if notRead || damaged {
 		return "", ""
 	}
 	switch ev.(type) {
@@ -124,11 +126,12 @@ func (a *auditor) disagrees(g bin.Guest, ev bin.Event) (expected, found string) 
 		}
 	case *bin.Destroyed:
 		if r.succeeded == "" || r.succeeded != ev.OpID {
-			return "an op of the guest's order that has succeeded, on record before", opStands(r.begun > 0, r.other, r.voided > 0)
+			return "an op of the guest's order that has succeeded, on record before", describeOp(r.begun > 0, r.other, r.voided > 0)
 		}
 	case *bin.Kept:
 		if r.voided == 0 && !r.failed && !r.other {
-			return "an order that can't run any more, because its nonce is void or its op has failed", opStands(r.begun > 0, false, false)
+			expected = "an order that can't run any more, because its nonce is void or its op has failed"
+			return expected, describeOp(r.begun > 0, false, false)
 		}
 	}
 	return "", ""
@@ -149,7 +152,8 @@ func (a *auditor) takeOrder(g bin.Guest, r *askedOp) (expected, found string) {
 		return "", ""
 	}
 	describe := func(class op.Class, t op.Target, by string, from, until time.Time, stay op.Nonce, atOnce bool) string {
-		return fmt.Sprintf("%s of %s, requested by %s, valid from %s to %s, set_aside %q, at_once %t", class, t, by, stamp(from), stamp(until), stay.Short(), atOnce)
+		return fmt.Sprintf("%s of %s, requested by %s, valid from %s to %s, set_aside %q, at_once %t",
+			class, t, by, stamp(from), stamp(until), stay.Short(), atOnce)
 	}
 	doc := r.history.Order
 	expected = describe(doc.Class, doc.Target, r.history.Made.AskedBy, doc.NotBefore, doc.ExpiresAt, doc.SetAside, doc.AtOnce)
@@ -168,16 +172,20 @@ func (w *opsAuditor) opOnGuest(ev *eventstore.Recorded, s *opState) {
 	if ev.Type == op.TypeSucceeded && s.held {
 		w.notes[notedHeld]++
 	}
-	switch started := s.op.Started; {
+	switch started := s.op.Started; { // nil if the writ was withdrawn before any claim
 	case ev.Type == op.TypeSucceeded && launch.TakesGuest(started.Intent):
 		if g := w.waits.streams[bin.StreamOf(started.Target)]; g != nil {
 			g.ended = ev.Position
 		}
-	case ev.Type != op.TypeLaunching || started.Target.Guest == nil && started.Target.Volume == "":
+	case ev.Type != op.TypeLaunching:
+	case started.Target.Guest == nil && started.Target.Volume == "":
 	case started.Class == op.GuestSetAside:
 		g := w.waits.streams[bin.StreamOf(started.Target)]
-		if g != nil && !g.damaged && (g.state.State == bin.StateLeaving || g.state.State == bin.StateKept) {
-			w.launchedAgainst(ev, s, "a guest that is to go into the recycle bin", g.state)
+		if g == nil || g.damaged {
+			return
+		}
+		if g.state.State == bin.StateLeaving || g.state.State == bin.StateKept {
+			w.launchedAgainst(ev, s, "a guest that is ordered into the recycle bin", g.state)
 		}
 	case s.writ != nil:
 		doc := s.writ.UnverifiedDocument()
@@ -191,7 +199,9 @@ func (w *opsAuditor) opOnGuest(ev *eventstore.Recorded, s *opState) {
 
 // checkReleased notes the launch of a guest's order that the guest's stream has not released.
 func (w *opsAuditor) checkReleased(ev *eventstore.Recorded, s *opState, doc signedop.Document) {
-	if r := w.asked[doc.Nonce]; doc.SetAside == "" && (r == nil || !r.ordered || r.other) {
+	r := w.asked[doc.Nonce]
+	isGuestsOrder := r != nil && r.ordered && !r.other
+	if doc.SetAside == "" && !isGuestsOrder {
 		return
 	}
 	g := w.waits.streams[bin.StreamOf(doc.Target)]
@@ -208,7 +218,8 @@ func (w *opsAuditor) launchedAgainst(ev *eventstore.Recorded, s *opState, expect
 	if g.Request != "" {
 		found += ", and its order is " + g.Request.Short()
 	}
-	w.waits.unreleased = append(w.waits.unreleased, unreleasedLaunch{withoutData(ev), e.OpID, leaderTerm{e.Agent, e.Epoch}, expected, found})
+	unreleased := unreleasedLaunch{withoutData(ev), e.OpID, leaderTerm{e.Agent, e.Epoch}, expected, found}
+	w.waits.unreleased = append(w.waits.unreleased, unreleased)
 }
 
 // checkUnreleased reports the launches against a guest's state, unless an older version may have made them. It runs after all

@@ -70,7 +70,8 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 				wait = wait[:len(wait)-1] // one is made every day
 			}
 			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
-			if own = own || strings.HasPrefix(string(g.Request), given); own {
+			own = own || strings.HasPrefix(string(g.Request), given)
+			if own {
 				headline = SafeLine(fmt.Sprintf("the state of %s is %s", g.Name(), g.State))
 			}
 		}

@@ -93,8 +93,13 @@ func (w *opsAuditor) state(ev *eventstore.Recorded, stream string, key uint64) *
 	s := &opState{op: op.New(w.ledger, n), first: ev.Position}
 	if r, ok := w.retryable[key]; ok {
 		delete(w.retryable, key)
-		s.op.State, s.op.Tail, s.op.Payload, s.op.Pinned = op.StateFailedClean, r.tail, r.payload, true
-		s.op.Attempt, s.op.Since, s.first = r.attempt, r.since, r.first
+		s.op.State = op.StateFailedClean
+		s.op.Tail = r.tail
+		s.op.Payload = r.payload
+		s.op.Pinned = true
+		s.op.Attempt = r.attempt
+		s.op.Since = r.since
+		s.first = r.first
 	}
 	return s
 }
@@ -111,7 +116,8 @@ func (w *opsAuditor) damage(stream string, key uint64, e *eventstore.Recorded, o
 
 // damageEnded reports an event after an op's end. The op still counts as ended.
 func (w *opsAuditor) damageEnded(stream string, key uint64, e *eventstore.Recorded) {
-	w.damage(stream, key, e, "", diagnosis{EventAfterEnd, "no event after the op's end", fmt.Sprintf("%s at revision %d", e.Type, e.Revision)})
+	found := fmt.Sprintf("%s at revision %d", e.Type, e.Revision)
+	w.damage(stream, key, e, "", diagnosis{EventAfterEnd, "no event after the op's end", found})
 	w.counts.Ops.Damaged--
 }
 
@@ -148,7 +154,9 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 		h = s.op.Released.Header
 	}
 	// Settling an op can add a fence, and a task without a UPID.
-	if r := s.op.Running; ev.Type != op.TypeFenced && (ev.Type != op.TypeTaskRunning || !r.Adopted || r.UPID != "") {
+	r := s.op.Running
+	placeholderTask := ev.Type == op.TypeTaskRunning && r.Adopted && r.UPID == ""
+	if ev.Type != op.TypeFenced && !placeholderTask {
 		s.judged = uint64(ev.Revision)
 	}
 	w.checkEpoch(ev, s, h)
@@ -164,7 +172,9 @@ func (w *opsAuditor) checkTask(ev *eventstore.Recorded, s *opState) {
 	// The claim isn't needed any more, and takes memory.
 	started := *s.op.Started
 	started.Envelope = nil
-	s.op.Started, s.writ, s.allowed = &started, nil, nil
+	s.op.Started = &started
+	s.writ = nil
+	s.allowed = nil
 	upid := s.op.Running.UPID
 	if upid == "" {
 		return
@@ -192,7 +202,8 @@ func (w *opsAuditor) checkTask(ev *eventstore.Recorded, s *opState) {
 // checkPrompt reports a success by a task that began so late that it may have acted on another target.
 func (w *opsAuditor) checkPrompt(ev *eventstore.Recorded, s *opState) {
 	if late := launch.LateBy(&s.op); late > launch.PromptTask && s.op.Succeeded.Resolution == nil {
-		w.find(TaskDiffers, ev, s.op.OpID, fmt.Sprintf("a task that began within %s of the last look at the target, or the word of people", launch.PromptTask),
+		w.find(TaskDiffers, ev, s.op.OpID,
+			fmt.Sprintf("a task that began within %s of the last look at the target, or a signed resolution", launch.PromptTask),
 			fmt.Sprintf("it began %s after: the request was held up, and may have found another target", late))
 	}
 }

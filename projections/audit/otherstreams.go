@@ -103,7 +103,8 @@ func (w *opsAuditor) signInEvent(e *eventstore.Recorded) {
 	case !signin.IsStream(string(e.Stream)):
 		w.find(BadStream, e, "", signin.StreamPrefix+" and the SHA-256 of a link", string(e.Stream))
 	case slices.Index(signin.EventTypes(), e.Type) != int(e.Revision):
-		w.find(Contradiction, e, "", "one sign-in with a link, and one end of it", fmt.Sprintf("%s at revision %d", e.Type, e.Revision))
+		found := fmt.Sprintf("%s at revision %d", e.Type, e.Revision)
+		w.find(Contradiction, e, "", "one sign-in with a link, then at most one sign-out", found)
 	default:
 		w.counts.SignIns++
 	}
@@ -129,7 +130,8 @@ func (w *opsAuditor) passkeyEvent(e *eventstore.Recorded) {
 	switch {
 	case !ok:
 	case e.Revision != revision:
-		w.find(Contradiction, e, "", "one sign-in with a challenge, and one end of it", fmt.Sprintf("%s at revision %d", e.Type, e.Revision))
+		found := fmt.Sprintf("%s at revision %d", e.Type, e.Revision)
+		w.find(Contradiction, e, "", "one sign-in with a challenge, then at most one sign-out", found)
 	default:
 		w.counts.SignIns++
 	}

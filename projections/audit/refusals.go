@@ -55,12 +55,14 @@ func (w *opsAuditor) checkInstance(e *eventstore.Recorded, instance string) {
 func (w *opsAuditor) checkRefusal(ev *eventstore.Recorded, r *op.Refused) {
 	w.counts.Refused++
 	reason := gate.Reason(r.Reason)
-	if !reason.Known() || reason == gate.Signed || reason == gate.Benign || reason == gate.Standing {
-		w.find(Contradiction, ev, "", "a reason that refuses", r.Reason)
+	allows := reason == gate.Signed || reason == gate.Benign || reason == gate.Standing
+	if !reason.Known() || allows {
+		w.find(Contradiction, ev, "", "a reason for refusal", r.Reason)
 		return
 	}
-	if r.EnvelopeSHA256 != op.DigestOf(nil) ||
-		!slices.Contains([]gate.Reason{gate.UnknownClass, gate.Unsigned, gate.NotPermitted, gate.Malformed}, reason) || r.Intent.Class == "" {
+	hadEnvelope := r.EnvelopeSHA256 != op.DigestOf(nil)
+	intentDecides := slices.Contains([]gate.Reason{gate.UnknownClass, gate.Unsigned, gate.NotPermitted, gate.Malformed}, reason)
+	if hadEnvelope || !intentDecides || r.Intent.Class == "" {
 		w.notRerun[notRerunEnvelope]++
 		return
 	}

@@ -129,8 +129,8 @@ type OpLine struct {
 
 func lineOf(h *op.Header, p eventstore.Position) OpLine {
 	return OpLine{
-		NonceShort: h.Nonce.Short(), OpID: h.OpID, Attempt: h.Attempt, Class: op.Class(SafeLine(string(h.Class))), Target: SafeLine(h.Target.String()), At: h.At,
-		Position: uint64(p),
+		NonceShort: h.Nonce.Short(), OpID: h.OpID, Attempt: h.Attempt, Class: op.Class(SafeLine(string(h.Class))),
+		Target: SafeLine(h.Target.String()), At: h.At, Position: uint64(p),
 	}
 }
 
@@ -212,7 +212,8 @@ func (a *auditor) report(source string) *Report {
 	}
 	if a.today != nil {
 		slices.SortFunc(t.today.refused, func(x, y TodayRefused) int { return cmp.Compare(x.Position, y.Position) })
-		r.Today = &Today{Allowed: t.today.allowed, ByReason: t.today.reasons, Ops: append([]TodayRefused{}, t.today.refused[:min(len(t.today.refused), a.limit)]...)}
+		listed := t.today.refused[:min(len(t.today.refused), a.limit)]
+		r.Today = &Today{Allowed: t.today.allowed, ByReason: t.today.reasons, Ops: append([]TodayRefused{}, listed...)}
 		for _, n := range t.today.reasons {
 			r.Today.Refused += uint64(n)
 		}

@@ -94,7 +94,9 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		}
 		made := *ev
 		made.Plan = op.Plan{} // Apply compared it with the document
-		next.Made, r.document, r.role = &made, ev.DocumentSHA256, next.Order.Role
+		next.Made = &made
+		r.document = ev.DocumentSHA256
+		r.role = next.Order.Role
 		if s := string(next.Order.SetAside); s != "" {
 			a.bin.asked[s] = append(a.bin.asked[s], n)
 		}
@@ -130,7 +132,8 @@ func (a *auditor) checkApproval(e *eventstore.Recorded, before request.History, 
 		return
 	}
 	if !a.snapshot.inForce(p, ap.At) {
-		a.main.find(PolicySuperseded, e, "", fmt.Sprintf("a signature judged by policy %d, the newest on record before it", a.snapshot.policy.serial),
+		a.main.find(PolicySuperseded, e, "",
+			fmt.Sprintf("a signature judged by policy %d, the newest on record before it", a.snapshot.policy.serial),
 			fmt.Sprintf("one judged by policy %d", p.serial))
 	}
 	var u *signedop.Unverified
@@ -203,22 +206,23 @@ func (a *auditor) checkRequestEnds() {
 		}
 		begun := r.begun > 0 && r.begun < r.end.Position
 		voided := r.voided > 0 && r.voided < r.end.Position
+		usedByOther := begun && r.other
 		var expected string
 		switch {
 		case r.end.Type == request.TypeSubmitted && (!begun || r.other):
 			expected = "an op of its document on record before"
-		case r.end.Type == request.TypeWithdrawn && !voided && !(begun && r.other):
+		case r.end.Type == request.TypeWithdrawn && !voided && !usedByOther:
 			expected = "its nonce void, or used for another order, on record before"
 		case r.end.Type == request.TypeExpired && begun && !r.other:
 			expected = "no op on record before"
 		default:
 			continue
 		}
-		a.main.find(RequestEndDiffers, &r.end, "", expected, opStands(begun, r.other, voided))
+		a.main.find(RequestEndDiffers, &r.end, "", expected, describeOp(begun, r.other, voided))
 	}
 }
 
-func opStands(begun, other, voided bool) string {
+func describeOp(begun, other, voided bool) string {
 	switch {
 	case begun && other:
 		return "an op of another document"

@@ -134,7 +134,8 @@ func (a *auditor) sealEvent(e *eventstore.Recorded) {
 		a.main.notRerun["a seal was recorded long after the events that it covers"]++
 	case sealed.Events > before || s.recent[sealed.Events%recentHashes] != sealed.Hash:
 		s.broken = true
-		a.main.find(SealDiffers, e, "", fmt.Sprintf("the %d events that were sealed at %s", sealed.Events, sealed.At.UTC().Format(time.RFC3339)),
+		a.main.find(SealDiffers, e, "",
+			fmt.Sprintf("the %d events that were sealed at %s", sealed.Events, sealed.At.UTC().Format(time.RFC3339)),
 			"other events: some were removed, added or changed since")
 	default:
 		s.newest = sealed.Events
@@ -155,7 +156,8 @@ func (a *auditor) checkSeals() *Seals {
 		if r := a.explains(given); r != nil {
 			s.result.Explained++
 			r.Seals++
-			found += fmt.Sprintf(". The rollback that %s accepted at %s explains this, if you got the seal before then", r.By, r.At.UTC().Format(time.RFC3339))
+			found += fmt.Sprintf(". The rollback that %s accepted at %s explains this, if you got the seal before then",
+				r.By, r.At.UTC().Format(time.RFC3339))
 		} else if kind == SealBeyondEnd {
 			found += ": the record was shortened, or this copy is older than the seal"
 		}
@@ -196,7 +198,8 @@ func (r *Report) Completeness() string {
 	case s == nil:
 		return "Completeness was not checked: only seals that were kept elsewhere (--seals) rule out a shortened or rewritten record."
 	case s.Failed > 0:
-		text := fmt.Sprintf("The record was shortened or rewritten: it contradicts %s, and matches %d.", plural(uint64(s.Failed), "seal", "seals"), s.Matched)
+		text := fmt.Sprintf("The record was shortened or rewritten: it contradicts %s, and matches %d.",
+			plural(uint64(s.Failed), "seal", "seals"), s.Matched)
 		if s.Explained > 0 {
 			text += fmt.Sprintf(" An accepted rollback can explain %d of the contradictions.", s.Explained)
 		}

@@ -13,8 +13,9 @@ import (
 // checkResolution repeats the decision about a resolution, and compares the signed result with the op's end.
 func (w *opsAuditor) checkResolution(ev *eventstore.Recorded, s *opState, r *op.Resolved, effect op.Effect) {
 	if r == nil {
-		f, d := s.op.Failed, s.op.Succeeded
-		if f != nil && f.Kind == op.KindResolved || d != nil && d.ExitStatus == op.ExitResolved {
+		settledAsFailed := s.op.Failed != nil && s.op.Failed.Kind == op.KindResolved
+		settledAsDone := s.op.Succeeded != nil && s.op.Succeeded.ExitStatus == op.ExitResolved
+		if settledAsFailed || settledAsDone {
 			w.find(ResolutionDiffers, ev, s.op.OpID, "the signed resolution by which it was settled", "none is on record")
 		}
 		return
@@ -55,7 +56,9 @@ func endHeader(o *op.Op) op.Header {
 
 // settledAs describes how an op was settled, in the form of signedAs.
 func settledAs(s *opState, ev *eventstore.Recorded, signed uint64, effect op.Effect, reason string) string {
-	o, verdict, seen := &s.op, signedop.VerdictFailed, uint64(ev.Revision)-1
+	o := &s.op
+	verdict := signedop.VerdictFailed
+	seen := uint64(ev.Revision) - 1
 	if o.State == op.StateSucceeded {
 		verdict = signedop.VerdictSucceeded
 		if o.Running.Adopted && o.Running.UPID == "" && seen > 0 {

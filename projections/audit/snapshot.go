@@ -191,7 +191,8 @@ func (a *auditor) agentEvent(e *eventstore.Recorded) {
 	switch {
 	case !ok:
 	case took.Epoch != uint64(e.Revision)+1:
-		a.main.find(WrongEpoch, e, "", fmt.Sprintf("epoch %d, one more than its revision", e.Revision+1), fmt.Sprintf("epoch %d", took.Epoch))
+		expected := fmt.Sprintf("epoch %d, one more than its revision", e.Revision+1)
+		a.main.find(WrongEpoch, e, "", expected, fmt.Sprintf("epoch %d", took.Epoch))
 	case op.AgentStream(took.Agent) != stream:
 		a.main.find(Contradiction, e, "", "a take-over of the agent whose stream it is", "one of "+took.Agent)
 	case a.takeOvers.add(took.Agent, takeOver{epoch: took.Epoch, instance: took.Instance, at: took.At}):
@@ -215,7 +216,8 @@ func (a *auditor) ledgerEvent(e *eventstore.Recorded) {
 	default:
 		a.audiences[r.Audience] = true
 		a.rollbacks = append(a.rollbacks, Rollback{
-			At: r.At, By: SafeLine(r.By), Reason: SafeLine(r.Reason), Audience: r.Audience, Attempts: len(r.Attempts), Position: uint64(e.Position),
+			At: r.At, By: SafeLine(r.By), Reason: SafeLine(r.Reason), Audience: r.Audience,
+			Attempts: len(r.Attempts), Position: uint64(e.Position),
 		})
 		a.seals.rollbacks = append(a.seals.rollbacks, a.seals.newest)
 		a.snapshot.audience = r.Audience

@@ -51,6 +51,9 @@ type standingOrder struct {
 	ops     []*usedOp   // of the uses
 }
 
+// hasUse reports whether a use, counted from 1, is on record.
+func (o *standingOrder) hasUse(n int) bool { return n >= 1 && n <= len(o.uses) }
+
 // A usedOp is an op that was counted against a standing order. The op's events set all fields but the first two.
 type usedOp struct {
 	event    eventstore.Recorded // that counted it, without data and metadata
@@ -74,8 +77,11 @@ func (s *standingOrders) frozenAt(at eventstore.Position) bool {
 // before position at count; with 0, none does.
 func (a *auditor) standingRecord(s *op.Started, at eventstore.Position) (gate.StandingRecord, bool) {
 	o := a.standing.orders[s.Standing.Order]
-	if o == nil || o.damaged || o.order == nil || s.Standing.Use < 1 || s.Standing.Use > len(o.uses) {
-		return gate.StandingRecord{}, o == nil || !o.damaged
+	if o != nil && o.damaged {
+		return gate.StandingRecord{}, false
+	}
+	if o == nil || o.order == nil || !o.hasUse(s.Standing.Use) {
+		return gate.StandingRecord{}, true
 	}
 	r := gate.StandingRecord{Order: o.order, Uses: o.uses[:s.Standing.Use:s.Standing.Use]}
 	if o.voided > 0 && o.voided < at {
@@ -151,10 +157,11 @@ func notOwn(terms signedop.StandingOrder, doc signedop.Document, own *standing.O
 		return "no guest"
 	}
 	is := func(id signedop.GuestIdentity) bool { return expectsGuest(doc, id) }
-	if own != nil && own.Stream == client.Stream(terms.Client) && is(own.Guest) || slices.ContainsFunc(terms.Guests, is) {
+	madeByClient := own != nil && own.Stream == client.Stream(terms.Client) && is(own.Guest)
+	if madeByClient || slices.ContainsFunc(terms.Guests, is) {
 		return ""
 	}
-	return fmt.Sprintf("%s %d, of which nothing says so", g.Type, g.VMID)
+	return fmt.Sprintf("%s %d, but the record shows neither", g.Type, g.VMID)
 }
 
 // expectsGuest reports whether a document is for a guest that a standing order lists.
@@ -189,29 +196,51 @@ func (o *standingOrder) lifts(doc signedop.Document, keptAt time.Time, kept even
 // exceeding describes a target that a standing order isn't for, by the facts right before the launch; empty if it is. It
 // shares no code with the gate, which could have the same mistake.
 func exceeding(terms signedop.StandingOrder, t op.Target, f op.Facts) string {
-	on, only := terms.On, terms.Only
-	covered := on.VMIDs == nil && on.Pools == nil && on.Storages == nil // the client's own, wherever they are
-	if t.Guest != nil {
-		covered = covered || f.Pool != "" && slices.Contains(on.Pools, f.Pool) ||
-			slices.ContainsFunc(on.VMIDs, func(span string) bool {
-				from, to, _ := strings.Cut(span, "-")
-				first, _ := strconv.Atoi(from)
-				last, _ := strconv.Atoi(cmp.Or(to, from))
-				return first <= t.Guest.VMID && t.Guest.VMID <= last
-			})
-	}
-	elsewhere := func(storage string) bool { return !slices.Contains(on.Storages, storage) }
-	if !covered && (len(f.Storages) == 0 || f.StoragesUnclear != "" || slices.ContainsFunc(f.Storages, elsewhere)) {
+	switch {
+	case !inScope(terms, t, f):
 		return fmt.Sprintf("%s, in pool %q and on %v", t, f.Pool, f.Storages)
-	}
-	named := func(pattern string) bool {
-		prefix, open := strings.CutSuffix(pattern, "*")
-		return f.Name == pattern || open && strings.HasPrefix(f.Name, prefix)
-	}
-	missing := func(tag string) bool { return !slices.Contains(f.Tags, tag) }
-	if only.Names != nil && !slices.ContainsFunc(only.Names, named) || slices.ContainsFunc(only.Tags, missing) ||
-		only.Nodes != nil && !slices.Contains(only.Nodes, f.Node) {
+	case !passesFilters(terms, f):
 		return fmt.Sprintf("%s of name %q with tags %v on node %s", t, f.Name, f.Tags, f.Node)
 	}
 	return ""
+}
+
+// inScope reports whether a standing order covers a target by its pool, its VMID or all of its storages.
+func inScope(terms signedop.StandingOrder, t op.Target, f op.Facts) bool {
+	on := terms.On
+	if on.VMIDs == nil && on.Pools == nil && on.Storages == nil {
+		return true // the client's own, wherever they are
+	}
+	if t.Guest != nil {
+		inPool := f.Pool != "" && slices.Contains(on.Pools, f.Pool)
+		if inPool || slices.ContainsFunc(on.VMIDs, func(span string) bool { return spanHas(span, t.Guest.VMID) }) {
+			return true
+		}
+	}
+	storagesKnown := len(f.Storages) > 0 && f.StoragesUnclear == ""
+	elsewhere := func(storage string) bool { return !slices.Contains(on.Storages, storage) }
+	return storagesKnown && !slices.ContainsFunc(f.Storages, elsewhere)
+}
+
+// spanHas reports whether a span such as "100" or "100-199" includes a VMID.
+func spanHas(span string, vmid int) bool {
+	from, to, _ := strings.Cut(span, "-")
+	first, _ := strconv.Atoi(from)
+	last, _ := strconv.Atoi(cmp.Or(to, from))
+	return first <= vmid && vmid <= last
+}
+
+// passesFilters reports whether a target has the name, tags and node to which a standing order is limited.
+func passesFilters(terms signedop.StandingOrder, f op.Facts) bool {
+	only := terms.Only
+	named := func(pattern string) bool {
+		if prefix, wildcard := strings.CutSuffix(pattern, "*"); wildcard {
+			return strings.HasPrefix(f.Name, prefix)
+		}
+		return f.Name == pattern
+	}
+	missing := func(tag string) bool { return !slices.Contains(f.Tags, tag) }
+	nameAllowed := only.Names == nil || slices.ContainsFunc(only.Names, named)
+	nodeAllowed := only.Nodes == nil || slices.Contains(only.Nodes, f.Node)
+	return nameAllowed && nodeAllowed && !slices.ContainsFunc(only.Tags, missing)
 }

@@ -124,7 +124,7 @@ func TestExceededStandingOrders(t *testing.T) {
 			f.count(func(d *signedop.Document, _ *standing.Used) { d.Class, d.Params = op.GuestStop, op.Params{} })
 		}, "guest-stop for terraform"},
 		"another client":               {func(f *intruder) { f.count(func(d *signedop.Document, _ *standing.Used) { d.RequestedBy = "ansible" }) }, "guest-destroy for ansible"},
-		"a guest that it did not make": {func(f *intruder) { f.count(func(_ *signedop.Document, u *standing.Used) { u.Own = nil }) }, "nothing says so"},
+		"a guest that it did not make": {func(f *intruder) { f.count(func(_ *signedop.Document, u *standing.Used) { u.Own = nil }) }, "the record shows neither"},
 		"a guest of which its record says nothing": {func(f *intruder) {
 			f.count(func(_ *signedop.Document, u *standing.Used) {
 				own := *u.Own
@@ -140,7 +140,7 @@ func TestExceededStandingOrders(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			f.count(func(*signedop.Document, *standing.Used) {})
-		}, "given the identity"},
+		}, "match its own guest"},
 		"an op after the order's end": {func(f *intruder) {
 			_ = clocktest.Clock{}.Wait(context.Background(), 3*time.Hour)
 			f.count(func(*signedop.Document, *standing.Used) {})

@@ -28,7 +28,7 @@ func (w *opsAuditor) opUnderStanding(ev *eventstore.Recorded, s *opState) {
 	if o != nil && o.order != nil {
 		terms = o.order.Unverified()
 	}
-	if o != nil && under.Use >= 1 && under.Use <= len(o.uses) && o.uses[under.Use-1].Nonce == s.op.Nonce {
+	if o != nil && o.hasUse(under.Use) && o.uses[under.Use-1].Nonce == s.op.Nonce {
 		u, counted = o.ops[under.Use-1], o.uses[under.Use-1].Document
 	}
 	exceeds := func(expected, found string) {
@@ -77,7 +77,8 @@ func (w *opsAuditor) clientDisguised(e *eventstore.Recorded, d *client.Disguised
 // disguised reports whether an op's guest may have been another's, and only looked like one that the client made.
 func (s *standingOrders) disguised(u *usedOp) bool {
 	return slices.ContainsFunc(s.disguises, func(d disguise) bool {
-		return d.stream == u.own.Stream && d.vmid == u.own.Guest.VMID && d.revision > u.own.Revision && d.at < u.event.Position
+		sameGuest := d.stream == u.own.Stream && d.vmid == u.own.Guest.VMID
+		return sameGuest && d.revision > u.own.Revision && d.at < u.event.Position
 	})
 }
 
@@ -92,6 +93,7 @@ func (a *auditor) checkStanding() {
 		guest signedop.GuestIdentity
 		op    *usedOp
 	}
+	exceeds := func(u *usedOp, expected, found string) { a.main.find(StandingExceeded, &u.event, "", expected, found) }
 	numbers := make(map[number][]destroyed)
 	for _, o := range a.standing.orders {
 		if o.damaged || o.order == nil {
@@ -101,10 +103,10 @@ func (a *auditor) checkStanding() {
 		var sent []*usedOp
 		for i, u := range o.ops {
 			if u.own != nil && !a.part && !a.standing.made.has(a.madeKey(u.own.Stream, u.own.Revision, u.own.Guest)) {
-				a.main.find(StandingExceeded, &u.event, "", "a guest that the client has made, by its own record", "a record that does not say so")
+				exceeds(u, "a guest that the client has made, by its own record", "a record that does not say so")
 			}
 			if u.own != nil && a.standing.disguised(u) {
-				a.main.find(StandingExceeded, &u.event, "", "a guest that the client has made", "one to which it may have given the identity of its own")
+				exceeds(u, "a guest that the client has made", "one whose identity the client may have changed to match its own guest")
 			}
 			if !u.sent {
 				continue
@@ -112,11 +114,11 @@ func (a *auditor) checkStanding() {
 			sent = append(sent, u)
 			switch {
 			case o.voided > 0 && o.voided < u.announce:
-				a.main.find(StandingExceeded, &u.event, "", "no request announced after the standing order was taken back", "one that has reached the host")
+				exceeds(u, "no request announced after the standing order was withdrawn", "one that has reached the host")
 			case a.standing.frozenAt(u.announce):
-				a.main.find(StandingExceeded, &u.event, "", "no request announced while all standing orders are frozen", "one that has reached the host")
+				exceeds(u, "no request announced while all standing orders are frozen", "one that has reached the host")
 			case !u.at.Before(terms.ExpiresAt):
-				a.main.find(StandingExceeded, &u.event, "", "no request after "+stamp(terms.ExpiresAt), "one of "+stamp(u.at))
+				exceeds(u, "no request after "+stamp(terms.ExpiresAt), "one of "+stamp(u.at))
 			}
 			if g := o.uses[i].Destroys; g != nil {
 				n := number{terms.Client, g.VMID}
@@ -126,8 +128,9 @@ func (a *auditor) checkStanding() {
 		slices.SortFunc(sent, func(x, y *usedOp) int { return x.at.Compare(y.at) })
 		times := make([]time.Time, 0, len(sent))
 		for _, u := range sent {
-			if times = append(times, u.at); overLimit(terms.Limits, times) != "" {
-				a.main.find(StandingExceeded, &u.event, "", limitWords(terms.Limits), overLimit(terms.Limits, times)+" launched")
+			times = append(times, u.at)
+			if over := overLimit(terms.Limits, times); over != "" {
+				exceeds(u, limitWords(terms.Limits), over+" launched")
 			}
 		}
 	}
@@ -136,7 +139,9 @@ func (a *auditor) checkStanding() {
 		for i := 1; i < len(all); i++ {
 			// A destroyed guest doesn't come back: the next one is another guest, even if a tool gave it the
 			// same identity.
-			if now, before := all[i], all[i-1]; (before.op.done || !now.guest.Same(before.guest)) && now.op.at.Sub(before.op.at) < gate.VMIDCooldown {
+			now, before := all[i], all[i-1]
+			anotherGuest := before.op.done || !now.guest.Same(before.guest)
+			if anotherGuest && now.op.at.Sub(before.op.at) < gate.VMIDCooldown {
 				a.main.find(StandingExceeded, &now.op.event, "", secondGuest(n.client, n.vmid),
 					fmt.Sprintf("one %s after the first", now.op.at.Sub(before.op.at)))
 			}
@@ -197,7 +202,7 @@ func (a *auditor) standingEvent(e *eventstore.Recorded) {
 		a.standingMade(e, order, s, ev, bad)
 	case *standing.Used:
 		if s == nil || s.order == nil || s.voided > 0 {
-			bad(StandingExceeded, "an op counted against a standing order that is on record and not taken back", "one that is not")
+			bad(StandingExceeded, "an op counted against a standing order that is on record and not withdrawn", "one that is not")
 			return
 		}
 		a.standingUsed(e, order, s, ev, bad)
@@ -220,8 +225,10 @@ func (a *auditor) registerEvent(e *eventstore.Recorded, ev standing.Event) {
 		}
 	case *standing.Unfrozen:
 		u, err := signedop.ParseUnfreeze(ev.Envelope)
-		if err != nil || !frozen || ev.Freeze != a.standing.freeze || u.Unverified().Freeze != ev.Freeze {
-			a.main.find(Contradiction, e, "", "the end of the freeze that lasts, as people have signed", fmt.Sprintf("an end of freeze %d", ev.Freeze))
+		endsCurrent := frozen && ev.Freeze == a.standing.freeze
+		if err != nil || !endsCurrent || u.Unverified().Freeze != ev.Freeze {
+			found := fmt.Sprintf("an end of freeze %d", ev.Freeze)
+			a.main.find(Contradiction, e, "", "a signed end of the current freeze", found)
 			return
 		}
 		a.checkAccepted(e, ev.PolicySerial, ev.At, ev.Signers, func(at time.Time, p *gate.Policy) gate.Acceptance {
@@ -231,7 +238,9 @@ func (a *auditor) registerEvent(e *eventstore.Recorded, ev standing.Event) {
 	}
 }
 
-func (a *auditor) standingMade(e *eventstore.Recorded, order op.Nonce, s *standingOrder, ev *standing.Made, bad func(Kind, string, string)) {
+func (a *auditor) standingMade(
+	e *eventstore.Recorded, order op.Nonce, s *standingOrder, ev *standing.Made, bad func(Kind, string, string),
+) {
 	var u *signedop.Unproven[signedop.StandingOrder]
 	err := errors.New("it is in another stream")
 	if s != nil {
@@ -254,7 +263,10 @@ func (a *auditor) standingMade(e *eventstore.Recorded, order op.Nonce, s *standi
 }
 
 // checkAccepted asks the gate again whether enough people signed.
-func (a *auditor) checkAccepted(e *eventstore.Recorded, serial uint64, at time.Time, signers []op.Signer, ask func(time.Time, *gate.Policy) gate.Acceptance) {
+func (a *auditor) checkAccepted(
+	e *eventstore.Recorded, serial uint64, at time.Time, signers []op.Signer,
+	ask func(time.Time, *gate.Policy) gate.Acceptance,
+) {
 	p := a.policyNamed(e, serial)
 	if p == nil {
 		return
@@ -264,14 +276,17 @@ func (a *auditor) checkAccepted(e *eventstore.Recorded, serial uint64, at time.T
 		d = ask(at.Add(-claimDelay), p.policy)
 	}
 	if !d.Accepted() || !slices.Equal(d.Signers, signers) {
-		a.main.find(DecisionDiffers, e, "", "signed by enough people with the right to it, as on record", fmt.Sprintf("decided again: %s: %s", d.Reason, d.Detail))
+		found := fmt.Sprintf("decided again: %s: %s", d.Reason, d.Detail)
+		a.main.find(DecisionDiffers, e, "", "signed by enough authorized people, as on record", found)
 		return
 	}
 	a.main.counts.Signatures += uint64(len(signers))
 }
 
 // standingUsed checks that a counted op fits its standing order and the order's limits.
-func (a *auditor) standingUsed(e *eventstore.Recorded, order op.Nonce, s *standingOrder, ev *standing.Used, bad func(Kind, string, string)) {
+func (a *auditor) standingUsed(
+	e *eventstore.Recorded, order op.Nonce, s *standingOrder, ev *standing.Used, bad func(Kind, string, string),
+) {
 	var doc signedop.Document
 	raw, err := signedop.Assemble(ev.Document)
 	if err == nil {
@@ -310,7 +325,8 @@ func (a *auditor) standingUsed(e *eventstore.Recorded, order op.Nonce, s *standi
 		exceeds(limitWords(terms.Limits), over+" counted")
 	}
 	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.VMIDCooldown {
-		exceeds(secondGuest(terms.Client, use.Destroys.VMID), fmt.Sprintf("one %s after the first, by the word of the service", ev.At.Sub(*before)))
+		found := fmt.Sprintf("one %s after the first, according to the service", ev.At.Sub(*before))
+		exceeds(secondGuest(terms.Client, use.Destroys.VMID), found)
 	}
 	if why := notOwn(terms, doc, ev.Own); why != "" {
 		exceeds("a guest that the client has made, or that the order lists", why)

@@ -97,7 +97,9 @@ func (s *StoreReader) Events(ctx context.Context, filter eventstore.Filter) iter
 			for e, err := range s.ledger.ReadAll(ctx, cursor, filter) {
 				switch {
 				case err == nil:
-					s.at, cursor, damaged = e.Position, eventstore.After(e.Position), 0
+					s.at = e.Position
+					cursor = eventstore.After(e.Position)
+					damaged = 0
 					if !yield(e, nil) {
 						return
 					}

@@ -56,12 +56,13 @@ var ErrNotOnRecord = errors.New("nothing is on record under this nonce: it never
 const maxStoryEvents = 4096
 
 // Why tells the story of the op whose nonce is given, or begins as given: its request for approval, the wait of its
-// guest, its attempts and the refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error if several ops match. Damage is
-// part of the story.
+// guest, its attempts and the refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error
+// if several ops match. Damage is part of the story.
 func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	given = strings.TrimSuffix(given, "…")
 	if len(given) < MinPrefix || len(given) > op.MaxNonceDigits || strings.Trim(given, "0123456789abcdef") != "" {
-		return nil, fmt.Errorf("nonce: %q is not the beginning of one: %d lower-case hex digits or more are needed", SafeLine(given), MinPrefix)
+		return nil, fmt.Errorf("nonce: %q is not the beginning of one: %d lower-case hex digits or more are needed",
+			SafeLine(given), MinPrefix)
 	}
 	events, gaps, about, err := collect(ctx, src, given)
 	if err != nil {
@@ -69,7 +70,8 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	}
 	own, adoptions, attempts, damaged := sortOut(&events)
 	asked, waits := requestSteps(events)
-	if len(own) == 0 && len(asked) == 0 && len(about.refusals) == 0 && len(about.contested) == 0 {
+	gateSawIt := len(about.refusals) > 0 || len(about.contested) > 0
+	if len(own) == 0 && len(asked) == 0 && !gateSawIt {
 		switch {
 		case len(gaps) > 0:
 			return nil, fmt.Errorf("nothing is found under this nonce, but not all of the record can be read: %s", gaps[0].Found)
@@ -174,7 +176,8 @@ func gap(err error) (f Finding, ok bool) {
 		}, true
 	case errors.As(err, &unreadable):
 		return Finding{
-			Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(unreadable.Error()),
+			Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op",
+			Found: SafeLine(unreadable.Error()),
 		}, true
 	case errors.As(err, &incomplete):
 		return Finding{Kind: Incomplete, Expected: SafeLine(incomplete.Expected), Found: SafeLine(incomplete.Found)}, true
@@ -212,10 +215,12 @@ func collect(ctx context.Context, src Reader, given string) (events []eventstore
 			return events, gaps, about, err
 		}
 	}
-	filter := eventstore.Filter{StreamPrefixes: append(slices.Clone(restsOn), op.StreamPrefix+given, request.StreamPrefix+given, agentPrefix,
-		upidPrefix, gatePrefix, standing.Register, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)}
+	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, request.StreamPrefix+given)
+	prefixes = append(prefixes, agentPrefix, upidPrefix, gatePrefix, standing.Register)
+	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)
+	filter := eventstore.Filter{StreamPrefixes: prefixes}
 	var found []string
-	told := 0
+	ownEvents := 0
 	for e, err := range src.Events(ctx, filter) {
 		if f, ok := gap(err); ok {
 			if len(gaps) < maxGaps {
@@ -236,19 +241,19 @@ func collect(ctx context.Context, src Reader, given string) (events []eventstore
 			if found = append(found, nonceOf(e.Stream)); len(found) > 1 {
 				return nil, nil, nil, fmt.Errorf("nonce: more than one op on record begins with %s; give more of it", given)
 			}
-			told++
+			ownEvents++
 		default:
-			told++
+			ownEvents++
 		}
-		if told <= maxStoryEvents {
+		if ownEvents <= maxStoryEvents {
 			events = append(events, e)
 		}
 	}
 	return dropOtherGuests(events), gaps, about, nil
 }
 
-// restsOn lists streams that decisions depend on, besides those of agents.
-var restsOn = []string{gate.PolicyStream, op.LedgerStream}
+// decisionStreams lists streams that decisions depend on, besides those of agents.
+var decisionStreams = []string{gate.PolicyStream, op.LedgerStream}
 
 // A streamReader can read a stream without reading the whole ledger.
 type streamReader interface {
@@ -256,7 +261,9 @@ type streamReader interface {
 	ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error]
 }
 
-func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gateHistory) (events []eventstore.Recorded, gaps []Finding, err error) {
+func collectStreams(
+	ctx context.Context, l streamReader, n op.Nonce, about *gateHistory,
+) (events []eventstore.Recorded, gaps []Finding, err error) {
 	read := func(stream string) error {
 		next := uint64(0)
 		for e, err := range l.ReadStream(ctx, eventstore.StreamID(stream), 0) {
@@ -266,8 +273,9 @@ func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gate
 				return nil
 			case errors.As(err, &corrupt):
 				gaps = append(gaps, Finding{
-					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next, Expected: "an event that can be read",
-					Found: SafeLine(HideNonces(corrupt.Error())),
+					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next,
+					Expected: "an event that can be read",
+					Found:    SafeLine(HideNonces(corrupt.Error())),
 				})
 				return nil
 			}
@@ -279,7 +287,7 @@ func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gate
 		}
 		return nil
 	}
-	for _, stream := range append([]string{n.Stream(), request.Stream(n)}, restsOn...) {
+	for _, stream := range append([]string{n.Stream(), request.Stream(n)}, decisionStreams...) {
 		if err := read(stream); err != nil {
 			return nil, nil, err
 		}

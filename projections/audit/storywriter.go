@@ -82,7 +82,9 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		}
 		s.Steps = append(s.Steps, step)
 	}
-	s.OpID, s.State, s.Since = o.OpID, o.State, o.Since
+	s.OpID = o.OpID
+	s.State = o.State
+	s.Since = o.Since
 	s.Headline = SafeLine(headline(&o, sound))
 	return s
 }
@@ -145,7 +147,9 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 		if about := subjectWords(e.Observed); about != "" {
 			details = append(details, "and "+about)
 		}
-		return text, append(details, fmt.Sprintf("policy %d allowed the launch, for a target with these facts: %s", e.PolicySerial, factsWords(e.Target, e.Facts)))
+		facts := factsWords(e.Target, e.Facts)
+		allowed := fmt.Sprintf("policy %d allowed the launch, for a target with these facts: %s", e.PolicySerial, facts)
+		return text, append(details, allowed)
 	case *op.TaskRunning:
 		switch {
 		case e.UPID == "" && e.Adopted:
@@ -163,7 +167,8 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 		if len(e.Residue) > 0 {
 			details = append(details, "left behind, because the host couldn't remove it: "+strings.Join(e.Residue, ", "))
 		}
-		return fmt.Sprintf("Attempt %d succeeded; the host answered %q.", e.Attempt, e.ExitStatus), append(details, resolvedWords(e.Resolution)...)
+		text = fmt.Sprintf("Attempt %d succeeded; the host answered %q.", e.Attempt, e.ExitStatus)
+		return text, append(details, resolvedWords(e.Resolution)...)
 	case *op.Failed:
 		return failedWords(e)
 	case *op.Voided:
@@ -187,7 +192,8 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		d := u.UnverifiedDocument()
 		details = append(
 			details,
-			fmt.Sprintf("the writ says: %q, requested by %s, valid from %s to %s", d.Reason, d.RequestedBy, stamp(d.NotBefore), stamp(d.ExpiresAt)),
+			fmt.Sprintf("the writ says: %q, requested by %s, valid from %s to %s",
+				d.Reason, d.RequestedBy, stamp(d.NotBefore), stamp(d.ExpiresAt)),
 			"the writ expects: "+expectWords(d.Expect),
 		)
 	}
@@ -196,7 +202,8 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	}
 	if e.Standing != nil {
 		details = append(details,
-			fmt.Sprintf("the program ordered it by itself, as op %d under standing order %s, which these people signed", e.Standing.Use, e.Standing.Order.Short()))
+			fmt.Sprintf("the program ordered it automatically, as op %d under standing order %s, which these people signed",
+				e.Standing.Use, e.Standing.Order.Short()))
 	}
 	if e.Keyless {
 		details = append(details, "it takes nothing away, and a rule of the policy lets its caller run it without a signature")
@@ -214,12 +221,14 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))
 	}
 	site := gate.Site{Agent: e.Agent, Ledger: t.audience(at)}
-	auth, d := gate.Authenticate(e.At, p, site, gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Caller: e.SubmittedBy, SetAside: t.setAside})
+	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Caller: e.SubmittedBy, SetAside: t.setAside}
+	auth, d := gate.Authenticate(e.At, p, site, sub)
 	if auth != nil {
 		d = gate.Permit(e.At, p, site, auth, e.Facts)
 	}
 	return text, append(details,
-		fmt.Sprintf("decided by policy %d, in force since %s; asked again, it says %s: %s", e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
+		fmt.Sprintf("decided by policy %d, in force since %s; asked again, it says %s: %s",
+			e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
 }
 
 func orUnknown(s string) string {
@@ -346,8 +355,8 @@ func madeWords(e *request.Made) (text string, details []string) {
 	}
 	text = fmt.Sprintf("%s requested %s.", orUnknown(e.AskedBy), intentWords(h.Order.Intent()))
 	return text, []string{
-		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s", h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore),
-			stamp(h.Order.ExpiresAt)),
+		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s",
+			h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore), stamp(h.Order.ExpiresAt)),
 		"it needs signatures of role " + h.Order.Role,
 		"the plan showed what would be lost: " + plural(uint64(len(e.Plan.TakesAway)), "thing", "things"),
 	}

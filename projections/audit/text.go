@@ -226,7 +226,8 @@ func (r *Report) textToday(b *bytes.Buffer) {
 		fmt.Fprintf(b, "  %s  %s\n", row.Name, row.Value)
 	}
 	for _, o := range r.Today.Ops {
-		fmt.Fprintf(b, "\n  %s  %s on %s, attempt %d at %s\n     %s: %s\n", o.NonceShort, o.Class, o.Target, o.Attempt, o.At.Format(time.RFC3339), o.Reason, o.Detail)
+		fmt.Fprintf(b, "\n  %s  %s on %s, attempt %d at %s\n     %s: %s\n",
+			o.NonceShort, o.Class, o.Target, o.Attempt, o.At.Format(time.RFC3339), o.Reason, o.Detail)
 	}
 	if n := r.Today.Refused - uint64(len(r.Today.Ops)); n > 0 {
 		fmt.Fprintf(b, "\n  and %d more\n", n)
@@ -265,8 +266,10 @@ func (s *Story) WriteText(w io.Writer) error {
 		}
 	}
 	for _, r := range s.Refusals {
-		fmt.Fprintf(&b, "\nRefused %s (%s): a %s for a nonce that begins like this one\n", plural(uint64(r.Times), "time", "times"), r.Reason, r.Of)
-		fmt.Fprintf(&b, "  - the last time at %s, submitted by %s: %s\n", r.Last.UTC().Format(time.RFC3339), orUnknown(r.SubmittedBy), r.Detail)
+		fmt.Fprintf(&b, "\nRefused %s (%s): a %s for a nonce that begins like this one\n",
+			plural(uint64(r.Times), "time", "times"), r.Reason, r.Of)
+		fmt.Fprintf(&b, "  - the last time at %s, submitted by %s: %s\n",
+			r.Last.UTC().Format(time.RFC3339), orUnknown(r.SubmittedBy), r.Detail)
 	}
 	if len(s.Findings) == 0 && s.State != op.Absent {
 		fmt.Fprint(&b, "\nAll ids, chain hashes, transitions, signatures and decisions were checked and hold.\n")

@@ -38,7 +38,7 @@ func (w *opsAuditor) volumesSeen(e *eventstore.Recorded, seen op.VolumesSeen) {
 	switch {
 	case s == nil || s.op.OpID != seen.OpID:
 		// A superseded instance can record the volumes of an attempt that has ended. It can't announce it.
-	case s.op.State != op.StateStarted || s.volumes != nil && s.volumes.OpID == seen.OpID:
+	case s.op.State != op.StateStarted, s.volumes != nil && s.volumes.OpID == seen.OpID:
 		w.find(Contradiction, e, seen.OpID, "one record of the attempt's volumes, before its announcement", "one more, or a later one")
 	default:
 		s.volumes = &seen
@@ -51,7 +51,8 @@ func (w *opsAuditor) checkVolumes(ev *eventstore.Recorded, s *opState) {
 	if seen == nil || seen.OpID != e.OpID {
 		// Older versions don't record volumes. But one process leads for a whole term, so what it has
 		// recorded once it records always.
-		if n := len(launch.Removed(s.op.Started.Intent, e.Observed)); n > 0 && e.Epoch > 0 && w.snapshot.volumes == (term{e.Agent, e.Epoch}) {
+		recordsVolumes := e.Epoch > 0 && w.snapshot.volumes == term{e.Agent, e.Epoch}
+		if n := len(launch.Removed(s.op.Started.Intent, e.Observed)); n > 0 && recordsVolumes {
 			w.find(ExpectationUnmet, ev, e.OpID, "the volumes recorded in "+op.VolumesStream(e.OpID)+" before the announcement",
 				fmt.Sprintf("no record of %d volumes", n))
 		}

@@ -27,17 +27,27 @@ type rule struct {
 var onGuests = map[op.Class]rule{
 	op.GuestDestroy: {
 		call: "DELETE {guest}", task: "{qm}destroy", ends: true,
-		needs: []need{unprotected, lockedByNoTask, stoppedOrForced, outsideHA, noClones, disksNotShared, disksRemovable, strayDisksBesideOwn, notReplicated},
+		needs: []need{
+			unprotected, lockedByNoTask, stoppedOrForced, outsideHA, noClones,
+			disksNotShared, disksRemovable, strayDisksBesideOwn, notReplicated,
+		},
 	},
 	op.RestoreOverwrite: {
 		call: "POST {node}/{type}", task: "{qm}restore", ends: true,
-		form:  map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
-		needs: []need{unprotected, unlocked, stoppedOrForced, outsideHA, noClones, disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive},
+		form: map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
+		needs: []need{
+			unprotected, unlocked, stoppedOrForced, outsideHA, noClones,
+			disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive,
+		},
 	},
 	op.SnapshotRollback: {
-		call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback", needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot},
+		call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback",
+		needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot},
 	},
-	op.SnapshotDelete: {call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot", needs: []need{unlocked, noTemplate, disksNotShared, wholeSnapshot}},
+	op.SnapshotDelete: {
+		call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot",
+		needs: []need{unlocked, noTemplate, disksNotShared, wholeSnapshot},
+	},
 	op.SnapshotCreate: {
 		call: "POST {guest}/snapshot", task: "{qm}snapshot", form: map[string]string{"snapname": "{snapshot}"},
 		benign: true, needs: []need{unlocked, noTemplate, noSuchSnapshot},
@@ -46,13 +56,21 @@ var onGuests = map[op.Class]rule{
 	op.GuestShutdown: {call: "POST {guest}/status/shutdown", task: "{qm}shutdown", needs: []need{unlocked, outsideHA, running}},
 	op.GuestReboot:   {call: "POST {guest}/status/reboot", task: "{qm}reboot", needs: []need{unlocked, outsideHA, running}},
 	op.GuestReset:    {call: "POST {guest}/status/reset", task: "{qm}reset", needs: []need{unlocked, running, machine}},
-	op.GuestStart:    {call: "POST {guest}/status/start", task: "{qm}start", benign: true, needs: []need{lockedByNoTask, outsideHA, noTemplate, stopped}},
-	op.GuestResume:   {call: "POST {guest}/status/resume", task: "{qm}resume", benign: true, needs: []need{lockedByNoTask, outsideHA, asleep, machine}},
+	op.GuestStart: {
+		call: "POST {guest}/status/start", task: "{qm}start", benign: true,
+		needs: []need{lockedByNoTask, outsideHA, noTemplate, stopped},
+	},
+	op.GuestResume: {
+		call: "POST {guest}/status/resume", task: "{qm}resume", benign: true,
+		needs: []need{lockedByNoTask, outsideHA, asleep, machine},
+	},
 	op.GuestSetAside: {
 		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unprotected, unlocked, stopped, outsideHA},
 		form: map[string]string{"digest": "{digest}", "protection": "1"},
 		may: map[string]string{
-			"onboot": "0", "description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. To keep it: writ keep --{type} {vmid}.{mark}",
+			"onboot": "0",
+			"description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. " +
+				"To keep it: writ keep --{type} {vmid}.{mark}",
 		},
 	},
 	op.GuestKeep: {
@@ -66,8 +84,16 @@ var onGuests = map[op.Class]rule{
 	},
 	op.BackupOffline: {
 		call: "POST {node}/vzdump", task: "vzdump", needs: []need{unlocked, outsideHA, running},
-		form: map[string]string{"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0", "compress": "zstd", "notes-template": "{{guestname}}"},
+		form: map[string]string{
+			"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0",
+			"compress": "zstd", "notes-template": "{{guestname}}",
+		},
 	},
+}
+
+// poolRemovalTasks holds the type of the task that removes each kind of pool.
+var poolRemovalTasks = map[op.PoolKind]string{
+	op.ZFS: "zfsremove", op.LVM: "lvmremove", op.LVMThin: "lvmthinremove", op.Directory: "dirremove",
 }
 
 // Benign reports whether an op takes nothing away, so that it may run without a signature.
@@ -80,8 +106,13 @@ func TakesGuest(in op.Intent) bool {
 
 // TakesData reports whether an op removes or overwrites data of a guest or a volume.
 func TakesData(in op.Intent) bool {
-	return in.Target.Pool == nil && ruleOf(in.Class, in.Target).ends || in.Class == op.SnapshotRollback || in.Class == op.SnapshotDelete ||
-		in.Class == op.HostCall && in.Target.Owner() != 0
+	if in.Class == op.SnapshotRollback || in.Class == op.SnapshotDelete {
+		return true
+	}
+	if in.Class == op.HostCall {
+		return in.Target.Owner() != 0
+	}
+	return in.Target.Pool == nil && ruleOf(in.Class, in.Target).ends
 }
 
 // ruleOf returns the rule of an op. It has no request if the class doesn't act on such a target.
@@ -98,10 +129,13 @@ func ruleOf(c op.Class, t op.Target) rule {
 			"protected": "1", "notes": "Protected by writ ({stay}): the policy only lets its guest be destroyed with this backup.",
 		}}
 	case t.Disk != "" && c == op.StorageWipe:
-		return rule{call: "PUT {node}/disks/wipedisk", task: "wipedisk", form: map[string]string{"disk": "{disk}"}, needs: []need{diskNotUsed}}
+		return rule{
+			call: "PUT {node}/disks/wipedisk", task: "wipedisk",
+			form: map[string]string{"disk": "{disk}"}, needs: []need{diskNotUsed},
+		}
 	case t.Pool != nil && c == op.StorageWipe:
 		r := rule{call: "DELETE {node}/disks/{pool kind}/{pool}", ends: true, needs: []need{poolNotNeeded}}
-		r.task = map[op.PoolKind]string{op.ZFS: "zfsremove", op.LVM: "lvmremove", op.LVMThin: "lvmthinremove", op.Directory: "dirremove"}[t.Pool.Kind]
+		r.task = poolRemovalTasks[t.Pool.Kind]
 		if t.Pool.VolumeGroup != "" {
 			r.form = map[string]string{"volume-group": "{volume group}"}
 		}
@@ -145,7 +179,8 @@ func names(in op.Intent, node string) placeholders {
 	all := append(make(placeholders, 0, 22), "{node}", at, "{snapshot}", p.Snapshot, "{stay}", p.SetAside[:min(8, len(p.SetAside))])
 	switch {
 	case t.Guest != nil:
-		vmid, qm, mark := strconv.Itoa(t.Guest.VMID), "qm", ""
+		vmid := strconv.Itoa(t.Guest.VMID)
+		qm, mark := "qm", ""
 		if t.Guest.Type == op.LXC {
 			qm, mark = "vz", " writ-id:"+p.SetAside
 		}
@@ -208,7 +243,8 @@ func orderedForm(p op.Params) url.Values {
 	form := make(url.Values)
 	for name, value := range map[string]*bool{
 		"purge": p.Purge, "force": p.Force, "unique": p.Unique, "cleanup-disks": p.CleanupDisks, "cleanup-config": p.CleanupConfig,
-		"destroy-unreferenced-disks": p.DestroyUnreferencedDisks, "forceStop": p.ForceStop, "overrule-shutdown": p.OverruleShutdown, "start": p.Start,
+		"destroy-unreferenced-disks": p.DestroyUnreferencedDisks, "forceStop": p.ForceStop,
+		"overrule-shutdown": p.OverruleShutdown, "start": p.Start,
 		"allow-identity-mismatch": p.AllowIdentityMismatch, "sync-time-on-resume": p.SyncTimeOnResume,
 	} {
 		if value != nil {

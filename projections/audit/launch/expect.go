@@ -148,7 +148,8 @@ func RequestMismatch(s *op.Started, l *op.Launching) string {
 		return callMismatch(s.Intent, l)
 	}
 	want := requestOf(s.Intent, l.Node)
-	if l.Request.Method == want.Method && l.Request.Path == want.Path && sameForm(withoutOptional(l.Request.Query, s.Intent, l.Node), want.Query) {
+	sameCall := l.Request.Method == want.Method && l.Request.Path == want.Path
+	if sameCall && sameForm(withoutOptional(l.Request.Query, s.Intent, l.Node), want.Query) {
 		return ""
 	}
 	return fmt.Sprintf("%s %s, where %s %s was ordered", l.Request.Method, l.Request.URI(), want.Method, want.URI())
@@ -258,24 +259,28 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 		if signed := planned[v.ID]; signed > 0 && want > 0 {
 			want = signed
 		}
-		if want > 0 && v.Size > 0 && !sameSize(want, v.Size) && seen.Wrong.Of(v.ID) == "" {
+		sizesKnown := want > 0 && v.Size > 0
+		if sizesKnown && !sameSize(want, v.Size) && seen.Wrong.Of(v.ID) == "" {
 			all = append(all, Difference{fmt.Sprintf("volume %s%s with %d bytes", v.ID, on, want), fmt.Sprintf("%d bytes", v.Size)})
 		}
 	}
 	for _, volid := range seen.Missing {
 		if size, there := planned[volid]; there {
-			all = append(all, Difference{fmt.Sprintf("volume %s with %d bytes, as in the signed plan", volid, size), "missing on every node that was asked"})
+			expected := fmt.Sprintf("volume %s with %d bytes, as in the signed plan", volid, size)
+			all = append(all, Difference{expected, "missing on every node that was asked"})
 		}
 	}
 	// A plan that was signed shows which volumes are missing.
 	if len(seen.NotAsked) > 0 && x.Plan == "" {
 		for _, volid := range seen.Missing {
-			all = append(all, Difference{"volume " + volid + on, fmt.Sprintf("not listed there, and %s was not asked", strings.Join(seen.NotAsked, ", "))})
+			found := fmt.Sprintf("not listed there, and %s was not asked", strings.Join(seen.NotAsked, ", "))
+			all = append(all, Difference{"volume " + volid + on, found})
 		}
 	}
 	if in.Target.Node != seen.Node && slices.Contains(seen.NotAsked, in.Target.Node) {
 		all = append(all, Difference{
-			"a guest whose volumes have moved with it from node " + in.Target.Node + " to node " + seen.Node, "node " + in.Target.Node + " was not asked",
+			"a guest whose volumes have moved with it from node " + in.Target.Node + " to node " + seen.Node,
+			"node " + in.Target.Node + " was not asked",
 		})
 	}
 	return all

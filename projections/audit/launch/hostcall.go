@@ -3,7 +3,6 @@ package launch
 import (
 	"fmt"
 	"net/url"
-	"strings"
 
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -30,6 +29,6 @@ func oldValuesHold(in op.Intent, seen op.Observed) []Difference {
 
 // StartedByCaller is StartedBy for a host-call, whose task belongs to its caller.
 func StartedByCaller(in op.Intent, r *op.TaskRunning) bool {
-	f := strings.Split(r.UPID, ":")
-	return len(f) == 9 && f[0] == "UPID" && f[7] == in.Params.Caller && !r.Adopted
+	task, ok := parseUPID(r.UPID)
+	return ok && task.user == in.Params.Caller && !r.Adopted
 }

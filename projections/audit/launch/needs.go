@@ -86,7 +86,8 @@ func disksNotShared(_ op.Intent, seen op.Observed) []Difference {
 }
 
 func disksRemovable(_ op.Intent, seen op.Observed) []Difference {
-	return want(len(seen.Stays) == 0 || seen.Type != op.LXC, "a container whose volumes can all be removed", strings.Join(seen.Stays.Strings(), ", "))
+	removable := len(seen.Stays) == 0 || seen.Type != op.LXC
+	return want(removable, "a container whose volumes can all be removed", strings.Join(seen.Stays.Strings(), ", "))
 }
 
 // strayDisksBesideOwn rejects disks that no configuration names on storages where the guest has no others, because the
@@ -136,8 +137,9 @@ func volumeNotNeeded(in op.Intent, seen op.Observed) []Difference {
 	if v == nil {
 		return nil
 	}
+	fitsClass := (v.Content == "backup") == (in.Class == op.BackupDelete)
 	return slices.Concat(
-		want((v.Content == "backup") == (in.Class == op.BackupDelete), "a volume that class "+string(in.Class)+" is for", "it holds "+v.Content),
+		want(fitsClass, "a volume that class "+string(in.Class)+" is for", "it holds "+v.Content),
 		want(len(v.Users) == 0, "an unused volume", "used by "+strings.Join(v.Users, ", ")),
 		want(!v.Protected, "no protection", "the backup is protected"),
 	)

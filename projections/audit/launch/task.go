@@ -11,9 +11,26 @@ import (
 // StartedBy reports whether the announced request can have started a task, by the UPID's node, type, id and user. A task
 // that recovery found by the attempt's own token may have run on another node.
 func StartedBy(l *op.Launching, r *op.TaskRunning) bool {
+	task, ok := parseUPID(r.UPID)
+	if !ok || task.rest != "" {
+		return false
+	}
 	typ, id := TaskOf(l)
-	f := strings.Split(r.UPID, ":") // UPID:node:pid:pstart:starttime:type:id:user:
-	return len(f) == 9 && f[0] == "UPID" && (f[1] == l.Node || r.Adopted) && f[5] == typ && f[6] == id && f[7] == l.Credential && f[8] == ""
+	onItsNode := task.node == l.Node || r.Adopted
+	sameWork := task.typ == typ && task.id == id
+	return onItsNode && sameWork && task.user == l.Credential
+}
+
+// A upid holds the fields of a task's id that the audit compares. rest follows the last colon.
+type upid struct{ node, typ, id, user, rest string }
+
+// parseUPID parses UPID:node:pid:pstart:starttime:type:id:user:.
+func parseUPID(text string) (upid, bool) {
+	f := strings.Split(text, ":")
+	if len(f) != 9 || f[0] != "UPID" {
+		return upid{}, false
+	}
+	return upid{node: f[1], typ: f[5], id: f[6], user: f[7], rest: f[8]}, true
 }
 
 // PromptTask is how long after the last look at the target a task may begin if only the time proves that it found the same
@@ -27,7 +44,10 @@ const clocksApart = 30 * time.Second
 // something else proves that the task found the same target: an attempt's own token only has rights on the announced guest.
 func LateBy(o *op.Op) time.Duration {
 	l := o.Launching
-	if l == nil || o.Running == nil || !ruleOf(l.Class, l.Target).ends || ofAttempt(l.Credential) {
+	if l == nil || o.Running == nil {
+		return 0
+	}
+	if !ruleOf(l.Class, l.Target).ends || ofAttempt(l.Credential) {
 		return 0
 	}
 	f := strings.Split(o.Running.UPID, ":")

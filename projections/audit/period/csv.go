@@ -95,7 +95,12 @@ func list[S ~string](all []S) string {
 var formula = regexp.MustCompile(`(^|;)([\pZ"]*[=+\-@])`)
 
 func neutral(cell string) string {
-	if rest := strings.TrimLeft(cell, ` "`); rest == "" || rest[0] > '@' && rest[0] < 0x80 && !strings.Contains(rest, ";") {
+	rest := strings.TrimLeft(cell, ` "`)
+	if rest == "" {
+		return cell
+	}
+	harmlessStart := rest[0] > '@' && rest[0] < 0x80
+	if harmlessStart && !strings.Contains(rest, ";") {
 		return cell // most begin with a letter, and the pattern is slow
 	}
 	return formula.ReplaceAllString(cell, "$1'$2")

@@ -42,7 +42,8 @@ type heading struct {
 var headings = []heading{
 	{
 		NewKey, "Approved with a key that was less than a day old",
-		"An administrator can add a key under any person's name, and then approve in that name. Ask the person whether the approval is theirs.",
+		"An administrator can add a key under any person's name, and then approve in that name. " +
+			"Ask the person whether the approval is theirs.",
 	},
 	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
 	{
@@ -50,17 +51,26 @@ var headings = []heading{
 		"The requester is a shared account such as root@pam, a program without an owner, or not a person of the policy. " +
 			"The approver may have made the request.",
 	},
-	{WithoutOrder, "Destroyed without an order", "This happened directly in Proxmox VE, without approval. It isn't among the operations below."},
+	{
+		WithoutOrder, "Destroyed without an order",
+		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
+	},
 	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
 	{OutcomeUnknown, "Outcome unknown or partial", "The record doesn't show that the operation was either completed or without effect."},
 	{DisksLeft, "Disks left behind", "Proxmox VE didn't remove these disks, so their data may still exist."},
-	{Rollback, "Accepted rollbacks", "The record was replaced with an older copy. Operations after that copy are missing from this report."},
+	{
+		Rollback, "Accepted rollbacks",
+		"The record was replaced with an older copy. Operations after that copy are missing from this report.",
+	},
 	{Alarm, "Alarms", "The service reported a problem that needed a person."},
 	{
 		Forgotten, "Periods that the host had forgotten",
 		"Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed.",
 	},
-	{Shell, "Shells on nodes without approval", "The policy let people open these. Root can do anything there, and the record doesn't show what was typed."},
+	{
+		Shell, "Shells on nodes without approval",
+		"The policy let people open these. Root can do anything there, and the record doesn't show what was typed.",
+	},
 }
 
 // An Exception is something that an auditor should ask about.
@@ -91,7 +101,8 @@ func (p *replay) rollbackAccepted(e op.RollbackAccepted) {
 		return
 	}
 	x := Exception{
-		Kind: Rollback, At: e.At, Title: audit.SafeLine(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason)),
+		Kind: Rollback, At: e.At, Title: audit.SafeLine(e.By) + " accepted an older copy of the record",
+		Text: fmt.Sprintf("Reason: “%s”", text(e.Reason)),
 	}
 	if !p.active.IsZero() {
 		x.Text += fmt.Sprintf(" Anything after %s may be missing.", when(p.active))
@@ -176,7 +187,9 @@ func (p *replay) findExceptions() {
 	}
 	for _, row := range p.Operations {
 		for _, x := range row.ownExceptions() {
-			x.Title, x.Op, x.marked = row.What(), row.ID, true
+			x.Title = row.What()
+			x.Op = row.ID
+			x.marked = true
 			p.Exceptions = append(p.Exceptions, x)
 			row.mark(x.Kind)
 		}

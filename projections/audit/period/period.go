@@ -40,7 +40,8 @@ func ParseScope(from, until string, vmid int) (s Scope, err error) {
 	if !s.before(s.From) {
 		return s, fmt.Errorf("until: %s is not after %s. The period ends before this time, so name the day after its last day", until, from)
 	}
-	if s.VMID = vmid; vmid != 0 && (vmid < op.MinVMID || vmid > op.MaxVMID) {
+	s.VMID = vmid
+	if vmid != 0 && (vmid < op.MinVMID || vmid > op.MaxVMID) {
 		return s, fmt.Errorf("vmid: %d is not within %d to %d", vmid, op.MinVMID, op.MaxVMID)
 	}
 	return s, nil
@@ -112,7 +113,8 @@ func Build(
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
-		if last = *e.Event; p.First.IsZero() {
+		last = *e.Event
+		if p.First.IsZero() {
 			p.First = audit.TimeOf(&last)
 		}
 		p.observe(e)

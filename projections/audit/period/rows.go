@@ -116,7 +116,9 @@ func (p *replay) follow(row *Operation, e audit.Observed) {
 		row.launched(o.Started.Intent, o.Launching)
 	case op.TypeSucceeded:
 		done := o.Succeeded
-		row.Ended, row.Outcome, row.Evidence = done.At, Done, text(strings.Join(done.Evidence.Reasons, "; "))
+		row.Ended = done.At
+		row.Outcome = Done
+		row.Evidence = text(strings.Join(done.Evidence.Reasons, "; "))
 		if len(done.Residue) > 0 {
 			row.LeftBehind = texts(done.Residue)
 		}
@@ -220,8 +222,11 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	row.Approval = approvalOf(by, e.Signers, newKeys, e.Role, e.PolicySerial)
 	if e.Standing != nil {
 		// The program is never among the approvers. What matters is who asked for the standing order, and when.
-		row.Proof, row.doubt, row.newKeys = "", UnknownRequester, nil
-		if row.Order = p.orders[e.Standing.Order]; row.Order != nil {
+		row.Proof = ""
+		row.doubt = UnknownRequester
+		row.newKeys = nil
+		row.Order = p.orders[e.Standing.Order]
+		if row.Order != nil {
 			row.Proof, row.doubt = row.Order.Proof, row.Order.doubt
 		}
 	}
@@ -229,7 +234,9 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
 	row.Attempts, row.Attempted = e.Attempt, e.At
 	row.Name, row.Identity = audit.SafeLine(cmp.Or(x.Name, e.Facts.Name)), identity(x.Identity(op.Guest{}))
-	row.Ended, row.Outcome, row.Evidence = time.Time{}, Unsettled, ""
+	row.Ended = time.Time{}
+	row.Outcome = Unsettled
+	row.Evidence = ""
 	if launch.TakesGuest(e.Intent) {
 		row.Backups = new(Backups)
 	}
@@ -241,7 +248,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	}
 }
 
-// identity tells a guest from others that had its number.
+// identity distinguishes a guest from others that had its VMID.
 func identity(id op.Identity) string {
 	return audit.SafeLine(cmp.Or(id.SMBIOSUUID, id.UID, id.WritID, strings.Join(id.MACs, " ")))
 }
@@ -259,10 +266,14 @@ func (row *Operation) launched(in op.Intent, e *op.Launching) {
 }
 
 func (p *replay) failed(row *Operation, e *op.Failed) {
-	row.Ended, row.Outcome, row.Evidence = e.At, Unknown, text(e.Message)
+	row.Ended = e.At
+	row.Outcome = Unknown
+	row.Evidence = text(e.Message)
 	switch e.Effect { //nolint:exhaustive // the rest is unknown
 	case op.EffectNone:
-		row.Outcome, row.Volumes, row.LeftBehind = NoEffect, nil, nil
+		row.Outcome = NoEffect
+		row.Volumes = nil
+		row.LeftBehind = nil
 	case op.EffectPartial:
 		row.Outcome = Partial
 	}
@@ -301,7 +312,9 @@ func (p *replay) damagedEvent(e audit.Observed) {
 		from = row.Attempted
 	}
 	p.listIfInPeriod(row, from, at)
-	row.Outcome, row.Evidence, row.last = Damaged, "the audit has a finding about its events", e.Number
+	row.Outcome = Damaged
+	row.Evidence = "the audit has a finding about its events"
+	row.last = e.Number
 }
 
 // sumUp runs after the last event.
@@ -318,7 +331,8 @@ func (p *replay) sumUp() {
 	for _, row := range slices.Concat(p.Operations, p.outside) {
 		row.Sealed = seals != nil && seals.Failed == 0 && row.last <= seals.Events
 		if o := row.Order; o != nil {
-			if o.Operations = append(o.Operations, row); len(o.Operations) == 1 {
+			o.Operations = append(o.Operations, row)
+			if len(o.Operations) == 1 {
 				p.Orders = append(p.Orders, o)
 			}
 		}

@@ -64,9 +64,12 @@ func (all keys) update(before gate.PolicyDocument, e gate.Loaded) {
 	}
 	for signer := range is {
 		if !was[signer] {
-			others := before.People[signer.Person].Keys
-			_, same := before.People[signer.Person].Key(signer.Key)
-			all[signer] = &tenure{Signer: signer, added: e.At, founding: founding, another: len(others) > 1 || len(others) == 1 && !same}
+			person := before.People[signer.Person]
+			otherKeys := len(person.Keys)
+			if _, had := person.Key(signer.Key); had {
+				otherKeys--
+			}
+			all[signer] = &tenure{Signer: signer, added: e.At, founding: founding, another: otherKeys > 0}
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-// A StandingOrder sums up the operations that a program ordered by itself.
+// A StandingOrder sums up the operations that a program ordered without individual approvals.
 type StandingOrder struct {
 	Approval
 

@@ -88,7 +88,21 @@ func (s Scope) Period() string {
 // Sealed reports whether all of the auditor's seals match, and cover the whole period.
 func (r *Report) Sealed() bool {
 	s := r.Audit.Seals
-	return s != nil && s.Failed == 0 && s.OtherLedgers == 0 && s.Matched > 0 && r.unsealed() == 0 && (r.Until.IsZero() && s.Unsealed == 0 || !r.before(s.Until))
+	if !allMatch(s) || r.unsealed() > 0 {
+		return false
+	}
+	if r.Until.IsZero() {
+		return s.Unsealed == 0
+	}
+	return !r.before(s.Until)
+}
+
+// allMatch reports whether the auditor has seals, and all of them match this ledger.
+func allMatch(s *audit.Seals) bool {
+	if s == nil || s.Matched == 0 {
+		return false
+	}
+	return s.Failed == 0 && s.OtherLedgers == 0
 }
 
 func (r *Report) unsealed() int {
@@ -98,7 +112,7 @@ func (r *Report) unsealed() int {
 // Coverage says how far the auditor's seals cover the period.
 func (r *Report) Coverage() string {
 	s := r.Audit.Seals
-	if s == nil || s.Failed > 0 || s.OtherLedgers > 0 || s.Matched == 0 {
+	if !allMatch(s) {
 		return r.Audit.Completeness()
 	}
 	text := fmt.Sprintf("The record is complete up to %s, according to %s.", when(s.Until), count(s.Matched, "seal"))
