@@ -133,8 +133,8 @@ func (r *Runner) load(ctx context.Context, view ViewReader) (have checkpoint, fo
 		{"store", have.Store, fresh.Store},
 	} {
 		if f.have != f.want {
-			return checkpoint{}, false, r.refuse("its checkpoint is of %s %q, not of %q: give each its own view, or clear this one to rebuild it",
-				f.field, f.have, f.want)
+			return checkpoint{}, false, r.refuse("its checkpoint is of %s %q, not of %q: "+
+				"give each its own view, or clear this one to rebuild it", f.field, f.have, f.want)
 		}
 	}
 	return have, true, nil
@@ -240,7 +240,9 @@ func (r *Runner) waitCaughtUp(ctx context.Context) (Lag, error) {
 func (r *Runner) wait(ctx context.Context, what string, reached func(Lag) bool) (Lag, error) {
 	for {
 		r.progress.mu.Lock()
-		lag, ended, changed := r.progress.lag, r.progress.ended, r.progress.changed
+		lag := r.progress.lag
+		ended := r.progress.ended
+		changed := r.progress.changed
 		r.progress.mu.Unlock()
 		switch {
 		case reached(lag):
@@ -273,7 +275,9 @@ func (p *progress) opened(c checkpoint) {
 
 func (p *progress) committed(b batch, live bool) {
 	p.change(func() {
-		p.lag.Applied, p.lag.CaughtUp, p.lag.Err = b.checkpoint.cursor(), live, nil
+		p.lag.Applied = b.checkpoint.cursor()
+		p.lag.CaughtUp = live
+		p.lag.Err = nil
 		if b.newest.Stream != "" {
 			p.lag.RecordedAt = b.newest.RecordedAt
 		}
@@ -285,5 +289,9 @@ func (p *progress) failing(err error) {
 }
 
 func (p *progress) end(err error) {
-	p.change(func() { p.ended, p.lag.CaughtUp, p.lag.Err = true, false, err })
+	p.change(func() {
+		p.ended = true
+		p.lag.CaughtUp = false
+		p.lag.Err = err
+	})
 }

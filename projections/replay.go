@@ -19,7 +19,7 @@ const (
 
 // A Replay reads and decodes the ledger once for all views that are built from nothing.
 //
-// It only saves work. Each runner commits its own checkpoints, and follows the ledger by itself from where
+// It only saves work. Each runner commits its own checkpoints, and reads the ledger directly from where
 // the replay ends, for whatever reason. So a damaged event only stops the views whose filter it passes, and a
 // view that fails delays no other. Views that already hold events take no part, and never wait for a build.
 type Replay struct {
@@ -130,7 +130,9 @@ func (s *seat) deliveries(ctx context.Context) iter.Seq[delivery] {
 			for i, e := range page {
 				d := delivery{Notice: eventstore.Notice{Kind: eventstore.Checkpoint, At: eventstore.After(e.Position)}}
 				if s.filter.Passes(e.Stream) {
-					d.Kind, d.Event, d.decoded = eventstore.NewEvent, e.Recorded, e.decoded
+					d.Kind = eventstore.NewEvent
+					d.Event = e.Recorded
+					d.decoded = e.decoded
 				} else if i < len(page)-1 {
 					continue // one checkpoint at the end of the page is enough
 				}

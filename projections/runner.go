@@ -193,7 +193,8 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 			err = fmt.Errorf("follow the ledger: %w", n.err)
 		case n.Kind == eventstore.NewEvent:
 			err = r.apply(ctx, &b, Event{Recorded: n.Event, decoded: n.decoded})
-			if events++; !live && events%progressEvery == 0 {
+			events++
+			if !live && events%progressEvery == 0 {
 				r.log.InfoContext(ctx, "building the view", "events", events, "position", uint64(n.Event.Position))
 			}
 		case n.Kind == eventstore.CaughtUp:
@@ -209,7 +210,8 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 		}
 		// Commit what was applied before an error: a store that fails repeatedly
 		// must not keep the view from advancing.
-		due := err != nil || b.notices >= maxBatch || live && len(notices) == 0
+		idle := live && len(notices) == 0
+		due := err != nil || b.notices >= maxBatch || idle
 		if due && b.notices > 0 {
 			if cerr := r.commit(ctx, &b, live); cerr != nil {
 				return progressed, errors.Join(err, cerr)

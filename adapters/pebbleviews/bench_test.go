@@ -63,7 +63,7 @@ func BenchmarkStatusPage(b *testing.B) {
 		{"in flight and by bob", status.Query{States: status.InFlight(), Signer: "bob"}},
 		{"an hour long ago", status.Query{From: since, Until: since.Add(time.Hour)}},
 		{"two that never meet", status.Query{Signer: "carol", Node: "pve2"}},
-		{"nobody", status.Query{Signer: "mallory"}},
+		{"unknown signer", status.Query{Signer: "mallory"}},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			bb.q.Limit = 100

@@ -117,7 +117,8 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, errors.Join(fmt.Errorf("open views %s: the disk refused a write: %v", dir, err), h.Unlock())
 	}
 	// Not %w, to hide pebble's error types.
-	return nil, errors.Join(fmt.Errorf("open views %s: %v: delete the folder, the views are built again from the ledger", dir, err), h.Unlock())
+	err = fmt.Errorf("open views %s: %v: delete the folder, the views are built again from the ledger", dir, err)
+	return nil, errors.Join(err, h.Unlock())
 }
 
 // unlessHalted calls pebble. After a panic pebble may hold its own locks for ever, so nothing may call it again.

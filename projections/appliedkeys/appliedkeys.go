@@ -82,7 +82,9 @@ func (k *Keys) List(ctx context.Context, after eventstore.Position, limit int) (
 			if err != nil {
 				return err
 			}
-			page.Entries = append(page.Entries, Entry{Nonce: n, State: r.State, OpID: r.OpID, Attempt: r.Attempt, At: r.At, Corrupt: r.Corrupt})
+			page.Entries = append(page.Entries, Entry{
+				Nonce: n, State: r.State, OpID: r.OpID, Attempt: r.Attempt, At: r.At, Corrupt: r.Corrupt,
+			})
 			last = r.Position
 		}
 		return nil

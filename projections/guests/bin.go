@@ -70,7 +70,8 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ e
 	b.begun.Add(1)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
 	defer cancel()
-	if b.failed = b.update(ctx); b.failed != nil {
+	b.failed = b.update(ctx)
+	if b.failed != nil {
 		b.tryAt = b.now().Add(updatePause)
 	}
 	return b.guests, true, b.failed
@@ -98,7 +99,8 @@ func (b *Bin) update(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if reached = max(reached, e.Position); bin.IsStream(string(e.Stream)) {
+		reached = max(reached, e.Position)
+		if bin.IsStream(string(e.Stream)) {
 			changed[string(e.Stream)] = true
 		}
 	}

@@ -156,7 +156,7 @@ func (q *Queue) Filter() eventstore.Filter { return projections.OpStreams() }
 // Apply implements [projections.Projection].
 func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	key := projections.Key(e.Stream)
-	r, stands, err := find(ctx, view, key)
+	r, oldKey, err := find(ctx, view, key)
 	if err != nil || r.Corrupt != "" {
 		return err
 	}
@@ -166,26 +166,26 @@ func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projecti
 	} else {
 		r.learn(event)
 	}
-	belongs := ""
+	newKey := ""
 	switch {
 	case r.Corrupt != "" || r.State.InFlight() || r.fenceStands():
-		belongs = listed + key
+		newKey = listed + key
 	case r.State == op.StateFailedClean && r.LeftToPeople != "":
-		belongs = left + key
+		newKey = left + key
 	case r.State == op.StateFailedClean:
-		belongs = clean + key
+		newKey = clean + key
 	}
-	if stands != "" && stands != belongs {
-		view.Delete(stands)
+	if oldKey != "" && oldKey != newKey {
+		view.Delete(oldKey)
 	}
-	if belongs == "" {
+	if newKey == "" {
 		return nil // it has ended for good
 	}
 	data, err := op.Marshal(r)
 	if err != nil {
 		return err
 	}
-	view.Set(belongs, data)
+	view.Set(newKey, data)
 	return nil
 }
 
@@ -193,7 +193,12 @@ func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projecti
 func (r *row) learn(e op.Event) {
 	switch e := e.(type) {
 	case *op.Started:
-		r.Class, r.Target, r.Node, r.UPID, r.Fenced, r.LeftToPeople = e.Class, e.Target, "", "", false, ""
+		r.Class = e.Class
+		r.Target = e.Target
+		r.Node = ""
+		r.UPID = ""
+		r.Fenced = false
+		r.LeftToPeople = ""
 	case *op.Launching:
 		r.Node = e.Node
 	case *op.TaskRunning:
@@ -213,7 +218,7 @@ func (r *row) learn(e op.Event) {
 func (r *row) fenceStands() bool { return r.State == op.StateFailedClean && r.Fenced }
 
 // find returns the row of an op and its key; zero if there is none.
-func find(ctx context.Context, view *projections.Changes, key string) (r row, stands string, err error) {
+func find(ctx context.Context, view *projections.Changes, key string) (r row, rowKey string, err error) {
 	for _, prefix := range []string{listed, clean, left} {
 		data, found, err := view.Get(ctx, prefix+key)
 		if err != nil {

@@ -109,7 +109,11 @@ func (r *row) follow(e eventstore.Recorded, n op.Nonce) error {
 		return err
 	}
 	made, begins := ev.(*request.Made)
-	if request.HeaderOf(ev).Nonce != n || begins != (r.State == "") || !begins && r.State != request.StateOpen {
+	legal := r.State == request.StateOpen
+	if begins {
+		legal = r.State == ""
+	}
+	if request.HeaderOf(ev).Nonce != n || !legal {
 		return fmt.Errorf("%s is illegal here", e.Type)
 	}
 	r.Next++
@@ -195,16 +199,17 @@ func New(view *projections.Runner, ledger eventstore.Reader) *List {
 	return &List{view: view, ledger: ledger}
 }
 
-// patience is how long List waits for the view.
-const patience = 5 * time.Second
+// waitTimeout is how long List waits for the view.
+const waitTimeout = 5 * time.Second
 
 // List returns a page of a caller's requests, or of all if of is empty, and the cursor of the next
 // page, which is empty on the last. It waits until the view holds everything up to a position.
 func (l *List) List(ctx context.Context, of string, q request.Query, newest eventstore.Position) (page []op.Nonce, next string, err error) {
 	if newest > 0 {
-		waiting, enough := context.WithTimeout(ctx, patience)
+		waiting, cancel := context.WithTimeout(ctx, waitTimeout)
 		err := l.view.WaitFor(waiting, newest)
-		if enough(); err != nil {
+		cancel()
+		if err != nil {
 			return nil, "", &request.UnavailableError{Why: fmt.Sprintf("the list of requests is behind: %v", err)}
 		}
 	}
@@ -231,7 +236,8 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 		}
 		if len(in) == 0 {
 			return nil, "", &request.RefusedError{
-				Reason: "malformed", Field: "cursor", Why: "it belongs to a list with a different state filter: start again with the first page",
+				Reason: "malformed", Field: "cursor",
+				Why: "it belongs to a list with a different state filter: start again with the first page",
 			}
 		}
 		from = at
@@ -256,7 +262,10 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 func parseCursor(s string) (list, at string, err error) {
 	sortKey, hexErr := hex.DecodeString(s[1:])
 	if hexErr != nil || len(sortKey) != sortKeyBytes || s[1:] != hex.EncodeToString(sortKey) {
-		return "", "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "not a cursor of this list: use the value of next from the previous page"}
+		return "", "", &request.RefusedError{
+			Reason: "malformed", Field: "cursor",
+			Why: "not a cursor of this list: use the value of next from the previous page",
+		}
 	}
 	return s[:1], string(sortKey), nil
 }

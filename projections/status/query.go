@@ -78,7 +78,8 @@ func ParseCursor(s string) (Cursor, error) {
 	_, err := fmt.Sscanf(s, "v%d-%s", &c.Format, &text)
 	at, hexErr := hex.DecodeString(text)
 	c.at = sortKey(at)
-	if err != nil || hexErr != nil || len(at) != sortKeyBytes || c.Format < 1 || c.String() != s {
+	decoded := err == nil && hexErr == nil && len(at) == sortKeyBytes
+	if !decoded || c.Format < 1 || c.String() != s {
 		return Cursor{}, errors.New("not a cursor of a list of ops")
 	}
 	return c, nil
@@ -88,7 +89,8 @@ func ParseCursor(s string) (Cursor, error) {
 type ForeignCursorError struct{ Have, Want int }
 
 func (e *ForeignCursorError) Error() string {
-	return fmt.Sprintf("the cursor belongs to format %d of the view, which now has format %d: start again with the first page", e.Have, e.Want)
+	return fmt.Sprintf("the cursor belongs to format %d of the view, which now has format %d: start again with the first page",
+		e.Have, e.Want)
 }
 
 // A Page is part of a list, newest op first.
@@ -241,14 +243,18 @@ func (q *Query) matches(o *Op) bool {
 
 // matchesButPerson is matches without Person. Counts need it to list the people to choose from.
 func (q *Query) matchesButPerson(o *Op) bool {
-	return (len(q.States) == 0 || slices.Contains(q.States, o.State)) &&
-		(len(q.Outcomes) == 0 || slices.Contains(q.Outcomes, o.Outcome)) &&
-		(q.Class == "" || o.Class == q.Class) &&
-		(q.VMID == 0 || o.Target.Guest != nil && o.Target.Guest.VMID == q.VMID) &&
-		(q.Identity == "" || o.Identity == q.Identity) &&
-		(q.Node == "" || o.Node == q.Node || o.Target.Node == q.Node) &&
-		(q.Signer == "" || slices.Contains(o.Signers, q.Signer)) &&
-		(q.Search == "" || o.contains(strings.ToLower(q.Search)))
+	onGuest := o.Target.Guest != nil && o.Target.Guest.VMID == q.VMID
+	switch {
+	case len(q.States) > 0 && !slices.Contains(q.States, o.State),
+		len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, o.Outcome),
+		q.Class != "" && o.Class != q.Class,
+		q.VMID != 0 && !onGuest,
+		q.Identity != "" && o.Identity != q.Identity,
+		q.Node != "" && o.Node != q.Node && o.Target.Node != q.Node,
+		q.Signer != "" && !slices.Contains(o.Signers, q.Signer):
+		return false
+	}
+	return q.Search == "" || o.contains(strings.ToLower(q.Search))
 }
 
 // people returns who signed, requested or withdrew the op.
@@ -260,7 +266,8 @@ func (o *Op) people() []string {
 const minIDSearch = 8
 
 func (o *Op) contains(lower string) bool {
-	if len(lower) >= minIDSearch && (strings.HasPrefix(string(o.Nonce), lower) || strings.HasPrefix(o.OpID, lower) || o.Identity == lower) {
+	matchesID := strings.HasPrefix(string(o.Nonce), lower) || strings.HasPrefix(o.OpID, lower) || o.Identity == lower
+	if matchesID && len(lower) >= minIDSearch {
 		return true
 	}
 	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
@@ -302,7 +309,9 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 		class   op.Class
 		outcome Outcome
 	}
-	groups, people, examined := make(map[key]int), make(map[string]bool), 0
+	groups := make(map[key]int)
+	people := make(map[string]bool)
+	examined := 0
 	first := q.From.Truncate(time.Second)
 	offset := first.Unix() % int64(day/time.Second)
 	if first.IsZero() {
@@ -344,7 +353,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 		c.Groups = append(c.Groups, Group{Day: time.Unix(k.day, 0).UTC(), Class: k.class, Outcome: k.outcome, Ops: n})
 	}
 	slices.SortFunc(c.Groups, func(a, b Group) int {
-		return cmp.Or(b.Day.Compare(a.Day), strings.Compare(string(a.Class), string(b.Class)), strings.Compare(string(a.Outcome), string(b.Outcome)))
+		return cmp.Or(b.Day.Compare(a.Day), cmp.Compare(a.Class, b.Class), cmp.Compare(a.Outcome, b.Outcome))
 	})
 	c.People = slices.Sorted(maps.Keys(people))
 	return c, err

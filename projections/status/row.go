@@ -94,8 +94,17 @@ func (r *row) follow(rec projections.Event) {
 	case *op.Started:
 		r.Name = e.Facts.Name
 		// A new attempt: the stream has the details of the previous one.
-		r.Node, r.UPID, r.Effect, r.Kind, r.Message = "", "", "", "", ""
-		r.Role, r.Keyless, r.Signers, r.Standing, r.Blocked, r.Recalled = e.Role, e.Keyless, nil, "", false, false
+		r.Node = ""
+		r.UPID = ""
+		r.Effect = ""
+		r.Kind = ""
+		r.Message = ""
+		r.Role = e.Role
+		r.Keyless = e.Keyless
+		r.Signers = nil
+		r.Standing = ""
+		r.Blocked = false
+		r.Recalled = false
 		r.readDocument(e.Envelope)
 		if e.Keyless {
 			r.RequestedBy = callerOf(e.SubmittedBy)
@@ -116,7 +125,9 @@ func (r *row) follow(rec projections.Event) {
 	case *op.Succeeded:
 		r.Effect = e.Evidence.Effect
 	case *op.Failed:
-		r.Effect, r.Kind, r.Message = e.Effect, e.Kind, text.Clip(e.Message, maxMessage)
+		r.Effect = e.Effect
+		r.Kind = e.Kind
+		r.Message = text.Clip(e.Message, maxMessage)
 		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && op.DecodeObstacles(e.Evidence.Reasons).Has(op.FieldExpect)
 		r.Recalled = e.Class == op.GuestSetAside && e.Reason == string(gate.NotPermitted)
 	case *op.Voided:
@@ -135,7 +146,9 @@ func (r *row) readRequest(document []byte) {
 		return
 	}
 	d := u.UnverifiedDocument() // the service has written it
-	r.Class, r.Target, r.Name = d.Class, d.Target, d.Expect.Name
+	r.Class = d.Class
+	r.Target = d.Target
+	r.Name = d.Expect.Name
 	if !d.AtOnce { // the guest stays in the recycle bin when people decline to destroy it early
 		r.SetAside = d.SetAside
 	}
@@ -149,7 +162,9 @@ func (r *row) readDocument(envelope []byte) {
 		return
 	}
 	d := u.UnverifiedDocument() // the gate has verified it
-	r.Reason, r.RequestedBy, r.Title = d.Reason, d.RequestedBy, d.Params.CallTitle()
+	r.Reason = d.Reason
+	r.RequestedBy = d.RequestedBy
+	r.Title = d.Params.CallTitle()
 	r.Values = change.ApprovedValues(d.Params)
 	r.Identity = cmp.Or(d.Expect.SMBIOSUUID, d.Expect.WritID)
 }
@@ -162,7 +177,7 @@ func callerOf(name string) string {
 	return name
 }
 
-// IdentityOf returns what tells a guest from others that had its number: the SMBIOS UUID of a
+// IdentityOf returns what distinguishes a guest from others that had its number: the SMBIOS UUID of a
 // virtual machine, or the writ-id in a guest's notes. Empty if it has neither.
 func IdentityOf(seen op.Observed) string { return cmp.Or(seen.SMBIOSUUID, seen.WritID) }
 
@@ -208,8 +223,10 @@ func (r *row) op() Op {
 	return Op{
 		Stream: stream, Nonce: op.Nonce(r.Nonce), State: r.state(), Last: r.State, OpID: r.OpID, Attempt: r.Attempt,
 		Began: r.Began, Since: r.At, Position: r.Position, Class: r.Class, Target: r.Target, Name: r.Name, Node: r.Node, UPID: r.UPID,
-		Effect: r.Effect, Kind: r.Kind, Message: r.Message, Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
-		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity, Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
+		Effect: r.Effect, Kind: r.Kind, Message: r.Message,
+		Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
+		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity,
+		Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
 		Title: r.Title, Values: r.Values,
 	}
 }

@@ -78,7 +78,7 @@ func (p *past) step(s *viewtest.Story) {
 	}
 }
 
-// started claims an op that anybody may have signed.
+// started claims an op with any signers.
 func (p *past) started(s *viewtest.Story) {
 	h := s.Header()
 	h.Attempt++

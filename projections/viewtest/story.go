@@ -127,7 +127,8 @@ func (s *Story) started(keylessBy string) eventstore.Recorded {
 	binary.BigEndian.PutUint64(claim[:], uint64(h.Attempt))
 	h.OpID = op.OpID(h.Nonce, h.Attempt, claim)
 	return s.Append(&op.Started{
-		Header: h, Claim: claim, Intent: op.Intent{Class: h.Class, Target: h.Target}, Role: "operator", Keyless: keylessBy != "", SubmittedBy: keylessBy,
+		Header: h, Claim: claim, Intent: op.Intent{Class: h.Class, Target: h.Target},
+		Role: "operator", Keyless: keylessBy != "", SubmittedBy: keylessBy,
 		Facts: op.Facts{Found: true, Name: fmt.Sprintf("guest-%d", s.vmid)},
 	})
 }

@@ -193,7 +193,8 @@ func (s Suite) scanOneMoment(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n++; n == 1 {
+		n++
+		if n == 1 {
 			b := set("b", "2", "bb", "2")
 			b.Delete = []string{"c"}
 			commit(t, v, b)
