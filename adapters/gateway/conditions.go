@@ -120,7 +120,7 @@ func (g *Gateway) noteProtection(ctx context.Context, l orders.Evidence) {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
 	if err := g.cfg.Harmless.Protected(ctx, l); err != nil {
-		g.cfg.Log.Warn("a client can't take off its protection of a guest later: it isn't on record",
+		g.cfg.Log.Warn("a client can't remove its protection of a guest later: it isn't on record",
 			"client", l.Client, "vmid", l.Seen.VMID, "err", err)
 	}
 }

@@ -219,7 +219,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:
-		const why = "no guest has this number, and one that got it meanwhile would be replaced: leave it out"
+		const why = "no guest has this number, but a guest that gets it meanwhile would be replaced: leave it out"
 		ReplyError(w, c.Format, http.StatusBadRequest, "force: "+why, map[string]string{"force": why})
 	case errors.Is(err, orders.ErrNoGuest):
 		g.replyGuestMissing(w, r, c, v.Intent.Target)
@@ -228,7 +228,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		why := g.explained(r, no.Why)
 		ReplyError(w, c.Format, http.StatusBadRequest, why, aboutTarget(v, why))
 	case err != nil:
-		g.cfg.Log.Warn("an order could not be taken", "client", who.Client, "path", c.Path, "err", err)
+		g.cfg.Log.Warn("can't accept an order", "client", who.Client, "path", c.Path, "err", err)
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	default:
 		ReplyData(w, c.Format, t.Order.UPID)

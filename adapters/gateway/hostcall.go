@@ -147,13 +147,13 @@ func errorIn(r op.Request, a SessionResponse) error {
 		text += fmt.Sprintf("; %s: %s", name, strings.TrimSpace(a.Errors[name]))
 	}
 	err := errors.New(text)
-	lacksRights := a.Status == http.StatusUnauthorized || (a.FromAPI && a.Status == http.StatusForbidden)
+	isDenied := a.Status == http.StatusUnauthorized || (a.FromAPI && a.Status == http.StatusForbidden)
 	hasBadParams := a.FromAPI && a.Status == http.StatusBadRequest && len(a.Errors) > 0
 	mayHaveWrittenSome := strings.HasSuffix(r.Path, "/config")
 	switch {
 	case a.Status == Unreachable:
 		return host.Unreached(err)
-	case lacksRights, hasBadParams && !mayHaveWrittenSome:
+	case isDenied, hasBadParams && !mayHaveWrittenSome:
 		return host.Definite(err)
 	case !a.FromAPI || a.Status > http.StatusNotImplemented:
 		return err

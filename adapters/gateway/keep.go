@@ -97,9 +97,9 @@ func unprotects(c call.Call) bool {
 // onlyUnprotects reports whether such a call changes nothing else.
 func onlyUnprotects(c call.Call) bool {
 	for name := range c.Params {
-		changesNothingElse := slices.Contains([]string{"protection", "digest", "background_delay"}, name)
+		isAllowed := slices.Contains([]string{"protection", "digest", "background_delay"}, name)
 		deletesProtection := name == "delete" && c.Params.Get(name) == "protection"
-		if !changesNothingElse && !deletesProtection {
+		if !isAllowed && !deletesProtection {
 			return false
 		}
 	}

@@ -86,7 +86,8 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		}
 	}
 	ReplyError(w, c.Format, http.StatusBadRequest,
-		"every free number has had a guest: choose one yourself, or raise the upper limit of next-id in the options of the datacenter", nil)
+		"every free number was used by an earlier guest: "+
+			"choose one yourself, or raise the upper limit of next-id in the datacenter's options", nil)
 }
 
 func (g *Gateway) wasUsed(ctx context.Context, vmid int) (bool, error) {

@@ -33,7 +33,7 @@ func (g *Gateway) hints(r *http.Request, c call.Call) []string {
 	if g.cfg.Waiting != nil {
 		var err error
 		if texts, err = g.cfg.Waiting(r.Context(), at.Guest.VMID); err != nil {
-			g.cfg.Log.Warn("a guest's notes can't say what waits for approval", "vmid", at.Guest.VMID, "err", err)
+			g.cfg.Log.Warn("can't add pending approvals to a guest's notes", "vmid", at.Guest.VMID, "err", err)
 		}
 	}
 	if hint := binHint(g.recycled(r.Context())[at.Guest.VMID]); hint != "" {

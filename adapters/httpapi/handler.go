@@ -123,8 +123,8 @@ func (a *API) logRequest(r *http.Request, w *route.Recorder, began time.Time) {
 	if !a.Log.Enabled(r.Context(), level) {
 		return
 	}
-	isRateLimited := level > slog.LevelDebug && w.Caller == ""
-	if isRateLimited && !a.anonymousLog.Allow(r.RemoteAddr) {
+	countsTowardsLimit := level > slog.LevelDebug && w.Caller == ""
+	if countsTowardsLimit && !a.anonymousLog.Allow(r.RemoteAddr) {
 		return
 	}
 	a.Log.Log(r.Context(), level, "request", "method", route.Clip(r.Method), "path", logPath(r.URL.Path), "status", w.Status,

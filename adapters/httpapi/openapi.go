@@ -33,7 +33,7 @@ func openAPIConfig(version string) huma.Config {
 					route.Bearer: {
 						Type: "http", Scheme: "bearer",
 						Description: "A token from writ token create, with some of the scopes submit, read, resolve, " +
-							"void, request and backup. A client certificate works too, if its subject is configured.",
+							"void, request, agent and backup. A client certificate works too, if its subject is configured.",
 					},
 				},
 			},

@@ -124,7 +124,7 @@ func (c *Config) check() error {
 	}
 	if len(c.Fingerprints) > 0 && len(c.CAPEM) > 0 {
 		return api.FieldError("Fingerprints",
-			"not together with a certificate authority: a pinned certificate is all that is checked")
+			"can't be combined with a certificate authority: only the pinned certificate is checked")
 	}
 	if err := c.checkService(); err != nil {
 		return err
@@ -153,7 +153,7 @@ func (c *Config) checkService() error {
 	case c.ServiceUser == "" && c.ServicePassword == "":
 		return nil
 	case c.ServiceUser == "root@pam":
-		return api.FieldError("ServiceUser", "root@pam may do everything, make a user of its own for this")
+		return api.FieldError("ServiceUser", "root@pam may do everything: create a separate user for writ")
 	case !userForm.MatchString(c.ServiceUser) || len(c.ServiceUser) > maxUser:
 		return api.FieldError("ServiceUser", "%q is not a user, user@realm, of at most %d characters",
 			api.Clip(c.ServiceUser), maxUser)

@@ -63,7 +63,7 @@ func (h *Host) Enrol(ctx context.Context, target op.Target) (Enrolment, error) {
 func (h *Host) mark(ctx context.Context, config inventory.GuestConfig, g op.Guest) (string, error) {
 	description := config.Option("description")
 	if strings.Contains(description, "writ-id:") {
-		return "", fmt.Errorf("its description contains a malformed writ-id mark: remove it by hand")
+		return "", fmt.Errorf("its description has a malformed writ-id mark, or conflicting ones: remove them by hand")
 	}
 	var bits [16]byte
 	_, _ = rand.Read(bits[:]) // never fails

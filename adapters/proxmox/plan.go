@@ -28,8 +28,8 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 			return op.Plan{}, fmt.Errorf("plan: %w", err)
 		}
 		if !ok || found.Guest.Type != in.Target.Guest.Type {
-			p.Obstacles = op.Obstacles{op.Obstaclef("target", "no %s guest %d is listed, "+
-				"or token %s does not see it (VM.Audit on /vms/%d)",
+			p.Obstacles = op.Obstacles{op.Obstaclef("target",
+				"no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
 				in.Target.Guest.Type, in.Target.Guest.VMID, h.TokenID, in.Target.Guest.VMID)}
 			p.Unknown = []op.PlanGap{noTargetGap}
 			return p, nil

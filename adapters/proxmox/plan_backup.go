@@ -211,8 +211,8 @@ func (x *planner) drivesNotIn(a inventory.Archive) []string {
 		text, _ := inventory.Property(value, "size")
 		size, known := inventory.ParseSize(text)
 		sizeDiffers := known && size != x.sizes[volid]
-		wasOnlyMoved := there && !sizeDiffers
-		if !held[volid] && !wasOnlyMoved {
+		hasSameDrive := there && !sizeDiffers
+		if !held[volid] && !hasSameDrive {
 			lacks = append(lacks, key)
 		}
 	}

@@ -491,7 +491,7 @@ func TestDoctorBypass(t *testing.T) {
 	// A token that sees less says so, and the exit code does.
 	w.sim.Revoke("/", "writ@pve!writ")
 	got = w.run(console.ExitFailed, "doctor", "--bypass", "--config", w.file(config.FileName))
-	if !strings.Contains(got, "not complete: the access control list: token writ@pve!writ sees only what is its own, give it Sys.Audit on /access\n") {
+	if !strings.Contains(got, "not complete: the access control list: token writ@pve!writ sees only its own entries, give it Sys.Audit on /access\n") {
 		t.Errorf("got\n%s\nwant it to say what is missing", got)
 	}
 }

@@ -26,9 +26,8 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		case slices.Contains(m.checkedValues, name):
 			form[name] = m.Params[name]
 		case !MayBeSigned(name) && (name != "command" || !isNodeCommand(m.Params.Get(name))):
-			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: "+
-				"set it in a call of its own",
-				clip(name))
+			return refuse("%s: this call needs approval, and its value may be secret, "+
+				"so writ can't show it to approvers: set it in a call of its own", clip(name))
 		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order
 			form.Set(name, strings.Join(slices.Sorted(strings.SplitSeq(m.Params.Get(name), ",")), ","))
 		default:

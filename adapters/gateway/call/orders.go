@@ -31,7 +31,7 @@ var omittedIfOff = map[string]bool{"start": true, "allow-identity-mismatch": tru
 func (m matched) intent(c op.Class) (op.Intent, error) {
 	on, r, values := m.template(c)
 	if on == 0 {
-		return op.Intent{}, fmt.Errorf("no %s is ordered by this call", c)
+		return op.Intent{}, fmt.Errorf("this call orders no %s", c)
 	}
 	for name := range m.Params {
 		if _, inPath := m.named[name]; inPath {
@@ -48,7 +48,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 		case !known && offByDefault[name] && value == "0":
 		case omittedIfOff[name] && value == "0":
 		case !known:
-			return op.Intent{}, fmt.Errorf("%s: nothing can be ordered with this parameter: leave it out", clip(name))
+			return op.Intent{}, fmt.Errorf("%s: writ doesn't support this parameter here: leave it out", clip(name))
 		case isField:
 			values[field] = value
 		case value != template:

@@ -55,7 +55,7 @@ func Read(r *http.Request, body []byte) (Call, error) {
 		return Call{Format: c.Format}, err
 	}
 	if c.Path == "" {
-		return Call{}, errors.New("nothing but the API under /api2 can be written to")
+		return Call{}, errors.New("only paths under /api2 accept writes")
 	}
 	return c, nil
 }

@@ -43,8 +43,8 @@ type changesOutput struct{ Body Changed }
 func (a *api) registerChanges() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "await-change", Path: ChangesPath, Summary: "Wait until an operation or a request changes",
-		Description: "Responds when an operation, a request, a standing order or the policy has changed since the " +
-			"cursor, or after 25 s with the same cursor. " +
+		Description: "Responds when an operation, a request, a standing order or the policy has changed " +
+			"since the cursor, or after 25 s with the same cursor. " +
 			"It doesn't say what has changed. Programs that show lists can wait here instead of polling.",
 	}, Changed{}, "The current cursor.", nil, route.ScopeRead, route.ScopeRequest), a.awaitChange)
 }

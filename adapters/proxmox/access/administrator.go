@@ -129,7 +129,7 @@ func (a *Administrator) Do(ctx context.Context, method, path string, params url.
 		err = json.Unmarshal(answer.Data, into)
 	}
 	if err != nil {
-		return fmt.Errorf("%s %s: the answer is not one of Proxmox VE", method, path)
+		return fmt.Errorf("%s %s: the answer is not from Proxmox VE", method, path)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 		if user == superuser {
 			powers = []GrantedPowers{{
 				Grant: Grant{Path: "/", Role: administrator},
-				Lets:  []Power{{Name: "everything", Privileges: []string{}, What: "everything; it alone wipes disks", On: []string{"/"}}},
+				Lets:  []Power{{Name: "everything", Privileges: []string{}, What: "everything; only this user can wipe disks", On: []string{"/"}}},
 			}}
 		}
 		state, until := u.state(now)
@@ -238,11 +238,11 @@ func powerKinds() []powerKind {
 	return []powerKind{
 		{name: "destroy", what: "destroy guests, and restore over them", area: theGuests, privileges: []string{"VM.Allocate"}},
 		{
-			name: "restore", what: "put guests back to a backup of theirs, and delete their backups", area: theGuests,
+			name: "restore", what: "restore guests from their backups, and delete those backups", area: theGuests,
 			privileges: []string{"VM.Backup"}, also: "Datastore.AllocateSpace", alsoOn: theStorages,
 		},
 		{
-			name: "disks", what: "take disks off guests, and delete those on storages where they may allocate space", area: theGuests,
+			name: "disks", what: "detach disks, and delete them on storages where they may allocate space", area: theGuests,
 			privileges: []string{"VM.Config.Disk"},
 		},
 		{
@@ -254,13 +254,13 @@ func powerKinds() []powerKind {
 			privileges: []string{"VM.Migrate"},
 		},
 		{
-			name: "inside", what: "run commands or write files inside virtual machines, by their agent", area: theGuests,
-			privileges: []string{"VM.GuestAgent.FileWrite", "VM.GuestAgent.Unrestricted", "VM.Monitor"},
+			name: "inside", what: "run commands or write files inside virtual machines through the guest agent",
+			area: theGuests, privileges: []string{"VM.GuestAgent.FileWrite", "VM.GuestAgent.Unrestricted", "VM.Monitor"},
 		},
 		{name: "volumes", what: "delete anyone's volumes and backups", area: theStorages, privileges: []string{"Datastore.Allocate"}},
 		{
 			name:       "storages",
-			what:       "change storages, such as how many backups are kept there, and take them out of the configuration",
+			what:       "remove storages, or change their settings, such as backup retention",
 			area:       theStorageList,
 			privileges: []string{"Datastore.Allocate"},
 		},
@@ -269,26 +269,29 @@ func powerKinds() []powerKind {
 			area: theRoot, privileges: []string{"Sys.Modify"},
 		},
 		{
-			name: "devices", what: "let guests have devices and folders of nodes, with what is on them",
+			name: "devices", what: "pass devices and folders of nodes to guests, which can then erase them",
 			area: theMappings, privileges: []string{"Mapping.Modify"},
 		},
 		{
-			name: "console", what: "open a console of nodes, where root's password opens everything", area: theNodes,
+			name: "console", what: "open a node's console, where root's password gives full access", area: theNodes,
 			privileges: []string{"Sys.Console"},
 		},
-		{name: "rights", what: "give themselves and others every role there", area: everywhere, privileges: []string{"Permissions.Modify"}},
+		{
+			name: "rights", what: "grant any role there to themselves or others", area: everywhere,
+			privileges: []string{"Permissions.Modify"},
+		},
 		{
 			name:       "roles",
-			what:       "put every privilege into roles of the cluster's own making, those that they have among them",
+			what:       "add any privilege to custom roles, including roles that they hold",
 			area:       theAccess,
 			privileges: []string{"Sys.Modify"},
 		},
 		{
-			name: "users", what: "act as others, by API tokens made for them; on /access/groups as root@pam too",
+			name: "users", what: "create API tokens for other users and act as them; on /access/groups even as root@pam",
 			area: theUsers, privileges: []string{"User.Modify"},
 		},
 		{
-			name: "realms", what: "change by what a realm knows its users, and so act as any of them", area: theRealms,
+			name: "realms", what: "change how a realm authenticates users, and so sign in as any of them", area: theRealms,
 			privileges: []string{"Realm.Allocate"},
 		},
 	}

@@ -99,13 +99,13 @@ func TestBypassThatIsNotComplete(t *testing.T) {
 	}{
 		"no right to look": {func(r *proxmoxtest.ClassRig) {
 			r.Sim.Grant("/access", proxmoxtest.Token, "NoAccess", true)
-		}, "the access control list: token svc@pve!writ sees only what is its own, give it Sys.Audit on /access"},
+		}, "the access control list: token svc@pve!writ sees only its own entries, give it Sys.Audit on /access"},
 		"users of a group": {func(r *proxmoxtest.ClassRig) {
 			r.Sim.Grant("/access/groups", proxmoxtest.Token, "NoAccess", true)
-		}, "users and their tokens: token svc@pve!writ sees only what is its own, give it Sys.Audit on /access/groups"},
+		}, "users and their tokens: token svc@pve!writ sees only its own entries, give it Sys.Audit on /access/groups"},
 		"one pool": {func(r *proxmoxtest.ClassRig) {
 			r.Sim.Grant("/pool/team", proxmoxtest.Token, "NoAccess", false)
-		}, "the members of pools: token svc@pve!writ sees only what is its own, give it Pool.Audit on /pool/team"},
+		}, "the members of pools: token svc@pve!writ sees only its own entries, give it Pool.Audit on /pool/team"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBypassRig(t)

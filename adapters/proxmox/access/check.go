@@ -81,7 +81,7 @@ func (x Need) unmetBy(privileges api.Privileges) string {
 	case suffices, alternativeSuffices:
 		return ""
 	case held || hasAlternative:
-		return "it is not passed on to what is below"
+		return "it is not propagated"
 	}
 	return "it is missing"
 }

@@ -100,7 +100,7 @@ func TestNeedsThatAreNotMet(t *testing.T) {
 	}
 	want := []string{
 		"/storage Datastore.Audit: it is missing",
-		"/vms VM.Audit: it is not passed on to what is below",
+		"/vms VM.Audit: it is not propagated",
 		"/vms VM.Audit: it is missing",
 		"/vms VM.Backup: it is missing",
 		"/vms VM.Config.Disk: it is missing",

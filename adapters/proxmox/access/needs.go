@@ -53,7 +53,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	n := &needs{own: mode == ModeAttempt}
 	pools := Need{
 		Object: "/pool", Privilege: "Pool.Audit", PassedOn: true,
-		Why: "see in which pool a guest is, without which no rule grants it by pool",
+		Why: "see a guest's pool, which policy rules for pools need",
 	}
 	for _, x := range []Need{
 		{Object: "/", Privilege: "Sys.Audit", PassedOn: true, Must: true, Why: "see quorum, clocks and all tasks"},
@@ -193,7 +193,7 @@ func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 		object := map[class.Object]string{class.OnRoot: "/", class.OnStorages: "/storage"}[r.On]
 		all := []Need{requestNeed(object, r.Privilege, false, cmp.Or(r.Why, "the request"))}
 		if n.own {
-			all = append(all, need(object, "Permissions.Modify", false, "hand rights on, which takes this on "+object))
+			all = append(all, need(object, "Permissions.Modify", false, "grant rights on "+object+" to an attempt's token"))
 		}
 		for _, x := range all {
 			if r.Why == "" {
@@ -226,7 +226,7 @@ func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 	for object, passedOn := range reach.guestObjects() {
 		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), c)
 		if n.own {
-			x := need(object, "VM.Allocate", passedOn, "hand rights on guests on")
+			x := need(object, "VM.Allocate", passedOn, "grant rights on guests to an attempt's token")
 			x.Instead = "Permissions.Modify"
 			n.addRequired(x, c)
 		}
@@ -257,7 +257,7 @@ func (n *needs) onStorages(class op.Class, storages []string, privilege string) 
 	for _, object := range storageObjects(storages) {
 		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), class)
 		if n.own {
-			x := need(object, "Datastore.Allocate", passedOn, "hand rights on storages on")
+			x := need(object, "Datastore.Allocate", passedOn, "grant rights on storages to an attempt's token")
 			x.Instead = "Permissions.Modify"
 			n.addRequired(x, class)
 		}
@@ -280,7 +280,7 @@ func storageObjects(storages []string) []string {
 func (n *needs) addDelegation(object, privilege, why string, class op.Class) {
 	n.addOptional(requestNeed(object, privilege, true, why), class)
 	if n.own {
-		n.addOptional(need(object, "Permissions.Modify", true, why+": hand the right on"), class)
+		n.addOptional(need(object, "Permissions.Modify", true, why+": grant it to an attempt's token"), class)
 	}
 }
 

@@ -62,7 +62,8 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	a := &Access{Users: make(map[string]User), Roles: make(map[string][]string), Pools: make(map[string][]string)}
 	var unread []string
 	hide := func(what, privilege, object string) {
-		unread = append(unread, fmt.Sprintf("%s: token %s sees only what is its own, give it %s on %s", what, h.TokenID, privilege, object))
+		unread = append(unread, fmt.Sprintf("%s: token %s sees only its own entries, give it %s on %s",
+			what, h.TokenID, privilege, object))
 	}
 	onAccess, err := h.Rights(ctx, "/access")
 	if err != nil {
@@ -169,7 +170,8 @@ func ReadACL(ctx context.Context, h *inventory.Cluster, a *Access) error {
 	for _, row := range rows {
 		isKnownKind := row.Kind == "user" || row.Kind == "group" || row.Kind == "token"
 		if !isKnownKind || !strings.HasPrefix(row.Path, "/") {
-			return fmt.Errorf("GET %s: an entry at %q is for a %q, which is not known", api.ACLPath, api.Clip(row.Path), api.Clip(row.Kind))
+			return fmt.Errorf("GET %s: an entry at %q has the unknown type %q",
+				api.ACLPath, api.Clip(row.Path), api.Clip(row.Kind))
 		}
 		a.ACL = append(a.ACL, Entry{
 			Path: row.Path, Kind: row.Kind, Who: row.Who, Role: row.Role, Propagate: row.Propagate == nil || bool(*row.Propagate),
@@ -252,7 +254,7 @@ func (h *Reader) compareAccess(ctx context.Context, a *Access, progress func(str
 func (h *Reader) compareOne(ctx context.Context, a *Access, who string) string {
 	byPath, err := h.Typed().PermissionsOf(ctx, who)
 	if err != nil {
-		return fmt.Sprintf("what the host lets %s do could not be read: %v", who, err)
+		return fmt.Sprintf("can't read the permissions of %s: %v", who, err)
 	}
 	objects := slices.Concat(slices.Collect(maps.Keys(byPath)), a.objects())
 	slices.Sort(objects)
@@ -262,7 +264,7 @@ func (h *Reader) compareOne(ctx context.Context, a *Access, who string) string {
 		if slices.Equal(ours, theirs) {
 			continue
 		}
-		return fmt.Sprintf("the host says that %s has %q on %s, by what was read it has %q: rights were changed meanwhile, look again",
+		return fmt.Sprintf("the host says that %s has %q on %s, but writ computed %q: the rights changed meanwhile, try again",
 			who, theirs, object, ours)
 	}
 	return ""

@@ -137,7 +137,7 @@ func (s *ServiceUser) GetAsUser(ctx context.Context, at api.Endpoint, path strin
 // for a failed login, proves that it wasn't sent.
 func (s *ServiceUser) write(ctx context.Context, at api.Endpoint, m api.Mutation) ([]byte, error) {
 	if size := s.UserConfig.Load(); size > userConfigBrink && (m.Kind == api.MakeToken || m.Kind == api.GrantRight) {
-		err := fmt.Errorf("user.cfg has some %d of %d bytes, beyond which the host refuses all requests", size, UserConfigMax)
+		err := fmt.Errorf("user.cfg has about %d bytes, and above %d the host refuses all requests", size, UserConfigMax)
 		return nil, api.NotSent(m, err)
 	}
 	select {

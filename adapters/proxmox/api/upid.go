@@ -34,7 +34,7 @@ func ParseUPID(s string) (UPID, error) {
 	hex := func(field string) uint64 {
 		n, err := strconv.ParseUint(field, 16, 64)
 		if err != nil {
-			panic("proxmox: internal error: the form of a UPID let pass " + field)
+			panic("proxmox: internal error: the UPID pattern accepted " + field)
 		}
 		return n
 	}

@@ -25,7 +25,7 @@ func parseBase(field, raw string) (*url.URL, error) {
 	switch p := strings.TrimSuffix(u.Path, "/"); p {
 	case "", apiRoot:
 	default:
-		return nil, FieldError(field, "the path %q is not one of the Proxmox VE API, leave it out", Clip(p))
+		return nil, FieldError(field, "the path %q is not part of the Proxmox VE API: leave it out", Clip(p))
 	}
 	switch {
 	case u.Scheme == "https":

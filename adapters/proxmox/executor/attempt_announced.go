@@ -24,8 +24,8 @@ func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (Attempt, err
 	case l.OpID == "":
 		return Attempt{}, errors.New("the announcement has no op id")
 	case !l.Target.Equal(a.Intent.Target) || l.Class != a.Intent.Class:
-		return Attempt{}, fmt.Errorf("%s of %s was announced, ordered is %s of %s", l.Class, l.Target, a.Intent.Class,
-			a.Intent.Target)
+		return Attempt{}, fmt.Errorf("%s of %s was announced, but the writ orders %s of %s",
+			l.Class, l.Target, a.Intent.Class, a.Intent.Target)
 	case l.Nonce != a.Nonce || l.Attempt != a.Number:
 		return Attempt{}, fmt.Errorf("attempt %d was announced, this is attempt %d, or that of another op", l.Attempt, a.Number)
 	case l.Credential != want:

@@ -126,8 +126,8 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 	case blind != "":
 		return s.unclear(op.EffectUnknown, "writ can't tell whether a backup was made "+blind, s.taskOutcome), nil
 	case locked && s.taskRan():
-		return s.unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p,
-			s.Now.Node), s.taskOutcome), nil
+		return s.unclear(op.EffectPartial,
+			"no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p, s.Now.Node), s.taskOutcome), nil
 	case locked:
 		return s.unclear(op.EffectUnknown,
 			"no backup was made, and the guest is locked (backup), "+
@@ -143,8 +143,8 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 }
 
 func unlockAfterBackup(p *Probe, node string) string {
-	text := "if no backup of it is running, " + unlockAdvice(p.Guest,
-		node) + ", and remove incomplete files from the storage's dump folder"
+	text := "if no backup of it is running, " + unlockAdvice(p.Guest, node) +
+		", and remove incomplete files from the storage's dump folder"
 	if p.Guest.Type == op.LXC {
 		text += ", and the container's snapshot vzdump if there is one"
 	}

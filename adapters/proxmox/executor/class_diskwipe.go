@@ -124,8 +124,8 @@ func sameDisk(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	case now == nil:
 		return fmt.Errorf("there is no %s any more", t.Target)
 	case !isDisk(now.Seen, *t.Seen.Disk):
-		return fmt.Errorf("at %s there is another disk than before: %s, it was %s", t.Target, describeDisk(now.Seen),
-			describeDisk(*t.Seen.Disk))
+		return fmt.Errorf("at %s there is another disk than before: %s, it was %s",
+			t.Target, describeDisk(now.Seen), describeDisk(*t.Seen.Disk))
 	case now.Seen.Used != "":
 		return fmt.Errorf("%s is in use by now: %s", t.Target, now.Seen.Used)
 	case !slices.Equal(now.Seen.Holds, t.Seen.Disk.Holds):
@@ -166,13 +166,13 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	switch {
 	case now == nil:
 		return unknownEffect(ctx, p,
-			fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path,
-				describeDisk(before)))
+			fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one",
+				p.Attempt.Node, before.Path, describeDisk(before)))
 	case !isDisk(*now, before):
 		// Another disk may have got the path.
 		return unknownEffect(ctx, p,
-			fmt.Sprintf("at %s there is another disk now: %s; it was %s. A wipe of %s may have hit either of them: "+
-				"check both",
+			fmt.Sprintf("at %s there is another disk now: %s; it was %s. "+
+				"A wipe of %s may have hit either of them: check both",
 				before.Path, describeDisk(*now), describeDisk(before), before.Path))
 	}
 	held := fmt.Sprintf("%s (%s) holds %s", before.Path, describeDisk(*now), describeContent(now.Holds))

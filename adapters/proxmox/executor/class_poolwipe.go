@@ -121,8 +121,8 @@ func unlistedVolumes(ctx context.Context, h *inventory.Cluster, node string, p o
 		if used == 0 {
 			return "", err
 		}
-		return fmt.Sprintf("thin volumes with %d bytes of data that are on no storage (lvs -S pool_lv=%s %s)", used,
-			p.Name, p.VolumeGroup), nil
+		return fmt.Sprintf("thin volumes with %d bytes of data that are on no storage (lvs -S pool_lv=%s %s)",
+			used, p.Name, p.VolumeGroup), nil
 	}
 	return "", nil
 }
@@ -136,8 +136,8 @@ func samePool(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	case now == nil:
 		return fmt.Errorf("there is no %s any more", t.Target)
 	case now.Size != t.Seen.Pool.Size || !slices.Equal(now.Members, t.Seen.Pool.Members):
-		return fmt.Errorf("%s is not as it was: %d bytes on %v, it was %d on %v", t.Target, now.Size, now.Members,
-			t.Seen.Pool.Size, t.Seen.Pool.Members)
+		return fmt.Errorf("%s is not as it was: %d bytes on %v, it was %d on %v",
+			t.Target, now.Size, now.Members, t.Seen.Pool.Size, t.Seen.Pool.Members)
 	case !slices.Equal(now.Storages, t.Seen.Pool.Storages):
 		return fmt.Errorf("%s has other storages than before: %q, they were %q", t.Target, now.Storages, t.Seen.Pool.Storages)
 	case len(now.Users) > 0:
@@ -185,7 +185,8 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 	case p.ExitStatus == "":
 		return newFinding(op.EffectUnknown, nil, gone+", and writ can't tell who destroyed it"), nil
 	case pool.Kind == op.ZFS && api.MatchAny(zpoolFailed, p.ExitStatus):
-		return newFinding(op.EffectNone, nil, said+": the request itself destroyed nothing", gone+": someone else has"), nil
+		return newFinding(op.EffectNone, nil,
+			said+": the request itself destroyed nothing", gone+": someone else destroyed it"), nil
 	}
 	// After a reboot, a node doesn't list pools that it hasn't imported, or whose disks are missing. The mount unit of a
 	// directory stays until it is removed.
@@ -212,7 +213,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		left, err := p.Host.StoragesOn(ctx, p.Attempt.Node, pool)
 		switch {
 		case err != nil:
-			reasons = append(reasons, "whether storages are still defined on it could not be read: "+err.Error())
+			reasons = append(reasons, "writ can't check whether storages are still defined on it: "+err.Error())
 		case len(left) > 0:
 			reasons = append(reasons, "storages are still defined on it, remove them: "+strings.Join(left, ", "))
 		default:
@@ -273,7 +274,7 @@ func poolCheckAdvice(ctx context.Context, p *Probe) string {
 	if pool.Kind == op.LVM {
 		group = pool.Name
 	}
-	has := "how many it has now could not be read"
+	has := "writ can't read how many are left"
 	if vg, err := p.Host.VolumeGroup(ctx, node, group); err == nil && vg != nil && vg.Volumes != nil {
 		has = fmt.Sprintf("the group has %d now", *vg.Volumes)
 	}

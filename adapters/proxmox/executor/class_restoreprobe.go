@@ -239,13 +239,12 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
 	case len(vols.Unclear) > 0 || now.Lock != "" || !now.HasDigest(before.Digest):
-		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest,
-			api.Clip(now.Lock))
+		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q",
+			now.Digest, before.Digest, api.Clip(now.Lock))
 		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}
 	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), "+
-		"and all %d volumes that it had are there", now.Digest,
-		len(before.Volumes))), nil
+		"and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
 }
 
 // partlyRestored returns a partial effect with the volumes that were left behind.
@@ -281,8 +280,8 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 			isDisk := row.Content == "images" || row.Content == "rootdir"
 			isOfGuest := row.VMID != nil && int(*row.VMID) == p.Guest.VMID
 			isMemory := strings.Contains(row.VolID, fmt.Sprintf("vm-%d-state-", p.Guest.VMID))
-			isReferred := slices.Contains(kept, row.VolID) || (isMemory && !snapshotsLost)
-			if isDisk && isOfGuest && !isReferred {
+			isInUse := slices.Contains(kept, row.VolID) || (isMemory && !snapshotsLost)
+			if isDisk && isOfGuest && !isInUse {
 				residue = append(residue, row.VolID)
 			}
 		}
@@ -292,8 +291,8 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
 	if len(old) > 0 {
 		reasons = append(reasons,
-			"these of its volumes are still listed, and no configuration refers to them (under the same name they may "+
-				"be new and empty): "+strings.Join(old, ", "))
+			"these of its volumes are still listed, and no configuration refers to them "+
+				"(under the same name they may be new and empty): "+strings.Join(old, ", "))
 	}
 	if len(made) > 0 {
 		reasons = append(reasons,

@@ -225,8 +225,8 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 	case s.Now.Lock == "rollback" && s.taskRan():
 		return s.unclear(op.EffectPartial,
 			fmt.Sprintf("the guest is locked (rollback): only some of its volumes may have been rolled back to %s. "+
-				"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node,
-				p.Guest.VMID), s.taskOutcome), nil
+				"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback",
+				name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case s.Now.Lock == "rollback":
 		return s.unclear(op.EffectUnknown,
 			"the guest is locked (rollback), and writ can't tell by whom: look for the task that locked it"), nil
@@ -272,7 +272,8 @@ func notRolledBack(s *guestResult, restarted, stayed bool) host.Finding {
 		return s.unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again",
 			s.taskOutcome)
 	case before.Status == "running" && !stayed:
-		return s.unclear(op.EffectUnknown, same+", but a rollback first stops the guest, and writ can't tell whether that happened")
+		return s.unclear(op.EffectUnknown,
+			same+", but a rollback first stops the guest, and writ can't tell whether the task did that")
 	case s.Probe.Guest.Type == op.QEMU && before.VMGenID != "":
 		return s.unchanged(same + ", with the same generation id, which a rollback renews")
 	case !s.taskRan():
@@ -306,12 +307,12 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 		return s.unclear(op.EffectPartial,
 			fmt.Sprintf("the deletion of snapshot %s did not finish: "+
 				"some volumes may have lost it, and it can't be rolled back to. "+
-				"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name,
-				s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
+				"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force",
+				name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case halfDeleted:
 		return s.unclear(op.EffectUnknown,
-			fmt.Sprintf("a snapshot of the guest is being deleted, or its deletion did not finish (lock %q, "+
-				"snapshot %s), and writ can't tell by whom",
+			fmt.Sprintf("a snapshot of the guest is being deleted, or its deletion did not finish "+
+				"(lock %q, snapshot %s), and writ can't tell by whom",
 				api.Clip(s.Now.Lock), name)), nil
 	case !exists && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
 		// In a later stage, this error leaves the guest locked.

@@ -174,7 +174,7 @@ func TestSnapshotFindings(t *testing.T) {
 		{"fails with the guest stopped", lxc, op.SnapshotRollback, fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first"},
 		{"fails because HA has started the guest again", qemu, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
 		{"fails because HA has started the guest again", lxc, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
-		{"is lost, and the guest is restarted by someone else", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) }, op.EffectUnknown, "can't tell whether that happened"},
+		{"is lost, and the guest is restarted by someone else", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) }, op.EffectUnknown, "can't tell whether the task did that"},
 		{"fails before anything", qemu, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "as it was, to the byte"},
 		{"fails before anything", lxc, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "not locked, as a rollback that fails half-way leaves it"},
 		{"fails before anything", lxc, op.SnapshotDelete, fails("check", lv), nothing, op.EffectNone, "and whole"},
@@ -212,8 +212,8 @@ func TestSnapshotFindings(t *testing.T) {
 		// A task may never get into its node's list, or be forgotten by it.
 		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotDelete, kill("start"), unlisted("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "of which only the cluster's log knows"},
 		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotRollback, kill("start"), unlisted("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "of which only the cluster's log knows"},
-		{"is killed at once, and someone else makes it later", qemu, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
-		{"is killed at once, and someone else makes it later", lxc, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
+		{"is killed at once, and someone else makes it later", qemu, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another task made it"},
+		{"is killed at once, and someone else makes it later", lxc, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another task made it"},
 		{"is killed in the end, with the snapshot made", lxc, op.SnapshotCreate, kill("end"), nothing, op.EffectDone, "nor does the cluster's log"},
 	}
 	for _, c := range cases {

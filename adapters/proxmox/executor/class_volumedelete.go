@@ -169,7 +169,7 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 		f := newFinding(op.EffectUnknown, []string{now.ID}, fmt.Sprintf("storage %s still lists it", storage), "yet "+said)
 		if now.CTime == 0 {
 			f.Evidence.Reasons = append(f.Evidence.Reasons,
-				"the storage does not tell when a volume was made: it may be another one of the same size")
+				"the storage does not report when a volume was made: it may be another one of the same size")
 		}
 		return f, nil
 	}

@@ -177,12 +177,12 @@ func TestVolumeNotSeen(t *testing.T) {
 			r.Sim.AddRole("Look", "Datastore.Audit")
 			r.Sim.Grant("/storage/local-lvm", "svc@pve", "Look", false)
 			r.Sim.Grant("/vms/108", "svc@pve", "NoAccess", false)
-		}, "which says nothing"},
+		}, "but it may be hidden"},
 		{"the backup, by the guest's rights", proxmoxtest.BackupDeletionOf("local:backup/vzdump-qemu-108-2026_01_01-00_00_00.vma.zst"), func(r *proxmoxtest.ClassRig) {
 			r.Sim.AddRole("Look", "Datastore.AllocateSpace", "Datastore.Audit")
 			r.Sim.Grant("/storage/local", "svc@pve", "Look", false)
 			r.Sim.Grant("/vms/108", "svc@pve", "PVEAuditor", false)
-		}, "which says nothing"},
+		}, "but it may be hidden"},
 		{"the node", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "595"},
 	}
 	for _, c := range cases {
@@ -348,7 +348,7 @@ func TestVolumeBesideOthers(t *testing.T) {
 		o := r.Order(proxmoxtest.DeletionOf("tank:vm-107-disk-0"))
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		again(r, "tank:vm-107-disk-0", 1<<20, 0)
-		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "does not tell when a volume was made")
+		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "does not report when a volume was made")
 	})
 	t.Run("changed while the task failed", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)

@@ -37,10 +37,9 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 		case err != nil:
 			return host.Lifting{}, host.Definite(err)
 		case at.Before(notBefore):
-			return host.Lifting{
-				State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node,
-					api.FormatTime(at), api.FormatTime(notBefore)),
-			}, nil
+			reason := fmt.Sprintf("the clock of node %s says %s, it is due at %s",
+				now.Node, api.FormatTime(at), api.FormatTime(notBefore))
+			return host.Lifting{State: host.NotYet, Reason: reason}, nil
 		}
 		err = unprotect(ctx, h, now, t.Guest, &op.Protection{After: now.Digest, Line: own.Line})
 		if errors.Is(err, errPending) {

@@ -92,8 +92,8 @@ func (f *fencing) inForce(ctx context.Context, node string) bool {
 	case err != nil:
 		f.addReason("the guest's protection could not be checked: %v", err)
 	case !current.Seen.Protection:
-		f.addReason("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: "+
-			"qm set %d --protection 1 (on node %s)", g.VMID, node)
+		f.addReason("the guest's protection is only pending, so it doesn't stop a destroy. "+
+			"To apply it: qm set %d --protection 1 (on node %s)", g.VMID, node)
 	}
 	return err == nil && current.Seen.Protection
 }
@@ -157,15 +157,15 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		return inventory.GuestConfig{}, false
 	case !where.Found:
 		f.gone = true
-		f.addReason("there is no guest to protect: a request already past the check of its token could hit the next "+
-			"guest with VMID %d", f.attempt.Guest.VMID)
+		f.addReason("there is no guest to protect: a request already past the check of its token "+
+			"could hit the next guest with VMID %d", f.attempt.Guest.VMID)
 		return inventory.GuestConfig{}, false
 	}
 	now := where.Config.Seen
 	state, err := f.host.Identify(ctx, f.host.At(now.Node))
 	switch {
 	case err != nil:
-		f.addReason("whether node %s is part of the quorum could not be asked, so the guest was not protected: %v", now.Node, err)
+		f.addReason("writ can't check whether node %s has a quorum, so the guest was not protected: %v", now.Node, err)
 		return inventory.GuestConfig{}, false
 	case !state.Quorate || !state.Online[now.Node]:
 		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; "+

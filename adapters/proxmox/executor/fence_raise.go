@@ -129,9 +129,9 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	by := api.Scope{User: f.host.Service.User, Token: f.attempt.Token.Name}
 	at, other, err := f.host.QuorateEndpoint(ctx, f.attempt.Node)
 	if err == nil {
-		_, err = f.host.Service.Revoke(ctx, at,
-			by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt,
-				f.attempt.tokenComment()))
+		comment := fmt.Sprintf("writ tombstone op=%s attempt=%d %s",
+			f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.tokenComment())
+		_, err = f.host.Service.Revoke(ctx, at, by, comment)
 	}
 	switch {
 	case err != nil:
@@ -179,9 +179,9 @@ func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
 		case err == nil && found && t.Expire == access.VoidExpiry:
 			return nil
 		case err == nil && found:
-			known = errors.New("it still shows the token as good, it is behind the others")
+			known = errors.New("it still shows the token as valid, so it lags behind the other nodes")
 		case err == nil:
-			known = errors.New("it shows no such token yet, it is behind the others")
+			known = errors.New("it doesn't show the token yet, so it lags behind the other nodes")
 		default:
 			known = err
 		}
@@ -200,11 +200,11 @@ func (f *fencing) rereadTasks(ctx context.Context) bool {
 		err = f.host.searchNode(ctx, tr, &s)
 	}
 	if err != nil {
-		f.addReason("the tasks of node %s could not be looked through: %v", f.attempt.Node, err)
+		f.addReason("the tasks of node %s could not be searched: %v", f.attempt.Node, err)
 		return false
 	}
 	for _, upid := range s.UPIDs {
-		f.addReason("a task that can be this attempt's has begun, follow it: %s", upid)
+		f.addReason("a task that may be this attempt's has begun, follow it: %s", upid)
 	}
 	if len(s.UPIDs) == 0 {
 		f.addReason("no task of the attempt was found on node %s", f.attempt.Node)

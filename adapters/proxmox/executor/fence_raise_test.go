@@ -91,7 +91,7 @@ func TestFenceOfANodeThatIsCutOff(t *testing.T) {
 	held := r.Late(l, a, cluster.PointQueue)
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
 	f := r.Fence(l)
-	proxmoxtest.WantFence(t, f, false, false, "not known to refuse", "still shows the token as good", "end of its lease", "not part of a quorate cluster")
+	proxmoxtest.WantFence(t, f, false, false, "not known to refuse", "still shows the token as valid", "end of its lease", "not part of a quorate cluster")
 	if f.Digest != "" {
 		t.Errorf("digest: got %s, want none: the guest was not protected", f.Digest)
 	}
@@ -151,7 +151,7 @@ func TestFenceParts(t *testing.T) {
 		}, false, false, "the service user is writ2@pve", "live"},
 		{"the node has no URL of its own", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Restart(func(c *proxmox.Config) { c.BaseURL, c.Nodes = c.Nodes["pve2"], nil })
-		}, false, false, "give its own URL", "dead"},
+		}, false, false, "add its own URL", "dead"},
 		{"the only URL is the node's", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Restart(func(c *proxmox.Config) { c.BaseURL, c.Nodes = c.Nodes["pve1"], nil })
 		}, true, false, "there was no other to ask", "dead"},
@@ -174,7 +174,7 @@ func TestFenceParts(t *testing.T) {
 			r.Host.SyncTimeout = 50 * time.Millisecond
 			r.DeleteToken(l)
 			r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "POST", Path: proxmoxtest.TokenPath, Times: -1})
-		}, false, false, "no such token yet", "absent"},
+		}, false, false, "doesn't show the token yet", "absent"},
 
 		{"protection: lost", inject(cluster.FaultCut, "PUT", config, 0, false), false, false, "could not be protected", "dead"},
 		{"protection: answer lost", inject(cluster.FaultCut, "PUT", config, 0, true), true, false, "is protected", "dead"},
@@ -194,7 +194,7 @@ func TestFenceParts(t *testing.T) {
 			r.Sim.EditGuest(107, map[string]string{"vmgenid": "0b9e0000-0000-4000-8000-000000000000"})
 		}, false, false, "can't tell", "dead"},
 
-		{"the tasks can't be read", inject(cluster.FaultAnswer, "GET", "/nodes/*/tasks", 596, false), false, false, "could not be looked through", "dead"},
+		{"the tasks can't be read", inject(cluster.FaultAnswer, "GET", "/nodes/*/tasks", 596, false), false, false, "could not be searched", "dead"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

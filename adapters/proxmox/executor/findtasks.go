@@ -54,7 +54,7 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 		}
 		s.Complete = false
 		s.Reasons = append(s.Reasons,
-			fmt.Sprintf("node %s, which alone can have run the request, could not be asked: %v", t.Node, err))
+			fmt.Sprintf("node %s, the only one that can have run the request, could not be asked: %v", t.Node, err))
 	}
 	h.searchLog(ctx, tr, &s)
 	if s.Exact {

@@ -39,7 +39,7 @@ func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 	further := slices.DeleteFunc(all, func(t host.Task) bool { return api.MatchAny(texts, t.ExitStatus) })
 	if len(further) == 0 {
 		return newFinding(op.EffectNone, nil, raised,
-			fmt.Sprintf("the attempt has no other task on node %s that came further", p.Attempt.Node)), true, nil
+			fmt.Sprintf("the attempt has no other task on node %s that got further", p.Attempt.Node)), true, nil
 	}
 	p.useTask(further)
 	return host.Finding{}, false, nil

@@ -173,9 +173,9 @@ func whyNotMadeByTask(r inventory.TaskRow, made *op.SnapshotSeen) string {
 	case err != nil:
 		return err.Error()
 	case r.End == nil:
-		return fmt.Sprintf("when task %s ended is not listed yet: look again", r.UPID)
+		return fmt.Sprintf("the end time of task %s is not listed yet: check again", r.UPID)
 	case made.Time < int64(u.Start) || made.Time > int64(*r.End):
-		return fmt.Sprintf("snapshot %s was made at %d by the node's clock, while task %s ran from %d to %d: another has made it",
+		return fmt.Sprintf("snapshot %s was made at %d by the node's clock, while task %s ran from %d to %d: another task made it",
 			made.Name, made.Time, r.UPID, u.Start, int64(*r.End))
 	}
 	return ""

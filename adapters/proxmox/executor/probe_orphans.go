@@ -60,10 +60,10 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 		}
 		// Equal isn't enough, as the shown uptime is rounded.
 		if began := u.PStart / ticksPerSecond; u.Node != node || up >= began {
-			return what + fmt.Sprintf("; node %s may not have restarted since (it is up for %d s, "+
-				"and was for %d s when the task began): "+
-				"restart it, or see that no such process of task %s is left, and look again at the %s", node, up, began,
-				upid, look), "", nil
+			return what + fmt.Sprintf("; node %s may not have restarted since "+
+				"(it is up for %d s, and was for %d s when the task began): "+
+				"restart it, or see that no such process of task %s is left, and look again at the %s",
+				node, up, began, upid, look), "", nil
 		}
 	}
 	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, "+

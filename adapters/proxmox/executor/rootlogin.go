@@ -73,7 +73,7 @@ func withoutSecrets(err error) string {
 	if e == nil {
 		return err.Error()
 	}
-	text := "what it said is not shown, as it may hold the password"
+	text := "the host's answer is hidden, as it may contain the password"
 	if e.Text() == loginRefused {
 		text = loginRefused
 	}

@@ -304,8 +304,8 @@ func (p *tokenIssuer) discard(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
 	if _, err := p.revoke(ctx); err != nil {
-		p.log.Warn("the token of an attempt that was not launched stays until its lease ends", "token",
-			p.by.FullToken(), "err", err)
+		p.log.Warn("the token of an attempt that was not launched stays until its lease ends",
+			"token", p.by.FullToken(), "err", err)
 	}
 }
 

@@ -78,7 +78,7 @@ func (h *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 				s.Local = row.Name
 			}
 		default:
-			return State{}, fmt.Errorf("GET %s: a row of type %q lacks what such rows have", path, api.Clip(row.Type))
+			return State{}, fmt.Errorf("GET %s: a row of type %q lacks required fields", path, api.Clip(row.Type))
 		}
 	}
 	switch {

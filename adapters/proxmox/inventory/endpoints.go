@@ -38,7 +38,7 @@ func (h *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint
 		return api.Endpoint{}, err
 	case state.Local != node:
 		return api.Endpoint{}, fmt.Errorf(
-			"node %s can't be asked itself: give its own URL in the configuration (at %s it is node %q that answers)",
+			"can't reach node %s directly: add its own URL to the configuration (%s leads to node %q)",
 			node, at.URL.Host, state.Local)
 	}
 	return at, nil
@@ -71,7 +71,7 @@ func (h *Cluster) findQuorate(ctx context.Context, avoid string) (api.Endpoint, 
 			return at, state, nil
 		}
 	}
-	return api.Endpoint{}, State{}, fmt.Errorf("no node of a quorate cluster can be asked: %w", errors.Join(failed...))
+	return api.Endpoint{}, State{}, fmt.Errorf("no node of a quorate cluster is reachable: %w", errors.Join(failed...))
 }
 
 // endpoints returns all endpoints, with that of the node to avoid last.
@@ -105,7 +105,7 @@ func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) 
 		return time.Time{}, err
 	}
 	if answer.Time < 1e9 || answer.Time > 1e11 {
-		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: %d is not the time of a working clock", node, answer.Time)
+		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: %d is not a plausible time", node, answer.Time)
 	}
 	return time.Unix(answer.Time, 0).UTC(), nil
 }

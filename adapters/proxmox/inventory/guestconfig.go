@@ -65,7 +65,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	}
 	// Every configuration has a digest. Don't take identity from an answer without one.
 	if !api.DigestForm.MatchString(c.Seen.Digest) {
-		return GuestConfig{}, fmt.Errorf("the configuration's digest is %q, not that of a file", api.Clip(c.Seen.Digest))
+		return GuestConfig{}, fmt.Errorf("the configuration has the invalid digest %q", api.Clip(c.Seen.Digest))
 	}
 	for key, into := range map[string]*bool{"protection": &c.Seen.Protection, "template": &c.Seen.Template} {
 		switch text[key] {

@@ -40,7 +40,7 @@ func (h *Cluster) Snapshots(ctx context.Context, node string, g op.Guest) (rows 
 		}
 	}
 	if !current {
-		return nil, "", fmt.Errorf("GET %s: the answer does not hold the guest's present state, so it may lack more", path)
+		return nil, "", fmt.Errorf("GET %s: the answer lacks the guest's current state, so it may be incomplete", path)
 	}
 	return rows, parent, nil
 }

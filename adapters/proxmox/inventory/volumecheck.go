@@ -96,7 +96,7 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 		}
 		unclear(absent, "not listed, and the reader's rights could not be read: "+err.Error())
 	case !sees:
-		unclear(absent, "not listed, which says nothing: "+h.Grant(rightsToSeeDisks(storage, vmid)))
+		unclear(absent, "not listed, but it may be hidden: "+h.Grant(rightsToSeeDisks(storage, vmid)))
 	default:
 		p.Missing = append(p.Missing, absent...)
 	}

@@ -149,7 +149,7 @@ func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) err
 	case err != nil:
 		return err
 	case lacks != "":
-		return lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s",
+		return lacksPrivilege("storage %s of node %s does not list %s:%s, but it may be hidden: %s",
 			storage, node, storage, name, h.Grant(lacks))
 	}
 	return h.listsType(ctx, storage, name)

@@ -65,7 +65,7 @@ func (x executor) Fence(ctx context.Context, l *op.Launching, recorded *op.Fence
 		return host.Fence{Protection: f.Protection, Reasons: f.Reasons}, ctx.Err()
 	}
 	if err := x.ask(ctx, asks, "tasks behind the fence", l, pollPatience, l.Node, func() {}); err != nil {
-		say("the tasks could not be looked through: " + err.Error())
+		say("the tasks could not be searched: " + err.Error())
 	}
 	if err := ctx.Err(); err != nil {
 		return host.Fence{}, err

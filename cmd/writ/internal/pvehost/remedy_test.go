@@ -22,7 +22,7 @@ func TestRemedy(t *testing.T) {
 		"host.proxmox.url;":     unsent(context.DeadlineExceeded),
 		"pvenode cert info":     unsent(errors.New("the certificate has the fingerprint AA")),
 		"pve-root-ca.pem":       &api.ConnectError{Host: "pve1", Err: errors.New("unknown authority")},
-		"a newer writ":          fmt.Errorf("GET /access/acl: %w", errors.New("an entry at \"/\" is for a \"robot\", which is not known")),
+		"a newer writ":          fmt.Errorf("GET /access/acl: %w", errors.New("an entry at \"/\" has the unknown type \"robot\"")),
 	} {
 		if got := pvehost.Remedy(err); !strings.Contains(got, says) {
 			t.Errorf("%v: got %q, want %q", err, got, says)

@@ -103,7 +103,7 @@ func faultsOfNodes() []faultRow {
 			{
 				name: "it never does", set: daemon(cluster.Hanging),
 				answer: answered(202, "indeterminate", "596 Connection timed out"), queue: "596 Connection timed out",
-				events: onItsWay, end: "open", because: "whether node pve1 is part of the quorum could not be asked, so the guest was not protected",
+				events: onItsWay, end: "open", because: "can't check whether node pve1 has a quorum, so the guest was not protected",
 			},
 		}},
 		{"node dies after the fork", []faultWay{
