@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,14 +17,18 @@ type namedDisk struct {
 	owner int
 }
 
+// afterPrefix matches a disk's name in that of a device, which may have a prefix: /dev/mapper/san-vm-105-disk-0.
+var afterPrefix = regexp.MustCompile(`(?:vm|subvol)-[0-9]+-.+`)
+
 // disksIn returns the disks that a volume id or a path leads to or into. The same disk can be named by another storage, or by a
 // path, and a mount point can be a folder in a subvolume.
 func disksIn(volume string) []namedDisk {
 	var disks []namedDisk
 	parts := strings.FieldsFunc(volume, func(r rune) bool { return r == ':' || r == '/' })
 	for _, part := range parts {
-		if owner := op.ParseVolumeName(part).DiskOwner; owner != 0 {
-			disks = append(disks, namedDisk{part, owner})
+		name := cmp.Or(afterPrefix.FindString(part), part)
+		if owner := op.ParseVolumeName(name).DiskOwner; owner != 0 {
+			disks = append(disks, namedDisk{name, owner})
 		}
 	}
 	if owner := op.ParseVolumeID(volume).DiskOwner; owner != 0 { // in a directory, the folder names the owner

@@ -13,6 +13,8 @@ func TestDisksInVolumesAndPaths(t *testing.T) {
 		"local:105/mydisk.raw":                       {{"mydisk.raw", 105}},
 		"tank:base-900-disk-0/vm-105-disk-0":         {{"base-900-disk-0", 900}, {"vm-105-disk-0", 105}},
 		"/dev/zvol/rpool/data/vm-105-disk-0":         {{"vm-105-disk-0", 105}},
+		"/dev/mapper/san-vm-105-disk-0":              {{"vm-105-disk-0", 105}},
+		"/var/lib/vz/images/105/a:b.raw":             {{"b.raw", 105}},
 		"/rpool/data/subvol-105-disk-0/srv/2024/may": {{"subvol-105-disk-0", 105}, {"may", 2024}},
 		"/dev/sdb": nil,
 		"":         nil,

@@ -37,7 +37,8 @@ var (
 
 // ParseVolumeID parses an id such as local-lvm:vm-105-disk-0, or the path of a disk.
 func ParseVolumeID(id string) VolumeName {
-	if _, name, hasStorage := strings.Cut(id, ":"); hasStorage {
+	storage, name, hasColon := strings.Cut(id, ":")
+	if hasColon && !strings.Contains(storage, "/") { // a path may have a colon, too
 		return ParseVolumeName(name)
 	}
 	return ParseVolumeName(id)
