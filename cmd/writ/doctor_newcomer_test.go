@@ -81,7 +81,9 @@ func TestDoctorGuidesSetup(t *testing.T) {
 		t.Errorf("without secrets: got %+v, want to be told of both files, and that the host is there", rest(first))
 	}
 	text := w.run(console.ExitFailed, "doctor", "--config", w.file(config.FileName))
-	if !strings.Contains(text, "To let writ look at the host and no more, as the policy allows nothing yet, on a host that knows nothing of it\nyet, as root on any node:\n\n  pveum role add Writ-") ||
+	const lead = "They only let writ read the host, because the policy allows nothing yet.\n" +
+		"They assume that the host isn't set up for writ.\n\n  pveum role add Writ-"
+	if !strings.Contains(text, lead) ||
 		!strings.Contains(text, "Run this again once the policy allows something") || strings.Contains(text, "another ledger uses this cluster") {
 		t.Errorf("got\n%s\nwant commands, and for what they are", text)
 	}

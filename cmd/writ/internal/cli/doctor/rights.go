@@ -115,7 +115,7 @@ func (dr *doctor) checkSharedRoles(roles map[string][]string) {
 	}
 	dr.diagnosis.add(Warn, "roles",
 		"give this ledger its own roles: set host.proxmox.role_prefix, for example to Writ-lab2-. Then run this again",
-		"these roles don't have the privileges that this ledger needs. The commands below don't change them, "+
+		"these roles have more or fewer privileges than this ledger needs. The commands below don't change them, "+
 			"because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
 }
 

@@ -72,14 +72,16 @@ func (d Diagnosis) text(w console.SafeWriter, p palette) {
 		}
 	}
 	if len(d.Commands) > 0 {
-		what, where := "give writ what these classes need and no more", ""
+		fmt.Fprint(w, "\nRun these commands as root on any node.\n")
 		if d.looking {
-			what = "let writ look at the host and no more, as the policy allows nothing yet"
+			fmt.Fprint(w, "They only let writ read the host, because the policy allows nothing yet.\n")
+		} else {
+			fmt.Fprint(w, "They give writ only the rights that it needs for the policy.\n")
 		}
 		if d.FromNothing {
-			where = " on a host that knows nothing of it\nyet,"
+			fmt.Fprint(w, "They assume that the host isn't set up for writ.\n")
 		}
-		fmt.Fprintf(w, "\nTo %s,%s as root on any node:\n\n", what, where)
+		fmt.Fprintln(w)
 		for _, c := range d.Commands {
 			fmt.Fprintf(w, "  %s\n", c)
 		}

@@ -13,7 +13,8 @@ func TestTextOnTerminal(t *testing.T) {
 	d := Diagnosis{Checks: []Finding{{"api", Fail, "answered \x1b[2J\r", "look\nthere"}}, Commands: []string{"pveum role add X --privs 'VM.Audit'"}}
 	d.text(console.SafeWriter{W: &out}, palette(true))
 	want := "\x1b[31;1mfail\x1b[0m  api  answered ·[2J·\n           -> look\n              there\n\n" +
-		"To give writ what these classes need and no more, as root on any node:\n\n  pveum role add X --privs 'VM.Audit'\n\n" +
+		"Run these commands as root on any node.\nThey give writ only the rights that it needs for the policy.\n\n" +
+		"  pveum role add X --privs 'VM.Audit'\n\n" +
 		"0 checks passed, 0 warnings, 1 failure.\n"
 	if out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)

@@ -132,7 +132,7 @@ func (a *app) sayAffected(ctx context.Context, c *config.Config, p policyDraft) 
 	}
 	if err != nil {
 		a.say("\nThis can affect open requests, even approved ones. "+
-			"To see which, start the service first. It doesn't answer: %v", err)
+			"To see which, start the service first. The requests can't be read: %v", err)
 		return nil
 	}
 	lines := affectedRequests(stricter, open, time.Now())
