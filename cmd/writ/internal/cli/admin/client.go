@@ -118,8 +118,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
 				return fmt.Errorf("%s belongs to client %s: "+
-					"remove it first (writ gateway client remove %s --credential '%s')", f.credential,
-					other.Name, other.Name, f.credential)
+					"remove it first (writ gateway client remove %s --credential '%s')",
+					f.credential, other.Name, other.Name, f.credential)
 			}
 		}
 		file.Clients = append(file.Clients, entry)

@@ -36,8 +36,8 @@ To end it, click the freeze on the web page, or run:
 			if err != nil {
 				return err
 			}
-			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze",
-				map[string]string{"reason": reason}, freezeText); err != nil {
+			body := map[string]string{"reason": reason}
+			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze", body, freezeText); err != nil {
 				return err
 			}
 			// The freeze comes first, and also works with a token that may not read the policy.

@@ -334,8 +334,8 @@ func ruleWords(r gate.Rule) string {
 	s := strings.Join(classes, ", ") + " on " + join(", or ",
 		named("VMID", r.On.VMIDs), named("pool", r.On.Pools),
 		named("all volumes on storage", r.On.Storages), named("topic", topics))
-	if only := join(" and ", named("name", r.Only.Names),
-		named("every tag of", r.Only.Tags), named("node", r.Only.Nodes)); only != "" {
+	only := join(" and ", named("name", r.Only.Names), named("every tag of", r.Only.Tags), named("node", r.Only.Nodes))
+	if only != "" {
 		s += "; only with " + only
 	}
 	return s

@@ -129,8 +129,8 @@ func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
 			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.
 			dr.diagnosis.ok("certificate", "%s: %s, until it is renewed (%s)", s.URL, how, until)
 		case left < certificateSoon:
-			dr.diagnosis.add(Warn, "certificate",
-				"pvenode cert, or pvecm updatecerts on the node", "%s: %s, expires on %s", s.URL, how, until)
+			dr.diagnosis.add(Warn, "certificate", "pvenode cert, or pvecm updatecerts on the node",
+				"%s: %s, expires on %s", s.URL, how, until)
 		default:
 			dr.diagnosis.ok("certificate", "%s: %s, until %s", s.URL, how, until)
 		}

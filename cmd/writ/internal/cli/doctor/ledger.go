@@ -67,8 +67,8 @@ func (dr *doctor) askService(ctx context.Context, cause error) {
 		}
 	}
 	if !ready.Ready || len(failing) > 0 {
-		dr.diagnosis.add(Fail, "service",
-			"its log says why; see docs/runbooks/WritNotReady.md", "it is not ready:\n%s", strings.Join(failing, "\n"))
+		dr.diagnosis.add(Fail, "service", "its log says why; see docs/runbooks/WritNotReady.md",
+			"it is not ready:\n%s", strings.Join(failing, "\n"))
 	} else {
 		dr.diagnosis.ok("service", "it says that it is healthy")
 	}
@@ -182,8 +182,8 @@ func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
 	}
 	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
 		dr.diagnosis.add(Warn, policyCheck,
-			"put the file in force: systemctl reload writ, or send the service SIGHUP. "+
-				"Its next start does the same", "%s differs from the file", which)
+			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same",
+			"%s differs from the file", which)
 		return
 	}
 	dr.diagnosis.ok(policyCheck, "%s as in the file", which)

@@ -61,8 +61,8 @@ type auditSource struct {
 }
 
 func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*auditSource, error) {
-	if err := errors.Join(console.OneOf(cmd, "store", "export", "url"),
-		console.NotEmpty(cmd, "store", "export", "url")); err != nil {
+	sources := []string{"store", "export", "url"}
+	if err := errors.Join(console.OneOf(cmd, sources...), console.NotEmpty(cmd, sources...)); err != nil {
 		return nil, err
 	}
 	switch {

@@ -89,11 +89,14 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		return err
 	}
 	s := reportSummary{
-		Page:         filepath.Join(f.out, period.PageFile),
-		CSV:          filepath.Join(f.out, period.CSVFile),
-		Operations:   len(r.Operations),
-		SecondPerson: r.Second(),
-		Exceptions:   make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(), UnknownRequester: r.UnknownRequesters(),
+		Page:             filepath.Join(f.out, period.PageFile),
+		CSV:              filepath.Join(f.out, period.CSVFile),
+		Operations:       len(r.Operations),
+		SecondPerson:     r.Second(),
+		Exceptions:       make(map[period.Kind]int),
+		Sound:            r.Audit.Sound,
+		Sealed:           r.Sealed(),
+		UnknownRequester: r.UnknownRequesters(),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++

@@ -54,8 +54,8 @@ it, but not filters by class, guest, node or signer.`,
   writ ops ls --guest web-3`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, "state", "class", "guest", "vmid",
-				"node", "signer", "op-id", "from", "until"); err != nil {
+			filters := []string{"state", "class", "guest", "vmid", "node", "signer", "op-id", "from", "until"}
+			if err := console.NotEmpty(cmd, filters...); err != nil {
 				return err
 			}
 			if err := console.OneOf(cmd, "guest", "vmid"); err != nil {

@@ -72,12 +72,11 @@ func (v *review) print(w io.Writer, now time.Time) {
 	fmt.Fprintf(w, "  %-13s %s\n", "SHA-256", op.DigestOf(v.said.Document))
 	switch {
 	case v.differs == "" && v.order.SetAside != "":
-		order.PlanList(w, fmt.Sprintf(
-			"Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):",
-			lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
+		const title = "Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):"
+		order.PlanList(w, fmt.Sprintf(title, lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
 	case v.differs == "":
-		order.PlanList(w, fmt.Sprintf("Taken away for good, %s (the order is bound to exactly this list):",
-			lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
+		const title = "Taken away for good, %s (the order is bound to exactly this list):"
+		order.PlanList(w, fmt.Sprintf(title, lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
 	default:
 		fmt.Fprintf(w, "\n  DON'T SIGN: %s.\n", v.differs)
 	}

@@ -77,10 +77,11 @@ func stateText(r *requests.OpRequest) string {
 		bin.StateEntering:   "its wait hasn't begun",
 		bin.StateWaiting:    "it must stay unchanged until its day",
 		bin.StateDue:        "its day has come",
-		bin.StateDestroying: "its operation is running", bin.StateStranded: "this request can't run any more",
-		bin.StateLeaving: "it is kept, and can't be destroyed any more",
-		bin.StateKept:    "no earlier order can take data from it",
-		bin.StateGone:    "it no longer waits",
+		bin.StateDestroying: "its operation is running",
+		bin.StateStranded:   "this request can't run any more",
+		bin.StateLeaving:    "it is kept, and can't be destroyed any more",
+		bin.StateKept:       "no earlier order can take data from it",
+		bin.StateGone:       "it no longer waits",
 	}
 	if r.SetAside != "" {
 		means[bin.StateEntering] = "it is on its way into the recycle bin"

@@ -57,8 +57,8 @@ func (g *guide) canChange(flag, given string) (bool, error) {
 	_, found := everyday.Rule(g.policy.document())
 	if !found && given != "" {
 		return false, console.Usagef(
-			"--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag,
-			g.policy.path, everydayRole)
+			"--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says",
+			flag, g.policy.path, everydayRole)
 	}
 	return found, nil
 }
@@ -214,15 +214,15 @@ func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question stri
 	if given == "" && !asks {
 		return usual, nil
 	}
-	word, err := a.answer(ctx, flag, given, question,
-		map[bool]string{true: "yes", false: "no"}[usual], func(typed string) (string, error) {
-			switch strings.ToLower(typed) {
-			case "y", "yes", "true":
-				return "yes", nil
-			case "n", "no", "false":
-				return "no", nil
-			}
-			return "", fmt.Errorf("%q is neither yes nor no", typed)
-		})
+	usualWord := map[bool]string{true: "yes", false: "no"}[usual]
+	word, err := a.answer(ctx, flag, given, question, usualWord, func(typed string) (string, error) {
+		switch strings.ToLower(typed) {
+		case "y", "yes", "true":
+			return "yes", nil
+		case "n", "no", "false":
+			return "no", nil
+		}
+		return "", fmt.Errorf("%q is neither yes nor no", typed)
+	})
 	return word == "yes", err
 }

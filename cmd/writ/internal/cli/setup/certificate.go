@@ -139,8 +139,8 @@ func (s certificateSource) write(folder string) error {
 	if err != nil {
 		return err
 	}
-	const head = "# writ setup --renew-certificate copies this certificate to " +
-		copyName + ".\n# Without files, it comes from Tailscale.\n"
+	const head = "# writ setup --renew-certificate copies this certificate to " + copyName + ".\n" +
+		"# Without files, it comes from Tailscale.\n"
 	return files.Replace(filepath.Join(folder, sourceName), append([]byte(head), text...))
 }
 

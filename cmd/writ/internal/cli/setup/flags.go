@@ -105,8 +105,8 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 		}
 	}
 	if f.gatewayPort != 0 {
-		if _, err := choosePort("gateway-port", f.gatewayPort, r.listen,
-			c.Serve.ProxmoxListen, gatewayPort, f.pagePort); err != nil {
+		_, err := choosePort("gateway-port", f.gatewayPort, r.listen, c.Serve.ProxmoxListen, gatewayPort, f.pagePort)
+		if err != nil {
 			return err
 		}
 	}

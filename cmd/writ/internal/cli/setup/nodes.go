@@ -156,8 +156,7 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	for _, section := range []func(config.Proxmox) string{nodes, certificateSection} {
 		if section(before) != section(after) && !strings.Contains(text, section(before)) {
 			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n",
-				path, nodesSection(after.Nodes),
-				certificateSection(after))
+				path, nodesSection(after.Nodes), certificateSection(after))
 			return nil
 		}
 		text = strings.Replace(text, section(before), section(after), 1)

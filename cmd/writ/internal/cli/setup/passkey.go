@@ -112,11 +112,11 @@ func (e enrolment) confirm(ctx context.Context, typed string) error {
 	if parts == nil {
 		return console.Usagef("%q is not the number on the page, which has eight digits", typed)
 	}
-	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.path, e.person,
-		parts[1]+"-"+parts[2], func(key gate.Key) (op.Digest, error) {
-			e.policy.addKey(e.person, key)
-			return op.DigestOf([]byte(e.policy.text)), e.policy.write()
-		})
+	number := parts[1] + "-" + parts[2]
+	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.path, e.person, number, func(key gate.Key) (op.Digest, error) {
+		e.policy.addKey(e.person, key)
+		return op.DigestOf([]byte(e.policy.text)), e.policy.write()
+	})
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Status == http.StatusNotFound {
 		return console.Usagef("%s has no new passkey with the number %s: compare it with the page", e.person, typed)
 	}

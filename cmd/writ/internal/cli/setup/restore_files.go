@@ -123,8 +123,8 @@ func (r *restoration) planFiles() error {
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf("the configuration names files outside of writ's folders, where writ restore doesn't write. "+
-			"Check their names, "+
-			"and put them back first:\n\n  tar -xzf FILE -C / --strip-components=1 %s\n\n"+
+			"Check their names, and put them back first:\n\n"+
+			"  tar -xzf FILE -C / --strip-components=1 %s\n\n"+
 			"Then run writ restore again", strings.Join(missing, " "))
 	}
 	return nil

@@ -50,11 +50,10 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 		self = "self:\n  guests: [" + f.within + "]\n"
 	}
 	return strings.NewReplacer(
-		noGuestOfItsOwn, self, "@url@", host.URL, "@nodes@", nodesSection(host.Nodes),
-		"@certificate@", certificateSection(host), "@state@",
-		state, "@secrets@", secrets,
-		"@store@", storeSection(f.db, state), "@agent@", f.agent, "@audience@", f.agent+
-			"/"+ledger, "@listen@", config.DefaultListen,
+		noGuestOfItsOwn, self,
+		"@url@", host.URL, "@nodes@", nodesSection(host.Nodes), "@certificate@", certificateSection(host),
+		"@state@", state, "@secrets@", secrets, "@store@", storeSection(f.db, state),
+		"@agent@", f.agent, "@audience@", f.agent+"/"+ledger, "@listen@", config.DefaultListen,
 		"@reader@", host.TokenID, "@reader_secret@", yamlText(host.TokenSecretFile),
 		"@launcher@", launcherSection(host.User, yamlText(host.PasswordFile), f.sharedToken), "@roles@", host.RolePrefix,
 	)
@@ -141,8 +140,8 @@ func storeSection(db config.EventStoreDB, state string) string {
 	if db.PasswordFile != "" {
 		lines = append(lines, fmt.Sprintf("    password_file: %q", db.PasswordFile))
 	}
-	return strings.Join(append(lines,
-		"    # How long the leader may be silent before a standby takes over.", "    # lease: 30s"), "\n")
+	lines = append(lines, "    # How long the leader may be silent before a standby takes over.", "    # lease: 30s")
+	return strings.Join(lines, "\n")
 }
 
 // next lists the remaining steps before an operation can run.

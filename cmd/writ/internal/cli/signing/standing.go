@@ -99,7 +99,9 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 			Freeze:      f.unfreeze,
 			Role:        f.role,
 			RequestedBy: f.RequestedBy,
-			NotBefore:   from, ExpiresAt: until, Reason: f.Reason,
+			NotBefore:   from,
+			ExpiresAt:   until,
+			Reason:      f.Reason,
 		}
 		name = fmt.Sprintf("freeze-%d.unfreeze", f.unfreeze)
 		raw, err = signedop.SealUnfreeze(u)
