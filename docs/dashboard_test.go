@@ -36,7 +36,8 @@ func TestDashboardBeginsWithRequestsBinAndCertificates(t *testing.T) {
 		queries.WriteString(p.Targets[0].Expr)
 	}
 	for _, name := range []string{
-		"writ_requests_open", "writ_requests_open_oldest_seconds", "writ_bin_guests", "writ_bin_bytes", "writ_certificate_remaining_seconds",
+		"writ_requests_open", "writ_requests_open_oldest_seconds",
+		"writ_bin_guests", "writ_bin_bytes", "writ_certificate_remaining_seconds",
 	} {
 		if !strings.Contains(queries.String(), name+"{") {
 			t.Errorf("the first row lacks %s", name)

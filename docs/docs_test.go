@@ -139,7 +139,7 @@ func checkCommand(t *testing.T, page, command string) {
 		}
 		kind, found := map[string]string{"run": "Test", "bench": "Benchmark"}[m[1]], false
 		for _, name := range there {
-			found = found || strings.HasPrefix(name, kind) && form.MatchString(name)
+			found = found || (strings.HasPrefix(name, kind) && form.MatchString(name))
 		}
 		if !found {
 			t.Errorf("%s: %s: there is no such %s", page, command, strings.ToLower(kind))

@@ -117,7 +117,9 @@ func serve(t *testing.T, environ []string, tells bool) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.cmd.Env = append([]string{"PATH=/usr/bin:/bin", "NOTIFY_SOCKET=" + socket, "WATCHDOG_USEC=600000", "CREDENTIALS_DIRECTORY=" + dir}, environ...)
+	r.cmd.Env = append([]string{
+		"PATH=/usr/bin:/bin", "NOTIFY_SOCKET=" + socket, "WATCHDOG_USEC=600000", "CREDENTIALS_DIRECTORY=" + dir,
+	}, environ...)
 	if !tells { // nor does it look for credentials
 		r.cmd.Env = append(r.cmd.Env, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="+dir+"/credentials_proxmox-token-secret")
 	}
@@ -209,7 +211,8 @@ func TestInstalledAndRemoved(t *testing.T) {
 	for _, part := range []string{"The Go standard library", "github.com/looplab/fsm"} {
 		sh(t, "grep", "-q", "^==== "+part+".*: LICENSE$", "/usr/share/doc/writ/NOTICES.txt")
 	}
-	if out, err := exec.Command("writ", "serve", "--config", etc+"/writ.yaml").CombinedOutput(); err == nil || !strings.Contains(string(out), "writ setup") {
+	if out, err := exec.Command("writ", "serve", "--config", etc+"/writ.yaml").CombinedOutput(); err == nil ||
+		!strings.Contains(string(out), "writ setup") {
 		t.Errorf("serve before anything is filled in: %v\n%s", err, out)
 	}
 	sh(t, "writ", "init", etc, "--shared-token")
@@ -222,7 +225,8 @@ func TestInstalledAndRemoved(t *testing.T) {
 
 	before := sh(t, "sh", "-c", "cd "+state+" && find ledger -type f | sort | xargs sha256sum")
 	sh(t, "dpkg", "--remove", "writ")
-	if said := sh(t, "dpkg", "--purge", "writ"); !strings.Contains(said, "The ledger stays in "+state) || !strings.Contains(said, "Passwords stay in "+etc) {
+	said := sh(t, "dpkg", "--purge", "writ")
+	if !strings.Contains(said, "The ledger stays in "+state) || !strings.Contains(said, "Passwords stay in "+etc) {
 		t.Errorf("a purge does not say what stays:\n%s", said)
 	}
 	if after := sh(t, "sh", "-c", "cd "+state+" && find ledger -type f | sort | xargs sha256sum"); after != before || before == "" {

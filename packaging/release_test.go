@@ -103,7 +103,8 @@ func TestReleaseTagNamesItsCommit(t *testing.T) {
 	dir := clone(t, "release")
 	git := func(args ...string) string {
 		t.Helper()
-		return strings.TrimSpace(sh(t, "git", append([]string{"-C", dir, "-c", "user.name=a", "-c", "user.email=a@example.org"}, args...)...))
+		return strings.TrimSpace(sh(t, "git",
+			append([]string{"-C", dir, "-c", "user.name=a", "-c", "user.email=a@example.org"}, args...)...))
 	}
 	for name, value := range map[string]string{"AUTHOR": "a", "COMMITTER": "a"} {
 		t.Setenv("GIT_"+name+"_NAME", value)
@@ -149,7 +150,8 @@ func TestReleaseTagNamesItsCommit(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	sh(t, "go", "install", module+"/cmd/writ@latest")
-	if got, want := sh(t, filepath.Join(into, "writ"), "--version"), "writ "+version+", commit "+released+" of 20"; !strings.HasPrefix(got, want) {
+	got, want := sh(t, filepath.Join(into, "writ"), "--version"), "writ "+version+", commit "+released+" of 20"
+	if !strings.HasPrefix(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

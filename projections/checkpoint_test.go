@@ -55,12 +55,18 @@ func TestForeignViewsAreRejected(t *testing.T) {
 		store eventstore.Store
 		want  string
 	}{
-		{"another ledger", built(t, store, "memory", newTally()), storetest.NewMemory("0123456789abcdef"), `of ledger "3f9c2ab41d6e4a70", not of "0123456789abcdef"`},
+		{
+			"another ledger", built(t, store, "memory", newTally()), storetest.NewMemory("0123456789abcdef"),
+			`of ledger "3f9c2ab41d6e4a70", not of "0123456789abcdef"`,
+		},
 		{"another store", built(t, store, "esdb", newTally()), store, `of store "esdb", not of "memory"`},
 		{"another projection", built(t, store, "memory", other), store, `of projection "census", not of "tally"`},
 		{"an older copy of the ledger", built(t, store, "memory", newTally()), older, "the ledger is an older copy"},
 		{"an older copy that has grown again", built(t, store, "memory", newTally()), regrown, "the ledger is an older copy"},
-		{"an empty ledger of the same id", built(t, store, "memory", newTally()), storetest.NewMemory(ledger), "the ledger is an older copy"},
+		{
+			"an empty ledger of the same id", built(t, store, "memory", newTally()),
+			storetest.NewMemory(ledger), "the ledger is an older copy",
+		},
 		{"data without a checkpoint", set("all", "s0@0 "), store, "no checkpoint"},
 		{"a checkpoint that can't be read", set("!checkpoint", `{"surprise":1}`), store, "can't be read"},
 	}
@@ -97,7 +103,9 @@ func TestForeignViewsAreRejected(t *testing.T) {
 // elsewhere is a ledger whose events get other ids: another history.
 type elsewhere struct{ eventstore.Store }
 
-func (s elsewhere) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s elsewhere) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	for i := range events {
 		events[i].ID[15] ^= 0xff
 	}
@@ -128,7 +136,8 @@ func TestViewOfOtherFormatIsRebuilt(t *testing.T) {
 				store := storetest.NewMemory(ledger)
 				grow(t, store, 0, 30)
 				view := built(t, store, "memory", newTally())
-				if err := view.Commit(t.Context(), projections.Batch{Set: []projections.Entry{{Key: "stale", Value: []byte("x")}}}); err != nil {
+				err := view.Commit(t.Context(), projections.Batch{Set: []projections.Entry{{Key: "stale", Value: []byte("x")}}})
+				if err != nil {
 					t.Fatal(err)
 				}
 				faulty := viewtest.NewFaulty(view)

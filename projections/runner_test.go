@@ -498,7 +498,8 @@ func TestRebuildSurvivesFailedClear(t *testing.T) {
 			if err := r.WaitFor(t.Context(), last); err != nil {
 				t.Fatal(err)
 			}
-			if err := inner.Commit(t.Context(), projections.Batch{Set: []projections.Entry{{Key: "stale", Value: []byte("x")}}}); err != nil {
+			if err := inner.Commit(t.Context(),
+				projections.Batch{Set: []projections.Entry{{Key: "stale", Value: []byte("x")}}}); err != nil {
 				t.Fatal(err)
 			}
 			failed := false

@@ -40,7 +40,11 @@ type record struct {
 func open(t testing.TB) *record {
 	t.Helper()
 	r := &record{dir: filepath.Join(t.TempDir(), "changes")}
-	r.Options = changefiles.Options{Instance: "one", Keep: 30 * day, Now: clocktest.Ticking(func() time.Time { return noon.Add(time.Duration(r.now.Load())) }), Log: slog.New(slog.NewTextHandler(&r.log, nil))}
+	r.Options = changefiles.Options{
+		Instance: "one", Keep: 30 * day, Now: clocktest.Ticking(func() time.Time {
+			return noon.Add(time.Duration(r.now.Load()))
+		}), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
+	}
 	r.Recorder = changefiles.Open(r.dir, r.Options)
 	t.Cleanup(func() { r.Close() })
 	return r
@@ -56,7 +60,8 @@ func (r *record) begin(t testing.TB, vmid int) (ended func(change.Result)) {
 	t.Helper()
 	memory := "4096"
 	ended, err := r.Begin(t.Context(), change.Call{
-		User: "root@pam", Token: "ci", Client: "terraform", Address: "192.0.2.7", Method: "PUT", Path: fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid),
+		User: "root@pam", Token: "ci", Client: "terraform", Address: "192.0.2.7",
+		Method: "PUT", Path: fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid),
 		Params: []change.Param{{Name: "memory", Value: &memory}, {Name: "cipassword"}},
 	})
 	if err != nil {
@@ -144,7 +149,8 @@ func TestCallWithoutResultIsUnknown(t *testing.T) {
 	r.reopen()
 	crashed(change.Result{}) // the old recorder is closed
 	expect(t, "after the crash", r.list(t, change.Query{Limit: 10}), []string{"103 unknown", "102 unknown", "101 failed", "100 done"})
-	expect(t, "unknown", r.list(t, change.Query{Limit: 1, Outcomes: []change.Outcome{change.Unknown}}), []string{"103 unknown", "102 unknown"})
+	expect(t, "unknown", r.list(t, change.Query{Limit: 1, Outcomes: []change.Outcome{change.Unknown}}),
+		[]string{"103 unknown", "102 unknown"})
 }
 
 // A client that disconnects early is no reason for an alarm.
@@ -174,7 +180,10 @@ func TestPagesFindResults(t *testing.T) {
 	r.now.Add(int64(1 * day))
 	slow(change.Result{Status: 200})
 	r.begin(t, 300)
-	want := []string{"300 running", "200 done", "105 failed", "200 done", "104 failed", "200 done", "103 failed", "200 done", "102 failed", "200 done", "101 failed", "100 done"}
+	want := []string{
+		"300 running", "200 done", "105 failed", "200 done", "104 failed", "200 done",
+		"103 failed", "200 done", "102 failed", "200 done", "101 failed", "100 done",
+	}
 	for limit := 1; limit < 14; limit++ {
 		expect(t, fmt.Sprint("pages of ", limit), r.list(t, change.Query{Limit: limit}), want)
 	}
@@ -201,7 +210,8 @@ func TestLongLinesMakeShortPages(t *testing.T) {
 	if err != nil || page.Next == 0 {
 		t.Errorf("a page examined 16 MB: %+v, %v", page, err)
 	}
-	expect(t, "all pages", r.list(t, change.Query{Limit: 9, Outcomes: []change.Outcome{change.Running}}), slices.Repeat([]string{"105 running"}, 20))
+	expect(t, "all pages", r.list(t, change.Query{Limit: 9, Outcomes: []change.Outcome{change.Running}}),
+		slices.Repeat([]string{"105 running"}, 20))
 }
 
 func TestIncompleteLineIsKept(t *testing.T) {
@@ -222,7 +232,8 @@ func TestIncompleteLineIsKept(t *testing.T) {
 		r.begin(t, 101)(change.Result{Status: 200})
 		r.Close()
 		var torn change.Entry
-		if err := json.Unmarshal([]byte(strings.Split(r.text(t), "\n")[2]), &torn); err != nil || torn.Kind != change.Torn || torn.Text != string(whole[last:cut]) {
+		if err := json.Unmarshal([]byte(strings.Split(r.text(t), "\n")[2]),
+			&torn); err != nil || torn.Kind != change.Torn || torn.Text != string(whole[last:cut]) {
 			t.Errorf("cut at %d: %+v, %v", cut, torn, err)
 		}
 		if n := r.altered(t); n > 0 {
@@ -286,7 +297,8 @@ func TestFullDiskLeavesGap(t *testing.T) {
 		clocktest.Pass(11 * time.Second) // without another call
 		expect(t, "changes", r.list(t, change.Query{Limit: 9}), []string{"gap of 2", "100 done"})
 		page, err := r.List(t.Context(), change.Query{Limit: 1})
-		if gap := page.Changes[0].Gap; err != nil || !gap.From.Round(time.Second).Equal(noon) || !gap.Until.Round(time.Second).Equal(noon.Add(time.Minute)) {
+		gap := page.Changes[0].Gap
+		if err != nil || !gap.From.Round(time.Second).Equal(noon) || !gap.Until.Round(time.Second).Equal(noon.Add(time.Minute)) {
 			t.Errorf("gap: %+v, %v", gap, err)
 		}
 		full.Store(true)
@@ -384,7 +396,8 @@ func (r *record) wantDated(t *testing.T) {
 			if err := json.Unmarshal([]byte(line), &e); err != nil {
 				t.Fatal(err)
 			}
-			if name := filepath.Base(file)[:len(time.DateOnly)]; name != e.At.Format(time.DateOnly) && name != e.At.Add(day).Format(time.DateOnly) {
+			name := filepath.Base(file)[:len(time.DateOnly)]
+			if name != e.At.Format(time.DateOnly) && name != e.At.Add(day).Format(time.DateOnly) {
 				t.Errorf("%s has a line of %s", file, e.At)
 			}
 		}
@@ -534,7 +547,9 @@ func BenchmarkList(b *testing.B) {
 			done <- struct{}{}
 			go func() { r.begin(b, 100+i%1000)(change.Result{Status: 200}); <-done }()
 		}
-		for name, q := range map[string]change.Query{"newest": {Limit: 100}, "one guest": {Limit: 100, VMID: 250}, "none": {Limit: 100, Person: "mallory"}} {
+		for name, q := range map[string]change.Query{
+			"newest": {Limit: 100}, "one guest": {Limit: 100, VMID: 250}, "none": {Limit: 100, Person: "mallory"},
+		} {
 			b.Run(fmt.Sprintf("%d/%s", n, name), func(b *testing.B) {
 				for b.Loop() {
 					if _, err := r.List(b.Context(), q); err != nil {

@@ -103,7 +103,8 @@ func TestGapIsListedForEachOfItsDays(t *testing.T) {
 		r.begin(t, 102)
 		for days := range 3 {
 			midnight := noon.Add(time.Duration(days)*day + 12*time.Hour)
-			expect(t, midnight.Format(time.DateOnly), r.list(t, change.Query{Limit: 9, From: midnight, Until: midnight.Add(1 * day)}), []string{"gap of 4"})
+			expect(t, midnight.Format(time.DateOnly),
+				r.list(t, change.Query{Limit: 9, From: midnight, Until: midnight.Add(1 * day)}), []string{"gap of 4"})
 		}
 	})
 }

@@ -16,7 +16,9 @@ import (
 
 func refusal(status int) change.Refusal {
 	return change.Refusal{
-		Call:   change.Call{User: "ben@pve", Address: "127.0.0.1", ForwardedFor: "192.0.2.7", Method: "DELETE", Path: "/nodes/pve1/qemu/107"},
+		Call: change.Call{
+			User: "ben@pve", Address: "127.0.0.1", ForwardedFor: "192.0.2.7", Method: "DELETE", Path: "/nodes/pve1/qemu/107",
+		},
 		Status: status, Reason: "another machine has the number",
 	}
 }
@@ -53,7 +55,8 @@ func TestFloodOfRefusalsIsCounted(t *testing.T) {
 		t.Errorf("within the minute: got %s, want %s", got, want)
 	}
 	r.now.Add(int64(2 * time.Minute))
-	if got, want := r.tally(t, change.Query{}), "map[491 more attempts were refused within a minute:1 refused 400:30 refused 401:10]"; got != want {
+	if got, want := r.tally(t,
+		change.Query{}), "map[491 more attempts were refused within a minute:1 refused 400:30 refused 401:10]"; got != want {
 		t.Errorf("after the minute: got %s, want %s", got, want)
 	}
 	for range 11 {

@@ -121,7 +121,7 @@ func (n *node) Read(context.Context, *shared.Empty) (*gossip.ClusterInfo, error)
 		host, port, _ := net.SplitHostPort(m.addr)
 		number, _ := strconv.ParseUint(port, 10, 16)
 		state := gossip.MemberInfo_Follower
-		if i == n.cluster.leader && !n.cluster.deluded[n.number] || i == n.number && n.cluster.deluded[n.number] {
+		if (i == n.cluster.leader && !n.cluster.deluded[n.number]) || (i == n.number && n.cluster.deluded[n.number]) {
 			state = gossip.MemberInfo_Leader
 		}
 		info.Members = append(info.Members, &gossip.MemberInfo{

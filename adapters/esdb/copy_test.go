@@ -34,7 +34,8 @@ func TestCopyLedgerThereAndBack(t *testing.T) {
 	o := eventstore.CopyOptions{Chain: func(eventstore.StreamID) func(eventstore.Recorded) error {
 		return func(eventstore.Recorded) error { checked++; return nil }
 	}}
-	if report, err := eventstore.Copy(t.Context(), source, r, o); err != nil || report.Events != 200 || report.Foreign != 0 || checked != 200 {
+	if report, err := eventstore.Copy(t.Context(), source, r,
+		o); err != nil || report.Events != 200 || report.Foreign != 0 || checked != 200 {
 		t.Fatalf("there: got %+v, %v, %d events checked, want 200", report, err, checked)
 	}
 	back := storetest.NewMemory(ledgerID)

@@ -135,7 +135,9 @@ func runContract(t *testing.T, o esdb.Options) {
 // visibleTypes replaces zero bytes in event types, which the contract's tests use and esdbserver reserves.
 type visibleTypes struct{ *esdb.Store }
 
-func (v visibleTypes) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (v visibleTypes) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	events = slices.Clone(events)
 	for i := range events {
 		events[i].Type = strings.ReplaceAll(events[i].Type, "\x00", "\u2400")
@@ -143,7 +145,9 @@ func (v visibleTypes) Append(ctx context.Context, stream eventstore.StreamID, ex
 	return v.Store.Append(ctx, stream, expected, events...)
 }
 
-func (v visibleTypes) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (v visibleTypes) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		for e, err := range v.Store.ReadStream(ctx, stream, from) {
 			e.Type = strings.ReplaceAll(e.Type, "\u2400", "\x00")
@@ -155,7 +159,9 @@ func (v visibleTypes) ReadStream(ctx context.Context, stream eventstore.StreamID
 }
 
 // settle repeats an append until the answer is definite, as callers must.
-func settle(ctx context.Context, s eventstore.Store, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func settle(
+	ctx context.Context, s eventstore.Store, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	for {
 		done, err := s.Append(ctx, stream, expected, events...)
 		if err == nil || eventstore.Definite(err) || ctx.Err() != nil {
@@ -172,7 +178,8 @@ func settle(ctx context.Context, s eventstore.Store, stream eventstore.StreamID,
 // happened returns an event with an id for each number.
 func happened(n int) eventstore.Proposed {
 	return eventstore.Proposed{
-		ID: eventstore.EventID{1, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}, Type: "Happened", Data: []byte(`{}`), Metadata: []byte(`{}`),
+		ID:   eventstore.EventID{1, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)},
+		Type: "Happened", Data: []byte(`{}`), Metadata: []byte(`{}`),
 	}
 }
 

@@ -290,7 +290,8 @@ func TestSubscriptionDetectsRestoredDatabase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := copied.Append(t.Context(), e.Stream, eventstore.NoStream(), eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}); err != nil {
+		if _, err := copied.Append(t.Context(), e.Stream, eventstore.NoStream(),
+			eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}); err != nil {
 			t.Fatal(err)
 		}
 	}

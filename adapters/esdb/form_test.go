@@ -76,7 +76,9 @@ func TestLedgerStreamIsHidden(t *testing.T) {
 	if _, err := r.Append(t.Context(), "writ-ledgers", eventstore.NoStream(), happened(1)); err != nil {
 		t.Fatal(err)
 	}
-	for _, filter := range []eventstore.Filter{{}, {StreamPrefixes: []string{"writ"}}, {StreamPrefixes: []string{"x", ""}}, {StreamPrefixes: []string{"$", "writ-ledger"}}} {
+	for _, filter := range []eventstore.Filter{
+		{}, {StreamPrefixes: []string{"writ"}}, {StreamPrefixes: []string{"x", ""}}, {StreamPrefixes: []string{"$", "writ-ledger"}},
+	} {
 		var got []eventstore.StreamID
 		for e, err := range r.ReadAll(t.Context(), eventstore.Cursor{}, filter) {
 			if err != nil {

@@ -34,7 +34,8 @@ func FuzzEvent(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if e.Stream == "" || e.ID == (eventstore.EventID{}) || e.Position == 0 || e.RecordedAt.Location() != time.UTC || e.RecordedAt.Unix() < 0 {
+		if e.Stream == "" || e.ID == (eventstore.EventID{}) || e.Position == 0 ||
+			e.RecordedAt.Location() != time.UTC || e.RecordedAt.Unix() < 0 {
 			t.Errorf("got %+v, want a valid event or an error", e)
 		}
 	})

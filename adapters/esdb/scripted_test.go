@@ -105,7 +105,9 @@ func event(stream string, revision, position uint64, change ...func(*wireEvent))
 func appended(change func(*streams.AppendResp_Success)) *streams.AppendResp {
 	s := &streams.AppendResp_Success{
 		CurrentRevisionOption: &streams.AppendResp_Success_CurrentRevision{CurrentRevision: 0},
-		PositionOption:        &streams.AppendResp_Success_Position{Position: &streams.AppendResp_Position{CommitPosition: 7, PreparePosition: 7}},
+		PositionOption: &streams.AppendResp_Success_Position{
+			Position: &streams.AppendResp_Position{CommitPosition: 7, PreparePosition: 7},
+		},
 	}
 	change(s)
 	return &streams.AppendResp{Result: &streams.AppendResp_Success_{Success: s}}
@@ -142,40 +144,56 @@ func TestAppendInterpretsAnswers(t *testing.T) {
 		answer func(streams.Streams_AppendServer) error
 		want   int
 	}{
-		"done":                           {answers(appended(none)), done},
-		"refused":                        {answers(notAppended(func(*streams.AppendResp_WrongExpectedVersion) {})), refused},
-		"empty answer":                   {answers(&streams.AppendResp{}), unknown},
-		"empty success":                  {answers(&streams.AppendResp{Result: &streams.AppendResp_Success_{Success: &streams.AppendResp_Success{}}}), unknown},
-		"success without a position":     {answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = nil })), unknown},
-		"success with no_position":       {answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = &streams.AppendResp_Success_NoPosition{} })), unknown},
-		"success with an empty position": {answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = &streams.AppendResp_Success_Position{} })), unknown},
-		"success without a revision":     {answers(appended(func(s *streams.AppendResp_Success) { s.CurrentRevisionOption = nil })), unknown},
-		"success with no_stream":         {answers(appended(func(s *streams.AppendResp_Success) { s.CurrentRevisionOption = &streams.AppendResp_Success_NoStream{} })), unknown},
+		"done":         {answers(appended(none)), done},
+		"refused":      {answers(notAppended(func(*streams.AppendResp_WrongExpectedVersion) {})), refused},
+		"empty answer": {answers(&streams.AppendResp{}), unknown},
+		"empty success": {
+			answers(&streams.AppendResp{Result: &streams.AppendResp_Success_{Success: &streams.AppendResp_Success{}}}), unknown,
+		},
+		"success without a position": {answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = nil })), unknown},
+		"success with no_position": {
+			answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = &streams.AppendResp_Success_NoPosition{} })), unknown,
+		},
+		"success with an empty position": {
+			answers(appended(func(s *streams.AppendResp_Success) { s.PositionOption = &streams.AppendResp_Success_Position{} })), unknown,
+		},
+		"success without a revision": {
+			answers(appended(func(s *streams.AppendResp_Success) { s.CurrentRevisionOption = nil })), unknown,
+		},
+		"success with no_stream": {
+			answers(appended(func(s *streams.AppendResp_Success) {
+				s.CurrentRevisionOption = &streams.AppendResp_Success_NoStream{}
+			})), unknown,
+		},
 		"success with invalid position": {answers(appended(func(s *streams.AppendResp_Success) {
 			s.PositionOption = &streams.AppendResp_Success_Position{Position: &streams.AppendResp_Position{CommitPosition: 1 << 63}}
 		})), unknown},
 		"success after deleted events": {answers(appended(func(s *streams.AppendResp_Success) {
 			s.CurrentRevisionOption = &streams.AppendResp_Success_CurrentRevision{CurrentRevision: 5}
 		})), corrupt},
-		"wrong revision without the current one": {answers(notAppended(func(w *streams.AppendResp_WrongExpectedVersion) { w.CurrentRevisionOption = nil })), unknown},
+		"wrong revision without the current one": {
+			answers(notAppended(func(w *streams.AppendResp_WrongExpectedVersion) { w.CurrentRevisionOption = nil })), unknown,
+		},
 		"wrong revision, but as expected": {answers(notAppended(func(w *streams.AppendResp_WrongExpectedVersion) {
 			w.CurrentRevisionOption = &streams.AppendResp_WrongExpectedVersion_CurrentNoStream{}
 		})), unknown},
 		"wrong revision, invalid": {answers(notAppended(func(w *streams.AppendResp_WrongExpectedVersion) {
 			w.CurrentRevisionOption = &streams.AppendResp_WrongExpectedVersion_CurrentRevision{CurrentRevision: 1<<64 - 1}
 		})), unknown},
-		"tombstone":                       {fails(codes.FailedPrecondition, "exception", "stream-deleted", "stream-name", "s"), corrupt},
-		"tombstone without stream name":   {fails(codes.FailedPrecondition, "exception", "stream-deleted"), corrupt},
-		"not the leader":                  {fails(codes.NotFound, "exception", "not-leader"), unknown},
-		"not the leader, invalid address": {fails(codes.NotFound, "exception", "not-leader", "leader-endpoint-host", "x", "leader-endpoint-port", "-1"), unknown},
-		"access denied":                   {fails(codes.PermissionDenied, "exception", "access-denied"), unknown},
-		"aborted":                         {fails(codes.Aborted), unknown},
-		"deadline exceeded":               {fails(codes.DeadlineExceeded), unknown},
-		"too large":                       {fails(codes.InvalidArgument, "exception", "maximum-append-size-exceeded"), unknown},
-		"unavailable":                     {fails(codes.Unavailable), unknown},
-		"unknown":                         {fails(codes.Unknown), unknown},
-		"cancelled":                       {fails(codes.Canceled), unknown},
-		"OK without an answer":            {func(streams.Streams_AppendServer) error { return nil }, unknown},
+		"tombstone":                     {fails(codes.FailedPrecondition, "exception", "stream-deleted", "stream-name", "s"), corrupt},
+		"tombstone without stream name": {fails(codes.FailedPrecondition, "exception", "stream-deleted"), corrupt},
+		"not the leader":                {fails(codes.NotFound, "exception", "not-leader"), unknown},
+		"not the leader, invalid address": {
+			fails(codes.NotFound, "exception", "not-leader", "leader-endpoint-host", "x", "leader-endpoint-port", "-1"), unknown,
+		},
+		"access denied":        {fails(codes.PermissionDenied, "exception", "access-denied"), unknown},
+		"aborted":              {fails(codes.Aborted), unknown},
+		"deadline exceeded":    {fails(codes.DeadlineExceeded), unknown},
+		"too large":            {fails(codes.InvalidArgument, "exception", "maximum-append-size-exceeded"), unknown},
+		"unavailable":          {fails(codes.Unavailable), unknown},
+		"unknown":              {fails(codes.Unknown), unknown},
+		"cancelled":            {fails(codes.Canceled), unknown},
+		"OK without an answer": {func(streams.Streams_AppendServer) error { return nil }, unknown},
 		"message too large": {func(in streams.Streams_AppendServer) error {
 			return in.SendMsg(&shared.StreamIdentifier{StreamName: make([]byte, 18<<20)})
 		}, unknown},
@@ -227,8 +245,12 @@ func TestReadInterpretsAnswers(t *testing.T) {
 		events  int
 		says    string // part of the error; empty: none
 	}{
-		"two events":             {answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 9)}, events: 2},
-		"hints":                  {answers: []*streams.ReadResp{event("s", 0, 5), {Content: &streams.ReadResp_LastStreamPosition{LastStreamPosition: 0}}, {}}, events: 1},
+		"two events": {answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 9)}, events: 2},
+		"hints": {
+			answers: []*streams.ReadResp{
+				event("s", 0, 5), {Content: &streams.ReadResp_LastStreamPosition{LastStreamPosition: 0}}, {},
+			}, events: 1,
+		},
 		"no such stream":         {answers: []*streams.ReadResp{missing}, says: "not found"},
 		"truncated":              {answers: []*streams.ReadResp{event("s", 3, 5)}, says: "stream s corrupt: revision 0 is missing"},
 		"gap":                    {answers: []*streams.ReadResp{event("s", 0, 5), event("s", 2, 9)}, says: "revision 1 is missing"},
@@ -237,17 +259,34 @@ func TestReadInterpretsAnswers(t *testing.T) {
 		"another stream's event": {answers: []*streams.ReadResp{event("other", 0, 5)}, says: "event of other"},
 		"an event, then missing": {answers: []*streams.ReadResp{event("s", 0, 5), missing}, says: "invalid answer"},
 		"missing, then an event": {answers: []*streams.ReadResp{missing, event("s", 0, 5)}, says: "invalid answer"},
-		"empty event":            {answers: []*streams.ReadResp{{Content: &streams.ReadResp_Event{Event: &streams.ReadResp_ReadEvent{}}}}, says: "invalid answer"},
-		"no time":                {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { delete(e.Metadata, "created") })}, says: "created"},
-		"invalid time":           {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Metadata["created"] = "yesterday" })}, says: "created"},
-		"no type":                {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { delete(e.Metadata, "type") })}, says: "type"},
-		"no metadata":            {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Metadata = nil })}, says: "invalid answer"},
-		"no id":                  {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Id = nil })}, says: "id"},
-		"invalid id":             {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Id.Value = &shared.UUID_String_{String_: "x"} })}, says: "id"},
-		"no stream":              {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.StreamIdentifier = nil })}, says: "invalid answer"},
-		"invalid position":       {answers: []*streams.ReadResp{event("s", 0, 1<<64-1)}, says: "position"},
+		"empty event": {
+			answers: []*streams.ReadResp{{Content: &streams.ReadResp_Event{Event: &streams.ReadResp_ReadEvent{}}}}, says: "invalid answer",
+		},
+		"no time": {
+			answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { delete(e.Metadata, "created") })}, says: "created",
+		},
+		"invalid time": {
+			answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Metadata["created"] = "yesterday" })}, says: "created",
+		},
+		"no type": {
+			answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { delete(e.Metadata, "type") })}, says: "type",
+		},
+		"no metadata": {
+			answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Metadata = nil })}, says: "invalid answer",
+		},
+		"no id": {answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.Id = nil })}, says: "id"},
+		"invalid id": {
+			answers: []*streams.ReadResp{
+				event("s", 0, 5, func(e *wireEvent) { e.Id.Value = &shared.UUID_String_{String_: "x"} }),
+			}, says: "id",
+		},
+		"no stream": {
+			answers: []*streams.ReadResp{event("s", 0, 5, func(e *wireEvent) { e.StreamIdentifier = nil })}, says: "invalid answer",
+		},
+		"invalid position": {answers: []*streams.ReadResp{event("s", 0, 1<<64-1)}, says: "position"},
 		"tombstone": {
-			end: status.Error(codes.FailedPrecondition, "gone"), trailer: metadata.Pairs("exception", "stream-deleted"), says: "corrupt: it was deleted permanently",
+			end:     status.Error(codes.FailedPrecondition, "gone"),
+			trailer: metadata.Pairs("exception", "stream-deleted"), says: "corrupt: it was deleted permanently",
 		},
 		"access denied": {end: status.Error(codes.PermissionDenied, "no"), says: "$all"},
 	}
@@ -292,8 +331,10 @@ func TestAppendWithoutPositionReadsEvents(t *testing.T) {
 		change func(*wireEvent)
 		done   bool
 	}{
-		"same event":       {func(*wireEvent) {}, true},
-		"other id":         {func(e *wireEvent) { e.Id.Value = &shared.UUID_String_{String_: "00000000-0000-0000-0000-000000000001"} }, false},
+		"same event": {func(*wireEvent) {}, true},
+		"other id": {
+			func(e *wireEvent) { e.Id.Value = &shared.UUID_String_{String_: "00000000-0000-0000-0000-000000000001"} }, false,
+		},
 		"other data":       {func(e *wireEvent) { e.Data = []byte(`{"x":1}`) }, false},
 		"other metadata":   {func(e *wireEvent) { e.CustomMetadata = nil }, false},
 		"other type":       {func(e *wireEvent) { e.Metadata["type"] = "Other" }, false},
@@ -336,7 +377,9 @@ func TestRepeatedAppendDetectsTruncatedStream(t *testing.T) {
 			t.Parallel()
 			server, addr := newScripted(t)
 			server.append = func(in streams.Streams_AppendServer) error {
-				return in.SendAndClose(appended(func(s *streams.AppendResp_Success) { s.PositionOption = &streams.AppendResp_Success_NoPosition{} }))
+				return in.SendAndClose(appended(func(s *streams.AppendResp_Success) {
+					s.PositionOption = &streams.AppendResp_Success_NoPosition{}
+				}))
 			}
 			server.read = func(_ *streams.ReadReq_Options, out streams.Streams_ReadServer) error {
 				for _, m := range shown {
@@ -347,7 +390,8 @@ func TestRepeatedAppendDetectsTruncatedStream(t *testing.T) {
 				return nil
 			}
 			var corrupt *eventstore.CorruptError
-			if _, err := open(t, options(addr)).Append(t.Context(), "s", eventstore.NoStream(), happened(1)); !errors.As(err, &corrupt) || corrupt.Stream != "s" {
+			if _, err := open(t, options(addr)).Append(t.Context(), "s", eventstore.NoStream(),
+				happened(1)); !errors.As(err, &corrupt) || corrupt.Stream != "s" {
 				t.Errorf("got error %v, want that stream s was deleted or truncated", err)
 			}
 		})
@@ -357,7 +401,9 @@ func TestRepeatedAppendDetectsTruncatedStream(t *testing.T) {
 func TestSubscriptionInterpretsAnswers(t *testing.T) {
 	t.Parallel()
 	checkpoint := func(p uint64) *streams.ReadResp {
-		return &streams.ReadResp{Content: &streams.ReadResp_Checkpoint_{Checkpoint: &streams.ReadResp_Checkpoint{CommitPosition: p, PreparePosition: p}}}
+		return &streams.ReadResp{
+			Content: &streams.ReadResp_Checkpoint_{Checkpoint: &streams.ReadResp_Checkpoint{CommitPosition: p, PreparePosition: p}},
+		}
 	}
 	caughtUp := &streams.ReadResp{Content: &streams.ReadResp_CaughtUp_{CaughtUp: &streams.ReadResp_CaughtUp{}}}
 	fellBehind := &streams.ReadResp{Content: &streams.ReadResp_FellBehind_{FellBehind: &streams.ReadResp_FellBehind{}}}
@@ -367,8 +413,10 @@ func TestSubscriptionInterpretsAnswers(t *testing.T) {
 		says    string
 	}{
 		"valid": {
-			answers: []*streams.ReadResp{event("s", 0, 5), checkpoint(8), caughtUp, fellBehind, event("s", 1, 9), caughtUp, event("s", 2, 12)},
-			want:    []string{"event 5", "checkpoint 8", "caught up 8", "event 9", "event 12"},
+			answers: []*streams.ReadResp{
+				event("s", 0, 5), checkpoint(8), caughtUp, fellBehind, event("s", 1, 9), caughtUp, event("s", 2, 12),
+			},
+			want: []string{"event 5", "checkpoint 8", "caught up 8", "event 9", "event 12"},
 		},
 		"old checkpoint": {
 			answers: []*streams.ReadResp{event("s", 0, 5), checkpoint(3), checkpoint(5), event("s", 1, 9)},
@@ -382,10 +430,14 @@ func TestSubscriptionInterpretsAnswers(t *testing.T) {
 			answers: []*streams.ReadResp{checkpoint(0), checkpoint(1<<64 - 1), event("s", 0, 5), checkpoint(1<<64 - 1), event("s", 1, 9)},
 			want:    []string{"event 5", "event 9"},
 		},
-		"duplicate position":  {answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 5)}, want: []string{"event 5"}, says: "position 5 after 5"},
-		"decreasing position": {answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 4)}, want: []string{"event 5"}, says: "position 4 after 5"},
-		"invalid checkpoint":  {answers: []*streams.ReadResp{checkpoint(1 << 63)}, says: "invalid answer"},
-		"empty event":         {answers: []*streams.ReadResp{{Content: &streams.ReadResp_Event{}}}, says: "invalid answer"},
+		"duplicate position": {
+			answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 5)}, want: []string{"event 5"}, says: "position 5 after 5",
+		},
+		"decreasing position": {
+			answers: []*streams.ReadResp{event("s", 0, 5), event("s", 1, 4)}, want: []string{"event 5"}, says: "position 4 after 5",
+		},
+		"invalid checkpoint": {answers: []*streams.ReadResp{checkpoint(1 << 63)}, says: "invalid answer"},
+		"empty event":        {answers: []*streams.ReadResp{{Content: &streams.ReadResp_Event{}}}, says: "invalid answer"},
 	}
 	for name, c := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -423,7 +475,9 @@ func TestSubscriptionInterpretsAnswers(t *testing.T) {
 
 func show(n eventstore.Notice) string {
 	p, _ := n.At.Position()
-	kind := map[eventstore.NoticeKind]string{eventstore.NewEvent: "event ", eventstore.CaughtUp: "caught up ", eventstore.Checkpoint: "checkpoint "}[n.Kind]
+	kind := map[eventstore.NoticeKind]string{
+		eventstore.NewEvent: "event ", eventstore.CaughtUp: "caught up ", eventstore.Checkpoint: "checkpoint ",
+	}[n.Kind]
 	return kind + strconv.FormatUint(uint64(p), 10)
 }
 
@@ -466,9 +520,11 @@ func TestOpenRejects(t *testing.T) {
 		"record is not JSON":    {data(`{`), "corrupt"},
 		"record without ledger": {data(`{"format":1,"oldest_writer":1,"store":"0123456789abcdef"}`), "corrupt"},
 		"record without store":  {data(`{"format":1,"oldest_writer":1,"ledger":"3f9c2ab41d6e4a70"}`), "corrupt"},
-		"newer format":          {data(`{"format":2,"oldest_writer":2,"ledger":"3f9c2ab41d6e4a70","store":"0123456789abcdef"}`), "install a newer one"},
-		"invalid id":            {data(`{"format":1,"oldest_writer":1,"ledger":"3F9C2AB41D6E4A70","store":"0123456789abcdef"}`), "corrupt"},
-		"record without time":   {func(s *scripted) { s.record.GetEvent().Event.Metadata["created"] = "" }, "created"},
+		"newer format": {
+			data(`{"format":2,"oldest_writer":2,"ledger":"3f9c2ab41d6e4a70","store":"0123456789abcdef"}`), "install a newer one",
+		},
+		"invalid id":          {data(`{"format":1,"oldest_writer":1,"ledger":"3F9C2AB41D6E4A70","store":"0123456789abcdef"}`), "corrupt"},
+		"record without time": {func(s *scripted) { s.record.GetEvent().Event.Metadata["created"] = "" }, "created"},
 	}
 	for name, c := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -495,7 +551,9 @@ func registerFeatures(server *grpc.Server, s *scripted) {
 func TestReadFromInvalidPosition(t *testing.T) {
 	t.Parallel()
 	server, addr := newScripted(t)
-	confirmed := &streams.ReadResp{Content: &streams.ReadResp_Confirmation{Confirmation: &streams.ReadResp_SubscriptionConfirmation{SubscriptionId: "x"}}}
+	confirmed := &streams.ReadResp{
+		Content: &streams.ReadResp_Confirmation{Confirmation: &streams.ReadResp_SubscriptionConfirmation{SubscriptionId: "x"}},
+	}
 	server.read = func(o *streams.ReadReq_Options, out streams.Streams_ReadServer) error {
 		if o.GetReadDirection() == streams.ReadReq_Options_Backwards {
 			return out.Send(event("s", 9, 900))

@@ -33,7 +33,9 @@ import (
 
 func TestReadOnlyServerRejectsWrites(t *testing.T) {
 	store := storetest.NewMemory(ledgerID).Served()
-	if _, err := store.Append(t.Context(), "op-1", eventstore.NoStream(), eventstore.Proposed{ID: eventstore.EventID{1}, Type: "OpStarted", Data: []byte("{}")}); err != nil {
+	_, err := store.Append(t.Context(), "op-1", eventstore.NoStream(),
+		eventstore.Proposed{ID: eventstore.EventID{1}, Type: "OpStarted", Data: []byte("{}")})
+	if err != nil {
 		t.Fatal(err)
 	}
 	n := start(t, esdbserver.Config{Store: store})
@@ -72,9 +74,11 @@ func TestAuthentication(t *testing.T) {
 		"no password":        {basic("admin"), codes.Unauthenticated, codes.Unauthenticated},
 		"unknown user":       {basic("root:changeit"), codes.Unauthenticated, codes.Unauthenticated},
 		"empty user":         {basic(":"), codes.Unauthenticated, codes.Unauthenticated},
-		"bearer token":       {"Bearer " + base64.StdEncoding.EncodeToString([]byte("admin:changeit")), codes.Unauthenticated, codes.Unauthenticated},
-		"not base64":         {"Basic admin:changeit", codes.Unauthenticated, codes.Unauthenticated},
-		"lower-case scheme":  {"b" + basic("admin:changeit")[1:], codes.OK, codes.OK},
+		"bearer token": {
+			"Bearer " + base64.StdEncoding.EncodeToString([]byte("admin:changeit")), codes.Unauthenticated, codes.Unauthenticated,
+		},
+		"not base64":        {"Basic admin:changeit", codes.Unauthenticated, codes.Unauthenticated},
+		"lower-case scheme": {"b" + basic("admin:changeit")[1:], codes.OK, codes.OK},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -101,7 +105,8 @@ func TestAuthentication(t *testing.T) {
 			}}); status.Code(err) != tt.events {
 				t.Errorf("delete: got %v, want %s", err, tt.events)
 			}
-			if _, err := serverfeatures.NewServerFeaturesClient(n.conn).GetSupportedMethods(ctx, &shared.Empty{}); status.Code(err) != tt.info {
+			if _, err := serverfeatures.NewServerFeaturesClient(n.conn).GetSupportedMethods(ctx,
+				&shared.Empty{}); status.Code(err) != tt.info {
 				t.Errorf("features: got %v, want %s", err, tt.info)
 			}
 			if _, err := gossip.NewGossipClient(n.conn).Read(ctx, &shared.Empty{}); status.Code(err) != tt.info {
@@ -119,7 +124,8 @@ func TestPasswordIsRedacted(t *testing.T) {
 	if strings.Contains(got, "changeit") || !strings.Contains(got, "[redacted]") {
 		t.Errorf("got %s, want it redacted", got)
 	}
-	if _, err := esdbserver.New(esdbserver.Config{Store: newSystemStore(), Users: map[string]esdbserver.Password{"admin": ""}}); err == nil {
+	_, err := esdbserver.New(esdbserver.Config{Store: newSystemStore(), Users: map[string]esdbserver.Password{"admin": ""}})
+	if err == nil {
 		t.Error("New accepted an empty password")
 	}
 }
@@ -142,7 +148,8 @@ func TestSupportedMethods(t *testing.T) {
 			var names []string
 			for _, m := range answer.GetMethods() {
 				names = append(names, m.GetMethodName())
-				if m.GetServiceName() != strings.ToLower(m.GetServiceName()) || !strings.HasPrefix(m.GetServiceName(), "event_store.client.") {
+				if m.GetServiceName() != strings.ToLower(m.GetServiceName()) ||
+					!strings.HasPrefix(m.GetServiceName(), "event_store.client.") {
 					t.Errorf("got service %q, want the full name in lower case", m.GetServiceName())
 				}
 			}
@@ -160,7 +167,8 @@ func TestSupportedMethods(t *testing.T) {
 			if _, err := call.Recv(); status.Code(err) != codes.Unimplemented {
 				t.Errorf("batch append: got %v, want Unimplemented", err)
 			}
-			if _, err := persistent.NewPersistentSubscriptionsClient(n.conn).List(t.Context(), &persistent.ListReq{}); status.Code(err) != codes.Unimplemented {
+			if _, err := persistent.NewPersistentSubscriptionsClient(n.conn).List(t.Context(),
+				&persistent.ListReq{}); status.Code(err) != codes.Unimplemented {
 				t.Errorf("persistent subscriptions: got %v, want Unimplemented", err)
 			}
 		})
@@ -228,7 +236,7 @@ func TestOfficialClientOverTLS(t *testing.T) {
 			defer cancel()
 			_, err = client.AppendToStream(ctx, "s-"+name, esdb.AppendToStreamOptions{ExpectedRevision: esdb.NoStream{}},
 				esdb.EventData{EventType: "T", ContentType: esdb.ContentTypeJson, Data: []byte("{}")})
-			if e, ok := esdb.FromError(err); ok != (tt.code == 0) || !ok && !e.IsErrorCode(tt.code) {
+			if e, ok := esdb.FromError(err); ok != (tt.code == 0) || (!ok && !e.IsErrorCode(tt.code)) {
 				t.Errorf("got %v, want code %d", err, tt.code)
 			}
 		})

@@ -50,25 +50,32 @@ func TestAppendChecksExpectedRevision(t *testing.T) {
 		return step{expected, events, want}
 	}
 	tests := map[string][]step{
-		"exact revision":                 {do(noStream, "done: 0", a), do(0, "done: 2", b, c)},
-		"revision above the last":        {do(3, "wrong: no stream", a), do(noStream, "done: 0", a), do(1, "wrong: at 0", b)},
-		"no stream, but it exists":       {do(noStream, "done: 0", a), do(noStream, "wrong: at 0", b)},
-		"any":                            {do(anyState, "done: 0", a), do(anyState, "done: 1", b)},
-		"exists, but it does not":        {do(exists, "wrong: no stream", a)},
-		"exists":                         {do(noStream, "done: 0", a), do(exists, "done: 1", b)},
-		"repeated at the exact revision": {do(noStream, "done: 1", a, b), do(1, "done: 2", c), do(noStream, "done: 1", a, b), do(1, "done: 2", c)},
+		"exact revision":           {do(noStream, "done: 0", a), do(0, "done: 2", b, c)},
+		"revision above the last":  {do(3, "wrong: no stream", a), do(noStream, "done: 0", a), do(1, "wrong: at 0", b)},
+		"no stream, but it exists": {do(noStream, "done: 0", a), do(noStream, "wrong: at 0", b)},
+		"any":                      {do(anyState, "done: 0", a), do(anyState, "done: 1", b)},
+		"exists, but it does not":  {do(exists, "wrong: no stream", a)},
+		"exists":                   {do(noStream, "done: 0", a), do(exists, "done: 1", b)},
+		"repeated at the exact revision": {
+			do(noStream, "done: 1", a, b), do(1, "done: 2", c), do(noStream, "done: 1", a, b), do(1, "done: 2", c),
+		},
 		"repeated in part, then a different event": {do(noStream, "done: 1", a, b), do(noStream, "wrong: at 1", a, c)},
 		"only the first events repeated":           {do(noStream, "done: 1", a, b), do(noStream, "done: 0", a)},
 		"repeated with an additional event":        {do(noStream, "done: 1", a, b), do(noStream, "wrong: at 1", a, b, c)},
-		"repeated with any":                        {do(noStream, "done: 2", a, b, c), do(anyState, "done: 1", a, b), do(anyState, "done: 2", a, c)},
-		"repeated with exists":                     {do(noStream, "done: 0", a), do(0, "done: 1", b), do(exists, "done: 0", a)},
-		"any, only the first event is known":       {do(noStream, "done: 0", a), do(anyState, "wrong: at 0", a, b)},
-		"any, only a later event is known":         {do(noStream, "done: 0", a), do(anyState, "done: 2", b, a)},
-		"no events, right revision":                {do(noStream, "done: no stream"), do(noStream, "done: 0", a), do(0, "done: 0")},
-		"no events, wrong revision":                {do(noStream, "done: 1", a, b), do(0, "wrong: at 1"), do(5, "wrong: at 1")},
-		"another event has this revision":          {do(noStream, "done: 1", a, b), do(0, "wrong: at 1", d)},
-		"duplicate id within an append":            {do(noStream, "InvalidArgument", a, a)},
-		"missing type rejects the whole append":    {do(noStream, "InvalidArgument missing-required-metadata-property", a, &streams.AppendReq_ProposedMessage{Id: a.GetId()}), do(noStream, "done: 0", a)},
+		"repeated with any": {
+			do(noStream, "done: 2", a, b, c), do(anyState, "done: 1", a, b), do(anyState, "done: 2", a, c),
+		},
+		"repeated with exists":               {do(noStream, "done: 0", a), do(0, "done: 1", b), do(exists, "done: 0", a)},
+		"any, only the first event is known": {do(noStream, "done: 0", a), do(anyState, "wrong: at 0", a, b)},
+		"any, only a later event is known":   {do(noStream, "done: 0", a), do(anyState, "done: 2", b, a)},
+		"no events, right revision":          {do(noStream, "done: no stream"), do(noStream, "done: 0", a), do(0, "done: 0")},
+		"no events, wrong revision":          {do(noStream, "done: 1", a, b), do(0, "wrong: at 1"), do(5, "wrong: at 1")},
+		"another event has this revision":    {do(noStream, "done: 1", a, b), do(0, "wrong: at 1", d)},
+		"duplicate id within an append":      {do(noStream, "InvalidArgument", a, a)},
+		"missing type rejects the whole append": {
+			do(noStream, "InvalidArgument missing-required-metadata-property", a,
+				&streams.AppendReq_ProposedMessage{Id: a.GetId()}), do(noStream, "done: 0", a),
+		},
 	}
 	for name, steps := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -134,14 +141,28 @@ func TestAppendRejectsInvalidRequests(t *testing.T) {
 		"zero id":                      {appendRequests("s", noStream, zeroID), "InvalidArgument"},
 		"id in braces":                 {appendRequests("s", noStream, badID), "InvalidArgument"},
 		"event too large":              {appendRequests("s", noStream, large), "InvalidArgument maximum-append-size-exceeded"},
-		"append too large":             {appendRequests("s", noStream, event("T", strings.Repeat("x", 600<<10)), event("T", strings.Repeat("x", 600<<10))), "InvalidArgument maximum-append-size-exceeded"},
-		"largest possible message":     {appendRequests("s", noStream, event("T", strings.Repeat("x", 16<<20))), "InvalidArgument maximum-append-size-exceeded"},
-		"type too large":               {appendRequests("s", noStream, event(strings.Repeat("T", 1<<20), "")), "InvalidArgument maximum-append-size-exceeded"},
-		"too many events":              {appendRequests("s", noStream, slices.Repeat([]*streams.AppendReq_ProposedMessage{event("T", "")}, 16<<10+1)...), "InvalidArgument"},
+		"append too large": {
+			appendRequests("s", noStream, event("T", strings.Repeat("x", 600<<10)), event("T", strings.Repeat("x", 600<<10))),
+			"InvalidArgument maximum-append-size-exceeded",
+		},
+		"largest possible message": {
+			appendRequests("s", noStream, event("T", strings.Repeat("x", 16<<20))), "InvalidArgument maximum-append-size-exceeded",
+		},
+		"type too large": {
+			appendRequests("s", noStream, event(strings.Repeat("T", 1<<20), "")), "InvalidArgument maximum-append-size-exceeded",
+		},
+		"too many events": {
+			appendRequests("s", noStream, slices.Repeat([]*streams.AppendReq_ProposedMessage{event("T", "")}, 16<<10+1)...),
+			"InvalidArgument",
+		},
 		"revision above the maximum": {[]*streams.AppendReq{{Content: &streams.AppendReq_Options_{Options: &streams.AppendReq_Options{
 			StreamIdentifier: identifier("s"), ExpectedStreamRevision: &streams.AppendReq_Options_Revision{Revision: 1 << 63},
 		}}}}, "InvalidArgument"},
-		"no expected revision": {[]*streams.AppendReq{{Content: &streams.AppendReq_Options_{Options: &streams.AppendReq_Options{StreamIdentifier: identifier("s")}}}}, "InvalidArgument"},
+		"no expected revision": {
+			[]*streams.AppendReq{
+				{Content: &streams.AppendReq_Options_{Options: &streams.AppendReq_Options{StreamIdentifier: identifier("s")}}},
+			}, "InvalidArgument",
+		},
 	}
 	n := writable(t)
 	for name, tt := range tests {
@@ -161,7 +182,8 @@ func TestAppendRejectsInvalidRequests(t *testing.T) {
 // The protocol's own limit must not be lower than the store's.
 func TestAppendAcceptsStoreMaximum(t *testing.T) {
 	n := writable(t)
-	if got, want := outcome(n, "s", noStream, event(strings.Repeat("T", 256), strings.Repeat("x", eventstore.MaxEventBytes))), "done: 0"; got != want {
+	got, want := outcome(n, "s", noStream, event(strings.Repeat("T", 256), strings.Repeat("x", eventstore.MaxEventBytes))), "done: 0"
+	if got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

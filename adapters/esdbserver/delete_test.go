@@ -143,7 +143,8 @@ func TestInterruptedRestoreIsCompleted(t *testing.T) {
 			n.delete("s", anyState)
 			late := event("T", "late")
 			id := mustID(t, late)
-			if _, err := store.Append(t.Context(), "s", eventstore.At(1), eventstore.Proposed{ID: id, Type: "T", Data: []byte("late")}); err != nil {
+			_, err := store.Append(t.Context(), "s", eventstore.At(1), eventstore.Proposed{ID: id, Type: "T", Data: []byte("late")})
+			if err != nil {
 				t.Fatal(err)
 			}
 			want := "wrong: at 2"

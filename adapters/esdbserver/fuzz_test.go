@@ -40,7 +40,9 @@ func FuzzRead(f *testing.F) {
 
 // Setting $tb works with any existing metadata, and is idempotent.
 func FuzzMetadata(f *testing.F) {
-	for _, seed := range []string{`{}`, `{"$tb":3}`, `{"$maxAge":1,"a":[{"$tb":2}]}`, `{"$tb":1,"$tb":2}`, `[1]`, `{"$acl":{"$r":["x"]}}`, `{"a":`, ``} {
+	for _, seed := range []string{
+		`{}`, `{"$tb":3}`, `{"$maxAge":1,"a":[{"$tb":2}]}`, `{"$tb":1,"$tb":2}`, `[1]`, `{"$acl":{"$r":["x"]}}`, `{"a":`, ``,
+	} {
 		f.Add([]byte(seed), uint64(5))
 	}
 	f.Fuzz(func(t *testing.T, data []byte, revision uint64) {

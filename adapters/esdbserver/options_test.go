@@ -45,7 +45,9 @@ func fromRevision(n uint64) readOption {
 
 func fromPosition(n uint64) readOption {
 	return func(o *streams.ReadReq_Options) {
-		o.GetAll().AllOption = &streams.ReadReq_Options_AllOptions_Position{Position: &streams.ReadReq_Options_Position{CommitPosition: n, PreparePosition: n}}
+		o.GetAll().AllOption = &streams.ReadReq_Options_AllOptions_Position{
+			Position: &streams.ReadReq_Options_Position{CommitPosition: n, PreparePosition: n},
+		}
 	}
 }
 

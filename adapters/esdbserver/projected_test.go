@@ -23,9 +23,11 @@ func TestStreamsOfProjectionsAreRefused(t *testing.T) {
 	}
 	defer client.Close()
 	for stream, hint := range map[string]string{
-		"$ce-op": `stream prefix "op-"`, "$et-OpFailed": "match ^OpFailed$", "$category-op": `stream prefix "op-"`, "$bc-1": "$correlationId", "$streams": "revision 0",
+		"$ce-op": `stream prefix "op-"`, "$et-OpFailed": "match ^OpFailed$",
+		"$category-op": `stream prefix "op-"`, "$bc-1": "$correlationId", "$streams": "revision 0",
 	} {
-		if _, err := client.SubscribeToStream(t.Context(), stream, esdb.SubscribeToStreamOptions{}); err == nil || !strings.Contains(err.Error(), hint) {
+		if _, err := client.SubscribeToStream(t.Context(), stream, esdb.SubscribeToStreamOptions{}); err == nil ||
+			!strings.Contains(err.Error(), hint) {
 			t.Errorf("subscribe to %s: got %v, want the hint %s", stream, err, hint)
 		}
 		if _, err := n.read(t, ofStream(stream)); status.Code(err) != codes.InvalidArgument {

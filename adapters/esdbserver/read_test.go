@@ -110,19 +110,27 @@ func TestReadAll(t *testing.T) {
 		"by type prefix":                       {[]readOption{filtered("type", 32, 1, prefix("T0"))}, "0 3"},
 		"by type expression":                   {[]readOption{filtered("type", 32, 1, pattern("[12]"))}, "1 2 4 5"},
 		"backwards, by type":                   {[]readOption{fromEnd, backwards, filtered("type", 32, 1, prefix("T0"))}, "3 0"},
-		"backwards, by stream":                 {[]readOption{fromEnd, backwards, filtered("stream", 32, 1, prefix("s1")), count(2)}, "5 3"},
-		"expression with look-around":          {[]readOption{filtered("stream", 32, 1, pattern("^(?=x)"))}, "InvalidArgument"},
-		"empty filter":                         {[]readOption{filtered("stream", 32, 1, prefix())}, "InvalidArgument"},
-		"window of 0":                          {[]readOption{filtered("stream", 0, 1, prefix("s"))}, "InvalidArgument"},
-		"commit position below prepare":        {[]readOption{func(o *streams.ReadReq_Options) { fromPosition(1)(o); o.GetAll().GetPosition().PreparePosition = 2 }}, "InvalidArgument"},
-		"position above the maximum":           {[]readOption{fromPosition(1 << 63)}, "InvalidArgument"},
-		"neither count nor subscription":       {[]readOption{func(o *streams.ReadReq_Options) { o.CountOption = nil }}, "InvalidArgument"},
-		"unknown direction":                    {[]readOption{func(o *streams.ReadReq_Options) { o.ReadDirection = 7 }}, "InvalidArgument"},
-		"neither stream nor $all":              {[]readOption{func(o *streams.ReadReq_Options) { o.StreamOption = nil }}, "InvalidArgument"},
-		"backward subscription":                {[]readOption{subscribing, backwards}, "InvalidArgument"},
-		"subscription without checkpoints":     {[]readOption{subscribing, filtered("stream", 32, 0, prefix("s"))}, "InvalidArgument"},
-		"read without checkpoints":             {[]readOption{filtered("stream", 32, 0, prefix("s0"))}, "0 2 4"},
-		"$all has no first and last revision":  {[]readOption{compatible, count(1)}, "0"},
+		"backwards, by stream": {
+			[]readOption{fromEnd, backwards, filtered("stream", 32, 1, prefix("s1")), count(2)}, "5 3",
+		},
+		"expression with look-around": {[]readOption{filtered("stream", 32, 1, pattern("^(?=x)"))}, "InvalidArgument"},
+		"empty filter":                {[]readOption{filtered("stream", 32, 1, prefix())}, "InvalidArgument"},
+		"window of 0":                 {[]readOption{filtered("stream", 0, 1, prefix("s"))}, "InvalidArgument"},
+		"commit position below prepare": {
+			[]readOption{
+				func(o *streams.ReadReq_Options) { fromPosition(1)(o); o.GetAll().GetPosition().PreparePosition = 2 },
+			}, "InvalidArgument",
+		},
+		"position above the maximum":     {[]readOption{fromPosition(1 << 63)}, "InvalidArgument"},
+		"neither count nor subscription": {[]readOption{func(o *streams.ReadReq_Options) { o.CountOption = nil }}, "InvalidArgument"},
+		"unknown direction":              {[]readOption{func(o *streams.ReadReq_Options) { o.ReadDirection = 7 }}, "InvalidArgument"},
+		"neither stream nor $all": {
+			[]readOption{func(o *streams.ReadReq_Options) { o.StreamOption = nil }}, "InvalidArgument",
+		},
+		"backward subscription":               {[]readOption{subscribing, backwards}, "InvalidArgument"},
+		"subscription without checkpoints":    {[]readOption{subscribing, filtered("stream", 32, 0, prefix("s"))}, "InvalidArgument"},
+		"read without checkpoints":            {[]readOption{filtered("stream", 32, 0, prefix("s0"))}, "0 2 4"},
+		"$all has no first and last revision": {[]readOption{compatible, count(1)}, "0"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +169,8 @@ func TestReadLongLedgerBackwards(t *testing.T) {
 	if strings.Join(got, " ") != strings.Join(want, " ") {
 		t.Errorf("$all backwards: got %d events, want %d, newest first", len(got), len(want))
 	}
-	if got, want := n.events(t, ofAll, fromEnd, backwards, filtered("stream", 32, 1, prefix("rare"))), "4000 3000 2000 1000 0"; strings.Join(strings.Fields(got), " ") != want {
+	if got, want := n.events(t, ofAll, fromEnd, backwards,
+		filtered("stream", 32, 1, prefix("rare"))), "4000 3000 2000 1000 0"; strings.Join(strings.Fields(got), " ") != want {
 		t.Errorf("filtered backwards: got %.100q, want %q", got, want)
 	}
 	got = strings.Fields(n.events(t, ofStream("common"), fromEnd, backwards))
@@ -174,7 +183,8 @@ func TestReadEncodesEvent(t *testing.T) {
 	store := storetest.NewMemory(ledgerID).Served()
 	store.SetClock(clocktest.From(time.Unix(1_600_000_000, 123_456_789)))
 	id := eventstore.EventID{0xff, 1, 2, 3, 4, 5, 6, 7, 0x80, 9, 10, 11, 12, 13, 14, 15}
-	done, err := store.Append(t.Context(), "s", eventstore.NoStream(), eventstore.Proposed{ID: id, Type: "T", Data: []byte(`{"a":1}`), Metadata: []byte(`{"b":2}`)})
+	done, err := store.Append(t.Context(), "s", eventstore.NoStream(),
+		eventstore.Proposed{ID: id, Type: "T", Data: []byte(`{"a":1}`), Metadata: []byte(`{"b":2}`)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +208,9 @@ func TestReadEncodesEvent(t *testing.T) {
 		}
 	}
 	messages, err := n.read(t, ofAll, func(o *streams.ReadReq_Options) {
-		o.UuidOption = &streams.ReadReq_Options_UUIDOption{Content: &streams.ReadReq_Options_UUIDOption_Structured{Structured: &shared.Empty{}}}
+		o.UuidOption = &streams.ReadReq_Options_UUIDOption{
+			Content: &streams.ReadReq_Options_UUIDOption_Structured{Structured: &shared.Empty{}},
+		}
 	})
 	if err != nil || len(messages) != 1 {
 		t.Fatalf("got %d messages, %v, want 1", len(messages), err)

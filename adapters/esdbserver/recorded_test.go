@@ -225,7 +225,8 @@ func (r *replay) end(o *openCall, patience time.Duration) string {
 	case how != o.Status && !(how == "INVALID_ARGUMENT" && o.Status == "UNKNOWN"):
 		return fmt.Sprintf("ended %s (%v), want %s", how, o.err, o.Status)
 	case len(want) != len(got):
-		return fmt.Sprintf("%d answers, want %d:\n\t%s\n\t%s", len(got), len(want), clip(strings.Join(got, " ")), clip(strings.Join(want, " ")))
+		return fmt.Sprintf("%d answers, want %d:\n\t%s\n\t%s",
+			len(got), len(want), clip(strings.Join(got, " ")), clip(strings.Join(want, " ")))
 	}
 	for i := range want {
 		if want[i] != got[i] {
@@ -387,7 +388,7 @@ func TestRecordedAnswers(t *testing.T) {
 			end := func(o *openCall) {
 				wait := 10 * time.Second
 				why, listed := known[fmt.Sprint(group, " ", o.N)]
-				if *showRecorded || listed || o.Status == "left" && len(o.Answers) == 0 {
+				if *showRecorded || listed || (o.Status == "left" && len(o.Answers) == 0) {
 					wait = 100 * time.Millisecond
 				}
 				differs := r.end(o, wait)

@@ -53,7 +53,9 @@ type waiting struct {
 	begun, goOn chan struct{}
 }
 
-func (w waiting) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (w waiting) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	w.begun <- struct{}{}
 	<-w.goOn
 	return w.Memory.Append(ctx, stream, expected, events...)
@@ -82,7 +84,7 @@ func TestShutdownWaitsForAppends(t *testing.T) {
 			}
 			close(w.goOn)
 			err = <-stopped
-			if patient != (err == nil) || err != nil && !strings.Contains(err.Error(), "1 appends or deletes were aborted") {
+			if patient != (err == nil) || (err != nil && !strings.Contains(err.Error(), "1 appends or deletes were aborted")) {
 				t.Errorf("shutdown: got %v, want an error only after a timeout", err)
 			}
 			if patient {

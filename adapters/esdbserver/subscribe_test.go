@@ -39,10 +39,16 @@ func TestSubscribe(t *testing.T) {
 		"$all":                            {[]readOption{ofAll}, "0 1 2 x y caught-up", "3 z"},
 		"$all, after a position":          {[]readOption{ofAll, fromPosition(at)}, "y caught-up", "3 z"},
 		"$all, from the end":              {[]readOption{ofAll, fromEnd}, "caught-up", "3 z"},
-		"stream prefix":                   {[]readOption{ofAll, filtered("stream", 32, 1, prefix("o", "n"))}, "x y checkpoint caught-up", "z"},
-		"many checkpoints":                {[]readOption{ofAll, filtered("stream", 1, 2, prefix("o", "n"))}, "checkpoint x checkpoint y checkpoint caught-up", "z"},
-		"no matching events":              {[]readOption{ofAll, filtered("stream", 32, 1, prefix("new"))}, "checkpoint caught-up", "z"},
-		"type expression, from the end":   {[]readOption{ofAll, fromEnd, filtered("type", 32, 1, pattern("^Z$"))}, "checkpoint caught-up", "z"},
+		"stream prefix": {
+			[]readOption{ofAll, filtered("stream", 32, 1, prefix("o", "n"))}, "x y checkpoint caught-up", "z",
+		},
+		"many checkpoints": {
+			[]readOption{ofAll, filtered("stream", 1, 2, prefix("o", "n"))}, "checkpoint x checkpoint y checkpoint caught-up", "z",
+		},
+		"no matching events": {[]readOption{ofAll, filtered("stream", 32, 1, prefix("new"))}, "checkpoint caught-up", "z"},
+		"type expression, from the end": {
+			[]readOption{ofAll, fromEnd, filtered("type", 32, 1, pattern("^Z$"))}, "checkpoint caught-up", "z",
+		},
 	}
 	followers := make(map[string]*subscriber)
 	for name, tt := range tests {
@@ -142,7 +148,7 @@ func TestSubscriptionCheckpoints(t *testing.T) {
 		switch c := m.GetContent().(type) {
 		case *streams.ReadResp_Checkpoint_:
 			checkpoints++
-			if c.Checkpoint.GetCommitPosition() <= last && checkpoints > 1 || c.Checkpoint.GetCommitPosition() < last {
+			if (c.Checkpoint.GetCommitPosition() <= last && checkpoints > 1) || c.Checkpoint.GetCommitPosition() < last {
 				t.Errorf("checkpoint %d after %d", c.Checkpoint.GetCommitPosition(), last)
 			}
 			last = c.Checkpoint.GetCommitPosition()
@@ -195,7 +201,8 @@ func TestSubscriptionHasNoGapsOrDuplicates(t *testing.T) {
 	for w := range writers {
 		go func() {
 			for i := range each {
-				if got, want := outcome(n, fmt.Sprintf("s%d", w), int64(i)-1, event("T", fmt.Sprint(i))), fmt.Sprintf("done: %d", i); got != want {
+				got, want := outcome(n, fmt.Sprintf("s%d", w), int64(i)-1, event("T", fmt.Sprint(i))), fmt.Sprintf("done: %d", i)
+				if got != want {
 					written <- fmt.Errorf("got %q, want %q", got, want)
 					return
 				}
@@ -239,7 +246,8 @@ func inOrder(s *subscriber, want int) string {
 		seen++
 		stream := string(e.GetStreamIdentifier().GetStreamName())
 		if e.GetCommitPosition() <= position || e.GetStreamRevision() != next[stream] {
-			return fmt.Sprintf("got %s@%d at %d, want revision %d beyond position %d", stream, e.GetStreamRevision(), e.GetCommitPosition(), next[stream], position)
+			return fmt.Sprintf("got %s@%d at %d, want revision %d beyond position %d",
+				stream, e.GetStreamRevision(), e.GetCommitPosition(), next[stream], position)
 		}
 		position, next[stream] = e.GetCommitPosition(), next[stream]+1
 	}
@@ -288,7 +296,9 @@ func TestLateSubscriberIsTold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := newSystemStore()
 			var ahead atomic.Int64 // of the server's clock
-			n := start(t, esdbserver.Config{Store: store, Writer: store, Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
+			n := start(t, esdbserver.Config{Store: store, Writer: store, Clock: func() time.Time {
+				return time.Now().Add(time.Duration(ahead.Load()))
+			}})
 			s := n.subscribe(t, what)
 			if got, want := s.words(1), "caught-up"; got != want {
 				t.Fatalf("got %q, want %q", got, want)

@@ -110,30 +110,52 @@ func TestIdentifyAsksHost(t *testing.T) {
 		who    string // empty: refused
 		says   string
 	}{
-		"token":                          {"DELETE", []string{"Authorization", good}, "tf@pve!ci", ""},
-		"token behind a blank":           {"DELETE", []string{"Authorization", strings.Replace(good, "=", " ", 1)}, "tf@pve!ci", ""},
-		"token, escaped":                 {"DELETE", []string{"Authorization", strings.Replace(good, "!", "%21", 1)}, "tf@pve!ci", ""},
-		"token of an address":            {"DELETE", []string{"Authorization", strings.Replace(good, "tf@pve", "alice@example.com@oidc", 1)}, "alice@example.com@oidc!ci", ""},
-		"wrong secret":                   {"DELETE", []string{"Authorization", wrong}, "", "Authentication failed!"},
-		"no such token":                  {"DELETE", []string{"Authorization", strings.Replace(good, "!ci", "!xx", 1)}, "", "Authentication failed!"},
-		"malformed":                      {"DELETE", []string{"Authorization", "PVEAPIToken=garbage"}, "", "Authentication failed!"},
-		"nothing":                        {"DELETE", nil, "", "No ticket"},
-		"another scheme":                 {"DELETE", []string{"Authorization", "Bearer abc"}, "", "No ticket"},
-		"ticket":                         {"DELETE", []string{"Cookie", cookie, "CSRFPreventionToken", csrf}, "tf@pve", ""},
-		"ticket, escaped":                {"DELETE", []string{"Cookie", "a=b; " + written, "CSRFPreventionToken", csrf}, "tf@pve", ""},
-		"ticket in Authorization":        {"DELETE", []string{"Authorization", cookie, "CSRFPreventionToken", csrf}, "tf@pve", ""},
-		"forged: ticket without token":   {"DELETE", []string{"Cookie", cookie}, "", "Permission denied - invalid csrf token"},
-		"forged: with another's token":   {"POST", []string{"Cookie", cookie, "CSRFPreventionToken", "6B03E10A:x"}, "", "Permission denied - invalid csrf token"},
-		"a read needs no token":          {"GET", []string{"Cookie", cookie}, "tf@pve", ""},
-		"bad cookie goes before token":   {"DELETE", []string{"Cookie", "PVEAuthCookie=PVE:tf@pve:00000000::abc", "Authorization", good}, "", "Authentication failed!"},
-		"empty cookie does not":          {"DELETE", []string{"Cookie", "PVEAuthCookie=; x=y", "Authorization", good}, "tf@pve!ci", ""},
-		"two cookies":                    {"DELETE", []string{"Cookie", cookie + "; PVEAuthCookie=PVE:root@pam:00000000::abc", "CSRFPreventionToken", csrf}, "", "several credentials"},
-		"two tokens":                     {"DELETE", []string{"Authorization", good, "Authorization", strings.Replace(good, "tf@pve", "root@pam", 1)}, "", "several credentials"},
-		"another name on a good ticket":  {"GET", []string{"Cookie", strings.Replace(cookie, "tf@pve", "root@pam", 1)}, "", "Authentication failed!"},
-		"the second factor is not given": {"GET", []string{"Cookie", "PVEAuthCookie=PVE:!tfa!tf@pve:6B03E10A::abc"}, "", "Authentication failed!"},
+		"token":                {"DELETE", []string{"Authorization", good}, "tf@pve!ci", ""},
+		"token behind a blank": {"DELETE", []string{"Authorization", strings.Replace(good, "=", " ", 1)}, "tf@pve!ci", ""},
+		"token, escaped":       {"DELETE", []string{"Authorization", strings.Replace(good, "!", "%21", 1)}, "tf@pve!ci", ""},
+		"token of an address": {
+			"DELETE",
+			[]string{"Authorization", strings.Replace(good, "tf@pve", "alice@example.com@oidc", 1)},
+			"alice@example.com@oidc!ci", "",
+		},
+		"wrong secret": {"DELETE", []string{"Authorization", wrong}, "", "Authentication failed!"},
+		"no such token": {
+			"DELETE", []string{"Authorization", strings.Replace(good, "!ci", "!xx", 1)}, "", "Authentication failed!",
+		},
+		"malformed":                    {"DELETE", []string{"Authorization", "PVEAPIToken=garbage"}, "", "Authentication failed!"},
+		"nothing":                      {"DELETE", nil, "", "No ticket"},
+		"another scheme":               {"DELETE", []string{"Authorization", "Bearer abc"}, "", "No ticket"},
+		"ticket":                       {"DELETE", []string{"Cookie", cookie, "CSRFPreventionToken", csrf}, "tf@pve", ""},
+		"ticket, escaped":              {"DELETE", []string{"Cookie", "a=b; " + written, "CSRFPreventionToken", csrf}, "tf@pve", ""},
+		"ticket in Authorization":      {"DELETE", []string{"Authorization", cookie, "CSRFPreventionToken", csrf}, "tf@pve", ""},
+		"forged: ticket without token": {"DELETE", []string{"Cookie", cookie}, "", "Permission denied - invalid csrf token"},
+		"forged: with another's token": {
+			"POST", []string{"Cookie", cookie, "CSRFPreventionToken", "6B03E10A:x"}, "", "Permission denied - invalid csrf token",
+		},
+		"a read needs no token": {"GET", []string{"Cookie", cookie}, "tf@pve", ""},
+		"bad cookie goes before token": {
+			"DELETE", []string{"Cookie", "PVEAuthCookie=PVE:tf@pve:00000000::abc", "Authorization", good}, "", "Authentication failed!",
+		},
+		"empty cookie does not": {"DELETE", []string{"Cookie", "PVEAuthCookie=; x=y", "Authorization", good}, "tf@pve!ci", ""},
+		"two cookies": {
+			"DELETE", []string{
+				"Cookie", cookie + "; PVEAuthCookie=PVE:root@pam:00000000::abc", "CSRFPreventionToken", csrf,
+			}, "", "several credentials",
+		},
+		"two tokens": {
+			"DELETE",
+			[]string{"Authorization", good, "Authorization", strings.Replace(good, "tf@pve", "root@pam", 1)},
+			"", "several credentials",
+		},
+		"another name on a good ticket": {
+			"GET", []string{"Cookie", strings.Replace(cookie, "tf@pve", "root@pam", 1)}, "", "Authentication failed!",
+		},
+		"the second factor is not given": {
+			"GET", []string{"Cookie", "PVEAuthCookie=PVE:!tfa!tf@pve:6B03E10A::abc"}, "", "Authentication failed!",
+		},
 	} {
 		who, err := l.callers.Identify(t.Context(), request(c.method, "/api2/json/nodes/pve1/qemu/911", c.header...))
-		if who.AuthID != c.who || (err == nil) != (c.who != "") || err != nil && !strings.Contains(err.Error(), c.says) {
+		if who.AuthID != c.who || (err == nil) != (c.who != "") || (err != nil && !strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%s: got %+v, %v; want %q %s", name, who, err, c.who, c.says)
 		}
 	}
@@ -199,7 +221,9 @@ func TestTokensCanShareAName(t *testing.T) {
 func TestGatewayTokenIsReplacedForHost(t *testing.T) {
 	l := newLab(t)
 	const own = "bbbbbbbb-2222-4222-8222-222222222222"
-	l.clients = gateway.Clients{{Name: "terraform", AuthID: "tf@pve!ci", Own: &gateway.OwnSecret{SHA256: sha256.Sum256([]byte(own)), Behind: secret}}}
+	l.clients = gateway.Clients{
+		{Name: "terraform", AuthID: "tf@pve!ci", Own: &gateway.OwnSecret{SHA256: sha256.Sum256([]byte(own)), Behind: secret}},
+	}
 	shown := "PVEAPIToken=tf@pve!ci=" + own
 	who, err := l.callers.Identify(t.Context(), request("DELETE", "/", "Authorization", shown))
 	if err != nil || who != (gateway.Caller{Client: "terraform", AuthID: "tf@pve!ci"}) {
@@ -237,22 +261,35 @@ func orderCalls() []orderCall {
 	for _, d := range class.All() {
 		for on, r := range d.Requests {
 			if target, onGuest := guests[on]; onGuest && !d.Benign && len(r.Must) == 0 {
-				path := strings.NewReplacer("{node}", target.Node, "{vmid}", strconv.Itoa(target.Guest.VMID), "{snapshot}", "s1").Replace(r.Path)
+				path := strings.NewReplacer("{node}", target.Node, "{vmid}",
+					strconv.Itoa(target.Guest.VMID), "{snapshot}", "s1").Replace(r.Path)
 				calls = append(calls, orderCall{r.Method, path, "", op.Intent{Target: target}})
 			}
 		}
 	}
 	return append(calls, []orderCall{
-		{"DELETE", "/nodes/pve1/storage/local/content/local:iso/x.iso", "", op.Intent{Target: op.Target{Node: "pve1", Volume: "local:iso/x.iso"}}},
-		{"DELETE", "/nodes/pve1/storage/local/content/" + restore.Archive, "", op.Intent{Target: op.Target{Node: "pve1", Volume: restore.Archive}}},
+		{
+			"DELETE", "/nodes/pve1/storage/local/content/local:iso/x.iso", "",
+			op.Intent{Target: op.Target{Node: "pve1", Volume: "local:iso/x.iso"}},
+		},
+		{
+			"DELETE", "/nodes/pve1/storage/local/content/" + restore.Archive, "",
+			op.Intent{Target: op.Target{Node: "pve1", Volume: restore.Archive}},
+		},
 		{"DELETE", "/nodes/pve1/disks/directory/tank", "", op.Intent{}},
 		{"DELETE", "/nodes/pve1/disks/lvm/tank", "", op.Intent{}},
 		{"DELETE", "/nodes/pve1/disks/lvmthin/tank", "volume-group=pve", op.Intent{}},
 		{"DELETE", "/nodes/pve1/disks/zfs/tank", "", op.Intent{}},
 		{"DELETE", "/nodes/pve1/disks/zfs/tank", "cleanup-config=1", op.Intent{Params: op.Params{CleanupConfig: new(true)}}},
 		{"PUT", "/nodes/pve1/disks/wipedisk", "disk=/dev/sdx", op.Intent{}},
-		{"POST", "/nodes/pve1/qemu", "vmid=911&force=1&storage=local-lvm&archive=" + restore.Archive, op.Intent{Target: vm, Params: restore}},
-		{"POST", "/nodes/pve1/lxc", "vmid=912&force=1&restore=1&storage=local-lvm&ostemplate=" + ctBackup, op.Intent{Target: ct, Params: op.Params{Archive: ctBackup, Storage: "local-lvm"}}},
+		{
+			"POST", "/nodes/pve1/qemu", "vmid=911&force=1&storage=local-lvm&archive=" + restore.Archive,
+			op.Intent{Target: vm, Params: restore},
+		},
+		{
+			"POST", "/nodes/pve1/lxc", "vmid=912&force=1&restore=1&storage=local-lvm&ostemplate=" + ctBackup,
+			op.Intent{Target: ct, Params: op.Params{Archive: ctBackup, Storage: "local-lvm"}},
+		},
 		hostCall("POST", "/nodes/pve1/termproxy", "", op.Target{Node: "pve1"}),
 		hostCall("POST", "/nodes/pve1/vncshell", "", op.Target{Node: "pve1"}),
 		hostCall("POST", "/nodes/pve1/spiceshell", "", op.Target{Node: "pve1"}),
@@ -277,8 +314,10 @@ func TestMayRequiresHostsPrivileges(t *testing.T) {
 		}
 		asked, allowed := call.Call{Method: c.method, Path: c.path, Params: call.Params(query)}, 0
 		for _, granted := range []string{
-			"", "VM.Allocate", "VM.PowerMgmt", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.Backup", "VM.Audit", "Datastore.Allocate", "Datastore.AllocateSpace", "Sys.Modify",
-			"Datastore.AllocateSpace VM.Backup", "Sys.Modify Datastore.Allocate", "Datastore.AllocateSpace VM.Allocate", "VM.Allocate Datastore.AllocateSpace Datastore.Allocate",
+			"", "VM.Allocate", "VM.PowerMgmt", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.Backup",
+			"VM.Audit", "Datastore.Allocate", "Datastore.AllocateSpace", "Sys.Modify",
+			"Datastore.AllocateSpace VM.Backup", "Sys.Modify Datastore.Allocate",
+			"Datastore.AllocateSpace VM.Allocate", "VM.Allocate Datastore.AllocateSpace Datastore.Allocate",
 			"VM.Allocate VM.Backup Datastore.AllocateSpace", "VM.Config.Options", "Sys.PowerMgmt", "VM.Replicate", "Sys.Console",
 		} {
 			if strings.Contains(c.path, "replication") && slices.Contains(strings.Fields(granted), "Datastore.Allocate") {
@@ -361,7 +400,8 @@ func TestMayAcceptsRightsOnPool(t *testing.T) {
 	l.sim.Grant("/pool/ci", "tf@pve!ci", "Destroy", true)
 	l.sim.Grant("/pool/ci", "tf@pve", "Destroy", true)
 	may := func(vmid int) error {
-		return l.callers.May(t.Context(), request("DELETE", "/", "Authorization", good), call.Call{Method: "DELETE", Path: "/nodes/pve1/qemu/" + strconv.Itoa(vmid)},
+		return l.callers.May(t.Context(), request("DELETE", "/", "Authorization", good),
+			call.Call{Method: "DELETE", Path: "/nodes/pve1/qemu/" + strconv.Itoa(vmid)},
 			op.Intent{Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}})
 	}
 	if err := may(911); err != nil {
@@ -379,10 +419,12 @@ func TestOnlyRootMayWipeDisks(t *testing.T) {
 	l.token(t, "root@pam!t1")
 	ticket, csrf := l.login(t, "root@pam", "toor")
 	wipe := call.Call{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk"}
-	if err := l.callers.May(t.Context(), request("PUT", "/", "Cookie", "PVEAuthCookie="+ticket, "CSRFPreventionToken", csrf), wipe, op.Intent{}); err != nil {
+	if err := l.callers.May(t.Context(),
+		request("PUT", "/", "Cookie", "PVEAuthCookie="+ticket, "CSRFPreventionToken", csrf), wipe, op.Intent{}); err != nil {
 		t.Errorf("root@pam: %v", err)
 	}
-	if err := l.callers.May(t.Context(), request("PUT", "/", "Authorization", "PVEAPIToken=root@pam!t1="+secret), wipe, op.Intent{}); err == nil {
+	if err := l.callers.May(t.Context(),
+		request("PUT", "/", "Authorization", "PVEAPIToken=root@pam!t1="+secret), wipe, op.Intent{}); err == nil {
 		t.Error("a token of root@pam may do it, which it may not on the host")
 	}
 }
@@ -392,7 +434,8 @@ func TestMayRejectsUnknownCalls(t *testing.T) {
 	l.sim.Grant("/", "tf@pve", "Administrator", true)
 	l.sim.Grant("/", "tf@pve!ci", "Administrator", true)
 	for _, path := range []string{"/nodes/pve1/execute", "/cluster/backup/x", "/nodes/pve1", "/nodes/pve1/qemu/911/new"} {
-		if err := l.callers.May(t.Context(), request("POST", "/", "Authorization", good), call.Call{Method: "POST", Path: path}, op.Intent{}); err == nil {
+		err := l.callers.May(t.Context(), request("POST", "/", "Authorization", good), call.Call{Method: "POST", Path: path}, op.Intent{})
+		if err == nil {
 			t.Errorf("POST %s is allowed", path)
 		}
 	}

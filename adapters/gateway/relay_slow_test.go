@@ -68,7 +68,9 @@ func TestHungHostLeavesOutcomeUnknown(t *testing.T) {
 					}()
 					return client, nil
 				})
-				r := gateway.NewRelay(gateway.RelayConfig{Host: &url.URL{Scheme: "http", Host: "pve1"}, Transport: transport, Log: slog.New(slog.DiscardHandler)})
+				r := gateway.NewRelay(gateway.RelayConfig{
+					Host: &url.URL{Scheme: "http", Host: "pve1"}, Transport: transport, Log: slog.New(slog.DiscardHandler),
+				})
 				w, began := httptest.NewRecorder(), time.Now()
 				r.ServeHTTP(w, httptest.NewRequest(c.method, "/api2/json/nodes", strings.NewReader(strings.Repeat("x", c.size))))
 				synctest.Wait()

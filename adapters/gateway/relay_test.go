@@ -90,7 +90,8 @@ func (h *rawHost) serve(conn net.Conn) {
 		if h.answer == "" {
 			return
 		}
-		if _, err := io.WriteString(conn, h.answer); err != nil || strings.Contains(h.answer, "Connection: close\r\n") && !strings.Contains(h.answer, "Keep-Alive") {
+		if _, err := io.WriteString(conn, h.answer); err != nil ||
+			(strings.Contains(h.answer, "Connection: close\r\n") && !strings.Contains(h.answer, "Keep-Alive")) {
 			return
 		}
 	}
@@ -187,13 +188,15 @@ const common = "Cache-Control: max-age=0\r\nPragma: no-cache\r\nServer: pve-api-
 // The responses were recorded from real hosts.
 func TestErrorsAreForwardedUnchanged(t *testing.T) {
 	for _, answer := range []string{
-		"HTTP/1.1 500 VM 905 is running - destroy failed\r\n" + common + "Connection: close\r\nContent-Type: application/json;charset=UTF-8\r\nContent-Length: 64\r\n\r\n" +
+		"HTTP/1.1 500 VM 905 is running - destroy failed\r\n" + common +
+			"Connection: close\r\nContent-Type: application/json;charset=UTF-8\r\nContent-Length: 64\r\n\r\n" +
 			`{"data":null,"message":"VM 905 is running - destroy failed\n"}` + "  ",
 		"HTTP/1.1 401 Permission denied - invalid csrf token\r\n" + common + "Connection: close\r\n\r\n",
 		"HTTP/1.1 595 Connection refused\r\n" + common + "Connection: close\r\n\r\n",
 		"HTTP/1.1 596 Connection timed out\r\n" + common + "Connection: close\r\n\r\n",
 		"HTTP/1.1 501 method 'PATCH' not available\r\n" + common + "Connection: close\r\n\r\n",
-		"HTTP/1.1 506 upload 'Content-Type 'text/plain' not implemented\r\n" + common + "Connection: close\r\nContent-Length: 49\r\n\r\nupload 'Content-Type 'text/plain' not implemented",
+		"HTTP/1.1 506 upload 'Content-Type 'text/plain' not implemented\r\n" + common +
+			"Connection: close\r\nContent-Length: 49\r\n\r\nupload 'Content-Type 'text/plain' not implemented",
 	} {
 		c := dial(t, before(t, newRawHost(t, answer).addr))
 		c.send("DELETE /api2/json/nodes/pve1/qemu/905 HTTP/1.1\r\nHost: pve1:8006\r\n\r\n")
@@ -214,7 +217,8 @@ func lines(answer string) []string {
 
 func TestConnectionStaysOpenAfterSuccess(t *testing.T) {
 	// Responses of pvedaemon have both, and the second counts.
-	host := newRawHost(t, "HTTP/1.1 200 OK\r\n"+common+"Connection: close\r\nConnection: Keep-Alive\r\nContent-Length: 13\r\n\r\n{\"data\":null}")
+	host := newRawHost(t, "HTTP/1.1 200 OK\r\n"+common+
+		"Connection: close\r\nConnection: Keep-Alive\r\nContent-Length: 13\r\n\r\n{\"data\":null}")
 	c := dial(t, before(t, host.addr))
 	for range 3 {
 		c.send("GET /api2/json/nodes/pve1/qemu/911/status/current HTTP/1.1\r\nHost: pve1:8006\r\n\r\n")
@@ -232,16 +236,31 @@ func TestRequestsAreForwardedUnchanged(t *testing.T) {
 	for _, r := range []struct{ sent, want string }{
 		{"DELETE /api2/json/nodes/pve1/%71emu/911/?purge=1;skiplock=1 HTTP/1.1\r\nHost: gateway:8006\r\n", ""},
 		{"DELETE /api2/json//nodes/pve1/qemu/911? HTTP/1.1\r\nHost: gateway:8006\r\nAuthorization: PVEAPIToken=root@pam!lab=x\r\n", ""},
-		{"GET /api2/json/nodes/pve1/tasks/UPID:pve1:00000388:00079824:6B299B03:qmcreate:901:root@pam%21lab:/status HTTP/1.1\r\nHost: gateway:8006\r\nAccept-Encoding: gzip, deflate\r\nUser-Agent: Go-http-client/1.1\r\n", ""},
-		{"POST /api2/json/nodes/pve1/qemu/911/config HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\nCookie: a=b; PVEAuthCookie=PVE:x\r\nCsrfpreventiontoken: 6B:x\r\n", ""},
+		{
+			"GET /api2/json/nodes/pve1/tasks/UPID:pve1:00000388:00079824:6B299B03:qmcreate:901:root@pam%21lab:/status HTTP/1.1\r\nHost: gateway:8006\r\nAccept-Encoding: gzip, deflate\r\nUser-Agent: Go-http-client/1.1\r\n",
+			"",
+		},
+		{
+			"POST /api2/json/nodes/pve1/qemu/911/config HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\nCookie: a=b; PVEAuthCookie=PVE:x\r\nCsrfpreventiontoken: 6B:x\r\n",
+			"",
+		},
 		// Each side has its own connection.
 		{"GET / HTTP/1.1\r\nHost: gateway:8006\r\nConnection: keep-alive\r\nKeep-Alive: 5\r\n", "GET / HTTP/1.1\r\nHost: gateway:8006\r\n"},
 		// Only writ gets its web page's cookie.
-		{"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: __Host-writ-3f9c2ab4=secret; writ-3f9c2ab4=secret; PVEAuthCookie=PVE:x\r\n", "GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: PVEAuthCookie=PVE:x\r\n"},
+		{
+			"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: __Host-writ-3f9c2ab4=secret; writ-3f9c2ab4=secret; PVEAuthCookie=PVE:x\r\n",
+			"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: PVEAuthCookie=PVE:x\r\n",
+		},
 		{"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: writ-3f9c2ab4=secret\r\n", "GET / HTTP/1.1\r\nHost: gateway:8006\r\n"},
 		// The host would ignore everything after a #.
-		{"DELETE /api2/json/nodes/pve1/qemu/911#/firewall/rules/0 HTTP/1.1\r\nHost: gateway:8006\r\n", "DELETE /api2/json/nodes/pve1/qemu/911%23/firewall/rules/0 HTTP/1.1\r\nHost: gateway:8006\r\n"},
-		{"POST /api2/json/nodes/pve1/qemu?vmid=911#&force=0 HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\n", "POST /api2/json/nodes/pve1/qemu?vmid=911%23&force=0 HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\n"},
+		{
+			"DELETE /api2/json/nodes/pve1/qemu/911#/firewall/rules/0 HTTP/1.1\r\nHost: gateway:8006\r\n",
+			"DELETE /api2/json/nodes/pve1/qemu/911%23/firewall/rules/0 HTTP/1.1\r\nHost: gateway:8006\r\n",
+		},
+		{
+			"POST /api2/json/nodes/pve1/qemu?vmid=911#&force=0 HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\n",
+			"POST /api2/json/nodes/pve1/qemu?vmid=911%23&force=0 HTTP/1.1\r\nHost: gateway:8006\r\nContent-Length: 0\r\n",
+		},
 	} {
 		host := newRawHost(t, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
 		c := dial(t, before(t, host.addr, func(c *gateway.RelayConfig) { c.Cookies = "writ-" }))
@@ -296,7 +315,8 @@ func TestChunkedRequestsAreRejected(t *testing.T) {
 	c := dial(t, before(t, host.addr))
 	c.send("POST /api2/json/nodes/pve1/qemu/911/status/stop HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n")
 	line, h := c.head()
-	if line != "HTTP/1.1 501 chunked transfer encoding not supported" || h.Get("Connection") != "close" || c.rest() != "chunked transfer encoding not supported" {
+	if line != "HTTP/1.1 501 chunked transfer encoding not supported" || h.Get("Connection") != "close" ||
+		c.rest() != "chunked transfer encoding not supported" {
 		t.Errorf("got %s %v", line, h)
 	}
 	if got := host.requests(); len(got) != 0 {
@@ -353,7 +373,8 @@ func TestUploadsAreStreamed(t *testing.T) {
 
 func TestConsoles(t *testing.T) {
 	host := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Upgrade") != "websocket" || r.Header.Get("Sec-Websocket-Protocol") != "binary" || r.URL.Query().Get("vncticket") != "PVEVNC:x" {
+		if r.Header.Get("Upgrade") != "websocket" || r.Header.Get("Sec-Websocket-Protocol") != "binary" ||
+			r.URL.Query().Get("vncticket") != "PVEVNC:x" {
 			t.Errorf("the host got %v %v", r.URL, r.Header)
 		}
 		conn, buf, err := http.NewResponseController(w).Hijack()
@@ -362,14 +383,16 @@ func TestConsoles(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\nSec-WebSocket-Protocol: binary\r\nSec-WebSocket-Accept: abc\r\n\r\nRFB 003.008\n")
+		_, _ = io.WriteString(conn,
+			"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\nSec-WebSocket-Protocol: binary\r\nSec-WebSocket-Accept: abc\r\n\r\nRFB 003.008\n")
 		_, _ = io.Copy(conn, buf)
 	}))
 	defer host.Close()
 	c := dial(t, before(t, host.Listener.Addr().String()))
 	c.send("GET /api2/json/nodes/pve1/qemu/912/vncwebsocket?port=5900&vncticket=PVEVNC:x HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: binary\r\n\r\n")
 	line, h := c.head()
-	if line != "HTTP/1.1 101 Switching Protocols" || h.Get("Upgrade") != "websocket" || h.Get("Sec-Websocket-Protocol") != "binary" || h.Get("Sec-Websocket-Accept") != "abc" {
+	if line != "HTTP/1.1 101 Switching Protocols" || h.Get("Upgrade") != "websocket" ||
+		h.Get("Sec-Websocket-Protocol") != "binary" || h.Get("Sec-Websocket-Accept") != "abc" {
 		t.Fatalf("%s %v", line, h)
 	}
 	for _, want := range []string{"RFB 003.008", "one", "two"} {
@@ -394,7 +417,10 @@ func TestConsolesEndWithServer(t *testing.T) {
 	defer host.Close()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
-	r := gateway.NewRelay(gateway.RelayConfig{Host: &url.URL{Scheme: "http", Host: host.Listener.Addr().String()}, Transport: gateway.NewTransport(&tls.Config{}, nil), Log: slog.New(slog.DiscardHandler)})
+	r := gateway.NewRelay(gateway.RelayConfig{
+		Host:      &url.URL{Scheme: "http", Host: host.Listener.Addr().String()},
+		Transport: gateway.NewTransport(&tls.Config{}, nil), Log: slog.New(slog.DiscardHandler),
+	})
 	c := dial(t, serveUntil(ctx, t, r))
 	c.send("GET /console HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
 	if line, _ := c.head(); line != "HTTP/1.1 101 Switching Protocols" {
@@ -413,8 +439,12 @@ func TestCompressedResponses(t *testing.T) {
 	z := gzip.NewWriter(&packed)
 	_, _ = io.WriteString(z, text)
 	z.Close()
-	host := newRawHost(t, fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n%s", packed.Len(), packed.String()))
-	conf := gateway.RelayConfig{Host: &url.URL{Scheme: "http", Host: host.addr}, Transport: gateway.NewTransport(&tls.Config{}, nil), Log: slog.New(slog.DiscardHandler)}
+	host := newRawHost(t, fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n%s",
+		packed.Len(), packed.String()))
+	conf := gateway.RelayConfig{
+		Host:      &url.URL{Scheme: "http", Host: host.addr},
+		Transport: gateway.NewTransport(&tls.Config{}, nil), Log: slog.New(slog.DiscardHandler),
+	}
 	r, seen := gateway.NewRelay(conf), gateway.HostAnswer{}
 	c := dial(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.Pass(w, req, func(a gateway.HostAnswer) { seen = a })
@@ -476,7 +506,8 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	host := newRawHost(t, "HTTP/1.1 301 Moved Permanently\r\nLocation: https://pve1:8006/\r\nContent-Length: 0\r\n\r\n")
 	c := dial(t, before(t, host.addr))
 	c.send("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	if line, h := c.head(); line != "HTTP/1.1 301 Moved Permanently" || h.Get("Location") != "https://pve1:8006/" || len(host.requests()) != 1 {
+	line, h := c.head()
+	if line != "HTTP/1.1 301 Moved Permanently" || h.Get("Location") != "https://pve1:8006/" || len(host.requests()) != 1 {
 		t.Errorf("%s %v", line, h)
 	}
 }
@@ -499,7 +530,9 @@ func TestIdleHostConnectionsAreClosedEarly(t *testing.T) {
 			dials++
 			return sv.Dial(ctx, network, addr)
 		})
-		r := gateway.NewRelay(gateway.RelayConfig{Host: &url.URL{Scheme: "http", Host: "pve1:8006"}, Transport: transport, Log: slog.New(slog.DiscardHandler)})
+		r := gateway.NewRelay(gateway.RelayConfig{
+			Host: &url.URL{Scheme: "http", Host: "pve1:8006"}, Transport: transport, Log: slog.New(slog.DiscardHandler),
+		})
 		for _, step := range []struct {
 			idle time.Duration
 			want int
@@ -534,7 +567,10 @@ func TestSlowResponses(t *testing.T) {
 		if err := sim.Node("pve1", pvesim.NodeControl{Daemon: cluster.Hanging}); err != nil {
 			t.Fatal(err)
 		}
-		r := gateway.NewRelay(gateway.RelayConfig{Host: &url.URL{Scheme: "http", Host: "pve1:8006"}, Transport: gateway.NewTransport(&tls.Config{}, sv.Dial), Log: slog.New(slog.DiscardHandler)})
+		r := gateway.NewRelay(gateway.RelayConfig{
+			Host:      &url.URL{Scheme: "http", Host: "pve1:8006"},
+			Transport: gateway.NewTransport(&tls.Config{}, sv.Dial), Log: slog.New(slog.DiscardHandler),
+		})
 		w, req := httptest.NewRecorder(), httptest.NewRequest("GET", "/api2/json/nodes/pve1/qemu", nil)
 		req.Header.Set("Authorization", "PVEAPIToken=root@pam!t1=x")
 		began := time.Now()
@@ -551,7 +587,8 @@ func TestHTTP2IsNotOffered(t *testing.T) {
 	srv.Config = gateway.NewServer(t.Context(), http.NotFoundHandler(), nil, slog.New(slog.DiscardHandler))
 	srv.StartTLS()
 	defer srv.Close()
-	conn, err := tls.Dial("tcp", srv.Listener.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})
+	conn, err := tls.Dial("tcp", srv.Listener.Addr().String(),
+		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2", "http/1.1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,9 @@ func TestUPIDFormat(t *testing.T) {
 	if err != nil || host.Ours() {
 		t.Errorf("a task of the host is taken for ours: %+v, %v", host, err)
 	}
-	for _, bad := range []string{"", "UPID:", strings.ToLower(s), s + " ", strings.TrimSuffix(s, ":"), "UPID:pve1:00000388:000079824:6B299B03:qmstop:1:a@pam:"} {
+	for _, bad := range []string{
+		"", "UPID:", strings.ToLower(s), s + " ", strings.TrimSuffix(s, ":"), "UPID:pve1:00000388:000079824:6B299B03:qmstop:1:a@pam:",
+	} {
 		if u, err := gateway.ParseUPID(bad); err == nil {
 			t.Errorf("%q is taken for %+v", bad, u)
 		}

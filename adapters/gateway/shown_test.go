@@ -19,8 +19,12 @@ func TestGuestsInAnswers(t *testing.T) {
 		},
 		"machines of a node":   {"/nodes/pve1/qemu", `{"data":[{"vmid":100,"name":"web-1"}]}`, "web-1 100 qemu"},
 		"containers of a node": {"/nodes/pve1/lxc", `{"data":[{"vmid":"101","name":"ct","type":"lxc"}]}`, "ct 101 lxc"},
-		"members of a pool":    {"/pools/ci", `{"data":{"members":[{"vmid":100,"type":"qemu","name":"web-1"},{"type":"storage"}]}}`, "web-1 100 qemu"},
-		"a pool among others":  {"/pools", `{"data":[{"poolid":"ci","members":[{"vmid":100,"type":"qemu","name":"web-1"}]}]}`, "web-1 100 qemu"},
+		"members of a pool": {
+			"/pools/ci", `{"data":{"members":[{"vmid":100,"type":"qemu","name":"web-1"},{"type":"storage"}]}}`, "web-1 100 qemu",
+		},
+		"a pool among others": {
+			"/pools", `{"data":[{"poolid":"ci","members":[{"vmid":100,"type":"qemu","name":"web-1"}]}]}`, "web-1 100 qemu",
+		},
 		"a configuration": {
 			"/nodes/pve1/qemu/100/config", `{"data":{"name":"web-1","smbios1":"uuid=AAAAAAAA-7a3b-4d1c-9e2f-0a1b2c3d4e5f,serial=1"}}`,
 			"web-1 (UUID aaaaaaaa-7a3b-4d1c-9e2f-0a1b2c3d4e5f) 100 qemu",

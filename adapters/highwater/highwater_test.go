@@ -20,7 +20,10 @@ func TestSeenReturnsKeptMark(t *testing.T) {
 	}
 	for _, want := range []leader.Mark{
 		{Ledger: "3f9c2ab41d6e4a70"},
-		{Ledger: "3f9c2ab41d6e4a70", Position: 1 << 63, Event: eventstore.EventID{1, 0xab}, At: time.Date(2026, 11, 23, 9, 0, 0, 1, time.UTC)},
+		{
+			Ledger: "3f9c2ab41d6e4a70", Position: 1 << 63, Event: eventstore.EventID{1, 0xab},
+			At: time.Date(2026, 11, 23, 9, 0, 0, 1, time.UTC),
+		},
 	} {
 		if err := f.Keep(t.Context(), want); err != nil {
 			t.Fatal(err)
@@ -36,7 +39,9 @@ func TestSeenReturnsKeptMark(t *testing.T) {
 
 func TestFileFormat(t *testing.T) {
 	f := highwater.At(filepath.Join(t.TempDir(), "mark"))
-	m := leader.Mark{Ledger: "3f9c2ab41d6e4a70", Position: 4711, Event: eventstore.EventID{1, 2, 3}, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
+	m := leader.Mark{
+		Ledger: "3f9c2ab41d6e4a70", Position: 4711, Event: eventstore.EventID{1, 2, 3}, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC),
+	}
 	if err := f.Keep(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}

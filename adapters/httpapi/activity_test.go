@@ -49,7 +49,9 @@ func (m *manyOps) List(_ context.Context, q status.Query) (page status.Page, _ e
 			return page, nil
 		}
 		if examined++; age%2 == 0 {
-			page.Ops = append(page.Ops, status.Op{Began: at.Began(), Cursor: at, OpID: fmt.Sprint("op ", age), Last: op.StateSucceeded, Outcome: status.Done})
+			page.Ops = append(page.Ops, status.Op{
+				Began: at.Began(), Cursor: at, OpID: fmt.Sprint("op ", age), Last: op.StateSucceeded, Outcome: status.Done,
+			})
 		}
 	}
 	return page, nil
@@ -82,14 +84,19 @@ func TestActivityMergesAllLists(t *testing.T) {
 	})
 	for _, age := range []int{25, 12, 12, 2} {
 		data, err := json.Marshal(outside.Destroyed{
-			Header: outside.Header{At: since.Add(-time.Duration(age) * time.Second)}, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100 + age}}, User: "root@pam", UPID: "UPID:1",
+			Header: outside.Header{At: since.Add(-time.Duration(age) * time.Second)}, Target: op.Target{
+				Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100 + age},
+			}, User: "root@pam", UPID: "UPID:1",
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		write(t, s.store, outside.Stream, outside.TypeDestroyed, data)
 	}
-	want := []string{"op 0", "change 1", "op 2", "change 2", "outside 102", "change 10", "change 11", "outside 112", "outside 112", "op 20", "op 22", "outside 125", "op 30", "change 31", "change 32"}
+	want := []string{
+		"op 0", "change 1", "op 2", "change 2", "outside 102", "change 10", "change 11", "outside 112",
+		"outside 112", "op 20", "op 22", "outside 125", "op 30", "change 31", "change 32",
+	}
 	// all reads every page.
 	all := func(query string) (texts []string) {
 		for path := "/v1/activity?" + query; path != ""; {
@@ -118,7 +125,8 @@ func TestActivityMergesAllLists(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]int{
-		"kind=operation": 0, "state=succeeded": 0, "kind=change": 4, "vmid=112": 2, "person=root": 4, "search=QEMU+102": 1, "node=pve2": 0, "outcome=done": 4, "outcome=unknown": 0,
+		"kind=operation": 0, "state=succeeded": 0, "kind=change": 4, "vmid=112": 2, "person=root": 4,
+		"search=QEMU+102": 1, "node=pve2": 0, "outcome=done": 4, "outcome=unknown": 0,
 	} {
 		got := slices.DeleteFunc(all(query), func(text string) bool { return !strings.HasPrefix(text, "outside") })
 		if len(got) != want {

@@ -38,7 +38,8 @@ func TestAuditOverHTTP(t *testing.T) {
 	}
 	began := time.Now()
 	var report audit.Report
-	if code := w.ask("GET", "/v1/audit/report", "", &report); code != 200 || !report.Sound || !report.Complete || report.Counts.Events < 5 || report.Counts.Ops.Succeeded != 1 {
+	if code := w.ask("GET", "/v1/audit/report", "", &report); code != 200 || !report.Sound || !report.Complete ||
+		report.Counts.Events < 5 || report.Counts.Ops.Succeeded != 1 {
 		t.Errorf("report: %d %+v; want a sound ledger with one op", code, report)
 	}
 	if code := w.ask("GET", "/v1/audit", "", &last); code != 200 || last.At.Before(began) || !last.Checked || !last.Sound {
@@ -85,7 +86,8 @@ func TestReadScopeDoesNotAllowExport(t *testing.T) {
 	wantStatus(t, w, 403)
 	w = s.do(call{method: "GET", path: "/v1/audit/report", header: auth})
 	wantStatus(t, w, 200)
-	if secret := base64.StdEncoding.EncodeToString(envelope); strings.Contains(w.Body.String(), secret) || strings.Contains(w.Body.String(), string(nonce)) {
+	secret := base64.StdEncoding.EncodeToString(envelope)
+	if strings.Contains(w.Body.String(), secret) || strings.Contains(w.Body.String(), string(nonce)) {
 		t.Errorf("the report holds the envelope or the whole nonce: %s", w.Body)
 	}
 	for _, path := range []string{"/v1/audit/report", "/v1/audit/export"} {

@@ -42,7 +42,9 @@ func TestTokensAndScopes(t *testing.T) {
 		"asking if applied":          {both, call{method: "GET", path: "/v1/applied/" + string(nonce)}, 401, "unauthorized"},
 		"health needs none":          {both, call{method: "GET", path: "/healthz"}, 200, ""},
 		"readiness needs none":       {both, call{method: "GET", path: "/readyz"}, 200, ""},
-		"any host with tokens":       {both, func() call { c := with(submit, "Bearer "+token); c.host = "writ.example"; return c }(), 202, ""},
+		"any host with tokens": {
+			both, func() call { c := with(submit, "Bearer "+token); c.host = "writ.example"; return c }(), 202, "",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, withToken(c.scopes...))
@@ -199,7 +201,8 @@ func TestSecretsAreNotLogged(t *testing.T) {
 	}
 	log := s.log.String()
 	for what, secret := range map[string]string{
-		"token": token, "nonce": string(nonce), "nonce in capitals": strings.ToUpper(string(nonce)), "envelope": envelope, "envelope's bytes": "secret-envelope",
+		"token": token, "nonce": string(nonce), "nonce in capitals": strings.ToUpper(string(nonce)),
+		"envelope": envelope, "envelope's bytes": "secret-envelope",
 	} {
 		if strings.Contains(log, secret) {
 			t.Errorf("the log holds the %s:\n%s", what, log)

@@ -12,7 +12,9 @@ import (
 )
 
 func TestBackup(t *testing.T) {
-	made := record.BackupMade{Path: "/backups/b1", Ledger: string(ledgerID), Position: 17, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
+	made := record.BackupMade{
+		Path: "/backups/b1", Ledger: string(ledgerID), Position: 17, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC),
+	}
 	for name, c := range map[string]struct {
 		body   string
 		scope  route.Scope

@@ -84,7 +84,8 @@ func TestIdentifiedWithoutTokensRejectsEveryone(t *testing.T) {
 func TestCallersAreRateLimited(t *testing.T) {
 	now := since
 	s := newSite(t, func(c *httpapi.Config) {
-		c.Callers.Tokens = append(tokenWith(route.ScopeRead), route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRead}})
+		c.Callers.Tokens = append(tokenWith(route.ScopeRead),
+			route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRead}})
 		c.Callers.RequestsPerSecond, c.Now = 5, clocktest.Ticking(func() time.Time { return now })
 	})
 	for i := range 10 {
@@ -94,7 +95,8 @@ func TestCallersAreRateLimited(t *testing.T) {
 	}
 	w := s.do(call{method: "GET", path: "/v1/ops", header: map[string]string{"Authorization": "Bearer " + token}})
 	wantStatus(t, w, 429)
-	if p := problemOf(t, w); p.Reason != "rate-limited" || w.Header().Get("Retry-After") != "1" || !strings.Contains(p.Detail, "controller") {
+	p := problemOf(t, w)
+	if p.Reason != "rate-limited" || w.Header().Get("Retry-After") != "1" || !strings.Contains(p.Detail, "controller") {
 		t.Errorf("problem %+v, Retry-After %q; want rate-limited, whom, and 1 second", p, w.Header().Get("Retry-After"))
 	}
 	if got := ask(t, s, "other"); got != 200 {
@@ -173,7 +175,9 @@ func TestClientCertificates(t *testing.T) {
 	name := pkix.Name{CommonName: "controller", Organization: []string{"Lab"}}
 	client := x509.ExtKeyUsageClientAuth
 	s := newSite(t, func(c *httpapi.Config) {
-		c.Callers.Clients = []route.CertificateClient{{Name: "by-cert", Subject: "CN=controller,O=Lab", Scopes: []route.Scope{route.ScopeRead}}}
+		c.Callers.Clients = []route.CertificateClient{
+			{Name: "by-cert", Subject: "CN=controller,O=Lab", Scopes: []route.Scope{route.ScopeRead}},
+		}
 		c.Callers.Tokens = []route.Token{{Name: "by-token", SHA256: op.DigestOf([]byte(token)), Scopes: []route.Scope{route.ScopeVoid}}}
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -198,10 +202,16 @@ func TestClientCertificates(t *testing.T) {
 		token  string
 		status int // 0: no connection at all
 	}{
-		"the certificate of a caller":      {[]tls.Certificate{ours.issue(name, client, later)}, "", 200},
-		"of an unknown caller":             {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller"}, client, later)}, "", 401},
-		"with a similar subject":           {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller,O=Lab"}, client, later)}, "", 401},
-		"with more in its subject":         {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller", Organization: []string{"Lab", "Other"}}, client, later)}, "", 401},
+		"the certificate of a caller": {[]tls.Certificate{ours.issue(name, client, later)}, "", 200},
+		"of an unknown caller":        {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller"}, client, later)}, "", 401},
+		"with a similar subject": {
+			[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller,O=Lab"}, client, later)}, "", 401,
+		},
+		"with more in its subject": {
+			[]tls.Certificate{
+				ours.issue(pkix.Name{CommonName: "controller", Organization: []string{"Lab", "Other"}}, client, later),
+			}, "", 401,
+		},
 		"by another authority":             {[]tls.Certificate{theirs.issue(name, client, later)}, "", 0},
 		"that has expired":                 {[]tls.Certificate{ours.issue(name, client, before)}, "", 0},
 		"a server's":                       {[]tls.Certificate{ours.issue(name, x509.ExtKeyUsageServerAuth, later)}, "", 0},
@@ -212,12 +222,15 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			// Send the certificate even if the server doesn't list its authority.
-			conf := &tls.Config{RootCAs: ours.pool(), MinVersion: tls.VersionTLS12, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-				if len(c.certs) == 0 {
-					return &tls.Certificate{}, nil
-				}
-				return &c.certs[0], nil
-			}}
+			conf := &tls.Config{
+				RootCAs: ours.pool(), MinVersion: tls.VersionTLS12,
+				GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+					if len(c.certs) == 0 {
+						return &tls.Certificate{}, nil
+					}
+					return &c.certs[0], nil
+				},
+			}
 			web := &http.Client{Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}}
 			r, err := http.NewRequestWithContext(t.Context(), "GET", "https://"+l.Addr().String()+"/v1/ops", nil)
 			if err != nil {

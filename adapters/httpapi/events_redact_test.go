@@ -58,7 +58,8 @@ func claim(s *viewtest.Story, envelope []byte) eventstore.Recorded {
 	h.OpID = op.OpID(h.Nonce, h.Attempt, op.Claim{1})
 	return s.Append(&op.Started{
 		Header: h, Claim: op.Claim{1}, Intent: op.Intent{Class: h.Class, Target: h.Target}, Envelope: envelope,
-		PayloadSHA256: op.DigestOf([]byte("payload")), Signers: []op.Signer{{Person: "alice", Key: "SHA256:x"}}, Role: "operator", Facts: op.Facts{Found: true, Name: "web-3"},
+		PayloadSHA256: op.DigestOf([]byte("payload")), Signers: []op.Signer{{Person: "alice", Key: "SHA256:x"}},
+		Role: "operator", Facts: op.Facts{Found: true, Name: "web-3"},
 	})
 }
 
@@ -95,20 +96,36 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 		now   time.Time
 		shown bool
 	}{
-		"started":                                {func(*viewtest.Story) {}, during, false},
-		"launching":                              {func(s *viewtest.Story) { s.Launching() }, during, false},
-		"task running":                           {func(s *viewtest.Story) { s.Launching(); s.Running("u") }, during, false},
-		"failed without an effect":               {func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindRejected, op.EffectNone) }, during, false},
-		"applied":                                {func(s *viewtest.Story) { s.Launching(); s.Running("u"); s.Succeeded() }, during, true},
-		"failed in part":                         {func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindTaskFailed, op.EffectPartial) }, during, true},
-		"failed, effect unknown":                 {func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindTaskFailed, op.EffectUnknown) }, during, true},
-		"failed and voided":                      {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone); s.Voided() }, during, true},
-		"in flight, expired":                     {func(s *viewtest.Story) { s.Launching() }, after, true},
-		"failed without an effect, expired":      {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after, true},
-		"failed, expired by this clock just now": {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, since.Add(valid), false},
-		"failed, a moment before":                {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after.Add(-time.Millisecond), false},
-		"its stream is corrupt":                  {func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, during, false},
-		"its stream is corrupt, expired":         {func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, after, true},
+		"started":      {func(*viewtest.Story) {}, during, false},
+		"launching":    {func(s *viewtest.Story) { s.Launching() }, during, false},
+		"task running": {func(s *viewtest.Story) { s.Launching(); s.Running("u") }, during, false},
+		"failed without an effect": {
+			func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindRejected, op.EffectNone) }, during, false,
+		},
+		"applied": {func(s *viewtest.Story) { s.Launching(); s.Running("u"); s.Succeeded() }, during, true},
+		"failed in part": {
+			func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindTaskFailed, op.EffectPartial) }, during, true,
+		},
+		"failed, effect unknown": {
+			func(s *viewtest.Story) { s.Launching(); s.Failed(op.KindTaskFailed, op.EffectUnknown) }, during, true,
+		},
+		"failed and voided": {
+			func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone); s.Voided() }, during, true,
+		},
+		"in flight, expired":                {func(s *viewtest.Story) { s.Launching() }, after, true},
+		"failed without an effect, expired": {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after, true},
+		"failed, expired by this clock just now": {
+			func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, since.Add(valid), false,
+		},
+		"failed, a moment before": {
+			func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after.Add(-time.Millisecond), false,
+		},
+		"its stream is corrupt": {
+			func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, during, false,
+		},
+		"its stream is corrupt, expired": {
+			func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, after, true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(c.now) })
@@ -134,7 +151,8 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 				t.Fatalf("withheld %q, data %s (%v); want it without its envelope", got.Withheld, got.Data, err)
 			}
 			kept, ok := e.(*op.Started)
-			if !ok || kept.SubmittedBy != "" || kept.Role != "operator" || len(kept.Signers) != 1 || kept.PayloadSHA256 != op.DigestOf([]byte("payload")) {
+			if !ok || kept.SubmittedBy != "" || kept.Role != "operator" || len(kept.Signers) != 1 ||
+				kept.PayloadSHA256 != op.DigestOf([]byte("payload")) {
 				t.Errorf("claim %+v, want all that is not the envelope", kept)
 			}
 			// GET /v1/ops/{nonce} never shows the envelope.
@@ -176,7 +194,8 @@ func TestBatchSignaturesAreAlwaysWithheld(t *testing.T) {
 		t.Fatal(err)
 	}
 	asked.Append(&request.Approved{
-		Header: asked.Header(), Person: "alice", Key: signer.Key().Fingerprint, Signature: sig, Batch: u.Signatures()[0].Batch, HandedInBy: "desk", PolicySerial: 1,
+		Header: asked.Header(), Person: "alice", Key: signer.Key().Fingerprint,
+		Signature: sig, Batch: u.Signatures()[0].Batch, HandedInBy: "desk", PolicySerial: 1,
 	})
 	story := viewtest.NewStory(t, s.store, nonce)
 	claim(story, together[0])
@@ -190,7 +209,9 @@ func TestBatchSignaturesAreAlwaysWithheld(t *testing.T) {
 			withheld = append(withheld, e.Type+" "+e.Withheld)
 		}
 	}
-	if want := []string{"RequestApproved signature", "OpStarted envelope"}; !slices.Equal(withheld, want) || bytes.Contains(body, []byte(secret)) || bytes.Contains(body, []byte(base64.StdEncoding.EncodeToString(together[0]))) {
+	want := []string{"RequestApproved signature", "OpStarted envelope"}
+	if !slices.Equal(withheld, want) || bytes.Contains(body, []byte(secret)) ||
+		bytes.Contains(body, []byte(base64.StdEncoding.EncodeToString(together[0]))) {
 		t.Errorf("withheld %q, want %q:\n%s", withheld, want, body)
 	}
 }
@@ -205,7 +226,8 @@ func TestUnreadableEnvelopeIsWithheld(t *testing.T) {
 	story.Launching()
 	story.Running("u")
 	story.Succeeded()
-	if events, body := s.seen(t); events[0].Withheld != "envelope" || bytes.Contains(body, []byte(base64.StdEncoding.EncodeToString(envelope))) {
+	events, body := s.seen(t)
+	if events[0].Withheld != "envelope" || bytes.Contains(body, []byte(base64.StdEncoding.EncodeToString(envelope))) {
 		t.Errorf("got %s", body)
 	}
 }
@@ -236,7 +258,8 @@ func TestEnvelopeDoesNotLeak(t *testing.T) {
 			write(t, s.store, "gate-i-1", "OpEchoed", []byte(`{"envelope":"`+secret+`"}`))
 		},
 		"a member that is not known": func(t *testing.T, s *site) {
-			write(t, s.store, "gate-i-1", op.TypeRefused, []byte(`{"agent":"lab","instance":"a","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"","envelope":"`+secret+`"}`))
+			write(t, s.store, "gate-i-1", op.TypeRefused,
+				[]byte(`{"agent":"lab","instance":"a","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"","envelope":"`+secret+`"}`))
 		},
 		"a name twice": func(t *testing.T, s *site) {
 			rec := claim(viewtest.NewStory(t, storetest.NewMemory(ledgerID), nonce), envelope)
@@ -320,7 +343,8 @@ func TestAnswerOfNoticeRecipientIsWithheld(t *testing.T) {
 	s := newSite(t)
 	write(t, s.store, "notices-team", notice.TypeGivenUp, []byte(`{"recipient":"team","id":"a","why":"Cannot POST /hooks/s3cret"}`))
 	events, body := s.seen(t)
-	if e := events[0]; e.Withheld != "why" || !bytes.Contains(e.Data, []byte(`"recipient":"team"`)) || bytes.Contains(body, []byte("s3cret")) {
+	e := events[0]
+	if e.Withheld != "why" || !bytes.Contains(e.Data, []byte(`"recipient":"team"`)) || bytes.Contains(body, []byte("s3cret")) {
 		t.Errorf("got %s, want the event without the member why", body)
 	}
 }
@@ -347,8 +371,10 @@ func TestEventsOfAllKindsAreShownAsRecorded(t *testing.T) {
 	s := newSite(t)
 	want := map[string][]byte{}
 	for typ, v := range map[string]any{
-		op.TypeRefused:          op.Refused{Agent: "lab", Instance: "i-1", At: since, Reason: "expired"},
-		op.TypeRefusalsCounted:  op.RefusalsCounted{Agent: "lab", Instance: "i-1", From: since, To: since, ByReason: map[string]int{"expired": 3}},
+		op.TypeRefused: op.Refused{Agent: "lab", Instance: "i-1", At: since, Reason: "expired"},
+		op.TypeRefusalsCounted: op.RefusalsCounted{
+			Agent: "lab", Instance: "i-1", From: since, To: since, ByReason: map[string]int{"expired": 3},
+		},
 		op.TypeContested:        op.Contested{Agent: "lab", Instance: "i-1", At: since, NonceShort: "6f1c9a0e…"},
 		op.TypeUPIDAdopted:      op.UPIDAdopted{UPID: "UPID:x", OpID: "0a"},
 		op.TypeVolumesSeen:      op.VolumesSeen{Node: "pve1"},

@@ -46,7 +46,9 @@ func TestUsableSignatureIsWithheld(t *testing.T) {
 			if bytes.Contains(body, signature) != x.shown {
 				t.Errorf("the signature is shown: %t, want %t", !x.shown, x.shown)
 			}
-			if got := events[1]; (got.Withheld == "signature") == x.shown || x.shown && !bytes.Equal(got.Data, approved.Data) || !bytes.Contains(got.Data, []byte(`"person":"bob"`)) {
+			got := events[1]
+			if (got.Withheld == "signature") == x.shown || (x.shown && !bytes.Equal(got.Data, approved.Data)) ||
+				!bytes.Contains(got.Data, []byte(`"person":"bob"`)) {
 				t.Errorf("got %+v", got)
 			}
 		})

@@ -161,7 +161,8 @@ func TestEventsArePushedImmediately(t *testing.T) {
 		sub := s.listen(l, "")
 		defer sub.conn.Close()
 		first := sub.event()
-		if first.Type != "OpStarted" || first.Stream != nonce.Stream() || first.Revision != 0 || first.RecordedAt.IsZero() || first.ID == "" || first.Withheld != "" {
+		if first.Type != "OpStarted" || first.Stream != nonce.Stream() || first.Revision != 0 ||
+			first.RecordedAt.IsZero() || first.ID == "" || first.Withheld != "" {
 			t.Errorf("event %+v, want the OpStarted whole", first)
 		}
 		if e := sub.caughtUp(); e.id != first.Cursor {
@@ -308,7 +309,8 @@ func TestFilters(t *testing.T) {
 	})
 	s := newSite(t)
 	for query, location := range map[string]string{
-		"?types=OpStartet": "query.types[0]", "?types=OpStarted,": "query.types[1]", "?streams=" + strings.Repeat("a", 300): "query.streams[0]", "?type=OpStarted": "query.type",
+		"?types=OpStartet": "query.types[0]", "?types=OpStarted,": "query.types[1]",
+		"?streams=" + strings.Repeat("a", 300): "query.streams[0]", "?type=OpStarted": "query.type",
 		"?types=" + strings.Repeat("OpStarted,", 40): "query.types",
 	} {
 		w := s.do(get("/v1/events" + query))
@@ -412,7 +414,9 @@ func (r roomy) Subscribe(ctx context.Context, after eventstore.Cursor, filter ev
 			if !yield(n, err) {
 				return
 			}
-			if p, _ := n.At.Position(); n.Kind == eventstore.CaughtUp && !yield(eventstore.Notice{Kind: eventstore.Checkpoint, At: eventstore.After(p + 1000)}, nil) {
+			p, _ := n.At.Position()
+			if n.Kind == eventstore.CaughtUp &&
+				!yield(eventstore.Notice{Kind: eventstore.Checkpoint, At: eventstore.After(p + 1000)}, nil) {
 				return
 			}
 		}
@@ -428,7 +432,7 @@ func TestIssuedCursorsAreAccepted(t *testing.T) {
 		defer sub.conn.Close()
 		sub.next()
 		start := sub.caughtUp()
-		if e := sub.next(); e.comment != "heartbeat" || e.id != "" && e.id != start.id {
+		if e := sub.next(); e.comment != "heartbeat" || (e.id != "" && e.id != start.id) {
 			t.Errorf("got %+v, want a heartbeat without a place behind the newest event", e)
 		}
 		beyond := "3f9c2ab41d6e4a70:memory:" + strconv.Itoa(1000)
@@ -570,8 +574,10 @@ func TestStreamOutlivesTimeoutsOverHTTP2(t *testing.T) {
 
 		// This subscriber reads nothing, and the ledger exceeds the HTTP/2 windows.
 		for i := range 8 {
-			write(t, s.store, "gate-i-1", op.TypeRefused, fmt.Appendf(nil, `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"%d%s",`+
-				`"envelope_sha256":"%064d","intent":{"class":"","target":{"node":""},"params":{}},"policy_serial":0}`, i, strings.Repeat("x", 900<<10), 0))
+			write(t, s.store, "gate-i-1", op.TypeRefused,
+				fmt.Appendf(nil, `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"%d%s",`+
+					`"envelope_sha256":"%064d","intent":{"class":"","target":{"node":""},"params":{}},"policy_serial":0}`,
+					i, strings.Repeat("x", 900<<10), 0))
 		}
 		_ = resp.Body.Close()
 		slow := follow()
@@ -600,8 +606,10 @@ func TestLargeEventPassesSlowConnection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *site, l *pipes) {
-				write(t, s.store, "gate-i-1", op.TypeRefused, fmt.Appendf(nil, `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"%s",`+
-					`"envelope_sha256":"%064d","intent":{"class":"","target":{"node":""},"params":{}},"policy_serial":0}`, strings.Repeat("x", 900<<10), 0))
+				write(t, s.store, "gate-i-1", op.TypeRefused,
+					fmt.Appendf(nil, `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"%s",`+
+						`"envelope_sha256":"%064d","intent":{"class":"","target":{"node":""},"params":{}},"policy_serial":0}`,
+						strings.Repeat("x", 900<<10), 0))
 				sub := s.listen(l, "", "Authorization: Bearer "+token)
 				defer sub.conn.Close()
 				c.meanwhile(s)

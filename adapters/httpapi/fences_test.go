@@ -39,7 +39,8 @@ func TestRecoveryListsProtectedGuests(t *testing.T) {
 	if len(got.Ops) != 0 || len(got.Fenced) != 2 {
 		t.Fatalf("got %+v, want nothing in flight and two guests", got)
 	}
-	if g := got.Fenced[0]; g.Nonce != string(stands.Op.Nonce) || g.LeftToPeople || g.Detail != "until 03:12" || g.Target.Guest.VMID != 105 || g.Name != "web-3" {
+	if g := got.Fenced[0]; g.Nonce != string(stands.Op.Nonce) || g.LeftToPeople || g.Detail != "until 03:12" ||
+		g.Target.Guest.VMID != 105 || g.Name != "web-3" {
 		t.Errorf("got %+v, want the one that writ lifts", g)
 	}
 	if g := got.Fenced[1]; g.Nonce != string(left.Op.Nonce) || !g.LeftToPeople || g.Detail != "qm set 105 --delete protection" {

@@ -17,7 +17,7 @@ func FuzzSubmission(f *testing.F) {
 	f.Add("?wait=%zz&wait=2s", `{"intent":{"class":"x","target":{"node":""}},"envelope":"!"}`)
 	f.Add("?a=b", `{"intent":null,"intent":[1e999]}`)
 	f.Fuzz(func(t *testing.T, query, body string) {
-		if strings.ContainsFunc(query, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '#' }) || query != "" && query[0] != '?' {
+		if strings.ContainsFunc(query, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '#' }) || (query != "" && query[0] != '?') {
 			return // not a valid request line
 		}
 		s := newSite(t)

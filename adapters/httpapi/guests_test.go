@@ -14,7 +14,9 @@ import (
 func TestGuestsAreListed(t *testing.T) {
 	s := newSite(t)
 	ask := call{method: http.MethodGet, path: "/v1/guests"}
-	if got := s.do(ask); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), `{"type":"qemu","vmid":105,"name":"web-3","node":"pve1","state":"running","uptime":60,"tags":["shop"]}`) {
+	if got := s.do(ask); got.Code != http.StatusOK ||
+		!strings.Contains(got.Body.String(),
+			`{"type":"qemu","vmid":105,"name":"web-3","node":"pve1","state":"running","uptime":60,"tags":["shop"]}`) {
 		t.Errorf("got %d %s", got.Code, got.Body)
 	}
 	s.away = errors.New("no route to host")
@@ -30,12 +32,15 @@ func TestGuestDetailsOmitUnknownMembers(t *testing.T) {
 			if vmid != 105 {
 				return nil, nil
 			}
-			return &ops.GuestDetail{Guest: ops.Guest{Type: "lxc", VMID: vmid, State: "stopped", Tags: []string{}}, Disks: 1, Traffic: []ops.GuestTraffic{}}, away
+			return &ops.GuestDetail{
+				Guest: ops.Guest{Type: "lxc", VMID: vmid, State: "stopped", Tags: []string{}}, Disks: 1, Traffic: []ops.GuestTraffic{},
+			}, away
 		}
 	})
 	w := s.do(get("/v1/guests/105"))
 	wantStatus(t, w, 200)
-	if body := w.Body.String(); !strings.Contains(body, `"traffic":[]`) || strings.Contains(body, "size") || strings.Contains(body, "identity") {
+	body := w.Body.String()
+	if !strings.Contains(body, `"traffic":[]`) || strings.Contains(body, "size") || strings.Contains(body, "identity") {
 		t.Errorf("got %s, want no traffic, and neither size nor identity", body)
 	}
 	wantStatus(t, s.do(get("/v1/guests/106")), 404)

@@ -168,10 +168,14 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		StandingOrders: &s.standing, Requests: &s.desk, Audience: "lab/" + string(ledgerID),
 		Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		Settlements: settlement.NewBook(settlement.Config{
-			Store: s.store, Clock: clocktest.Clock{}, Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "i-1"},
+			Store: s.store, Clock: clocktest.Clock{}, Identity: journal.Identity{
+				Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "i-1",
+			},
 			Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		}),
-		Passkeys: requests.PasskeyConfig{Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) }},
+		Passkeys: requests.PasskeyConfig{
+			Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
+		},
 		Releases: hostversion.NewBook(s.store, clocktest.Clock{}),
 		Callers: route.AuthConfig{
 			SignIns:  signin.NewBook(s.store, clocktest.Clock{}, "i-1"),
@@ -181,7 +185,9 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
 			Guests: func(context.Context) ([]ops.Guest, error) {
-				return []ops.Guest{{Type: "qemu", VMID: 105, Name: "web-3", Node: "pve1", State: "running", Uptime: 60, Tags: []string{"shop"}}}, s.away
+				return []ops.Guest{
+					{Type: "qemu", VMID: 105, Name: "web-3", Node: "pve1", State: "running", Uptime: 60, Tags: []string{"shop"}},
+				}, s.away
 			},
 			DescribeGuest: func(context.Context, int) (*ops.GuestDetail, error) {
 				t.Error("a guest was asked for")

@@ -71,7 +71,8 @@ var asked = func() map[op.Class]string {
 				params = append(params, fmt.Sprintf("%q:%q", p.Name, values[p.Name]))
 			}
 		}
-		bodies[c] = fmt.Sprintf(`{"intent":{"class":%q,"target":{"node":"pve1","guest":{"type":"qemu","vmid":105}},"params":{%s}}}`, c, strings.Join(params, ","))
+		bodies[c] = fmt.Sprintf(`{"intent":{"class":%q,"target":{"node":"pve1","guest":{"type":"qemu","vmid":105}},"params":{%s}}}`,
+			c, strings.Join(params, ","))
 	}
 	return bodies
 }()
@@ -85,15 +86,18 @@ func TestKeylessOpEndToEnd(t *testing.T) {
 			close(w.host.Hold)
 			seen := w.follow("?streams=op-")
 			var a ops.Answer
-			if code := w.ask("POST", "/v1/ops?wait=1m", body, &a); code != 200 || a.Outcome != "succeeded" || !strings.HasPrefix(a.Nonce, strings.TrimSuffix(a.NonceShort, "…")) {
+			if code := w.ask("POST", "/v1/ops?wait=1m", body, &a); code != 200 || a.Outcome != "succeeded" ||
+				!strings.HasPrefix(a.Nonce, strings.TrimSuffix(a.NonceShort, "…")) {
 				t.Fatalf("submit: %d %+v, want it succeeded, and its nonce", code, a)
 			}
 			var o ops.Op
-			if code := w.ask("GET", "/v1/ops/"+a.Nonce, "", &o); code != 200 || !o.Keyless || o.Applied || o.State != "succeeded" || o.Class != string(class) || len(o.Events) != 4 {
+			if code := w.ask("GET", "/v1/ops/"+a.Nonce, "", &o); code != 200 || !o.Keyless || o.Applied ||
+				o.State != "succeeded" || o.Class != string(class) || len(o.Events) != 4 {
 				t.Errorf("op: %d %+v, want it keyless, succeeded with four events, and not applied", code, o)
 			}
 			var started op.Started
-			if err := op.Unmarshal(o.Events[0].Data, &started); err != nil || !started.Keyless || started.SubmittedBy != "controller" || len(started.Signers) != 0 || !started.Facts.Found {
+			err := op.Unmarshal(o.Events[0].Data, &started)
+			if err != nil || !started.Keyless || started.SubmittedBy != "controller" || len(started.Signers) != 0 || !started.Facts.Found {
 				t.Errorf("the claim is %+v (%v), want it keyless, by controller, unsigned, with the gate's facts", started, err)
 			}
 			var applied ops.Applied
@@ -156,7 +160,8 @@ func (w *whole) listed(nonce string) {
 func (w *whole) auditSound(ops uint64) {
 	w.t.Helper()
 	var r audit.Report
-	if code := w.ask("GET", "/v1/audit/report", "", &r); code != 200 || !r.Sound || r.Counts.Ops.Succeeded != ops || r.Counts.Claims != ops || r.Counts.LaunchDecisions != ops {
+	code := w.ask("GET", "/v1/audit/report", "", &r)
+	if code != 200 || !r.Sound || r.Counts.Ops.Succeeded != ops || r.Counts.Claims != ops || r.Counts.LaunchDecisions != ops {
 		w.t.Errorf("audit: %d sound %t, %+v, %+v; want %d ops, all decided again", code, r.Sound, r.Counts, r.Findings, ops)
 	}
 }
@@ -255,26 +260,60 @@ func TestKeylessOpRefusals(t *testing.T) {
 		reason string
 		says   string
 	}{
-		"no section benign":                 {func(p *gate.PolicyDocument) { p.Benign = nil }, start, 403, "not-permitted", `no rule under benign allows "controller" to call guest-start`},
-		"no rule for the caller":            {func(p *gate.PolicyDocument) { p.Benign[0].Callers = []string{"terraform"} }, start, 403, "not-permitted", `no rule under benign allows "controller" to call guest-start`},
-		"no rule for the class":             {func(p *gate.PolicyDocument) { p.Benign[0].Classes = []op.Class{op.BackupCreate} }, start, 403, "not-permitted", "no rule under benign allows"},
-		"no rule for the target":            {nil, replace(op.GuestStart, "105", "205"), 403, "not-permitted", "vmid 205 is not in [100-199]"},
-		"a rule for another name":           {func(p *gate.PolicyDocument) { p.Benign[0].Only.Names = []string{"test-*"} }, start, 403, "not-permitted", `only.names: its name "ci" matches none`},
+		"no section benign": {
+			func(p *gate.PolicyDocument) { p.Benign = nil }, start, 403, "not-permitted",
+			`no rule under benign allows "controller" to call guest-start`,
+		},
+		"no rule for the caller": {
+			func(p *gate.PolicyDocument) { p.Benign[0].Callers = []string{"terraform"} }, start,
+			403, "not-permitted", `no rule under benign allows "controller" to call guest-start`,
+		},
+		"no rule for the class": {
+			func(p *gate.PolicyDocument) { p.Benign[0].Classes = []op.Class{op.BackupCreate} },
+			start, 403, "not-permitted", "no rule under benign allows",
+		},
+		"no rule for the target": {
+			nil, replace(op.GuestStart, "105", "205"), 403, "not-permitted", "vmid 205 is not in [100-199]",
+		},
+		"a rule for another name": {
+			func(p *gate.PolicyDocument) { p.Benign[0].Only.Names = []string{"test-*"} },
+			start, 403, "not-permitted", `only.names: its name "ci" matches none`,
+		},
 		"a class that takes something away": {nil, strings.Replace(start, "guest-start", "guest-stop", 1), 403, "unsigned", ""},
 		"an unknown class":                  {nil, strings.Replace(start, "guest-start", "guest-paint", 1), 403, "unknown-class", ""},
-		"with an envelope":                  {nil, strings.Replace(start, `{"intent"`, `{"envelope":"e30=","intent"`, 1), 403, "not-permitted", "submit it without an envelope"},
-		"a backup without a storage":        {nil, replace(op.BackupCreate, `"storage":"backups"`, ""), 422, "malformed", "params.storage"},
-		"a snapshot without a name":         {nil, replace(op.SnapshotCreate, `"snapshot":"before"`, ""), 422, "malformed", "params.snapshot"},
-		"a backup of another mode":          {nil, withParams(op.BackupCreate, `{"storage":"backups","mode":"stop"}`), 422, "bad-request", "body.intent.params.mode"},
-		"a backup that removes earlier":     {nil, withParams(op.BackupCreate, `{"storage":"backups","remove":true}`), 422, "bad-request", "body.intent.params.remove"},
-		"a snapshot with the memory":        {nil, withParams(op.SnapshotCreate, `{"snapshot":"before","vmstate":true}`), 422, "bad-request", "body.intent.params.vmstate"},
-		"a start with force":                {nil, withParams(op.GuestStart, `{"force":true}`), 422, "malformed", "params.force"},
-		"a start with a timeout":            {nil, withParams(op.GuestStart, `{"timeout":5}`), 422, "malformed", "params.timeout"},
-		"a backup with purge":               {nil, withParams(op.BackupCreate, `{"storage":"backups","purge":true}`), 422, "malformed", "params.purge"},
-		"a backup over an archive":          {nil, withParams(op.BackupCreate, `{"storage":"backups","archive":"backups:backup/x.tar"}`), 422, "malformed", "params.archive"},
-		"a storage that leads elsewhere":    {nil, withParams(op.BackupCreate, `{"storage":"../x"}`), 422, "malformed", "params.storage"},
-		"on no guest":                       {nil, `{"intent":{"class":"guest-start","target":{"node":"pve1"}}}`, 422, "malformed", "target.guest"},
-		"on a volume":                       {nil, `{"intent":{"class":"backup-create","target":{"node":"pve1","volume":"tank:x"},"params":{"storage":"backups"}}}`, 422, "malformed", "target."},
+		"with an envelope": {
+			nil, strings.Replace(start, `{"intent"`, `{"envelope":"e30=","intent"`, 1),
+			403, "not-permitted", "submit it without an envelope",
+		},
+		"a backup without a storage": {nil, replace(op.BackupCreate, `"storage":"backups"`, ""), 422, "malformed", "params.storage"},
+		"a snapshot without a name": {
+			nil, replace(op.SnapshotCreate, `"snapshot":"before"`, ""), 422, "malformed", "params.snapshot",
+		},
+		"a backup of another mode": {
+			nil, withParams(op.BackupCreate, `{"storage":"backups","mode":"stop"}`), 422, "bad-request", "body.intent.params.mode",
+		},
+		"a backup that removes earlier": {
+			nil, withParams(op.BackupCreate, `{"storage":"backups","remove":true}`), 422, "bad-request", "body.intent.params.remove",
+		},
+		"a snapshot with the memory": {
+			nil, withParams(op.SnapshotCreate, `{"snapshot":"before","vmstate":true}`), 422, "bad-request", "body.intent.params.vmstate",
+		},
+		"a start with force":     {nil, withParams(op.GuestStart, `{"force":true}`), 422, "malformed", "params.force"},
+		"a start with a timeout": {nil, withParams(op.GuestStart, `{"timeout":5}`), 422, "malformed", "params.timeout"},
+		"a backup with purge": {
+			nil, withParams(op.BackupCreate, `{"storage":"backups","purge":true}`), 422, "malformed", "params.purge",
+		},
+		"a backup over an archive": {
+			nil, withParams(op.BackupCreate, `{"storage":"backups","archive":"backups:backup/x.tar"}`), 422, "malformed", "params.archive",
+		},
+		"a storage that leads elsewhere": {nil, withParams(op.BackupCreate, `{"storage":"../x"}`), 422, "malformed", "params.storage"},
+		"on no guest": {
+			nil, `{"intent":{"class":"guest-start","target":{"node":"pve1"}}}`, 422, "malformed", "target.guest",
+		},
+		"on a volume": {
+			nil, `{"intent":{"class":"backup-create","target":{"node":"pve1","volume":"tank:x"},"params":{"storage":"backups"}}}`,
+			422, "malformed", "target.",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -313,17 +352,32 @@ func TestKeylessOpFailures(t *testing.T) {
 		effect string
 		says   string
 	}{
-		"a start of a running guest":  {op.GuestStart, func(g *op.Observed) { g.Status = "running" }, 412, "precondition", "none", "the guest is running"},
-		"a start of a template":       {op.GuestStart, func(g *op.Observed) { g.Template = true }, 412, "precondition", "none", "it can't be started"},
-		"a start under HA":            {op.GuestStart, func(g *op.Observed) { g.HAManaged = true }, 412, "precondition", "none", "take it out of HA first"},
-		"a start of a locked guest":   {op.GuestStart, locked, 412, "precondition", "none", "locked (backup)"},
-		"a snapshot of a locked one":  {op.SnapshotCreate, locked, 412, "precondition", "none", "locked (backup)"},
-		"a backup of a locked one":    {op.BackupCreate, locked, 412, "precondition", "none", "locked (backup)"},
-		"a snapshot that is there":    {op.SnapshotCreate, func(g *op.Observed) { g.Snapshot = &op.SnapshotSeen{Name: "before", Time: 1} }, 412, "precondition", "none", "choose another name"},
-		"another guest with the VMID": {op.BackupCreate, func(g *op.Observed) { g.Type = op.LXC }, 412, "precondition", "none", "lxc guest 105"},
-		"without quorum":              {op.BackupCreate, func(g *op.Observed) { g.Quorate = false }, 503, "interrupted", "none", "not quorate"},
-		"a node that is down":         {op.SnapshotCreate, func(g *op.Observed) { g.NodeOnline = false }, 503, "interrupted", "none", "not online"},
-		"a task that fails at once":   {op.SnapshotCreate, nil, 424, "task-failed", "none", "locked"},
+		"a start of a running guest": {
+			op.GuestStart, func(g *op.Observed) { g.Status = "running" }, 412, "precondition", "none", "the guest is running",
+		},
+		"a start of a template": {
+			op.GuestStart, func(g *op.Observed) { g.Template = true }, 412, "precondition", "none", "it can't be started",
+		},
+		"a start under HA": {
+			op.GuestStart, func(g *op.Observed) { g.HAManaged = true }, 412, "precondition", "none", "take it out of HA first",
+		},
+		"a start of a locked guest":  {op.GuestStart, locked, 412, "precondition", "none", "locked (backup)"},
+		"a snapshot of a locked one": {op.SnapshotCreate, locked, 412, "precondition", "none", "locked (backup)"},
+		"a backup of a locked one":   {op.BackupCreate, locked, 412, "precondition", "none", "locked (backup)"},
+		"a snapshot that is there": {
+			op.SnapshotCreate, func(g *op.Observed) { g.Snapshot = &op.SnapshotSeen{Name: "before", Time: 1} },
+			412, "precondition", "none", "choose another name",
+		},
+		"another guest with the VMID": {
+			op.BackupCreate, func(g *op.Observed) { g.Type = op.LXC }, 412, "precondition", "none", "lxc guest 105",
+		},
+		"without quorum": {
+			op.BackupCreate, func(g *op.Observed) { g.Quorate = false }, 503, "interrupted", "none", "not quorate",
+		},
+		"a node that is down": {
+			op.SnapshotCreate, func(g *op.Observed) { g.NodeOnline = false }, 503, "interrupted", "none", "not online",
+		},
+		"a task that fails at once": {op.SnapshotCreate, nil, 424, "task-failed", "none", "locked"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -335,7 +389,8 @@ func TestKeylessOpFailures(t *testing.T) {
 				w.host.Exit = "VM is locked (backup)"
 			}
 			var p route.Problem
-			if code := w.ask("POST", "/v1/ops?wait=1m", asked[tt.class], &p); code != tt.status || p.Reason != tt.reason || p.Effect != tt.effect || !strings.Contains(p.Detail, tt.says) {
+			if code := w.ask("POST", "/v1/ops?wait=1m", asked[tt.class], &p); code != tt.status || p.Reason != tt.reason ||
+				p.Effect != tt.effect || !strings.Contains(p.Detail, tt.says) {
 				t.Fatalf("%d %+v, want %d %s, effect %s, that says %q", code, p, tt.status, tt.reason, tt.effect, tt.says)
 			}
 			var o ops.Op

@@ -33,7 +33,8 @@ func TestOpenAPISecurityMatchesService(t *testing.T) {
 	hangUp() // authorized calls need no response
 	refusal := func(method, path, token string, scopes ...route.Scope) string {
 		t.Helper()
-		if err := s.api.SetTokens([]route.Token{{Name: "controller", SHA256: op.DigestOf([]byte("its token")), Scopes: scopes}}); err != nil {
+		err := s.api.SetTokens([]route.Token{{Name: "controller", SHA256: op.DigestOf([]byte("its token")), Scopes: scopes}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		r := httptest.NewRequestWithContext(gone, strings.ToUpper(method), strings.ReplaceAll(path, "{nonce}", string(nonce)), nil)
@@ -59,7 +60,8 @@ func TestOpenAPISecurityMatchesService(t *testing.T) {
 			open := slices.ContainsFunc(o.Security, func(way map[string][]string) bool { return len(way) == 0 })
 			// Signing in takes a link instead of a token.
 			signsIn := method == "post" && path == "/v1/session"
-			if got := refusal(method, path, "", route.ScopeRead); (got == "unauthorized") == open && !signsIn || open != (len(o.Scopes) == 0) {
+			if got := refusal(method, path, "", route.ScopeRead); ((got == "unauthorized") == open && !signsIn) ||
+				open != (len(o.Scopes) == 0) {
 				t.Errorf("%s %s: without a token %q; the document says %v, scopes %v", method, path, got, o.Security, o.Scopes)
 			}
 			if open {

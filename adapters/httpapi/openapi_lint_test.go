@@ -48,15 +48,17 @@ func TestLintersAcceptTheDocument(t *testing.T) {
 			t.Errorf("%s: %s", where, what)
 		}
 	}
-	wrong(doc.Info.Title == "" || doc.Info.Version == "" || doc.Info.License.Name == "" || doc.Info.Contact.URL == "", "info", "it lacks title, version, license or contact")
+	wrong(doc.Info.Title == "" || doc.Info.Version == "" || doc.Info.License.Name == "" ||
+		doc.Info.Contact.URL == "", "info", "it lacks title, version, license or contact")
 	var tags []string
 	for _, tag := range doc.Tags {
-		wrong(tag.Name == "" || tag.Description == "" || slices.Contains(tags, tag.Name), "tags", "one has no name or description, or is there twice")
+		wrong(tag.Name == "" || tag.Description == "" || slices.Contains(tags, tag.Name),
+			"tags", "one has no name or description, or is there twice")
 		tags = append(tags, tag.Name)
 	}
 	wrong(len(doc.Servers) == 0, "servers", "there is none")
 	for _, s := range doc.Servers {
-		wrong(s.URL == "" || s.URL != "/" && strings.HasSuffix(s.URL, "/"), "servers", "an address must be there, and not end in /")
+		wrong(s.URL == "" || (s.URL != "/" && strings.HasSuffix(s.URL, "/")), "servers", "an address must be there, and not end in /")
 	}
 	for _, m := range refForm.FindAllSubmatch(text, -1) {
 		wrong(doc.Components.Schemas[string(m[1])] == nil, "components", "there is no schema "+string(m[1]))

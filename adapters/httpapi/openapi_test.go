@@ -82,7 +82,7 @@ func conformance(doc *huma.OpenAPI, method, path string, status int, contentType
 	}
 	kind, _, text := strings.Cut(contentType, ";") // JSON comes without parameters
 	media := resp.Content[kind]
-	if media == nil || text && !strings.HasPrefix(kind, "text/") {
+	if media == nil || (text && !strings.HasPrefix(kind, "text/")) {
 		return []string{fmt.Sprintf("the content type %q is not announced", contentType)}
 	}
 	switch {
@@ -116,7 +116,7 @@ func conformingBody(doc *huma.OpenAPI, media *huma.MediaType, body []byte) []str
 
 func operation(doc *huma.OpenAPI, method, path string) *huma.Operation {
 	for template, item := range doc.Paths {
-		if !matches(template, path) || template != path && doc.Paths[path] != nil { // counts in /v1/ops/counts is not a nonce
+		if !matches(template, path) || (template != path && doc.Paths[path] != nil) { // counts in /v1/ops/counts is not a nonce
 			continue
 		}
 		switch method {

@@ -35,7 +35,8 @@ func TestGetOpReturnsEventsWithoutEnvelope(t *testing.T) {
 	w := s.do(get("/v1/ops/" + string(nonce)))
 	wantStatus(t, w, 200)
 	o := decode[ops.Op](t, w)
-	if o.State != "task-running" || o.Attempt != 1 || o.Applied || o.Spent || o.OpID == "" || !strings.HasPrefix(o.UPID, "UPID:pve1:") || o.NonceShort != "6f1c9a0e…" {
+	if o.State != "task-running" || o.Attempt != 1 || o.Applied || o.Spent || o.OpID == "" ||
+		!strings.HasPrefix(o.UPID, "UPID:pve1:") || o.NonceShort != "6f1c9a0e…" {
 		t.Errorf("op %+v, want one in state task-running with its op id and UPID", o)
 	}
 	var types []string
@@ -76,14 +77,27 @@ func TestGetOpReportsState(t *testing.T) {
 		state, effect           string
 		applied, spent, corrupt bool
 	}{
-		"started":               {func(s *viewtest.Story) { s.Started() }, "started", "", false, false, false},
-		"succeeded":             {func(s *viewtest.Story) { s.Started(); s.Launching(); s.Running("u"); s.Succeeded() }, "succeeded", "", true, true, false},
-		"failed without":        {func(s *viewtest.Story) { s.Started(); s.Failed(op.KindInterrupted, op.EffectNone) }, "failed", "none", false, false, false},
-		"failed with an effect": {func(s *viewtest.Story) { s.Started(); s.Launching(); s.Failed(op.KindTaskFailed, op.EffectPartial) }, "failed", "partial", false, true, false},
-		"voided":                {func(s *viewtest.Story) { s.Voided() }, "voided", "", false, true, false},
-		"an unknown event":      {func(s *viewtest.Story) { s.Started(); s.Write("OpTeleported", []byte(`{"secret":1}`)) }, "started", "", false, false, true},
-		"not JSON":              {func(s *viewtest.Story) { s.Started(); s.Write(op.TypeLaunching, []byte("\x00\xff")) }, "started", "", false, false, true},
-		"an illegal transition": {func(s *viewtest.Story) { s.Started(); s.Write(op.TypeSucceeded, succeeded(s)) }, "started", "", false, false, true},
+		"started": {func(s *viewtest.Story) { s.Started() }, "started", "", false, false, false},
+		"succeeded": {
+			func(s *viewtest.Story) { s.Started(); s.Launching(); s.Running("u"); s.Succeeded() }, "succeeded", "", true, true, false,
+		},
+		"failed without": {
+			func(s *viewtest.Story) { s.Started(); s.Failed(op.KindInterrupted, op.EffectNone) }, "failed", "none", false, false, false,
+		},
+		"failed with an effect": {
+			func(s *viewtest.Story) { s.Started(); s.Launching(); s.Failed(op.KindTaskFailed, op.EffectPartial) },
+			"failed", "partial", false, true, false,
+		},
+		"voided": {func(s *viewtest.Story) { s.Voided() }, "voided", "", false, true, false},
+		"an unknown event": {
+			func(s *viewtest.Story) { s.Started(); s.Write("OpTeleported", []byte(`{"secret":1}`)) }, "started", "", false, false, true,
+		},
+		"not JSON": {
+			func(s *viewtest.Story) { s.Started(); s.Write(op.TypeLaunching, []byte("\x00\xff")) }, "started", "", false, false, true,
+		},
+		"an illegal transition": {
+			func(s *viewtest.Story) { s.Started(); s.Write(op.TypeSucceeded, succeeded(s)) }, "started", "", false, false, true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -91,8 +105,10 @@ func TestGetOpReportsState(t *testing.T) {
 			w := s.do(get("/v1/ops/" + string(nonce)))
 			wantStatus(t, w, 200)
 			o := decode[ops.Op](t, w)
-			if o.State != c.state || o.Effect != c.effect || o.Applied != c.applied || o.Spent != c.spent || (o.Corrupt != "") != c.corrupt {
-				t.Errorf("op %+v, want state %q, effect %q, applied %t, spent %t, corrupt %t", o, c.state, c.effect, c.applied, c.spent, c.corrupt)
+			if o.State != c.state || o.Effect != c.effect || o.Applied != c.applied || o.Spent != c.spent ||
+				(o.Corrupt != "") != c.corrupt {
+				t.Errorf("op %+v, want state %q, effect %q, applied %t, spent %t, corrupt %t",
+					o, c.state, c.effect, c.applied, c.spent, c.corrupt)
 			}
 			if strings.Contains(w.Body.String(), "secret") {
 				t.Errorf("an unreadable event is shown: %s", w.Body)
@@ -139,14 +155,16 @@ func TestUnknownNonce(t *testing.T) {
 func TestInvalidNoncesAreRejected(t *testing.T) {
 	for name, n := range map[string]string{
 		"short": "6f1c9a0e", "capitals": strings.ToUpper(string(nonce)), "odd": string(nonce) + "a", "not hex": strings.Repeat("g", 32),
-		"too long": strings.Repeat("ab", 65), "a stream": "op-" + string(nonce), "a space": "%20" + string(nonce), "enormous": strings.Repeat("a", 8000),
+		"too long": strings.Repeat("ab", 65), "a stream": "op-" + string(nonce),
+		"a space": "%20" + string(nonce), "enormous": strings.Repeat("a", 8000),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			for _, path := range []string{"/v1/ops/", "/v1/applied/"} {
 				w := s.do(get(path + n))
 				wantStatus(t, w, 422)
-				if p := problemOf(t, w); len(p.Errors) == 0 || p.Errors[0].Location != "path.nonce" || strings.Contains(w.Body.String(), string(nonce)) {
+				p := problemOf(t, w)
+				if len(p.Errors) == 0 || p.Errors[0].Location != "path.nonce" || strings.Contains(w.Body.String(), string(nonce)) {
 					t.Errorf("problem %s, want it to name path.nonce and not to hold what was given", w.Body)
 				}
 			}
@@ -182,7 +200,8 @@ func TestGetOpShowsOnlyNewestEvents(t *testing.T) {
 	wantStatus(t, w, 200)
 	o := decode[ops.Op](t, w)
 	if len(o.Events) != 500 || o.Omitted != 2 || o.Events[0].Revision != 2 || o.Attempt != 251 {
-		t.Errorf("%d events from revision %d, %d omitted, attempt %d; want 500 from 2, 2 omitted, attempt 251", len(o.Events), o.Events[0].Revision, o.Omitted, o.Attempt)
+		t.Errorf("%d events from revision %d, %d omitted, attempt %d; want 500 from 2, 2 omitted, attempt 251",
+			len(o.Events), o.Events[0].Revision, o.Omitted, o.Attempt)
 	}
 }
 
@@ -213,7 +232,8 @@ func TestReadiness(t *testing.T) {
 	now = now.Add(time.Second)
 	w = s.do(get("/readyz"))
 	wantStatus(t, w, 503)
-	if r := decode[httpapi.Readiness](t, w); r.Ready || r.Checks["policy"] != "failing" || r.Checks["views"] != "ok" || r.Checks["disk"] != "failing: "+broken.Error() {
+	if r := decode[httpapi.Readiness](t, w); r.Ready || r.Checks["policy"] != "failing" || r.Checks["views"] != "ok" ||
+		r.Checks["disk"] != "failing: "+broken.Error() {
 		t.Errorf("readiness %s, want policy and disk failing, and the reason for the disk alone", w.Body)
 	}
 
@@ -233,7 +253,9 @@ func TestReadiness(t *testing.T) {
 
 func TestHEADOmitsBody(t *testing.T) {
 	s := newSite(t)
-	for path, want := range map[string]int{"/healthz": 200, "/v1/ops": 200, "/openapi.json": 200, "/v1/ops/" + string(nonce): 404, "/nothing": 404} {
+	for path, want := range map[string]int{
+		"/healthz": 200, "/v1/ops": 200, "/openapi.json": 200, "/v1/ops/" + string(nonce): 404, "/nothing": 404,
+	} {
 		if w := s.do(call{method: "HEAD", path: path}); w.Code != want {
 			t.Errorf("HEAD %s: %d, want %d", path, w.Code, want)
 		}
@@ -245,7 +267,8 @@ func TestNewRejectsMissingDependencies(t *testing.T) {
 	for name, drop := range map[string]func(*httpapi.Config){
 		"engine": func(c *httpapi.Config) { c.Engine = nil }, "ledger": func(c *httpapi.Config) { c.Ledger = nil },
 		"queue": func(c *httpapi.Config) { c.Queue = nil }, "lag": func(c *httpapi.Config) { c.QueueLag = nil },
-		"log": func(c *httpapi.Config) { c.Log = nil }, "clock": func(c *httpapi.Config) { c.Now = nil }, "store name": func(c *httpapi.Config) { c.StoreName = "" },
+		"log": func(c *httpapi.Config) { c.Log = nil }, "clock": func(c *httpapi.Config) { c.Now = nil },
+		"store name": func(c *httpapi.Config) { c.StoreName = "" },
 	} {
 		bad := good
 		drop(&bad)

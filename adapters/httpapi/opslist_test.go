@@ -69,11 +69,14 @@ func TestListReportsItsPosition(t *testing.T) {
 		t.Errorf("list %+v, want an empty one of the beginning", l)
 	}
 	s.status.page = status.Page{Lag: projections.Lag{Applied: eventstore.After(41), CaughtUp: true}, Ops: []status.Op{{
-		Stream: eventstore.StreamID(nonce.Stream()), Nonce: nonce, State: status.TaskRunning, Outcome: status.Running, Last: op.StateTaskRunning, OpID: "0a1b", Attempt: 1,
-		Began: since, Since: since, Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, UPID: "UPID:x",
+		Stream: eventstore.StreamID(nonce.Stream()), Nonce: nonce, State: status.TaskRunning,
+		Outcome: status.Running, Last: op.StateTaskRunning, OpID: "0a1b", Attempt: 1,
+		Began: since, Since: since, Class: op.GuestDestroy,
+		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, UPID: "UPID:x",
 		Signers: []string{"alice"},
 	}, {
-		Stream: "op-?", Began: since, State: status.Corrupt, Outcome: status.Unknown, Last: op.Absent, Corrupt: "revision 0: the stream's name holds no nonce",
+		Stream: "op-?", Began: since, State: status.Corrupt, Outcome: status.Unknown,
+		Last: op.Absent, Corrupt: "revision 0: the stream's name holds no nonce",
 	}}}
 	w = s.do(get("/v1/ops"))
 	wantStatus(t, w, 200)
@@ -81,7 +84,8 @@ func TestListReportsItsPosition(t *testing.T) {
 	if l.AsOf != "3f9c2ab41d6e4a70:memory:41" || !l.CaughtUp || len(l.Ops) != 2 {
 		t.Fatalf("list %+v, want two ops as of 3f9c2ab41d6e4a70:memory:41", l)
 	}
-	if o := l.Ops[0]; o.Nonce != string(nonce) || o.State != "task-running" || o.Class != "guest-destroy" || o.Target.Guest.VMID != 105 || !o.Since.Equal(since) || o.Signers[0] != "alice" || o.Detail == "" {
+	if o := l.Ops[0]; o.Nonce != string(nonce) || o.State != "task-running" || o.Class != "guest-destroy" ||
+		o.Target.Guest.VMID != 105 || !o.Since.Equal(since) || o.Signers[0] != "alice" || o.Detail == "" {
 		t.Errorf("op %+v", o)
 	}
 	if o := l.Ops[1]; o.Corrupt == "" || o.State != "absent" || o.Nonce != "" {
@@ -95,14 +99,28 @@ func TestListPassesFiltersToView(t *testing.T) {
 		want        status.Query
 	}{
 		{"nothing", "", status.Query{Limit: 100}},
-		{"in flight", "?state=in-flight", status.Query{Limit: 100, States: []status.State{status.Started, status.Launching, status.TaskRunning}}},
-		{"failed in any way, or corrupt", "?state=failed,corrupt", status.Query{Limit: 100, States: []status.State{status.Failed, status.FailedClean, status.Corrupt}}},
-		{"names with spaces around them, as they are copied", "?node=pve1%20&signer=%20alice&op_id=0a1b%0a", status.Query{Limit: 100, Node: "pve1", Signer: "alice", OpID: "0a1b"}},
-		{"all that can be asked", "?state=succeeded&class=guest-destroy&vmid=105&node=pve1&signer=alice@example.com@oidc&op_id=0a1b&outcome=done,blocked&person=carol&search=Shop&identity=AB-1&from=2026-11-23T09:00:00Z&until=2026-11-23T10:00:00.5Z&limit=7", status.Query{
-			States: []status.State{status.Succeeded}, Class: op.GuestDestroy, VMID: 105, Node: "pve1", Signer: "alice@example.com@oidc", OpID: "0a1b", Limit: 7,
-			Outcomes: []status.Outcome{status.Done, status.Blocked}, Person: "carol", Search: "Shop", Identity: "ab-1",
-			From: since, Until: since.Add(time.Hour + 500*time.Millisecond),
-		}},
+		{
+			"in flight", "?state=in-flight",
+			status.Query{Limit: 100, States: []status.State{status.Started, status.Launching, status.TaskRunning}},
+		},
+		{
+			"failed in any way, or corrupt", "?state=failed,corrupt",
+			status.Query{Limit: 100, States: []status.State{status.Failed, status.FailedClean, status.Corrupt}},
+		},
+		{
+			"names with spaces around them, as they are copied", "?node=pve1%20&signer=%20alice&op_id=0a1b%0a",
+			status.Query{Limit: 100, Node: "pve1", Signer: "alice", OpID: "0a1b"},
+		},
+		{
+			"all that can be asked",
+			"?state=succeeded&class=guest-destroy&vmid=105&node=pve1&signer=alice@example.com@oidc&op_id=0a1b&outcome=done,blocked&person=carol&search=Shop&identity=AB-1&from=2026-11-23T09:00:00Z&until=2026-11-23T10:00:00.5Z&limit=7",
+			status.Query{
+				States: []status.State{status.Succeeded}, Class: op.GuestDestroy, VMID: 105,
+				Node: "pve1", Signer: "alice@example.com@oidc", OpID: "0a1b", Limit: 7,
+				Outcomes: []status.Outcome{status.Done, status.Blocked}, Person: "carol", Search: "Shop", Identity: "ab-1",
+				From: since, Until: since.Add(time.Hour + 500*time.Millisecond),
+			},
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -117,10 +135,14 @@ func TestListPassesFiltersToView(t *testing.T) {
 
 func TestCountsUseListFilters(t *testing.T) {
 	s := newSite(t)
-	s.status.counts = status.Counts{Groups: []status.Group{{Day: since, Class: op.GuestStop, Outcome: status.Done, Ops: 3}}, People: []string{"alice"}, Complete: true}
+	s.status.counts = status.Counts{
+		Groups: []status.Group{{Day: since, Class: op.GuestStop, Outcome: status.Done, Ops: 3}}, People: []string{"alice"}, Complete: true,
+	}
 	w := s.do(get("/v1/ops/counts?search=shop&from=2026-11-23T09:00:00Z"))
 	wantStatus(t, w, 200)
-	want := ops.OpCounts{Complete: true, Groups: []ops.OpGroup{{Day: since, Class: "guest-stop", Outcome: "done", Ops: 3}}, People: []string{"alice"}}
+	want := ops.OpCounts{
+		Complete: true, Groups: []ops.OpGroup{{Day: since, Class: "guest-stop", Outcome: "done", Ops: 3}}, People: []string{"alice"},
+	}
 	if got := decode[ops.OpCounts](t, w); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -221,7 +243,8 @@ func TestListResumesFromCursor(t *testing.T) {
 func TestAtLeast(t *testing.T) {
 	s := newSite(t)
 	began := viewtest.NewStory(t, s.store, nonce).Started()
-	other, err := s.store.Append(t.Context(), "gate-i-1", eventstore.NoStream(), eventstore.Proposed{ID: eventstore.EventID{1}, Type: op.TypeRefused, Data: []byte("{}")})
+	other, err := s.store.Append(t.Context(), "gate-i-1", eventstore.NoStream(),
+		eventstore.Proposed{ID: eventstore.EventID{1}, Type: op.TypeRefused, Data: []byte("{}")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +315,10 @@ func TestRebuildView(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newSite(t, withToken(tt.scope))
-			w := s.do(call{method: "POST", path: "/v1/store/rebuild-view", body: tt.body, header: map[string]string{"Authorization": "Bearer " + token}})
+			w := s.do(call{
+				method: "POST", path: "/v1/store/rebuild-view", body: tt.body,
+				header: map[string]string{"Authorization": "Bearer " + token},
+			})
 			wantStatus(t, w, tt.status)
 			if got := strings.Join(s.status.rebuilt, " "); got != tt.view {
 				t.Errorf("built again: got %q, want %q", got, tt.view)

@@ -42,7 +42,9 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err = json.Marshal(map[string]any{"person": "carol", "key": p.Line(), "credential": "abc_-", "origin": page, "signature": signature})
+		body, err = json.Marshal(map[string]any{
+			"person": "carol", "key": p.Line(), "credential": "abc_-", "origin": page, "signature": signature,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,18 +61,24 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 		t.Errorf("signed in the namespace of orders: got %d", status)
 	}
 	first, _ := add(signedop.NewPasskeySSHNamespace)
-	if again := decode[requests.NewPasskey](t, s.do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); again.Number != first.Number {
+	again := decode[requests.NewPasskey](t, s.do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)}))
+	if again.Number != first.Number {
 		t.Errorf("sent again, the passkey has the number %s, want %s", again.Number, first.Number)
 	}
 	// The number is random: another service returns a different one for the same passkey.
-	if other := decode[requests.NewPasskey](t, newSite(t).do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); other.Number == first.Number || len(other.Number) != 9 {
+	other := decode[requests.NewPasskey](t, newSite(t).do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)}))
+	if other.Number == first.Number || len(other.Number) != 9 {
 		t.Errorf("two services gave the numbers %s and %s", first.Number, other.Number)
 	}
 	confirm := func(file string) int {
-		return s.do(call{method: http.MethodPost, path: "/v1/passkeys/carol/" + first.Number + "/confirm", body: `{"policy_sha256":"` + op.DigestOf([]byte(file)).String() + `"}`}).Code
+		return s.do(call{
+			method: http.MethodPost, path: "/v1/passkeys/carol/" + first.Number + "/confirm",
+			body: `{"policy_sha256":"` + op.DigestOf([]byte(file)).String() + `"}`,
+		}).Code
 	}
 	path := "/v1/passkeys/carol/" + first.Number
-	if w := s.do(call{method: http.MethodGet, path: strings.ReplaceAll(path, "-", "")}); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), first.Key) {
+	if w := s.do(call{method: http.MethodGet, path: strings.ReplaceAll(path, "-", "")}); w.Code != http.StatusOK ||
+		!strings.Contains(w.Body.String(), first.Key) {
 		t.Errorf("by its number: %d %s", w.Code, w.Body)
 	}
 	if status := confirm("a file that is being edited"); status != http.StatusConflict || reloads != 0 {

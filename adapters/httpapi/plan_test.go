@@ -40,19 +40,23 @@ func TestPlanPassesQueryAsIntent(t *testing.T) {
 			Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 		},
 		"class=guest-destroy&node=pve1&type=lxc&vmid=106&purge=true&force=false": {
-			Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 106}}, Params: op.Params{Purge: &yes, Force: &no},
+			Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 106}},
+			Params: op.Params{Purge: &yes, Force: &no},
 		},
 		"class=guest-destroy&type=qemu&vmid=105&destroy_unreferenced_disks=true": {
-			Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{DestroyUnreferencedDisks: &yes},
+			Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+			Params: op.Params{DestroyUnreferencedDisks: &yes},
 		},
 		"class=guest-stop&type=qemu&vmid=105&overrule_shutdown=true": {
 			Class: op.GuestStop, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{OverruleShutdown: &yes},
 		},
 		"class=guest-shutdown&type=qemu&vmid=105&timeout=30&force_stop=false": {
-			Class: op.GuestShutdown, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Timeout: &limit, ForceStop: &no},
+			Class: op.GuestShutdown, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+			Params: op.Params{Timeout: &limit, ForceStop: &no},
 		},
 		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before&start=true&sync_time_on_resume=true": {
-			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before", Start: &yes, SyncTimeOnResume: &yes},
+			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+			Params: op.Params{Snapshot: "before", Start: &yes, SyncTimeOnResume: &yes},
 		},
 		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&storage=tank&unique=true&allow_identity_mismatch=true": {
 			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
@@ -140,7 +144,8 @@ func TestPlanResponseIsComplete(t *testing.T) {
 	w := s.do(get("/v1/plan?class=guest-destroy&type=qemu&vmid=105"))
 	wantStatus(t, w, 200)
 	p := decode[ops.Plan](t, w)
-	if len(p.TakesAway) != len(kinds) || len(p.Digest) != 64 || p.Target.Node != "pve1" || p.Remains[0].Made.Unix() != 1763888400 || *p.Remains[0].Size != size ||
+	if len(p.TakesAway) != len(kinds) || len(p.Digest) != 64 || p.Target.Node != "pve1" ||
+		p.Remains[0].Made.Unix() != 1763888400 || *p.Remains[0].Size != size ||
 		p.Obstacles[0] != "lock: …" || p.Unknown[0].TakenAway || p.Stops[0].Name != "qemu/105" {
 		t.Errorf("got %+v", p)
 	}

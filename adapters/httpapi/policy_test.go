@@ -53,7 +53,8 @@ func TestPolicyListsRolesAndKeys(t *testing.T) {
 		{Person: "bob", Key: bare(lines[2]), Counts: true, Origins: []string{"https://writ.example.org"}, Credential: "BBBB"},
 	} {
 		k := got.Keys[i]
-		if k.Person != want.Person || k.Key != want.Key || k.Counts != want.Counts || !slices.Equal(k.Origins, want.Origins) || k.Credential != want.Credential ||
+		if k.Person != want.Person || k.Key != want.Key || k.Counts != want.Counts ||
+			!slices.Equal(k.Origins, want.Origins) || k.Credential != want.Credential ||
 			k.Format != "webauthn" || !strings.HasPrefix(k.Fingerprint, "SHA256:") {
 			t.Errorf("key %d: got %+v, want %+v", i, k, want)
 		}

@@ -38,14 +38,16 @@ func (w *whole) recovery() ops.Recovery {
 
 func (w *whole) resolve(raw []byte, out any) int {
 	w.t.Helper()
-	return w.ask("POST", "/v1/recovery/"+string(nonce)+"/resolve", fmt.Sprintf(`{"envelope":%q}`, base64.StdEncoding.EncodeToString(raw)), out)
+	return w.ask("POST", "/v1/recovery/"+string(nonce)+"/resolve",
+		fmt.Sprintf(`{"envelope":%q}`, base64.StdEncoding.EncodeToString(raw)), out)
 }
 
 func TestSignedResolutionSettlesIndeterminateOp(t *testing.T) {
 	w := newWhole(t)
 	writ := w.order()
 	it := w.stuck(writ)
-	if it.Nonce != string(nonce) || it.State != "launching" || it.Revision == nil || *it.Revision != 1 || it.Attempt != 1 || len(it.Look) == 0 {
+	if it.Nonce != string(nonce) || it.State != "launching" || it.Revision == nil || *it.Revision != 1 ||
+		it.Attempt != 1 || len(it.Look) == 0 {
 		t.Fatalf("queue: got %+v, want the op in state launching at revision 1", it)
 	}
 	as := func(effect op.Effect) func(*signedop.Resolution) {
@@ -87,7 +89,8 @@ func TestSignedResolutionSettlesIndeterminateOp(t *testing.T) {
 		t.Fatalf("op: %d %+v", code, o)
 	}
 	var failed op.Failed
-	if err := op.Unmarshal(o.Events[len(o.Events)-1].Data, &failed); err != nil || failed.Resolution == nil || string(failed.Resolution.Envelope) != string(good) {
+	err := op.Unmarshal(o.Events[len(o.Events)-1].Data, &failed)
+	if err != nil || failed.Resolution == nil || string(failed.Resolution.Envelope) != string(good) {
 		t.Errorf("last event: got %+v (%v), want the resolution whole", failed, err)
 	}
 }
@@ -141,7 +144,8 @@ func TestOpInFlightCantBeVoided(t *testing.T) {
 	w := newWhole(t)
 	w.stuck(w.order())
 	var p route.Problem
-	if code := w.ask("POST", "/v1/ops/"+string(nonce)+"/void", `{"reason":"too late"}`, &p); code != 409 || p.Reason != "in-flight" || p.State != "launching" {
+	code := w.ask("POST", "/v1/ops/"+string(nonce)+"/void", `{"reason":"too late"}`, &p)
+	if code != 409 || p.Reason != "in-flight" || p.State != "launching" {
 		t.Errorf("void: %d %+v, want 409 in-flight", code, p)
 	}
 }

@@ -121,7 +121,9 @@ func TestCorruptOpIsListedWithOthers(t *testing.T) {
 	broken.Corrupt = "an unknown event"
 	nameless := queued("", op.Absent)
 	nameless.Stream, nameless.Corrupt = "op-XYZ", "the stream's name holds no nonce"
-	s.queue.items = []recoveryqueue.Item{broken, queued(found.Op.Nonce, op.StateStarted), nameless, queued(fine.Op.Nonce, op.StateLaunching)}
+	s.queue.items = []recoveryqueue.Item{
+		broken, queued(found.Op.Nonce, op.StateStarted), nameless, queued(fine.Op.Nonce, op.StateLaunching),
+	}
 
 	got := getRecovery(t, s).Ops
 	if len(got) != 4 {

@@ -94,8 +94,12 @@ func lostPlan() op.Plan {
 	size := int64(8 << 30)
 	return op.Plan{
 		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
-		TakesAway: []op.PlanItem{{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size, Users: []string{"qemu/106 scsi1"}}, {Kind: op.PlanSnapshot, Name: "before", Time: 1_700_000_000, Note: "with memory"}},
-		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "backups:105"}}, Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "a", Why: "b"}},
+		TakesAway: []op.PlanItem{
+			{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size, Users: []string{"qemu/106 scsi1"}},
+			{Kind: op.PlanSnapshot, Name: "before", Time: 1_700_000_000, Note: "with memory"},
+		},
+		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "backups:105"}},
+		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "a", Why: "b"}},
 	}
 }
 
@@ -137,7 +141,8 @@ func requestCalls() map[string]call {
 
 func TestRequestScopes(t *testing.T) {
 	all := map[route.Scope][]string{
-		route.ScopeRequest: {"bin", "get", "keep", "list", "make", "withdraw"}, route.ScopeRead: {"bin", "get", "list"}, route.ScopeSubmit: {"approve", "withdraw"}, route.ScopeVoid: {"keep", "withdraw"},
+		route.ScopeRequest: {"bin", "get", "keep", "list", "make", "withdraw"}, route.ScopeRead: {"bin", "get", "list"},
+		route.ScopeSubmit: {"approve", "withdraw"}, route.ScopeVoid: {"keep", "withdraw"},
 		route.ScopeAgent: {"get", "list", "make", "withdraw"},
 	}
 	for _, has := range route.Scopes() {
@@ -148,10 +153,15 @@ func TestRequestScopes(t *testing.T) {
 			c.header = map[string]string{"Authorization": "Bearer " + token}
 			w := s.do(c)
 			allowed := slices.Contains(all[has], name)
-			if (w.Code < 300) != allowed || (len(s.desk.calls) == 1) != allowed || !allowed && problemOf(t, w).Reason != "scope-missing" {
-				t.Errorf("%s with scope %s: got %d %s and the desk was asked for %q, want it let in: %t", name, has, w.Code, w.Body, s.desk.calls, allowed)
+			if (w.Code < 300) != allowed || (len(s.desk.calls) == 1) != allowed || (!allowed && problemOf(t, w).Reason != "scope-missing") {
+				t.Errorf("%s with scope %s: got %d %s and the desk was asked for %q, want it let in: %t",
+					name, has, w.Code, w.Body, s.desk.calls, allowed)
 			}
-			if want := (request.Caller{Name: "controller", Owner: "alice", ReadsAll: has == route.ScopeRead, Voids: has == route.ScopeVoid, Approves: has == route.ScopeSubmit, Agent: has == route.ScopeAgent}); allowed && s.desk.by != want {
+			want := (request.Caller{
+				Name: "controller", Owner: "alice", ReadsAll: has == route.ScopeRead, Voids: has == route.ScopeVoid,
+				Approves: has == route.ScopeSubmit, Agent: has == route.ScopeAgent,
+			})
+			if allowed && s.desk.by != want {
 				t.Errorf("%s with scope %s: the desk knows %+v, want %+v", name, has, s.desk.by, want)
 			}
 		}
@@ -166,20 +176,24 @@ func TestRequestOverHTTP(t *testing.T) {
 	wantStatus(t, w, 201)
 	yes := true
 	want := request.Spec{
-		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Purge: &yes}},
+		Intent: op.Intent{
+			Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Purge: &yes},
+		},
 		Reason: "OPS-1", Role: "operator", ValidFor: 48 * time.Hour, Strict: true, AtOnce: true,
 	}
 	if !reflect.DeepEqual(s.desk.asked, want) {
 		t.Errorf("asked for %+v, want %+v", s.desk.asked, want)
 	}
 	got := decode[requests.OpRequest](t, w)
-	if string(got.Document) != string(s.desk.answer.Document) || got.Target.Guest.VMID != 105 || got.Reason != "no longer needed" || got.Role != "operator" || got.Approvals[0].Person != "bob" {
+	if string(got.Document) != string(s.desk.answer.Document) || got.Target.Guest.VMID != 105 ||
+		got.Reason != "no longer needed" || got.Role != "operator" || got.Approvals[0].Person != "bob" {
 		t.Errorf("got %+v", got)
 	}
 	if !slices.Equal(got.Obstacles, []string{"it runs"}) {
 		t.Errorf("just made: got obstacles %q, want those of the plan", got.Obstacles)
 	}
-	if now := decode[requests.OpRequest](t, s.do(calls["get"])).Obstacles; !slices.Equal(now, []string{"run: the guest was restarted since"}) {
+	now := decode[requests.OpRequest](t, s.do(calls["get"])).Obstacles
+	if !slices.Equal(now, []string{"run: the guest was restarted since"}) {
 		t.Errorf("read: got obstacles %q, want those of now", now)
 	}
 	// A client can verify the plan against the digest in the document.
@@ -198,7 +212,8 @@ func TestRequestOverHTTP(t *testing.T) {
 	}
 	w = s.do(get("/v1/requests?state=open&limit=7&cursor=c"))
 	list := decode[requests.OpRequestList](t, w)
-	if list.Next != "further" || len(list.Requests) != 1 || list.Requests[0].Document != nil || list.Requests[0].Plan != nil || list.Requests[0].Class != "guest-destroy" {
+	if list.Next != "further" || len(list.Requests) != 1 || list.Requests[0].Document != nil ||
+		list.Requests[0].Plan != nil || list.Requests[0].Class != "guest-destroy" {
 		t.Errorf("got %+v, want one request without document and plan", list)
 	}
 	if s.desk.query != (request.Query{State: request.StateOpen, After: "c", Limit: 7}) {
@@ -208,12 +223,17 @@ func TestRequestOverHTTP(t *testing.T) {
 
 func TestIdempotencyKey(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeRequest), func(c *httpapi.Config) {
-		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRequest}})
+		c.Callers.Tokens = append(c.Callers.Tokens,
+			route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRequest}})
 	})
 	s.desk.answer = openRequest(t)
 	asked := func(secret, key, body string) request.Spec {
 		t.Helper()
-		wantStatus(t, s.do(call{method: "POST", path: "/v1/requests", body: body, header: map[string]string{"Authorization": "Bearer " + secret, "Idempotency-Key": key}}), 201)
+		wantStatus(t, s.do(call{
+			method: "POST", path: "/v1/requests", body: body, header: map[string]string{
+				"Authorization": "Bearer " + secret, "Idempotency-Key": key,
+			},
+		}), 201)
 		return s.desk.asked
 	}
 	const key, reason = `"retire"`, `"reason":"OPS-1",`
@@ -238,7 +258,10 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 	s.desk.calls = nil
 	for _, key := range []string{`""`, `"a b"`, `"a"b"`, strings.Repeat("k", 129)} {
-		w := s.do(call{method: "POST", path: "/v1/requests", body: asking, header: map[string]string{"Authorization": "Bearer " + token, "Idempotency-Key": key}})
+		w := s.do(call{
+			method: "POST", path: "/v1/requests", body: asking,
+			header: map[string]string{"Authorization": "Bearer " + token, "Idempotency-Key": key},
+		})
 		wantStatus(t, w, 422)
 	}
 	if len(s.desk.calls) > 0 {
@@ -262,7 +285,8 @@ func TestSubmittedRequestIncludesOp(t *testing.T) {
 	s.engine.wait = func(context.Context, op.Nonce) job.Answer {
 		return failedAs(op.KindTaskFailed, op.EffectPartial, "half")
 	}
-	if o := decode[requests.OpRequest](t, s.do(get(oneRequest))).Op; o == nil || o.Answer != nil || o.Problem.Reason != "task-failed" || o.Problem.Effect != "partial" {
+	if o := decode[requests.OpRequest](t, s.do(get(oneRequest))).Op; o == nil || o.Answer != nil ||
+		o.Problem.Reason != "task-failed" || o.Problem.Effect != "partial" {
 		t.Errorf("got %+v", o)
 	}
 }
@@ -279,17 +303,32 @@ func TestRequestRefusals(t *testing.T) {
 		detail string
 	}{
 		{"get", request.ErrNotFound, 404, "not-found", "", "no such request"},
-		{"make", &request.RefusedError{Reason: "not-found", Field: "target.guest.vmid", Why: "105: no such guest"}, 412, "not-found", "body.intent.target.guest.vmid", "target.guest.vmid: 105: no such guest"},
-		{"make", &request.RefusedError{Reason: "lifetime-too-long", Field: "valid_for", Why: "too long"}, 422, "lifetime-too-long", "body.valid_for", "valid_for: too long"},
+		{
+			"make", &request.RefusedError{Reason: "not-found", Field: "target.guest.vmid", Why: "105: no such guest"},
+			412, "not-found", "body.intent.target.guest.vmid", "target.guest.vmid: 105: no such guest",
+		},
+		{
+			"make", &request.RefusedError{Reason: "lifetime-too-long", Field: "valid_for", Why: "too long"},
+			422, "lifetime-too-long", "body.valid_for", "valid_for: too long",
+		},
 		{"make", &request.RefusedError{Reason: "too-many-requests", Why: "100 wait"}, 429, "too-many-requests", "", "100 wait"},
 		{"make", &request.RefusedError{Reason: "key-used", Why: "another"}, 422, "key-used", "", "another"},
 		{"make", &request.RefusedError{Reason: "role-not-permitted", Why: "none"}, 403, "role-not-permitted", "", "none"},
-		{"approve", &request.RefusedError{Reason: "self-approval", Field: "signature", Why: "alice has asked for it"}, 403, "self-approval", "body.signature", "alice has asked"},
-		{"approve", &request.RefusedError{Reason: "malformed", Field: "signatures[2].keyid", Why: "no fingerprint"}, 422, "malformed", "body.key", "key: no fingerprint"},
+		{
+			"approve", &request.RefusedError{Reason: "self-approval", Field: "signature", Why: "alice has asked for it"},
+			403, "self-approval", "body.signature", "alice has asked",
+		},
+		{
+			"approve", &request.RefusedError{Reason: "malformed", Field: "signatures[2].keyid", Why: "no fingerprint"},
+			422, "malformed", "body.key", "key: no fingerprint",
+		},
 		{"approve", &request.RefusedError{Reason: "not-open", Why: "withdrawn"}, 409, "not-open", "", "withdrawn"},
 		{"withdraw", &request.RefusedError{Reason: "in-flight", Why: "too late"}, 409, "in-flight", "", "too late"},
 		{"withdraw", &request.UnavailableError{Why: "is not the leader"}, 503, "unavailable", "", "is not the leader"},
-		{"list", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "of no list"}, 422, "malformed", "query.cursor", "of no list"},
+		{
+			"list", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "of no list"},
+			422, "malformed", "query.cursor", "of no list",
+		},
 		{"list", errors.New("a secret of the store"), 503, "unavailable", "", "temporarily unavailable"},
 	} {
 		s.desk.err = c.err
@@ -337,7 +376,8 @@ func TestListBin(t *testing.T) {
 	w := s.do(get("/v1/bin"))
 	wantStatus(t, w, 200)
 	list := decode[requests.RecycledList](t, w)
-	if want := []requests.StorageSpace{{Storage: "ceph", Size: 6 << 28}, {Storage: "zfs", Size: 2 << 28}}; !slices.Equal(list.Storages, want) {
+	want := []requests.StorageSpace{{Storage: "ceph", Size: 6 << 28}, {Storage: "zfs", Size: 2 << 28}}
+	if !slices.Equal(list.Storages, want) {
 		t.Errorf("got the space %v, want %v: a kept guest frees none", list.Storages, want)
 	}
 	if list.Unreadable != 2 {
@@ -346,7 +386,8 @@ func TestListBin(t *testing.T) {
 	got := list.Guests
 	if len(got) != 3 || got[1].Wait.State != "stranded" || !got[0].DestroyedAt.Equal(s.desk.answer.RunsAt) || len(got[0].Storages) != 2 ||
 		got[0].Nonce != string(nonce) || got[0].Target.Guest.VMID != 110 || got[0].Name != "old-shop" || got[0].Size != 1<<30 ||
-		got[0].Reason != "the new shop is live" || got[0].Since.IsZero() || got[0].State != "open" || got[0].AskedBy != "bot" || got[0].Signed != 1 || got[0].Needed != 2 {
+		got[0].Reason != "the new shop is live" || got[0].Since.IsZero() || got[0].State != "open" ||
+		got[0].AskedBy != "bot" || got[0].Signed != 1 || got[0].Needed != 2 {
 		t.Errorf("got %+v", got)
 	}
 	// Clients show the recycle bin only where it is used.
@@ -368,7 +409,8 @@ func TestKeepReturnsRecordedState(t *testing.T) {
 	w := s.do(requestCalls()["keep"])
 	wantStatus(t, w, 200)
 	got := decode[requests.OpRequest](t, w).Wait
-	if !slices.Equal(s.desk.calls, []string{"keep lxc 110"}) || s.desk.reason != "it is needed" || got.State != "leaving" || got.Cause != "person" || !got.ProtectedUntil.Equal(since) {
+	if !slices.Equal(s.desk.calls, []string{"keep lxc 110"}) || s.desk.reason != "it is needed" ||
+		got.State != "leaving" || got.Cause != "person" || !got.ProtectedUntil.Equal(since) {
 		t.Errorf("got %+v after the calls %q", got, s.desk.calls)
 	}
 	s.desk.err = request.ErrNotFound

@@ -59,8 +59,12 @@ func TestResolveStatusCodes(t *testing.T) {
 		reason string // of a problem
 		want   ops.Settled
 	}{
-		"succeeded":    {answered(job.Succeeded, op.StateSucceeded), 200, "", ops.Settled{State: "succeeded", Effect: "done", Spent: true}},
-		"failed":       {failedAs(op.KindResolved, op.EffectUnknown, "what happened"), 200, "", ops.Settled{State: "failed", Effect: "unknown", Spent: true}},
+		"succeeded": {answered(job.Succeeded, op.StateSucceeded), 200, "", ops.Settled{State: "succeeded", Effect: "done", Spent: true}},
+		"failed": {
+			failedAs(op.KindResolved, op.EffectUnknown, "what happened"), 200,
+			"",
+			ops.Settled{State: "failed", Effect: "unknown", Spent: true},
+		},
 		"failed clean": {failedAs(op.KindResolved, op.EffectNone, "what happened"), 200, "", ops.Settled{State: "failed", Effect: "none"}},
 		"conflict":     {answered(job.Conflict, op.StateLaunching), 409, "conflict", ops.Settled{}},
 		"held":         {job.Answer{Outcome: job.Conflict, Nonce: nonce, Detail: "being worked on"}, 409, "held", ops.Settled{}},
@@ -110,8 +114,10 @@ func TestVoidStatusCodes(t *testing.T) {
 		status int
 		reason string
 	}{
-		"voided":                {answered(job.Voided, op.StateVoided), 200, ""},
-		"never seen and voided": {job.Answer{Outcome: job.Voided, Nonce: nonce, State: op.StateVoided, Since: since, Detail: "taken back"}, 200, ""},
+		"voided": {answered(job.Voided, op.StateVoided), 200, ""},
+		"never seen and voided": {
+			job.Answer{Outcome: job.Voided, Nonce: nonce, State: op.StateVoided, Since: since, Detail: "taken back"}, 200, "",
+		},
 		"started":               {answered(job.InFlight, op.StateStarted), 409, "in-flight"},
 		"launching":             {answered(job.InFlight, op.StateLaunching), 409, "in-flight"},
 		"succeeded":             {answered(job.Succeeded, op.StateSucceeded), 409, "nonce-spent"},
@@ -174,7 +180,11 @@ func TestBadResolutionsAndVoidsNeverReachTheEngine(t *testing.T) {
 		"void, an empty reason": {post(void, `{"reason":""}`), 422, "body.reason"},
 		"void, a long reason":   {post(void, `{"reason":"`+strings.Repeat("x", 1025)+`"}`), 422, "body.reason"},
 		"void, unknown member":  {post(void, `{"reason":"r","force":true}`), 422, "body.force"},
-		"void, another type":    {call{method: "POST", path: void, body: `{"reason":"r"}`, header: map[string]string{"Content-Type": "text/plain"}}, 415, "application/json"},
+		"void, another type": {
+			call{
+				method: "POST", path: void, body: `{"reason":"r"}`, header: map[string]string{"Content-Type": "text/plain"},
+			}, 415, "application/json",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newSite(t).do(c.call)

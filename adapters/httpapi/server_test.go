@@ -87,7 +87,8 @@ func TestWaitOutlivesReadTimeout(t *testing.T) {
 		defer stop()
 		conn := l.dial()
 		defer conn.Close()
-		fmt.Fprintf(conn, "POST /v1/ops?wait=5m HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(submission), submission)
+		fmt.Fprintf(conn, "POST /v1/ops?wait=5m HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+			len(submission), submission)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			t.Fatalf("read the answer: %v", err)
@@ -112,7 +113,8 @@ func TestDisconnectEndsWaitButNotOp(t *testing.T) {
 		defer stop()
 		conn := l.dial()
 		began := time.Now()
-		fmt.Fprintf(conn, "POST /v1/ops?wait=5m HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(submission), submission)
+		fmt.Fprintf(conn, "POST /v1/ops?wait=5m HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+			len(submission), submission)
 		synctest.Wait()
 		_ = conn.Close()
 		<-ended
@@ -127,10 +129,16 @@ func TestSlowRequestsTimeOut(t *testing.T) {
 		sent   string
 		within time.Duration
 	}{
-		"nothing at all":             {"", 16 * time.Second},
-		"half a header":              {"POST /v1/ops HT", 6 * time.Second},
-		"half a body":                {"POST /v1/ops HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{\"intent\"", 16 * time.Second},
-		"a chunked body without end": {"POST /v1/ops HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n", 16 * time.Second},
+		"nothing at all": {"", 16 * time.Second},
+		"half a header":  {"POST /v1/ops HT", 6 * time.Second},
+		"half a body": {
+			"POST /v1/ops HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{\"intent\"",
+			16 * time.Second,
+		},
+		"a chunked body without end": {
+			"POST /v1/ops HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{\r\n",
+			16 * time.Second,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -213,7 +221,8 @@ func (p *pipes) dialFrom(addr string) net.Conn {
 
 // statusOn sends a request on a connection and returns the status, or 0 if there is no response.
 func statusOn(conn net.Conn, path string, header ...string) int {
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n%s\r\n", path, strings.Join(append(header, ""), "\r\n")); err != nil {
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n%s\r\n",
+		path, strings.Join(append(header, ""), "\r\n")); err != nil {
 		return 0
 	}
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)

@@ -61,7 +61,9 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 	book := engine.NewPolicyBook(store, who, clocktest.Clock{})
 	policy := gate.PolicyDocument{
 		Version: 1,
-		People:  map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(signer.Key().Public))), Format: "raw"}}}},
+		People: map[string]gate.Person{
+			"alice": {Keys: []gate.Key{{Key: string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(signer.Key().Public))), Format: "raw"}}},
+		},
 		Roles: map[string]gate.Role{"operator": {
 			Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", RequesterCounts: true,
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"100-199"}}}},
@@ -99,7 +101,8 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 		t.Fatal(err)
 	}
 	w.api, err = httpapi.New(httpapi.Config{
-		Engine: e, Ledger: store, StoreName: "memory", Queue: queue, QueueLag: runner.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
+		Engine: e, Ledger: store, StoreName: "memory", Queue: queue,
+		QueueLag: runner.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
 		Ops:     ops.Config{Status: runStatus(t, store)},
 		Record:  record.Config{Changes: func(context.Context, io.Writer) error { return nil }},
 		Callers: route.AuthConfig{Tokens: []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}},
@@ -219,7 +222,8 @@ func TestWritSubmittedManyTimesRunsOnce(t *testing.T) {
 		t.Errorf("later: %d %+v, want 200 already-applied", code, again)
 	}
 	var o ops.Op
-	if code := w.ask("GET", "/v1/ops/"+string(nonce), "", &o); code != 200 || !o.Applied || len(o.Events) != 4 || o.Events[0].Type != "OpStarted" {
+	if code := w.ask("GET", "/v1/ops/"+string(nonce), "", &o); code != 200 || !o.Applied || len(o.Events) != 4 ||
+		o.Events[0].Type != "OpStarted" {
 		t.Errorf("op: %d %+v, want it applied with four events", code, o)
 	}
 	var started op.Started
@@ -252,13 +256,15 @@ func TestRefusalsEndToEnd(t *testing.T) {
 		status int
 		reason string
 	}{
-		"unsigned":        {nil, 403, "unsigned"},
-		"no envelope":     {[]byte("{}"), 422, "malformed"},
-		"not JSON":        {[]byte("\x00\x01"), 422, "malformed"},
-		"wrong audience":  {fresh(func(d *signedop.Document) { d.Audience = "lab/0000000000000000" }), 403, "wrong-audience"},
-		"another guest":   {fresh(func(d *signedop.Document) { d.Target.Guest.VMID = 106 }), 403, "intent-mismatch"},
-		"too long":        {fresh(func(d *signedop.Document) { d.ExpiresAt = d.NotBefore.Add(48 * time.Hour) }), 403, "lifetime-too-long"},
-		"another machine": {fresh(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "00000000-0000-4000-8000-000000000000" }), 412, "precondition"},
+		"unsigned":       {nil, 403, "unsigned"},
+		"no envelope":    {[]byte("{}"), 422, "malformed"},
+		"not JSON":       {[]byte("\x00\x01"), 422, "malformed"},
+		"wrong audience": {fresh(func(d *signedop.Document) { d.Audience = "lab/0000000000000000" }), 403, "wrong-audience"},
+		"another guest":  {fresh(func(d *signedop.Document) { d.Target.Guest.VMID = 106 }), 403, "intent-mismatch"},
+		"too long":       {fresh(func(d *signedop.Document) { d.ExpiresAt = d.NotBefore.Add(48 * time.Hour) }), 403, "lifetime-too-long"},
+		"another machine": {
+			fresh(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "00000000-0000-4000-8000-000000000000" }), 412, "precondition",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p route.Problem

@@ -68,11 +68,15 @@ func TestLinkWorksOnce(t *testing.T) {
 	cookie := s.signIn(ownPage)
 	s.wantRefused(signInCall(ownPage), http.StatusGone, "link-used")
 	got := decode[httpapi.Session](t, s.do(call{method: "GET", path: "/v1/session", header: map[string]string{"Cookie": cookie}}))
-	if got.Name != "alice" || got.Person != "alice" || got.By != "sign-in" || !slices.Equal(got.Scopes, []route.Scope{route.ScopeRead, route.ScopeSubmit}) ||
-		got.Audience != "lab/3f9c2ab41d6e4a70" || got.Ledger != "3f9c2ab41d6e4a70" || time.Until(got.Until).Round(time.Hour) != signin.Lifetime {
+	if got.Name != "alice" || got.Person != "alice" || got.By != "sign-in" ||
+		!slices.Equal(got.Scopes, []route.Scope{route.ScopeRead, route.ScopeSubmit}) ||
+		got.Audience != "lab/3f9c2ab41d6e4a70" || got.Ledger != "3f9c2ab41d6e4a70" ||
+		time.Until(got.Until).Round(time.Hour) != signin.Lifetime {
 		t.Errorf("got %+v", got)
 	}
-	wantStatus(t, s.do(call{method: "POST", path: "/v1/ops", body: submission, header: map[string]string{"Cookie": cookie, "Origin": ownPage}}), 202)
+	wantStatus(t, s.do(call{
+		method: "POST", path: "/v1/ops", body: submission, header: map[string]string{"Cookie": cookie, "Origin": ownPage},
+	}), 202)
 	if sub := s.engine.submissions(); len(sub) != 1 || sub[0].SubmittedBy != "alice" {
 		t.Errorf("submitted %+v, want one of alice", sub)
 	}
@@ -80,7 +84,8 @@ func TestLinkWorksOnce(t *testing.T) {
 		t.Errorf("the log holds a secret: %s", log)
 	}
 	for e, err := range s.store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
-		if err != nil || strings.Contains(string(e.Data), linkSecret) || strings.Contains(string(e.Data), strings.SplitAfter(cookie, ".")[1]) {
+		if err != nil || strings.Contains(string(e.Data), linkSecret) ||
+			strings.Contains(string(e.Data), strings.SplitAfter(cookie, ".")[1]) {
 			t.Errorf("the record holds a secret: %s (%v)", e.Data, err)
 		}
 	}
@@ -105,7 +110,8 @@ func TestUsedLinkIsReported(t *testing.T) {
 			t.Errorf("after %s its own browser gets %v, want the cookie that it has", age, got)
 		}
 	}
-	wantStatus(t, s.do(call{method: "DELETE", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Origin": ownPage}}), http.StatusNoContent)
+	wantStatus(t, s.do(call{method: "DELETE", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Origin": ownPage}}),
+		http.StatusNoContent)
 	s.wantRefused(again, http.StatusGone, "link-used")
 }
 
@@ -114,14 +120,16 @@ func TestLinkDoesNotReplaceSession(t *testing.T) {
 	const other = "writ_the-secret-of-mallory"
 	s := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) {
 		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{
-			Name: "mallory", Scopes: []route.Scope{route.ScopeRead}, Links: []route.Link{{SHA256: op.DigestOf([]byte(other)), Made: time.Now()}},
+			Name: "mallory", Scopes: []route.Scope{route.ScopeRead},
+			Links: []route.Link{{SHA256: op.DigestOf([]byte(other)), Made: time.Now()}},
 		})
 	})
 	cookie := s.signIn(ownPage)
 	sent := signInCall(ownPage)
 	sent.body, sent.header["Cookie"] = `{"secret":"`+other+`"}`, cookie
 	s.wantRefused(sent, http.StatusConflict, "conflict")
-	wantStatus(t, s.do(call{method: "DELETE", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Origin": ownPage}}), http.StatusNoContent)
+	wantStatus(t, s.do(call{method: "DELETE", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Origin": ownPage}}),
+		http.StatusNoContent)
 	wantStatus(t, s.do(sent), http.StatusOK) // it was not used up
 }
 
@@ -133,17 +141,24 @@ func TestSignInRejectsLinks(t *testing.T) {
 		status int
 		reason string
 	}{
-		"too late":             {withLink(11*time.Minute, read), nil, 410, "link-expired"},
-		"made in the future":   {withLink(-11*time.Minute, read), nil, 410, "link-expired"},
-		"unknown":              {withLink(0, read), func(c *call) { c.body = `{"secret":"other"}` }, 401, "unauthorized"},
-		"its digest":           {withLink(0, read), func(c *call) { c.body = `{"secret":"` + op.DigestOf([]byte(linkSecret)).String() + `"}` }, 401, "unauthorized"},
-		"of another page":      {withLink(0, read), func(c *call) { c.header["Origin"] = "https://evil.example" }, 403, "wrong-origin"},
-		"of another port":      {withLink(0, read), func(c *call) { c.header["Origin"] = "http://127.0.0.1:7421" }, 403, "wrong-origin"},
-		"of a hidden page":     {withLink(0, read), func(c *call) { c.header["Origin"] = "null" }, 403, "wrong-origin"},
-		"of no page":           {withLink(0, read), func(c *call) { c.header["Origin"] = "" }, 403, "wrong-origin"},
-		"at a name of others":  {withLink(0, read), func(c *call) { c.host, c.header["Origin"] = "evil.example", "http://evil.example" }, 403, "wrong-origin"},
-		"as a form":            {withLink(0, read), func(c *call) { c.header["Content-Type"] = "text/plain" }, 415, "wrong-media-type"},
-		"of an expired caller": {func(c *httpapi.Config) { withLink(0, read)(c); c.Callers.Tokens[0].Expires = time.Now() }, nil, 410, "link-expired"},
+		"too late":           {withLink(11*time.Minute, read), nil, 410, "link-expired"},
+		"made in the future": {withLink(-11*time.Minute, read), nil, 410, "link-expired"},
+		"unknown":            {withLink(0, read), func(c *call) { c.body = `{"secret":"other"}` }, 401, "unauthorized"},
+		"its digest": {
+			withLink(0, read), func(c *call) { c.body = `{"secret":"` + op.DigestOf([]byte(linkSecret)).String() + `"}` },
+			401, "unauthorized",
+		},
+		"of another page":  {withLink(0, read), func(c *call) { c.header["Origin"] = "https://evil.example" }, 403, "wrong-origin"},
+		"of another port":  {withLink(0, read), func(c *call) { c.header["Origin"] = "http://127.0.0.1:7421" }, 403, "wrong-origin"},
+		"of a hidden page": {withLink(0, read), func(c *call) { c.header["Origin"] = "null" }, 403, "wrong-origin"},
+		"of no page":       {withLink(0, read), func(c *call) { c.header["Origin"] = "" }, 403, "wrong-origin"},
+		"at a name of others": {
+			withLink(0, read), func(c *call) { c.host, c.header["Origin"] = "evil.example", "http://evil.example" }, 403, "wrong-origin",
+		},
+		"as a form": {withLink(0, read), func(c *call) { c.header["Content-Type"] = "text/plain" }, 415, "wrong-media-type"},
+		"of an expired caller": {
+			func(c *httpapi.Config) { withLink(0, read)(c); c.Callers.Tokens[0].Expires = time.Now() }, nil, 410, "link-expired",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, c.opt)
@@ -163,7 +178,9 @@ func TestSignInRejectsLinks(t *testing.T) {
 // sign-out.
 func TestSessionsAreSharedByInstances(t *testing.T) {
 	here := newSite(t, withLink(0, route.ScopeRead))
-	there := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) { c.Callers.SignIns = signin.NewBook(here.store, clocktest.Clock{}, "i-2") })
+	there := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) {
+		c.Callers.SignIns = signin.NewBook(here.store, clocktest.Clock{}, "i-2")
+	})
 	cookie := here.signIn(ownPage)
 	there.wantRefused(signInCall(ownPage), http.StatusGone, "link-used")
 	ask := call{method: "GET", path: "/v1/ops", header: map[string]string{"Cookie": cookie}}
@@ -231,8 +248,13 @@ func TestCookieIsHostOnly(t *testing.T) {
 func TestTokenOverridesCookie(t *testing.T) {
 	s := newSite(t, withLink(0, route.ScopeRead), withToken(route.ScopeSubmit))
 	cookie := s.signIn(ownPage)
-	both := call{method: "GET", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Authorization": "Bearer " + token, "Origin": "https://evil.example"}}
-	if got := decode[httpapi.Session](t, s.do(both)); got.Name != "controller" || got.By != "token" || got.Person != "" || !got.Until.IsZero() {
+	both := call{
+		method: "GET", path: "/v1/session", header: map[string]string{
+			"Cookie": cookie, "Authorization": "Bearer " + token, "Origin": "https://evil.example",
+		},
+	}
+	got := decode[httpapi.Session](t, s.do(both))
+	if got.Name != "controller" || got.By != "token" || got.Person != "" || !got.Until.IsZero() {
 		t.Errorf("got %+v, want the token's caller", got)
 	}
 	both.header["Authorization"] = "Bearer other"
@@ -280,11 +302,15 @@ func TestOtherOriginsCantChangeAnything(t *testing.T) {
 				}
 				routes++
 				for what, headers := range map[string]http.Header{
-					"another site":            {"Origin": {"https://evil.example"}, "Content-Type": {"application/json"}},
-					"another port":            {"Origin": {"http://127.0.0.1:3000"}, "Content-Type": {"application/json"}},
-					"a hidden page":           {"Origin": {"null"}, "Content-Type": {"application/json"}},
-					"a form of another site":  {"Origin": {"https://evil.example"}, "Content-Type": {"text/plain"}, "Sec-Fetch-Dest": {"document"}},
-					"a form without origin":   {"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {"document"}, "Content-Type": {"text/plain"}},
+					"another site":  {"Origin": {"https://evil.example"}, "Content-Type": {"application/json"}},
+					"another port":  {"Origin": {"http://127.0.0.1:3000"}, "Content-Type": {"application/json"}},
+					"a hidden page": {"Origin": {"null"}, "Content-Type": {"application/json"}},
+					"a form of another site": {
+						"Origin": {"https://evil.example"}, "Content-Type": {"text/plain"}, "Sec-Fetch-Dest": {"document"},
+					},
+					"a form without origin": {
+						"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {"document"}, "Content-Type": {"text/plain"},
+					},
 					"two origins":             {"Origin": {ownPage, "https://evil.example"}, "Content-Type": {"application/json"}},
 					"a browser without them":  {"Sec-Fetch-Site": {"cross-site"}, "Content-Type": {"application/json"}},
 					"another port without it": {"Sec-Fetch-Site": {"same-site"}, "Content-Type": {"application/json"}},
@@ -331,10 +357,12 @@ func TestOtherOriginsCantRead(t *testing.T) {
 			headers map[string]string
 			status  int
 		}{
-			"the own page":                  {map[string]string{"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Dest": "empty"}, 200},
-			"a person who opens it":         {map[string]string{"Sec-Fetch-Site": "none", "Sec-Fetch-Dest": "document"}, 200},
-			"a link on another site":        {map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}, 200},
-			"another site":                  {map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "empty", "Origin": "https://evil.example"}, 403},
+			"the own page":           {map[string]string{"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Dest": "empty"}, 200},
+			"a person who opens it":  {map[string]string{"Sec-Fetch-Site": "none", "Sec-Fetch-Dest": "document"}, 200},
+			"a link on another site": {map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}, 200},
+			"another site": {
+				map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "empty", "Origin": "https://evil.example"}, 403,
+			},
 			"a picture on another site":     {map[string]string{"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "image"}, 403},
 			"a frame on another port":       {map[string]string{"Sec-Fetch-Site": "same-site", "Sec-Fetch-Dest": "iframe"}, 403},
 			"an old browser's foreign page": {map[string]string{"Origin": "https://evil.example"}, 403},
@@ -360,14 +388,23 @@ func TestAllowedOriginsNeedToken(t *testing.T) {
 	const other = "https://ops.example.org"
 	s := newSite(t, withLink(0, route.ScopeRead), withToken(route.ScopeRead), func(c *httpapi.Config) { c.AllowOrigins = []string{other} })
 	cookie := s.signIn(ownPage)
-	preflight := call{method: "OPTIONS", path: "/v1/ops", header: map[string]string{"Origin": other, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "authorization,content-type"}}
+	preflight := call{
+		method: "OPTIONS", path: "/v1/ops", header: map[string]string{
+			"Origin": other, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "authorization,content-type",
+		},
+	}
 	w := s.do(preflight)
 	wantStatus(t, w, 204)
-	if h := w.Header(); h.Get("Access-Control-Allow-Origin") != other || !strings.Contains(h.Get("Access-Control-Allow-Headers"), "Authorization") ||
+	if h := w.Header(); h.Get("Access-Control-Allow-Origin") != other ||
+		!strings.Contains(h.Get("Access-Control-Allow-Headers"), "Authorization") ||
 		h.Get("Access-Control-Allow-Credentials") != "" || h.Get("Vary") != "Origin" {
 		t.Errorf("preflight: %v", h)
 	}
-	w = s.do(call{method: "GET", path: "/v1/ops", header: map[string]string{"Origin": other, "Sec-Fetch-Site": "cross-site", "Authorization": "Bearer " + token}})
+	w = s.do(call{
+		method: "GET", path: "/v1/ops", header: map[string]string{
+			"Origin": other, "Sec-Fetch-Site": "cross-site", "Authorization": "Bearer " + token,
+		},
+	})
 	wantStatus(t, w, 200)
 	if h := w.Header(); h.Get("Access-Control-Allow-Origin") != other || h.Get("Access-Control-Allow-Credentials") != "" {
 		t.Errorf("with a token: %v", h)

@@ -57,9 +57,11 @@ func (d *fakeStanding) Unfreeze(_ context.Context, by string, envelope []byte) (
 
 func shownStanding() standing.Shown {
 	return standing.Shown{
-		Nonce: nonce, State: standing.StateActive, Envelope: []byte("{}"), Signers: []op.Signer{{Person: "alice", Key: "SHA256:x"}}, AddedAt: since, AddedBy: "laptop",
+		Nonce: nonce, State: standing.StateActive, Envelope: []byte("{}"),
+		Signers: []op.Signer{{Person: "alice", Key: "SHA256:x"}}, AddedAt: since, AddedBy: "laptop",
 		Order: signedop.StandingOrder{
-			Client: "terraform", Classes: []op.Class{op.GuestDestroy}, Role: "operator", RequestedBy: "bob", Reason: "CI", NotBefore: since, ExpiresAt: since.Add(time.Hour),
+			Client: "terraform", Classes: []op.Class{op.GuestDestroy}, Role: "operator",
+			RequestedBy: "bob", Reason: "CI", NotBefore: since, ExpiresAt: since.Add(time.Hour),
 		},
 		Used: 3, LastUsed: since, Limits: []standing.LimitLeft{{Limit: signedop.Limit{Ops: 10, Per: "1h"}, Left: 7}},
 	}
@@ -73,22 +75,29 @@ func TestStandingOrdersOverHTTP(t *testing.T) {
 		scope route.Scope
 		asked string
 	}{
-		"add":    {call{method: "POST", path: "/v1/standing", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "add controller {}"},
-		"get":    {get(one), route.ScopeRead, "get " + nonce.Short()},
-		"list":   {get("/v1/standing"), route.ScopeRead, "list"},
-		"void":   {call{method: "POST", path: one + "/void", body: `{"reason":"no"}`}, route.ScopeVoid, "void controller " + nonce.Short() + " no"},
-		"freeze": {call{method: "POST", path: "/v1/freeze", body: `{"reason":"an incident"}`}, route.ScopeVoid, "freeze controller an incident"},
-		"end":    {call{method: "POST", path: "/v1/freeze/end", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "end controller {}"},
+		"add":  {call{method: "POST", path: "/v1/standing", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "add controller {}"},
+		"get":  {get(one), route.ScopeRead, "get " + nonce.Short()},
+		"list": {get("/v1/standing"), route.ScopeRead, "list"},
+		"void": {
+			call{method: "POST", path: one + "/void", body: `{"reason":"no"}`}, route.ScopeVoid, "void controller " + nonce.Short() + " no",
+		},
+		"freeze": {
+			call{method: "POST", path: "/v1/freeze", body: `{"reason":"an incident"}`}, route.ScopeVoid, "freeze controller an incident",
+		},
+		"end": {call{method: "POST", path: "/v1/freeze/end", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "end controller {}"},
 	}
 	for _, has := range route.Scopes() {
 		s := newSite(t, withToken(has))
-		s.standing.answer, s.standing.freeze = shownStanding(), standing.Freeze{Frozen: true, Number: 2, By: "desk", Reason: "no", At: since}
+		s.standing.answer, s.standing.freeze = shownStanding(), standing.Freeze{
+			Frozen: true, Number: 2, By: "desk", Reason: "no", At: since,
+		}
 		for name, c := range calls {
 			s.standing.calls = nil
 			c.header = map[string]string{"Authorization": "Bearer " + token}
 			w := s.do(c.call)
 			if allowed := has == c.scope; (w.Code == 200) != allowed || slices.Equal(s.standing.calls, []string{c.asked}) != allowed {
-				t.Errorf("%s with scope %s: got %d %s, and the desk was asked for %q; want it let in: %t", name, has, w.Code, w.Body, s.standing.calls, allowed)
+				t.Errorf("%s with scope %s: got %d %s, and the desk was asked for %q; want it let in: %t",
+					name, has, w.Code, w.Body, s.standing.calls, allowed)
 			}
 		}
 	}
@@ -98,7 +107,8 @@ func TestStandingOrdersOverHTTP(t *testing.T) {
 	if got.Client != "terraform" || got.Limits[0].Left != 7 || got.SignedBy[0] != "alice" || string(got.Envelope) != "{}" {
 		t.Errorf("got %+v", got)
 	}
-	if list := decode[requests.StandingList](t, s.do(get("/v1/standing"))); list.Freeze.Frozen || len(list.StandingOrders) != 1 || list.StandingOrders[0].Envelope != nil {
+	list := decode[requests.StandingList](t, s.do(get("/v1/standing")))
+	if list.Freeze.Frozen || len(list.StandingOrders) != 1 || list.StandingOrders[0].Envelope != nil {
 		t.Errorf("got %+v", list)
 	}
 	for _, c := range []struct {

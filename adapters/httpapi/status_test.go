@@ -20,14 +20,17 @@ import (
 func TestStatusShowsWhatCallerMaySee(t *testing.T) {
 	list := func(c *httpapi.Config) {
 		c.Attention = func(context.Context) []attention.Entry {
-			return []attention.Entry{{Kind: attention.Host}, {Kind: attention.Token}, {Kind: attention.Stuck, Requesters: []string{"controller"}}}
+			return []attention.Entry{
+				{Kind: attention.Host}, {Kind: attention.Token}, {Kind: attention.Stuck, Requesters: []string{"controller"}},
+			}
 		}
 	}
 	for scope, want := range map[route.Scope]string{
 		route.ScopeRead: "false [host token stuck]", route.ScopeRequest: "true [host stuck]", route.ScopeAgent: "true [host]",
 	} {
 		s := newSite(t, withToken(scope), list)
-		got := decode[httpapi.ServiceStatus](t, s.do(call{method: "GET", path: "/v1/status", header: map[string]string{"Authorization": "Bearer " + token}}))
+		got := decode[httpapi.ServiceStatus](t,
+			s.do(call{method: "GET", path: "/v1/status", header: map[string]string{"Authorization": "Bearer " + token}}))
 		var kinds []string
 		for _, e := range got.Attention {
 			kinds = append(kinds, e.Kind)
@@ -67,7 +70,8 @@ func (emptyDesk) List(context.Context, request.Caller, request.Query) (request.P
 
 func TestListsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Ledger, c.Requests = silentLedger{c.Ledger}, emptyDesk{c.Requests} })
-	if s.api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) || !newSite(t).api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) {
+	if s.api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) ||
+		!newSite(t).api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) {
 		t.Error("want a view to be current only while the ledger answers")
 	}
 	for _, path := range []string{"/v1/ops", "/v1/applied", "/v1/ops/counts"} {

@@ -33,10 +33,14 @@ func TestSubmitAcceptsWritFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := call{method: "POST", path: "/v1/ops", body: string(writ), header: map[string]string{"Authorization": "Bearer " + token, "Content-Type": "application/vnd.writ+json"}}
+	file := call{
+		method: "POST", path: "/v1/ops", body: string(writ),
+		header: map[string]string{"Authorization": "Bearer " + token, "Content-Type": "application/vnd.writ+json"},
+	}
 	wantStatus(t, s.do(file), 202)
 	got := s.engine.submissions()[0]
-	if string(got.Envelope) != string(writ) || got.Intent.Class != doc.Class || !got.Intent.Target.Equal(doc.Target) || !got.Intent.Params.Equal(doc.Params) {
+	if string(got.Envelope) != string(writ) || got.Intent.Class != doc.Class ||
+		!got.Intent.Target.Equal(doc.Target) || !got.Intent.Params.Equal(doc.Params) {
 		t.Errorf("the engine got %+v", got)
 	}
 

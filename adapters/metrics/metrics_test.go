@@ -85,15 +85,18 @@ func TestRecordedEventsAreCounted(t *testing.T) {
 		tell(viewtest.NewStory(t, store, viewtest.Nonce(uint64(i))))
 	}
 	record(t, store, op.TypeRefused, op.Refused{Agent: "lab", Reason: "expired", At: since})
-	record(t, store, op.TypeRefusalsCounted, op.RefusalsCounted{Agent: "lab", From: since, To: since, ByReason: map[string]int{"expired": 4, "unsigned": 2}})
+	record(t, store, op.TypeRefusalsCounted,
+		op.RefusalsCounted{Agent: "lab", From: since, To: since, ByReason: map[string]int{"expired": 4, "unsigned": 2}})
 	record(t, store, op.TypeContested, op.Contested{Agent: "lab", At: since})
 	record(t, store, outside.TypeDestroyed, outside.Destroyed{User: "mallory@pve"})
 	record(t, store, outside.TypeDestroyed, outside.Destroyed{User: "ci@pve", Expected: true})
 	// Three failed appends: one lost, one invalid, and one with an unknown outcome.
-	_, lost := store.Append(t.Context(), "gate-i-1", eventstore.NoStream(), proposal(t, op.TypeContested, op.Contested{Agent: "x", At: since}))
+	_, lost := store.Append(t.Context(), "gate-i-1", eventstore.NoStream(),
+		proposal(t, op.TypeContested, op.Contested{Agent: "x", At: since}))
 	_, invalid := store.Append(t.Context(), "gate-i-1", eventstore.NoStream())
 	inner.OnAppend = func(storetest.AppendCall) storetest.Fault { return storetest.Lost }
-	_, unknown := store.Append(t.Context(), "gate-i-2", eventstore.NoStream(), proposal(t, op.TypeContested, op.Contested{Agent: "y", At: since}))
+	_, unknown := store.Append(t.Context(), "gate-i-2", eventstore.NoStream(),
+		proposal(t, op.TypeContested, op.Contested{Agent: "y", At: since}))
 	var wrong *eventstore.WrongRevisionError
 	if !errors.As(lost, &wrong) || invalid == nil || !errors.Is(unknown, storetest.ErrInjected) {
 		t.Fatalf("errors %v, %v, %v; want them as the store gave them", lost, invalid, unknown)
@@ -187,10 +190,13 @@ func TestHostErrorsAreClassifiedAndReturned(t *testing.T) {
 				t.Error("a question that takes no time is not passed on")
 			}
 			shown := figures(t, m)
-			want(t, shown, map[string]string{`writ_host_call_seconds_count{call="launch"}`: "1", `writ_host_call_seconds_sum{call="facts"}`: "1"})
+			want(t, shown, map[string]string{
+				`writ_host_call_seconds_count{call="launch"}`: "1", `writ_host_call_seconds_sum{call="facts"}`: "1",
+			})
 			if kind != "" {
 				want(t, shown, map[string]string{
-					`writ_host_errors_total{call="launch",kind="` + kind + `"}`: "1", `writ_host_errors_total{call="facts",kind="` + kind + `"}`: "1",
+					`writ_host_errors_total{call="launch",kind="` + kind + `"}`: "1",
+					`writ_host_errors_total{call="facts",kind="` + kind + `"}`:  "1",
 				})
 			} else if strings.Contains(fmt.Sprint(shown), "writ_host_errors_total") {
 				t.Errorf("errors are counted where there were none: %v", shown)
@@ -229,7 +235,11 @@ func TestStateGauges(t *testing.T) {
 	s := &standing{}
 	lag := projections.Lag{CaughtUp: true}
 	m.Watch(metrics.Sources{
-		Engine: s, Queue: s, QueueLimit: 1024, Room: func() (uint64, uint64, error) { return 3, 7, nil }, Kept: func() (uint64, error) { return 2, nil }, Views: map[string]func() projections.Lag{"keys": func() projections.Lag { return lag }},
+		Engine: s, Queue: s, QueueLimit: 1024, Room: func() (uint64, uint64, error) {
+			return 3, 7, nil
+		}, Kept: func() (uint64, error) {
+			return 2, nil
+		}, Views: map[string]func() projections.Lag{"keys": func() projections.Lag { return lag }},
 		Syncs: syncs, Checks: checked,
 	})
 	if got, found := figures(t, m)[`writ_view_building_position{view="keys"}`]; found {
@@ -238,10 +248,12 @@ func TestStateGauges(t *testing.T) {
 	want(t, figures(t, m), map[string]string{
 		`writ_ops_in_flight{state="started"}`: "0", `writ_ops_in_flight{state="task-running"}`: "0", `writ_ops_indeterminate`: "0",
 		`writ_ledger_disk_free_bytes`: "3", `writ_ledger_disk_bytes`: "7", `writ_ledger_disk_kept_bytes`: "2",
-		`writ_fsync_seconds_bucket{le="0.001"}`: "2", `writ_fsync_seconds_bucket{le="0.01"}`: "5", `writ_fsync_seconds_bucket{le="+Inf"}`: "6",
-		`writ_fsync_seconds_count`: "6", `writ_fsync_seconds_sum`: "1.5",
+		`writ_fsync_seconds_bucket{le="0.001"}`: "2", `writ_fsync_seconds_bucket{le="0.01"}`: "5",
+		`writ_fsync_seconds_bucket{le="+Inf"}`: "6",
+		`writ_fsync_seconds_count`:             "6", `writ_fsync_seconds_sum`: "1.5",
 		`writ_check_failing{check="host"}`: "1", `writ_check_failing{check="ledger"}`: "0",
-		`writ_launching_halted`: "0", `writ_queue_limit`: "1024", `writ_view_caught_up{view="keys"}`: "1", `writ_view_lag_seconds{view="keys"}`: "0", `writ_ledger_position`: "0",
+		`writ_launching_halted`: "0", `writ_queue_limit`: "1024", `writ_view_caught_up{view="keys"}`: "1",
+		`writ_view_lag_seconds{view="keys"}`: "0", `writ_ledger_position`: "0",
 	})
 	story := viewtest.NewStory(t, m.Store(storetest.NewMemory(ledger)), viewtest.Nonce(1))
 	first := story.Started()
@@ -259,10 +271,14 @@ func TestStateGauges(t *testing.T) {
 		{Outcome: job.Indeterminate, Since: now.Add(-2 * time.Minute)}, {Outcome: job.InFlight, Since: now.Add(-time.Hour)},
 	}
 	want(t, figures(t, m), map[string]string{
-		`writ_ops_in_flight{state="started"}`: "1", `writ_ops_in_flight{state="launching"}`: "0", `writ_ops_in_flight{state="task-running"}`: "2",
-		`writ_ops_in_flight_oldest_seconds`: "3600", `writ_ops_corrupt`: "1", `writ_ops_indeterminate`: "1", `writ_ops_indeterminate_oldest_seconds`: "120",
-		`writ_launching_halted`: "1", `writ_ledger_position`: fmt.Sprint(newest.Position), `writ_view_position{view="keys"}`: fmt.Sprint(first.Position),
-		`writ_view_caught_up{view="keys"}`: "0", `writ_view_lag_seconds{view="keys"}`: "30", `writ_view_building_position{view="keys"}`: fmt.Sprint(first.Position),
+		`writ_ops_in_flight{state="started"}`: "1", `writ_ops_in_flight{state="launching"}`: "0",
+		`writ_ops_in_flight{state="task-running"}`: "2",
+		`writ_ops_in_flight_oldest_seconds`:        "3600", `writ_ops_corrupt`: "1",
+		`writ_ops_indeterminate`: "1", `writ_ops_indeterminate_oldest_seconds`: "120",
+		`writ_launching_halted`: "1", `writ_ledger_position`: fmt.Sprint(newest.Position),
+		`writ_view_position{view="keys"}`:  fmt.Sprint(first.Position),
+		`writ_view_caught_up{view="keys"}`: "0", `writ_view_lag_seconds{view="keys"}`: "30",
+		`writ_view_building_position{view="keys"}`: fmt.Sprint(first.Position),
 	})
 	// An unreadable view has no metric rather than a wrong one.
 	s.err = errors.New("view on fire")
@@ -279,7 +295,8 @@ func TestHTTPRequestsAreCounted(t *testing.T) {
 	m.Subscribers(3)
 	m.SubscriberLeft("slow")
 	want(t, figures(t, m), map[string]string{
-		`writ_http_requests_total{operation="GET /v1/ops/{nonce}",status="200"}`: "1", `writ_http_request_seconds_sum{operation="GET /v1/ops/{nonce}"}`: "3",
+		`writ_http_requests_total{operation="GET /v1/ops/{nonce}",status="200"}`: "1",
+		`writ_http_request_seconds_sum{operation="GET /v1/ops/{nonce}"}`:         "3",
 		`writ_subscribers`: "3", `writ_subscribers_left_total{why="slow"}`: "1",
 	})
 }
@@ -300,7 +317,9 @@ func TestMetricNamesAreStable(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	s := &standing{}
 	m.Watch(withWaiting(metrics.Sources{
-		Engine: s, Queue: s, Room: func() (uint64, uint64, error) { return 3, 7, nil }, Kept: func() (uint64, error) { return 2, nil }, Syncs: syncs, Checks: checked,
+		Engine: s, Queue: s, Room: func() (uint64, uint64, error) {
+			return 3, 7, nil
+		}, Kept: func() (uint64, error) { return 2, nil }, Syncs: syncs, Checks: checked,
 		Views: map[string]func() projections.Lag{"keys": func() projections.Lag { return projections.Lag{} }},
 	}, nil))
 	story := viewtest.NewStory(t, m.Store(storetest.NewMemory(ledger)), viewtest.Nonce(1))
@@ -358,7 +377,8 @@ func TestMetricsOverHTTP(t *testing.T) {
 		t.Errorf("without the scope: %d %s, want 403", status, body)
 	}
 	status, kind, body := ask("p")
-	if status != 200 || !strings.HasPrefix(kind, "text/plain; version=0.0.4") || !strings.Contains(body, `writ_http_requests_total{operation="GET /metrics",status="403"} 1`) {
+	if status != 200 || !strings.HasPrefix(kind, "text/plain; version=0.0.4") ||
+		!strings.Contains(body, `writ_http_requests_total{operation="GET /metrics",status="403"} 1`) {
 		t.Errorf("%d %s %s; want figures, with the request before among them", status, kind, body)
 	}
 }

@@ -25,7 +25,8 @@ import (
 
 func happened(id string) notice.Event {
 	return notice.Event{
-		ID: id, Time: time.Date(2026, 12, 22, 9, 30, 0, 123456789, time.UTC), Kind: notice.Operation, Type: "OpFailed", Outcome: notice.Failure,
+		ID: id, Time: time.Date(2026, 12, 22, 9, 30, 0, 123456789, time.UTC),
+		Kind: notice.Operation, Type: "OpFailed", Outcome: notice.Failure,
 		Message: "the host refused", Agent: "lab", Reason: "täglich 𝄞", Approvers: []string{"alice", "bob"},
 		GuestName: "web-1", GuestIdentity: notice.GuestIdentity{UID: "7f3a"},
 	}
@@ -51,7 +52,9 @@ type syslogServer struct {
 	conns   chan net.Conn
 }
 
-var syslogForm = regexp.MustCompile(`^<(\d{1,3})>1 (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{1,6}Z) [!-~]{1,255} writ - ([a-z]{1,32}) - (\{"id":"\d+","time":"` + eventTime + `",[ -~]*\})$`)
+var syslogForm = regexp.MustCompile(`^<(\d{1,3})>1 (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{1,6}Z) [!-~]{1,255} writ - ([a-z]{1,32}) - (\{"id":"\d+","time":"` +
+	eventTime +
+	`",[ -~]*\})$`)
 
 func newSyslogServer(t *testing.T, config *tls.Config) *syslogServer {
 	t.Helper()
@@ -119,7 +122,8 @@ func TestSyslog(t *testing.T) {
 		server := newSyslogServer(t, config)
 		target := must[notice.EventTarget](t)(notify.Syslog(scheme+"://"+server.address+"\n", "", notify.TLS{CAs: cas}))
 		long := happened("2")
-		long.Kind, long.Outcome, long.Message, long.Reason = notice.Approval, "", strings.Repeat("ü𝄞\x01", 3000)+"the end", strings.Repeat("ü", 1000)
+		long.Kind, long.Outcome, long.Message, long.Reason = notice.Approval, "", strings.Repeat("ü𝄞\x01", 3000)+
+			"the end", strings.Repeat("ü", 1000)
 		alarm := notice.Event{ID: "3", Time: time.Now(), Kind: notice.AlarmEvent, Message: "launching is stopped"}
 		if err := target.Send(t.Context(), []notice.Event{happened("1"), long, alarm}); err != nil {
 			t.Fatalf("%s: %v", scheme, err)
@@ -194,7 +198,8 @@ func TestHTTPJSON(t *testing.T) {
 	r := got() // the empty batch was not sent
 	wantGuest(t, r.body)
 	var events []map[string]any
-	if err := json.Unmarshal([]byte(r.body), &events); err != nil || len(events) != 2 || events[1]["id"] != "2" || events[0]["kind"] != "operation" {
+	if err := json.Unmarshal([]byte(r.body), &events); err != nil || len(events) != 2 || events[1]["id"] != "2" ||
+		events[0]["kind"] != "operation" {
 		t.Errorf("got %s, %v", r.body, err)
 	}
 	if n := len(regexp.MustCompile(`"time":"`+eventTime+`"`).FindAllString(r.body, -1)); n != 2 {
@@ -232,7 +237,9 @@ func TestSyslogByLines(t *testing.T) {
 // The format is that of "Format events for HTTP Event Collector" in Splunk's manual.
 func TestSplunkGetsEnvelopes(t *testing.T) {
 	address, got := listen(t, http.StatusOK)
-	for given, path := range map[string]string{"": "/services/collector/event", "/": "/services/collector/event", "/hec/services/collector": "/hec/services/collector"} {
+	for given, path := range map[string]string{
+		"": "/services/collector/event", "/": "/services/collector/event", "/hec/services/collector": "/hec/services/collector",
+	} {
 		target := must[notice.EventTarget](t)(notify.Splunk(address+given, "TOKEN", notify.TLS{}))
 		early := happened("2")
 		early.Time = early.Time.Truncate(time.Second).Add(5 * time.Millisecond)
@@ -253,7 +260,8 @@ func TestSplunkGetsEnvelopes(t *testing.T) {
 				Event  notice.Event   `json:"event"`
 			}
 			err := json.UnmarshalDecode(batch, &envelope, json.RejectUnknownMembers(true))
-			if err != nil || string(envelope.Time) != at || envelope.Host == "" || envelope.Source != "writ" || envelope.Event.ID != strconv.Itoa(i+1) {
+			if err != nil || string(envelope.Time) != at || envelope.Host == "" || envelope.Source != "writ" ||
+				envelope.Event.ID != strconv.Itoa(i+1) {
 				t.Errorf("got %s, %v; want event %d at %s", r.body, err, i+1, at)
 			}
 		}

@@ -55,10 +55,11 @@ func TestOnlyOurLinkIsALink(t *testing.T) {
 	n.Text = "approve at https://writ.example.net/#/request/1 HTTP://intranet/x www.example.org example.COM/x _example.com_ example.co.uk. " +
 		"[here](//example.io) <https://example.dev|here> 192.0.2.1/approve 192.0.2.1:8006 пример.рф example.xn--p1ai alice@pve.example.com/x"
 	for name, text := range shown(t, n) {
-		if links := slices.DeleteFunc(xurls.Relaxed().FindAllString(text, -1), func(link string) bool { return link == n.Link }); len(links) > 0 {
+		links := slices.DeleteFunc(xurls.Relaxed().FindAllString(text, -1), func(link string) bool { return link == n.Link })
+		if len(links) > 0 {
 			t.Errorf("%s: %q are links in %s", name, links, text)
 		}
-		if !strings.Contains(text, "https[:]//writ[.]example[.]net/") || name != "ntfy" && !strings.Contains(text, n.Link) {
+		if !strings.Contains(text, "https[:]//writ[.]example[.]net/") || (name != "ntfy" && !strings.Contains(text, n.Link)) {
 			t.Errorf("%s: got %s, want the address readable, and our link", name, text)
 		}
 	}

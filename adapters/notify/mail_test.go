@@ -33,7 +33,8 @@ func TestMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"Subject": "destroy web-3? Bcc: everybody@example.org", "Message-Id": "<" + n.ID + "@writ>", "Bcc": "", "Auto-Submitted": "auto-generated",
+		"Subject":    "destroy web-3? Bcc: everybody@example.org",
+		"Message-Id": "<" + n.ID + "@writ>", "Bcc": "", "Auto-Submitted": "auto-generated",
 		"To": "<alice@example.org>",
 	} {
 		if got := msg.Header.Get(name); got != want {

@@ -110,7 +110,8 @@ func TestNtfy(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.body), &body); err != nil {
 		t.Fatal(err)
 	}
-	if r.path != "/" || body["topic"] != "writ-alerts" || body["priority"] != 4.0 || body["click"] != sample().Link || body["title"] != sample().Title {
+	if r.path != "/" || body["topic"] != "writ-alerts" || body["priority"] != 4.0 ||
+		body["click"] != sample().Link || body["title"] != sample().Title {
 		t.Errorf("got %s with %s", r.path, r.body)
 	}
 	if got, want := r.header.Get("Authorization"), "Bearer tk_secret"; got != want {

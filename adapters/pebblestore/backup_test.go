@@ -104,7 +104,9 @@ func TestBackupRefuses(t *testing.T) {
 	if _, err := s.Backup(t.Context(), "full"); err != nil {
 		t.Fatal(err)
 	}
-	for dir, says := range map[string]string{"full": "not empty", "ledger": "not empty", "ledger/backup": "outside", "full/a/b": "outside"} {
+	for dir, says := range map[string]string{
+		"full": "not empty", "ledger": "not empty", "ledger/backup": "outside", "full/a/b": "outside",
+	} {
 		_, err := s.Backup(t.Context(), dir)
 		wantError(t, err, says)
 	}

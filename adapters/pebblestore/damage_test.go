@@ -74,7 +74,7 @@ func afterwards(disk vfs.FS, acks []acknowledged) error {
 			}
 		}
 		switch {
-		case errors.Is(last, eventstore.ErrStreamNotFound) || last == nil && n < len(a.events):
+		case errors.Is(last, eventstore.ErrStreamNotFound) || (last == nil && n < len(a.events)):
 			lost = fmt.Errorf("%w: %s has %d of %d events, %v", errAcknowledgedLost, a.stream, n, len(a.events), last)
 		case last == nil && lost != nil:
 			return fmt.Errorf("%w: %s exists, but before it: %w", errHole, a.stream, lost)
@@ -138,7 +138,8 @@ func TestDamageIsDetected(t *testing.T) {
 				if err := copied.Remove(path); err != nil {
 					t.Fatal(err)
 				}
-				if err := afterwards(copied, acks); errors.Is(err, errAcknowledgedLost) && (closed || !tornByCrash(name) || errors.Is(err, errHole)) {
+				if err := afterwards(copied, acks); errors.Is(err, errAcknowledgedLost) &&
+					(closed || !tornByCrash(name) || errors.Is(err, errHole)) {
 					t.Errorf("%s: removed: %v", name, err)
 				}
 			}

@@ -31,14 +31,15 @@ func (f *nth) String() string { return fmt.Sprint("change ", f.n) }
 func (f *nth) MaybeError(op errorfs.Op) error {
 	switch op.Kind {
 	case errorfs.OpCreate, errorfs.OpLink, errorfs.OpRemove, errorfs.OpRename, errorfs.OpReuseForWrite, errorfs.OpMkdirAll,
-		errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo, errorfs.OpFilePreallocate:
+		errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpFileSync,
+		errorfs.OpFileSyncData, errorfs.OpFileSyncTo, errorfs.OpFilePreallocate:
 	default:
 		return nil
 	}
 	if !f.enabled.Load() {
 		return nil
 	}
-	if c := f.count.Add(1); c == f.n || f.stays && c > f.n {
+	if c := f.count.Add(1); c == f.n || (f.stays && c > f.n) {
 		return errorfs.ErrInjected
 	}
 	return nil
@@ -101,7 +102,9 @@ func script(t *testing.T, disk vfs.FS) (acks []acknowledged, failed bool) {
 }
 
 // lookFor reports whether readers see an append.
-func lookFor(t *testing.T, s eventstore.Store, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed) (eventstore.Appended, bool) {
+func lookFor(
+	t *testing.T, s eventstore.Store, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed,
+) (eventstore.Appended, bool) {
 	t.Helper()
 	var last eventstore.Recorded
 	n := 0

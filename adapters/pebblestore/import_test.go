@@ -118,7 +118,7 @@ func TestImport(t *testing.T) {
 				}
 				stream := eventstore.StreamID(fmt.Sprintf("$$new-%d", life))
 				answer, err := s.Append(t.Context(), stream, eventstore.NoStream(), proposal(stream, life, 1, 10)...)
-				if err != nil || n > 0 && len(want) > 0 && answer.Position != want[len(want)-1].Position+1 {
+				if err != nil || (n > 0 && len(want) > 0 && answer.Position != want[len(want)-1].Position+1) {
 					t.Fatalf("append: got %v, %v", answer, err)
 				}
 				head, err := s.Head(t.Context(), stream)
@@ -169,19 +169,21 @@ func TestImportRejects(t *testing.T) {
 		events []eventstore.Recorded
 		says   string
 	}{
-		"position 0":               {change(0, func(e *eventstore.Recorded) { e.Position = 0 }), "must grow"},
-		"a position twice":         {change(9, func(e *eventstore.Recorded) { e.Position = foreign(40)[8].Position }), "must grow"},
-		"a position from before":   {change(9, func(e *eventstore.Recorded) { e.Position = 167 }), "must grow"},
-		"a position too far":       {change(39, func(e *eventstore.Recorded) { e.Position = 1 << 63 }), "stay below"},
-		"a stream begun late":      {change(0, func(e *eventstore.Recorded) { e.Revision = 1 }), "next revision is 0"},
-		"a revision left out":      {change(9, func(e *eventstore.Recorded) { e.Revision++ }), "next revision is 2"},
-		"a revision twice":         {change(9, func(e *eventstore.Recorded) { e.Revision-- }), "next revision is 2"},
-		"no id":                    {change(9, func(e *eventstore.Recorded) { e.ID = eventstore.EventID{} }), "no id"},
-		"no type":                  {change(9, func(e *eventstore.Recorded) { e.Type = "" }), "type"},
-		"no stream":                {change(9, func(e *eventstore.Recorded) { e.Stream = "" }), "no name"},
-		"too large":                {change(9, func(e *eventstore.Recorded) { e.Data = make([]byte, 1<<20) }), "bytes"},
-		"no time":                  {change(9, func(e *eventstore.Recorded) { e.RecordedAt = time.Time{} }), "between 1970"},
-		"a time in the far future": {change(9, func(e *eventstore.Recorded) { e.RecordedAt = time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC) }), "between 1970"},
+		"position 0":             {change(0, func(e *eventstore.Recorded) { e.Position = 0 }), "must grow"},
+		"a position twice":       {change(9, func(e *eventstore.Recorded) { e.Position = foreign(40)[8].Position }), "must grow"},
+		"a position from before": {change(9, func(e *eventstore.Recorded) { e.Position = 167 }), "must grow"},
+		"a position too far":     {change(39, func(e *eventstore.Recorded) { e.Position = 1 << 63 }), "stay below"},
+		"a stream begun late":    {change(0, func(e *eventstore.Recorded) { e.Revision = 1 }), "next revision is 0"},
+		"a revision left out":    {change(9, func(e *eventstore.Recorded) { e.Revision++ }), "next revision is 2"},
+		"a revision twice":       {change(9, func(e *eventstore.Recorded) { e.Revision-- }), "next revision is 2"},
+		"no id":                  {change(9, func(e *eventstore.Recorded) { e.ID = eventstore.EventID{} }), "no id"},
+		"no type":                {change(9, func(e *eventstore.Recorded) { e.Type = "" }), "type"},
+		"no stream":              {change(9, func(e *eventstore.Recorded) { e.Stream = "" }), "no name"},
+		"too large":              {change(9, func(e *eventstore.Recorded) { e.Data = make([]byte, 1<<20) }), "bytes"},
+		"no time":                {change(9, func(e *eventstore.Recorded) { e.RecordedAt = time.Time{} }), "between 1970"},
+		"a time in the far future": {
+			change(9, func(e *eventstore.Recorded) { e.RecordedAt = time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC) }), "between 1970",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := small(vfs.NewMem())
@@ -231,7 +233,7 @@ func TestSystemStreams(t *testing.T) {
 				_, err := s.Append(t.Context(), c.stream, eventstore.NoStream(), proposal(c.stream, 0, 1, 10)...)
 				var invalid *eventstore.InvalidError
 				if accepted := map[bool]bool{true: c.with, false: c.not}[system]; accepted != (err == nil) ||
-					!accepted && (!errors.As(err, &invalid) || invalid.Stream != c.stream) {
+					(!accepted && (!errors.As(err, &invalid) || invalid.Stream != c.stream)) {
 					t.Errorf("system streams %t: got %v, want it accepted: %t", system, err, accepted)
 				}
 			}

@@ -73,7 +73,8 @@ func TestRootDoesNotChownLinkTargets(t *testing.T) {
 		t.Skip("only root can change owners")
 	}
 	dir, roots := t.TempDir(), filepath.Join(t.TempDir(), "of-root")
-	if err := errors.Join(os.WriteFile(roots, nil, 0o600), os.Symlink(roots, filepath.Join(dir, "link")), os.Lchown(dir, 65534, 65534)); err != nil {
+	if err := errors.Join(os.WriteFile(roots, nil, 0o600),
+		os.Symlink(roots, filepath.Join(dir, "link")), os.Lchown(dir, 65534, 65534)); err != nil {
 		t.Fatal(err)
 	}
 	f, err := pebblestore.DiskFor(dir).OpenReadWrite(filepath.Join(dir, "link"), vfs.WriteCategoryUnspecified)

@@ -69,7 +69,9 @@ type call struct {
 
 func (c *call) acknowledged() acknowledged { return acknowledged{c.stream, c.answer, c.events} }
 
-func (b *backlog) append(t *testing.T, name string, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed) *call {
+func (b *backlog) append(
+	t *testing.T, name string, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed,
+) *call {
 	t.Helper()
 	c := &call{name: name, stream: stream, expected: expected, events: events, over: make(chan struct{})}
 	b.calls = append(b.calls, c)
@@ -143,7 +145,7 @@ func (b *backlog) shows(t *testing.T, when string, a, other int) {
 			t.Errorf("%s: %s shows %d events, want %d", when, stream, n, want)
 		}
 		head, err := b.Head(t.Context(), stream)
-		if want == 0 && !errors.Is(err, eventstore.ErrStreamNotFound) || want > 0 && (err != nil || int(head.Revision) != want-1) {
+		if (want == 0 && !errors.Is(err, eventstore.ErrStreamNotFound)) || (want > 0 && (err != nil || int(head.Revision) != want-1)) {
 			t.Errorf("%s: the head of %s is %d, %v, want %d events", when, stream, head.Revision, err, want)
 		}
 	}
@@ -153,7 +155,7 @@ func (b *backlog) shows(t *testing.T, when string, a, other int) {
 			t.Errorf("%s: event %d of the ledger is at position %d, %v", when, n, e.Position, err)
 		}
 	}
-	if a+other == 0 && n != 0 || n < a+other {
+	if (a+other == 0 && n != 0) || n < a+other {
 		t.Errorf("%s: the ledger shows %d events, want at least %d", when, n, a+other)
 	}
 }

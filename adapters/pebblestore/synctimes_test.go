@@ -81,7 +81,8 @@ func TestSyncTimesCountsSyncsOfTheLog(t *testing.T) {
 	bounds := slices.SortedFunc(maps.Keys(within), cmp.Compare[float64])
 	for i := 1; i < len(bounds); i++ {
 		if within[bounds[i]] < within[bounds[i-1]] {
-			t.Errorf("got %d within %v s and %d within %v s, want cumulative counts", within[bounds[i-1]], bounds[i-1], within[bounds[i]], bounds[i])
+			t.Errorf("got %d within %v s and %d within %v s, want cumulative counts",
+				within[bounds[i-1]], bounds[i-1], within[bounds[i]], bounds[i])
 		}
 	}
 	if n := within[bounds[len(bounds)-1]]; n != count {

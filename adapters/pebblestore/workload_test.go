@@ -60,7 +60,8 @@ func survived(s *pebblestore.Store, acks []acknowledged) error {
 			return fmt.Errorf("position %d: metadata %q: %w", e.Position, e.Metadata, err)
 		}
 		for k := range i { // the append's earlier events
-			if want := fmt.Sprintf("%s append %d event %d of %d ", stream, n, k, of); string(at[e.Position-eventstore.Position(i-k)].Metadata) != want {
+			want := fmt.Sprintf("%s append %d event %d of %d ", stream, n, k, of)
+			if string(at[e.Position-eventstore.Position(i-k)].Metadata) != want {
 				return fmt.Errorf("position %d holds %q, but %q is missing before it", e.Position, e.Metadata, want)
 			}
 		}
@@ -83,8 +84,10 @@ func survived(s *pebblestore.Store, acks []acknowledged) error {
 				return fmt.Errorf("%w: position %d, %q", errAcknowledgedLost, first+i, want.Metadata)
 			}
 			revision := int(a.answer.Revision) - len(a.events) + 1 + i
-			if got.Stream != a.stream || int(got.Revision) != revision || got.ID != want.ID || !bytes.Equal(got.Data, want.Data) || !bytes.Equal(got.Metadata, want.Metadata) {
-				return fmt.Errorf("position %d: got %s@%d %q, want %s@%d %q", got.Position, got.Stream, got.Revision, got.Metadata, a.stream, revision, want.Metadata)
+			if got.Stream != a.stream || int(got.Revision) != revision || got.ID != want.ID ||
+				!bytes.Equal(got.Data, want.Data) || !bytes.Equal(got.Metadata, want.Metadata) {
+				return fmt.Errorf("position %d: got %s@%d %q, want %s@%d %q",
+					got.Position, got.Stream, got.Revision, got.Metadata, a.stream, revision, want.Metadata)
 			}
 		}
 	}

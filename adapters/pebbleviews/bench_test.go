@@ -123,7 +123,8 @@ func (m made) Subscribe(ctx context.Context, _ eventstore.Cursor, _ eventstore.F
 				at++
 				rec := eventstore.Recorded{
 					Stream: eventstore.StreamID(op.HeaderOf(e).Nonce.Stream()), Revision: eventstore.Revision(r), Position: at,
-					ID: eventstore.EventID(op.EventID("bench", uint64(at), "", nil)), Type: e.Type(), Data: data, RecordedAt: op.HeaderOf(e).At,
+					ID:   eventstore.EventID(op.EventID("bench", uint64(at), "", nil)),
+					Type: e.Type(), Data: data, RecordedAt: op.HeaderOf(e).At,
 				}
 				if !yield(eventstore.Notice{Kind: eventstore.NewEvent, Event: rec, At: eventstore.After(at)}, nil) {
 					return
@@ -138,7 +139,8 @@ func (m made) Subscribe(ctx context.Context, _ eventstore.Cursor, _ eventstore.F
 
 func eventsOf(n int) []op.Event {
 	h := op.Header{
-		Nonce: scattered(uint64(n)), Attempt: 1, Class: op.GuestDestroy, Agent: "lab", Instance: "i-1", At: since.Add(time.Duration(n) * time.Second),
+		Nonce: scattered(uint64(n)), Attempt: 1, Class: op.GuestDestroy, Agent: "lab",
+		Instance: "i-1", At: since.Add(time.Duration(n) * time.Second),
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 1000 + n%1000}},
 	}
 	var claim op.Claim
@@ -151,8 +153,14 @@ func eventsOf(n int) []op.Event {
 		h.Target.Node = "pve2"
 	}
 	all := []op.Event{
-		&op.Started{Header: h, Claim: claim, Intent: op.Intent{Class: h.Class, Target: h.Target}, Role: "operator", Signers: []op.Signer{{Person: signer, Key: "SHA256:x"}}},
-		&op.Launching{Header: h, Node: h.Target.Node, Credential: "writ@pve!x", Request: op.Request{Method: "DELETE", Path: fmt.Sprintf("/nodes/pve1/qemu/%d", h.Target.Guest.VMID)}},
+		&op.Started{
+			Header: h, Claim: claim, Intent: op.Intent{Class: h.Class, Target: h.Target},
+			Role: "operator", Signers: []op.Signer{{Person: signer, Key: "SHA256:x"}},
+		},
+		&op.Launching{
+			Header: h, Node: h.Target.Node, Credential: "writ@pve!x",
+			Request: op.Request{Method: "DELETE", Path: fmt.Sprintf("/nodes/pve1/qemu/%d", h.Target.Guest.VMID)},
+		},
 		&op.TaskRunning{Header: h, UPID: fmt.Sprintf("UPID:pve1:%08X:00ABCDEF:68A60E01:qmdestroy:%d:writ@pve!x:", n, h.Target.Guest.VMID)},
 		&op.Succeeded{Header: h, ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}},
 	}

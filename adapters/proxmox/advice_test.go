@@ -44,7 +44,9 @@ var advised = regexp.MustCompile(`([A-Z][A-Za-z]+(?:\.[A-Z][A-Za-z]+)+) on ((?:/
 func TestEveryRightThatIsAdvisedIsTheLeast(t *testing.T) {
 	star := regexp.MustCompile(`%[sdq]|\d+$`)
 	found := 0
-	for _, folder := range []string{".", "*", "../../cmd/writ", "../../cmd/writ/internal/*", "../../cmd/writ/internal/cli/*", "../../domain/engine", "../httpapi"} {
+	for _, folder := range []string{
+		".", "*", "../../cmd/writ", "../../cmd/writ/internal/*", "../../cmd/writ/internal/cli/*", "../../domain/engine", "../httpapi",
+	} {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %d files, %v", folder, len(files), err)
@@ -70,7 +72,8 @@ func TestEveryRightThatIsAdvisedIsTheLeast(t *testing.T) {
 				for _, m := range advised.FindAllStringSubmatch(text, -1) {
 					found++
 					if right := m[1] + " on " + star.ReplaceAllString(m[2], "*"); leastRights[right] == "" {
-						t.Errorf("%s: %q: find out whether anything less is enough, then put it into leastRights: %s", set.Position(lit.Pos()), text, right)
+						t.Errorf("%s: %q: find out whether anything less is enough, then put it into leastRights: %s",
+							set.Position(lit.Pos()), text, right)
 					}
 				}
 				return true
@@ -118,7 +121,9 @@ func TestAdviceHelpsAndNothingLessDoes(t *testing.T) {
 		ask     func(*testing.T, *proxmoxtest.ClassRig) string
 		says    string // in the line that advises
 	}{
-		"a guest":        {[]string{"VM.Audit", "VM.Backup", "VM.Config.Disk", "VM.Config.Options"}, "/vms", plan, "no qemu guest 107 is listed"},
+		"a guest": {
+			[]string{"VM.Audit", "VM.Backup", "VM.Config.Disk", "VM.Config.Options"}, "/vms", plan, "no qemu guest 107 is listed",
+		},
 		"its backups":    {[]string{"VM.Backup"}, "/", plan, "backups of guest 107 on storage local"},
 		"storages":       {[]string{"Datastore.Audit", "Datastore.AllocateSpace"}, "/", plan, "does not see all storages"},
 		"pools":          {[]string{"Pool.Audit"}, "/", plan, "does not see all pools"},
@@ -151,7 +156,10 @@ func TestAdviceHelpsAndNothingLessDoes(t *testing.T) {
 				last = r
 				r.Guest(pvesim.QEMU)
 				r.Backup(107)
-				look := []string{"Sys.Audit", "Sys.Syslog", "Pool.Audit", "Datastore.Audit", "Datastore.AllocateSpace", "VM.Audit", "VM.Config.Disk", "VM.Backup", "VM.Config.Options"}
+				look := []string{
+					"Sys.Audit", "Sys.Syslog", "Pool.Audit", "Datastore.Audit", "Datastore.AllocateSpace",
+					"VM.Audit", "VM.Config.Disk", "VM.Backup", "VM.Config.Options",
+				}
 				less := slices.DeleteFunc(slices.Clone(look), func(p string) bool { return slices.Contains(tt.without, p) })
 				r.Sim.AddRole("Look", look...)
 				r.Sim.AddRole("Less", less...)

@@ -17,12 +17,16 @@ import (
 func (r *recycledRig) protectEarlier(n int, typ string) {
 	for i := range n {
 		id := fmt.Sprintf("pbs:backup/%s/107/2020-01-%02dT00:00:00Z", typ, i+1)
-		r.Add(r.Sim.AddVolume(pvesim.Volume{VolID: id, Node: "pve1", VMID: 107, Size: 9, Content: "backup", Format: "pbs-" + typ, Protected: true}))
+		r.Add(r.Sim.AddVolume(pvesim.Volume{
+			VolID: id, Node: "pve1", VMID: 107, Size: 9, Content: "backup", Format: "pbs-" + typ, Protected: true,
+		}))
 	}
 }
 
 func (r *recycledRig) protection(v pvesim.Volume) *proxmoxtest.Order {
-	return r.Order(op.Intent{Class: op.BackupProtect, Target: op.Target{Node: "pve1", Volume: v.VolID}, Params: op.Params{SetAside: string(setAside)}})
+	return r.Order(op.Intent{
+		Class: op.BackupProtect, Target: op.Target{Node: "pve1", Volume: v.VolID}, Params: op.Params{SetAside: string(setAside)},
+	})
 }
 
 func TestProtectedBackupKeepsItsNotes(t *testing.T) {
@@ -49,7 +53,8 @@ func TestProtectedBackupKeepsItsNotes(t *testing.T) {
 			}
 			r.save(storage) // a newer one needn't be protected, too
 			r.query.Protect = true
-			if got, err := r.Host.FindBackup(t.Context(), r.query); err != nil || got.Seen == nil || got.Seen.ID != v.VolID || !got.Seen.Protected {
+			if got, err := r.Host.FindBackup(t.Context(), r.query); err != nil || got.Seen == nil ||
+				got.Seen.ID != v.VolID || !got.Seen.Protected {
 				t.Errorf("got %+v, %v; want %s, protected", got, err, v.VolID)
 			}
 		})
@@ -78,10 +83,11 @@ func TestLimitOfProtectedBackups(t *testing.T) {
 			o := r.protection(r.save("pbs"))
 			r.query.Protect = true
 			got, err := r.Host.FindBackup(t.Context(), r.query)
-			if err != nil || (got.Seen == nil) != c.full || strings.Contains(got.Lacks, "raise the storage's max-protected-backups") != c.full {
+			if err != nil || (got.Seen == nil) != c.full ||
+				strings.Contains(got.Lacks, "raise the storage's max-protected-backups") != c.full {
 				t.Errorf("search: got %+v, %v; want no room: %t", got, err, c.full)
 			}
-			if _, err := o.X.Launch(t.Context(), o.A, o.L); (err != nil) != c.full || c.full && !host.IsDefinite(err) {
+			if _, err := o.X.Launch(t.Context(), o.A, o.L); (err != nil) != c.full || (c.full && !host.IsDefinite(err)) {
 				t.Errorf("launch: got %v; want a definite error: %t", err, c.full)
 			}
 		})

@@ -45,7 +45,9 @@ func order(r *proxmoxtest.Rig, class op.Class, kind pvesim.Kind, p op.Params) *o
 	}
 	n := op.Nonce(fmt.Sprintf("%032x", time.Now().UnixNano()))
 	o := &ordered{r: r, x: r.Host.Executors()[class], a: host.Attempt{
-		Nonce: n, Number: 1, ExpiresAt: time.Now().Add(time.Hour), Intent: op.Intent{Class: class, Target: proxmoxtest.Target(op.GuestType(kind), 107), Params: p},
+		Nonce: n, Number: 1, ExpiresAt: time.Now().Add(time.Hour), Intent: op.Intent{
+			Class: class, Target: proxmoxtest.Target(op.GuestType(kind), 107), Params: p,
+		},
 	}}
 	o.a.Intent.Params.Digest = strings.Repeat("0", 40)
 	seen, err := o.x.Observe(r.T.Context(), o.a)
@@ -151,13 +153,17 @@ func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 				if name == "with full notes" {
 					lines = 0
 				}
-				if !seen.Protection || inBin["onboot"] != "" || strings.Count(inBin["description"], "recycle bin ("+string(setAside[:8])) != lines {
+				if !seen.Protection || inBin["onboot"] != "" ||
+					strings.Count(inBin["description"], "recycle bin ("+string(setAside[:8])) != lines {
 					t.Errorf("in the bin: got %v", inBin)
 				}
 				if kind == pvesim.LXC && lines == 1 && seen.WritID == "" {
 					t.Error("nothing distinguishes the container from a later one")
 				}
-				want := op.ConfigSeen{Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart, NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp}
+				want := op.ConfigSeen{
+					Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart,
+					NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp,
+				}
 				want.Drives = seen.Config.Drives
 				if !reflect.DeepEqual(seen.Config, want) || first.Config.Autostart != (options["onboot"] == "1") {
 					t.Errorf("in the bin: got %+v after %+v, want %+v", seen.Config, first.Config, want)
@@ -290,10 +296,21 @@ func TestFailedDestroyLeavesGuestProtected(t *testing.T) {
 		fault cluster.Fault
 		sent  bool
 	}{
-		"the host refuses to remove the protection": {cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", Status: 500, Reason: "no"}, false},
-		"the removal of the protection isn't heard": {cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config"}, false},
-		"the answer to that is lost":                {cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", After: true}, false},
-		"the host refuses the destroy":              {cluster.Fault{Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", Status: 500, Reason: "VM 107 is running - destroy failed"}, true},
+		"the host refuses to remove the protection": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", Status: 500, Reason: "no"}, false,
+		},
+		"the removal of the protection isn't heard": {
+			cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config"}, false,
+		},
+		"the answer to that is lost": {
+			cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", After: true}, false,
+		},
+		"the host refuses the destroy": {
+			cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/qemu/107",
+				Status: 500, Reason: "VM 107 is running - destroy failed",
+			}, true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBinRig(t)
@@ -305,7 +322,8 @@ func TestFailedDestroyLeavesGuestProtected(t *testing.T) {
 			if !host.IsDefinite(err) {
 				t.Errorf("got %v, want proof that nothing was destroyed", err)
 			}
-			if sent := slices.ContainsFunc(r.Writes(), func(w string) bool { return strings.HasPrefix(w, "DELETE /nodes") }); sent != c.sent {
+			sent := slices.ContainsFunc(r.Writes(), func(w string) bool { return strings.HasPrefix(w, "DELETE /nodes") })
+			if sent != c.sent {
 				t.Errorf("destroy sent: got %t in %q, want %t", sent, r.Writes(), c.sent)
 			}
 			if now := rawConfig(r, pvesim.QEMU); !maps.Equal(now, before) {

@@ -76,7 +76,9 @@ func TestConfigIsRefused(t *testing.T) {
 		"an authority that is none": {func(c *proxmox.Config) { c.CAPEM = []byte("x") }, "CAPEM"},
 		"a service user without":    {func(c *proxmox.Config) { c.ServiceUser = "writ@pve" }, "ServicePassword"},
 		"a password without a user": {func(c *proxmox.Config) { c.ServicePassword = "pw@" }, "ServiceUser"},
-		"a service token":           {func(c *proxmox.Config) { c.ServiceUser, c.ServicePassword = proxmoxtest.Token, "pw@" }, "ServiceUser"},
+		"a service token": {
+			func(c *proxmox.Config) { c.ServiceUser, c.ServicePassword = proxmoxtest.Token, "pw@" }, "ServiceUser",
+		},
 		"a service user too long": {func(c *proxmox.Config) {
 			c.ServiceUser, c.ServicePassword = strings.Repeat("u", 61)+"@pve", "pw@"
 		}, "ServiceUser"},
@@ -140,7 +142,8 @@ func TestTrust(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			served = 0
 			c.conf.BaseURL = srv.URL
-			_, err := proxmoxtest.Launch(t.Context(), proxmoxtest.NewHost(t, c.conf).Executors()[op.GuestDestroy], proxmoxtest.Launching(proxmoxtest.VM105, ""))
+			_, err := proxmoxtest.Launch(t.Context(), proxmoxtest.NewHost(t, c.conf).Executors()[op.GuestDestroy],
+				proxmoxtest.Launching(proxmoxtest.VM105, ""))
 			switch {
 			case c.trusted && (err != nil || served != 1):
 				t.Errorf("got %v and %d requests, want one", err, served)

@@ -45,8 +45,10 @@ func TestEnrolRefuses(t *testing.T) {
 		entitled    bool
 		want        string
 	}{
-		"half a mark":                {"writ-id:0a0b", true, "malformed writ-id mark"},
-		"two marks":                  {"writ-id:" + strings.Repeat("0a", 16) + "\nwrit-id:" + strings.Repeat("0b", 16), true, "malformed writ-id mark"},
+		"half a mark": {"writ-id:0a0b", true, "malformed writ-id mark"},
+		"two marks": {
+			"writ-id:" + strings.Repeat("0a", 16) + "\nwrit-id:" + strings.Repeat("0b", 16), true, "malformed writ-id mark",
+		},
 		"a description without room": {strings.Repeat("x", 8190), true, "no room"},
 		"a token without the right":  {"", false, "VM.Config.Options"},
 	} {
@@ -66,7 +68,8 @@ func TestEnrolRefuses(t *testing.T) {
 	}
 	t.Run("no guest", func(t *testing.T) {
 		r := proxmoxtest.NewRig(t)
-		if _, err := r.Host.Enrol(t.Context(), proxmoxtest.Target(op.LXC, 107)); err == nil || !strings.Contains(err.Error(), "no such guest") {
+		_, err := r.Host.Enrol(t.Context(), proxmoxtest.Target(op.LXC, 107))
+		if err == nil || !strings.Contains(err.Error(), "no such guest") {
 			t.Errorf("got %v, want that there is none", err)
 		}
 	})
@@ -95,7 +98,9 @@ func TestEnrolWithTheRightsOfSetup(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		r.SetUp(map[op.Class]access.Reach{op.BackupDelete: {}})
 		r.Guest(pvesim.LXC)
-		if _, err := r.Host.Enrol(t.Context(), proxmoxtest.Target(op.LXC, 107)); err == nil || !strings.Contains(err.Error(), "VM.Config.Options on /vms/107") || strings.Contains(err.Error(), proxmoxtest.Token) {
+		_, err := r.Host.Enrol(t.Context(), proxmoxtest.Target(op.LXC, 107))
+		if err == nil || !strings.Contains(err.Error(), "VM.Config.Options on /vms/107") ||
+			strings.Contains(err.Error(), proxmoxtest.Token) {
 			t.Errorf("got %v, want the right that the service user lacks", err)
 		}
 	})

@@ -82,13 +82,18 @@ func TestFindBackup(t *testing.T) {
 			r.save("pbs") // a newer one that isn't
 		}},
 		"with a disk for cloud-init": {
-			options: map[string]string{"ide2": "local-lvm:vm-107-cloudinit,media=cdrom,size=4M"}, play: func(r *recycledRig) { r.save("pbs") },
+			options: map[string]string{"ide2": "local-lvm:vm-107-cloudinit,media=cdrom,size=4M"},
+			play:    func(r *recycledRig) { r.save("pbs") },
 		},
 		"with sizes that a migration has corrected since": {
-			options: map[string]string{"scsi0": "local-lvm:vm-107-disk-0,size=65M", "scsi1": "", "tpmstate0": "local-lvm:vm-107-disk-1,size=8M"},
+			options: map[string]string{
+				"scsi0": "local-lvm:vm-107-disk-0,size=65M", "scsi1": "", "tpmstate0": "local-lvm:vm-107-disk-1,size=8M",
+			},
 			play: func(r *recycledRig) {
 				r.save("pbs")
-				r.Sim.EditGuest(107, map[string]string{"scsi0": "local-lvm:vm-107-disk-0,size=68M", "tpmstate0": "local-lvm:vm-107-disk-1,size=4M"})
+				r.Sim.EditGuest(107, map[string]string{
+					"scsi0": "local-lvm:vm-107-disk-0,size=68M", "tpmstate0": "local-lvm:vm-107-disk-1,size=4M",
+				})
 			},
 		},
 		"another storage is offline": {play: func(r *recycledRig) {
@@ -96,14 +101,22 @@ func TestFindBackup(t *testing.T) {
 			r.Sim.EditStorage("pbs", func(s *pvesim.Storage) { s.Offline = true })
 		}},
 
-		"none":                          {play: func(*recycledRig) {}, lacks: "none was made since"},
-		"made before":                   {play: func(r *recycledRig) { r.save("pbs"); r.query.Since = time.Now().Add(time.Hour) }, lacks: "none was made since"},
-		"made before, by a wrong clock": {play: func(r *recycledRig) { r.saveAs(map[string]string{"protection": "0"}) }, lacks: "none was made since"},
+		"none": {play: func(*recycledRig) {}, lacks: "none was made since"},
+		"made before": {
+			play: func(r *recycledRig) { r.save("pbs"); r.query.Since = time.Now().Add(time.Hour) }, lacks: "none was made since",
+		},
+		"made before, by a wrong clock": {
+			play: func(r *recycledRig) { r.saveAs(map[string]string{"protection": "0"}) }, lacks: "none was made since",
+		},
 		"of another cluster's guest": {play: func(r *recycledRig) {
-			r.saveAs(map[string]string{"smbios1": "uuid=aa99ce69-9a02-40fc-81e7-be62f6ab0604", "vmgenid": "fddfb1e4-b238-422a-a801-d6c739ed9de5", "net0": "virtio=BC:24:11:AA:BB:CC"})
+			r.saveAs(map[string]string{
+				"smbios1": "uuid=aa99ce69-9a02-40fc-81e7-be62f6ab0604",
+				"vmgenid": "fddfb1e4-b238-422a-a801-d6c739ed9de5", "net0": "virtio=BC:24:11:AA:BB:CC",
+			})
 		}, lacks: "none was made since"},
 		"of its copy in another cluster": {
-			play: func(r *recycledRig) { r.saveAs(map[string]string{"vmgenid": "fddfb1e4-b238-422a-a801-d6c739ed9de5"}) }, lacks: "none was made since",
+			play:  func(r *recycledRig) { r.saveAs(map[string]string{"vmgenid": "fddfb1e4-b238-422a-a801-d6c739ed9de5"}) },
+			lacks: "none was made since",
 		},
 		"of another container": {
 			kind: pvesim.LXC, options: savedMount, play: func(r *recycledRig) {
@@ -111,11 +124,15 @@ func TestFindBackup(t *testing.T) {
 			}, lacks: "none was made since",
 		},
 		"without an excluded disk": {
-			options: map[string]string{"scsi1": "local-lvm:vm-107-disk-1,backup=0,size=1G"}, play: func(r *recycledRig) { r.save("pbs") }, lacks: "lacks scsi1 (local-lvm:vm-107-disk-1)",
+			options: map[string]string{"scsi1": "local-lvm:vm-107-disk-1,backup=0,size=1G"},
+			play:    func(r *recycledRig) { r.save("pbs") }, lacks: "lacks scsi1 (local-lvm:vm-107-disk-1)",
 		},
-		"without a mount point": {kind: pvesim.LXC, play: func(r *recycledRig) { r.save("pbs") }, lacks: "lacks mp0 (local-lvm:vm-107-disk-1)"},
+		"without a mount point": {
+			kind: pvesim.LXC, play: func(r *recycledRig) { r.save("pbs") }, lacks: "lacks mp0 (local-lvm:vm-107-disk-1)",
+		},
 		"without an unused disk": {
-			options: map[string]string{"unused0": "local-lvm:vm-107-disk-5"}, play: func(r *recycledRig) { r.save("pbs") }, lacks: "lacks unused0 (local-lvm:vm-107-disk-5)",
+			options: map[string]string{"unused0": "local-lvm:vm-107-disk-5"},
+			play:    func(r *recycledRig) { r.save("pbs") }, lacks: "lacks unused0 (local-lvm:vm-107-disk-5)",
 		},
 		"without a disk that no configuration names": {play: func(r *recycledRig) {
 			r.save("pbs")
@@ -155,7 +172,10 @@ func TestFindBackup(t *testing.T) {
 			r.save("pbs")
 			r.Sim.AddRole("Cluster", "Sys.Audit", "Pool.Audit", "Datastore.Audit")
 		}, unknown: "give token svc@pve!writ Datastore.AllocateSpace on /storage/pbs and VM.Backup on /vms/107"},
-		"a node is off": {play: func(r *recycledRig) { r.Node("pve2", pvesim.NodeControl{Up: new(bool)}) }, unknown: "on storage local of node pve2 can't be listed: the node is not online"},
+		"a node is off": {
+			play:    func(r *recycledRig) { r.Node("pve2", pvesim.NodeControl{Up: new(bool)}) },
+			unknown: "on storage local of node pve2 can't be listed: the node is not online",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.kind == "" {
@@ -175,7 +195,8 @@ func TestFindBackup(t *testing.T) {
 				if got != nil || err != nil || !strings.Contains(lacks, c.lacks) {
 					t.Errorf("got %+v, %q, %v; want none: %s", got, lacks, err, c.lacks)
 				}
-			case got == nil || err != nil || got.Began <= r.query.Since.Unix() || len(got.Volumes) != len(r.query.Volumes) || c.verified && !got.Verified:
+			case got == nil || err != nil || got.Began <= r.query.Since.Unix() ||
+				len(got.Volumes) != len(r.query.Volumes) || (c.verified && !got.Verified):
 				t.Errorf("got %+v, %q, %v; want a backup of %v", got, lacks, err, r.query.Volumes)
 			}
 		})

@@ -40,7 +40,8 @@ var setUps = []setUp{
 			}
 			r.Volume(pvesim.Volume{VolID: "local:iso/debian.iso", Content: "iso", Format: "iso"})
 			r.VM(map[string]string{
-				"ide0": "local-lvm:vm-107-cloudinit,media=cdrom", "efidisk0": "local-lvm:vm-107-disk-7,size=4M", "unused0": "local-lvm:vm-107-disk-8",
+				"ide0":     "local-lvm:vm-107-cloudinit,media=cdrom",
+				"efidisk0": "local-lvm:vm-107-disk-7,size=4M", "unused0": "local-lvm:vm-107-disk-8",
 				"ide2": "local:iso/debian.iso,media=cdrom", "ide3": "none,media=cdrom",
 			}, "local-lvm:1")
 		},
@@ -83,7 +84,9 @@ var setUps = []setUp{
 			for _, id := range []string{"nas-vms", "nas-iso", "nas-backup"} {
 				r.Sim.AddStorage(nfs(id, "/volume1/"+id))
 			}
-			r.Volume(pvesim.Volume{VolID: "nas-backup:backup/vzdump-qemu-107-2026_11_01-02_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst"})
+			r.Volume(pvesim.Volume{
+				VolID: "nas-backup:backup/vzdump-qemu-107-2026_11_01-02_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst",
+			})
 		},
 		in: proxmoxtest.BackupDeletionOf("nas-backup:backup/vzdump-qemu-107-2026_11_01-02_00_00.vma.zst"), grants: []string{"nas-backup"},
 	},
@@ -103,7 +106,10 @@ var setUps = []setUp{
 		name: "an ISO image that was fetched onto each node",
 		do: func(r *proxmoxtest.ClassRig) {
 			for i, node := range []string{"pve1", "pve2"} {
-				r.Add(r.Sim.AddVolume(pvesim.Volume{VolID: "local:iso/debian.iso", Node: node, Content: "iso", Format: "iso", Size: 1 << 20, CTime: 1_800_000_000 + int64(i)}))
+				r.Add(r.Sim.AddVolume(pvesim.Volume{
+					VolID: "local:iso/debian.iso", Node: node, Content: "iso",
+					Format: "iso", Size: 1 << 20, CTime: 1_800_000_000 + int64(i),
+				}))
 			}
 			r.Neighbour(106, "pve2", pvesim.QEMU, map[string]string{"ide2": "local:iso/debian.iso,media=cdrom"})
 		},
@@ -135,7 +141,9 @@ var setUps = []setUp{
 			r.Pools()
 			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVMThin, VG: "vg2", Name: "fast", Size: 1 << 28}))
 			for _, pool := range []string{"data", "fast"} {
-				r.Sim.AddStorage(pvesim.Storage{ID: "thin-" + pool, Type: "lvmthin", VG: "vg2", ThinPool: pool, Content: []string{"images"}})
+				r.Sim.AddStorage(pvesim.Storage{
+					ID: "thin-" + pool, Type: "lvmthin", VG: "vg2", ThinPool: pool, Content: []string{"images"},
+				})
 			}
 			r.VM(nil, "thin-data:1")
 		},
@@ -169,7 +177,8 @@ var setUps = []setUp{
 		name: "a container whose disk another one has a folder of",
 		do: func(r *proxmoxtest.ClassRig) {
 			r.Sim.AddStorage(pvesim.Storage{
-				ID: "local-zfs", Type: "zfspool", Options: map[string]string{"pool": "rpool/data", "mountpoint": "/data"}, Content: []string{"rootdir"},
+				ID: "local-zfs", Type: "zfspool",
+				Options: map[string]string{"pool": "rpool/data", "mountpoint": "/data"}, Content: []string{"rootdir"},
 			})
 			r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"mp3": "/data/subvol-107-disk-0/media,mp=/media"})
 			r.Guest(pvesim.LXC, func(g *pvesim.Guest) { g.Disks = []string{"local-zfs:1"} })
@@ -181,7 +190,9 @@ var setUps = []setUp{
 		name: "one share by the server's name and by its address, with a disk on each node",
 		do: func(r *proxmoxtest.ClassRig) {
 			r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas", Export: "/disks", On: "x", Content: proxmoxtest.All})
-			r.Sim.AddStorage(pvesim.Storage{ID: "nas-ip", Type: "nfs", Server: "10.0.0.5", Export: "/disks", On: "x", Content: proxmoxtest.All})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "nas-ip", Type: "nfs", Server: "10.0.0.5", Export: "/disks", On: "x", Content: proxmoxtest.All,
+			})
 			r.Neighbour(106, "pve2", pvesim.QEMU, map[string]string{"scsi3": "nas-ip:107/vm-107-disk-0.raw"})
 			r.VM(nil, "nas:1")
 		},
@@ -326,7 +337,9 @@ var setUps = []setUp{
 		name: "what a migration has left in a folder of the node",
 		do: func(r *proxmoxtest.ClassRig) {
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Node, g.Running, g.Disks = "pve2", true, []string{"local:1"} })
-			r.Volume(pvesim.Volume{VolID: "local:107/vm-107-disk-0.raw", VMID: 107, Size: 1 << 30, CTime: time.Now().Add(-24 * time.Hour).Unix()})
+			r.Volume(pvesim.Volume{
+				VolID: "local:107/vm-107-disk-0.raw", VMID: 107, Size: 1 << 30, CTime: time.Now().Add(-24 * time.Hour).Unix(),
+			})
 		},
 		in: proxmoxtest.DeletionOf("local:107/vm-107-disk-0.raw"), grants: []string{"local"},
 	},

@@ -130,7 +130,8 @@ func stagesOf(class op.Class, kind pvesim.Kind) []string {
 	case op.SnapshotDelete:
 		return []string{
 			cluster.StageStart, cluster.StageMigration, cluster.StageCheck, cluster.StageMark, cluster.StagePrepare,
-			cluster.StageVolume + "0", cluster.StageRecord + "0", cluster.StageVolume + "1", cluster.StageRecord + "1", cluster.StageFinish, cluster.StageEnd,
+			cluster.StageVolume + "0", cluster.StageRecord + "0", cluster.StageVolume + "1",
+			cluster.StageRecord + "1", cluster.StageFinish, cluster.StageEnd,
 		}
 	case op.SnapshotCreate:
 		return []string{
@@ -159,11 +160,13 @@ func TestLiveKilledWorkers(t *testing.T) {
 				}
 				want := op.EffectUnknown
 				// A container's rollback may not change the configuration.
-				if stage == cluster.StageEnd && (class == op.SnapshotDelete || class == op.SnapshotCreate || class == op.SnapshotRollback && kind == pvesim.QEMU) {
+				if stage == cluster.StageEnd &&
+					(class == op.SnapshotDelete || class == op.SnapshotCreate || (class == op.SnapshotRollback && kind == pvesim.QEMU)) {
 					want = op.EffectDone
 				}
 				e.Want(t, "none", want, "unexpected status")
-				halfway := slices.Contains(o.Kinds(), cluster.VolumeRolledBack) || slices.Contains(o.Kinds(), cluster.VolumeSnapshotDeleted) || slices.Contains(o.Kinds(), cluster.VolumeSnapshotted)
+				halfway := slices.Contains(o.Kinds(), cluster.VolumeRolledBack) ||
+					slices.Contains(o.Kinds(), cluster.VolumeSnapshotDeleted) || slices.Contains(o.Kinds(), cluster.VolumeSnapshotted)
 				if halfway && stage != cluster.StageEnd {
 					if e.Finding.Evidence.Effect != op.EffectPartial || !strings.Contains(strings.ToLower(e.Reasons()), "unlock") {
 						t.Errorf("finding: got %s (%s), want partial, and how to unlock the guest", e.Finding.Evidence.Effect, e.Reasons())
@@ -201,7 +204,9 @@ func TestLiveReusedVMID(t *testing.T) {
 						want = op.EffectDone
 					}
 					e.Want(t, proxmoxtest.LaunchKind(err), want)
-					if got := e.Reasons(); !strings.Contains(got, "is now another guest") && !strings.Contains(got, "is the same guest") && !strings.Contains(got, "any more") {
+					got := e.Reasons()
+					if !strings.Contains(got, "is now another guest") && !strings.Contains(got, "is the same guest") &&
+						!strings.Contains(got, "any more") {
 						t.Errorf("reasons: got %s, want them to say that the guest is gone", got)
 					}
 				})
@@ -270,14 +275,17 @@ func TestLiveRepeatedDelivery(t *testing.T) {
 func TestLiveFence(t *testing.T) {
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		o := r.Order(r.Live(class, kind))
-		held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: cluster.PointQueue, ClientGone: true})
+		held := r.Fault(cluster.Fault{
+			Kind: cluster.FaultHold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: cluster.PointQueue, ClientGone: true,
+		})
 		_, err := o.X.Launch(t.Context(), o.A, o.L)
 		proxmoxtest.WantKind(t, err, "ambiguous")
 		f, err := proxmoxtest.RaiseFence(t.Context(), o.X, o.L)
 		if err != nil {
 			t.Fatal(err)
 		}
-		proxmoxtest.WantFence(t, f, false, false, "nothing at the host holds back a request of class "+string(class), "restart pvedaemon and pveproxy")
+		proxmoxtest.WantFence(t, f, false, false,
+			"nothing at the host holds back a request of class "+string(class), "restart pvedaemon and pveproxy")
 		if f.Digest != "" {
 			t.Errorf("digest: got %s, want none: the guest is not protected", f.Digest)
 		}

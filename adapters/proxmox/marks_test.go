@@ -80,7 +80,9 @@ func TestKeepOfOlderVersionIsSettled(t *testing.T) {
 	before := readGuest(r, pvesim.QEMU)
 	do(r, op.GuestSetAside, pvesim.QEMU, op.Params{})
 	o := order(r, op.GuestKeep, pvesim.QEMU, op.Params{})
-	o.l.Request.Query = url.Values{"delete": {"protection"}, "description": {"Kept by writ (1f2e3d4c)."}, "digest": {o.l.Observed.Digest}}.Encode()
+	o.l.Request.Query = url.Values{
+		"delete": {"protection"}, "description": {"Kept by writ (1f2e3d4c)."}, "digest": {o.l.Observed.Digest},
+	}.Encode()
 	if got := o.effect(); got != op.EffectNone {
 		t.Errorf("before the write: got %s", got)
 	}
@@ -179,7 +181,9 @@ func TestContainerWithUnpluggedDevice(t *testing.T) {
 				t.Errorf("fence of a lost write: got %+v, %v", f, err)
 			}
 			do(r, op.GuestSetAside, pvesim.LXC, op.Params{})
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/lxc/107", Status: 500, Reason: "CT is locked (backup)"})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/lxc/107", Status: 500, Reason: "CT is locked (backup)",
+			})
 			if _, _, err := launch(r, pvesim.LXC); !host.IsDefinite(err) || !readGuest(r, pvesim.LXC).Protection {
 				t.Errorf("refused destroy: got %v, want it protected again", err)
 			}

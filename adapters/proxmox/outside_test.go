@@ -75,7 +75,10 @@ func TestTasksAfterShowsWhatWasDestroyed(t *testing.T) {
 		}
 		got = append(got, fmt.Sprint(task.Target, task.Restores))
 	}
-	want := []string{"qemu 200 (node pve1) false", "lxc 201 (node pve1) false", "qemu 203 (node pve1) true", fmt.Sprintf("volume %s (node pve1) false", backup.VolID)}
+	want := []string{
+		"qemu 200 (node pve1) false", "lxc 201 (node pve1) false", "qemu 203 (node pve1) true",
+		fmt.Sprintf("volume %s (node pve1) false", backup.VolID),
+	}
 	if !slices.Equal(got, want) || tasks.Read != 8 || tasks.Forgot {
 		t.Errorf("got %q of %d tasks, want %q of 8", got, tasks.Read, want)
 	}
@@ -143,7 +146,8 @@ func lostVolumes(t *testing.T, r *proxmoxtest.Rig, node string) (lost []string) 
 
 func TestDeletingAMissingVolumeLosesNothing(t *testing.T) {
 	for typ, name := range map[string]string{
-		"dir": "300/vm-300-disk-0.qcow2", "nfs": "backup/vzdump-qemu-300-2026_01_02-03_04_05.vma.zst", "lvmthin": "vm-300-disk-0", "lvm": "vm-300-disk-0",
+		"dir": "300/vm-300-disk-0.qcow2", "nfs": "backup/vzdump-qemu-300-2026_01_02-03_04_05.vma.zst",
+		"lvmthin": "vm-300-disk-0", "lvm": "vm-300-disk-0",
 		"pbs": "backup/vm/300/2026-01-02T03:04:05Z", "btrfs": "300/vm-300-disk-0.raw", "rbd": "vm-300-disk-0",
 	} {
 		t.Run(typ, func(t *testing.T) {
@@ -206,7 +210,8 @@ func TestAbortedMigrationLosesNothing(t *testing.T) {
 		running bool
 		fault   cluster.FaultKind
 	}{
-		"cancelled": {false, cluster.TaskHold}, "failed": {false, cluster.TaskFail}, "cancelled while the guest runs": {true, cluster.TaskHold},
+		"cancelled": {false, cluster.TaskHold}, "failed": {false, cluster.TaskFail},
+		"cancelled while the guest runs": {true, cluster.TaskHold},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)

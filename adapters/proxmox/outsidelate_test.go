@@ -23,8 +23,13 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 		"destroy after the first volume": {pvesim.LXC, "DELETE /nodes/pve1/lxc/107", cluster.StageFree + "1", storageLock, 1},
 		"restore after the old disks":    {pvesim.QEMU, restore, cluster.StageAllocate + "0", storageLock, 1},
 		"restore before any change":      {pvesim.QEMU, restore, cluster.StageStart, guestLock, 0},
-		"thin pool after its removal":    {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvmthin/data?volume-group=vg2&cleanup-disks=1", cluster.StageCheck, "no such volume group 'vg2'", 1},
-		"missing volume group":           {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvm/vg1", cluster.StageDestroy, "no such volume group 'vg1'", 0},
+		"thin pool after its removal": {
+			pvesim.QEMU, "DELETE /nodes/pve1/disks/lvmthin/data?volume-group=vg2&cleanup-disks=1",
+			cluster.StageCheck, "no such volume group 'vg2'", 1,
+		},
+		"missing volume group": {
+			pvesim.QEMU, "DELETE /nodes/pve1/disks/lvm/vg1", cluster.StageDestroy, "no such volume group 'vg1'", 0,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)

@@ -58,17 +58,40 @@ func TestPlanShowsOwnersOfBackups(t *testing.T) {
 		want  op.PlanKind
 		says  string
 	}{
-		"unchanged VM":                  {pvesim.QEMU, same(nil), op.PlanBackup, "of this guest"},
-		"renamed VM":                    {pvesim.QEMU, same(map[string]string{"name": "shop"}), op.PlanBackup, "of this guest"},
-		"rolled back VM":                {pvesim.QEMU, same(map[string]string{"vmgenid": "5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"}), op.PlanBackup, "of this guest"},
-		"VM with another UUID":          {pvesim.QEMU, same(map[string]string{"smbios1": "uuid=5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"}), op.PlanBackup, `can't tell whose it is: of virtual machine "web"`},
-		"another VM":                    {pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.QEMU, "shop") }, op.PlanOtherBackup, `of another guest, virtual machine "web"`},
-		"another VM of the same name":   {pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.QEMU, "") }, op.PlanOtherBackup, `of another guest, virtual machine "web"`},
-		"a container in a VM's place":   {pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "") }, op.PlanOtherBackup, `of another guest, virtual machine "web"`},
-		"unchanged container":           {pvesim.LXC, same(nil), op.PlanBackup, "of this guest"},
-		"another container":             {pvesim.LXC, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "shop") }, op.PlanOtherBackup, `of another guest, container "web"`},
-		"a container of the same name":  {pvesim.LXC, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "") }, op.PlanBackup, `can't tell whose it is: of container "web" (other MAC addresses)`},
-		"a container with the same MAC": {pvesim.LXC, same(map[string]string{"hostname": "shop"}), op.PlanBackup, `can't tell whose it is: of container "web" (same MAC addresses; other name)`},
+		"unchanged VM": {pvesim.QEMU, same(nil), op.PlanBackup, "of this guest"},
+		"renamed VM":   {pvesim.QEMU, same(map[string]string{"name": "shop"}), op.PlanBackup, "of this guest"},
+		"rolled back VM": {
+			pvesim.QEMU, same(map[string]string{"vmgenid": "5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"}), op.PlanBackup, "of this guest",
+		},
+		"VM with another UUID": {
+			pvesim.QEMU, same(map[string]string{"smbios1": "uuid=5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"}),
+			op.PlanBackup, `can't tell whose it is: of virtual machine "web"`,
+		},
+		"another VM": {
+			pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.QEMU, "shop") },
+			op.PlanOtherBackup, `of another guest, virtual machine "web"`,
+		},
+		"another VM of the same name": {
+			pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.QEMU, "") },
+			op.PlanOtherBackup, `of another guest, virtual machine "web"`,
+		},
+		"a container in a VM's place": {
+			pvesim.QEMU, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "") },
+			op.PlanOtherBackup, `of another guest, virtual machine "web"`,
+		},
+		"unchanged container": {pvesim.LXC, same(nil), op.PlanBackup, "of this guest"},
+		"another container": {
+			pvesim.LXC, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "shop") },
+			op.PlanOtherBackup, `of another guest, container "web"`,
+		},
+		"a container of the same name": {
+			pvesim.LXC, func(r *proxmoxtest.ClassRig) { reused(r, pvesim.LXC, "") },
+			op.PlanBackup, `can't tell whose it is: of container "web" (other MAC addresses)`,
+		},
+		"a container with the same MAC": {
+			pvesim.LXC, same(map[string]string{"hostname": "shop"}), op.PlanBackup,
+			`can't tell whose it is: of container "web" (same MAC addresses; other name)`,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -95,10 +118,15 @@ func TestPlanWithUnreadableBackups(t *testing.T) {
 			r.Volume(v[i])
 		},
 		"proxmox-backup-client failed: missing key": func(r *proxmoxtest.ClassRig) {
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/vzdump/extractconfig", Status: 500, Reason: "proxmox-backup-client failed: missing key"})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/vzdump/extractconfig",
+				Status: 500, Reason: "proxmox-backup-client failed: missing key",
+			})
 		},
 		"the configuration in the backup is empty": func(r *proxmoxtest.ClassRig) {
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/vzdump/extractconfig", Status: 200, Body: `{"data":""}`})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/vzdump/extractconfig", Status: 200, Body: `{"data":""}`,
+			})
 		},
 	} {
 		t.Run(says, func(t *testing.T) {
@@ -106,7 +134,8 @@ func TestPlanWithUnreadableBackups(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			archive := backupOf(r)
 			change(r)
-			wantBackup(t, r.Plan(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)), archive, op.PlanBackup, "can't tell whose it is: "+says)
+			wantBackup(t, r.Plan(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)),
+				archive, op.PlanBackup, "can't tell whose it is: "+says)
 		})
 	}
 }
@@ -118,9 +147,11 @@ func TestPlanShowsDisksMissingInBackups(t *testing.T) {
 		before, since map[string]string
 		lacks         string // empty: nothing
 	}{
-		"all of a VM":                  {pvesim.QEMU, nil, nil, ""},
-		"backup=0":                     {pvesim.QEMU, map[string]string{"scsi1": disk1 + ",backup=0"}, nil, "scsi1"},
-		"backup=0 until yesterday":     {pvesim.QEMU, map[string]string{"scsi1": disk1 + ",backup=0"}, map[string]string{"scsi1": disk1}, "scsi1"},
+		"all of a VM": {pvesim.QEMU, nil, nil, ""},
+		"backup=0":    {pvesim.QEMU, map[string]string{"scsi1": disk1 + ",backup=0"}, nil, "scsi1"},
+		"backup=0 until yesterday": {
+			pvesim.QEMU, map[string]string{"scsi1": disk1 + ",backup=0"}, map[string]string{"scsi1": disk1}, "scsi1",
+		},
 		"detached disk":                {pvesim.QEMU, map[string]string{"scsi1": "", "unused0": "local-lvm:vm-107-disk-1"}, nil, "unused0"},
 		"disk added since":             {pvesim.QEMU, nil, map[string]string{"scsi2": "local-lvm:vm-107-disk-2,size=1G"}, "scsi2"},
 		"disk on another bus since":    {pvesim.QEMU, nil, map[string]string{"scsi1": "", "virtio1": disk1}, ""},

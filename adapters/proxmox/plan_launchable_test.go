@@ -70,15 +70,29 @@ func TestObstacles(t *testing.T) {
 		any   []class.Condition // what does not hold then
 		says  string
 	}{
-		"locked":    {edit("lock", "backup"), []class.Condition{class.Unlocked, class.UnlockedOrAsleep}, "lock: the guest is locked (backup): wait until the task that holds the lock has ended"},
-		"protected": {edit("protection", "1"), []class.Condition{class.Unprotected}, "protection: the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"},
+		"locked": {
+			edit("lock", "backup"),
+			[]class.Condition{class.Unlocked, class.UnlockedOrAsleep},
+			"lock: the guest is locked (backup): wait until the task that holds the lock has ended",
+		},
+		"protected": {
+			edit("protection", "1"),
+			[]class.Condition{class.Unprotected},
+			"protection: the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)",
+		},
 		"managed by HA": {func(r *proxmoxtest.ClassRig) {
 			g, _ := r.Sim.Guest(107)
 			r.Sim.SetHA(107, map[bool]string{true: "started", false: "stopped"}[g.Running])
 		}, []class.Condition{class.OutsideHA}, "ha: the guest is managed by HA; take it out of HA first"},
-		"running":    {power(true), []class.Condition{class.Stopped, class.NotRunning}, "status: the guest is running"},
-		"stopped":    {power(false), []class.Condition{class.Running, class.Asleep}, "status: the guest is stopped, there is nothing to do"},
-		"a template": {edit("template", "1"), []class.Condition{class.NoTemplateToStart, class.NoTemplateToChange}, "template: the guest is a template; "},
+		"running": {power(true), []class.Condition{class.Stopped, class.NotRunning}, "status: the guest is running"},
+		"stopped": {
+			power(false), []class.Condition{class.Running, class.Asleep}, "status: the guest is stopped, there is nothing to do",
+		},
+		"a template": {
+			edit("template", "1"),
+			[]class.Condition{class.NoTemplateToStart, class.NoTemplateToChange},
+			"template: the guest is a template; ",
+		},
 	}
 	for name, s := range standing {
 		t.Run(name, func(t *testing.T) {
@@ -125,7 +139,9 @@ func TestLinkedClonesBlockDestroyAndRestore(t *testing.T) {
 			t.Errorf("without clones: got %q, want none", got)
 		}
 		r.Neighbour(300, "pve1", pvesim.QEMU, map[string]string{"scsi5": clone})
-		want := []string{"clones: other guests have disks that stand on its own (" + clone + "); delete those guests, or move their disks, first"}
+		want := []string{
+			"clones: other guests have disks that stand on its own (" + clone + "); delete those guests, or move their disks, first",
+		}
 		if got := r.Obstacles(in); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -16,14 +16,23 @@ func TestDisksOnUnusableStorage(t *testing.T) {
 		says string
 	}{
 		"disabled": {func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}, Disabled: true})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}, Disabled: true,
+			})
 		}, "storage nas is disabled"},
 		"its server away": {func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}, Offline: true})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}, Offline: true,
+			})
 		}, "storage nas is not active on node pve1"},
-		"taken out of the configuration": {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("nas") }, "storage nas is not defined any more"},
+		"taken out of the configuration": {
+			func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("nas") }, "storage nas is not defined any more",
+		},
 		"not for this node any more": {func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}, Nodes: []string{"pve2"}})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks",
+				Content: []string{"images", "rootdir"}, Nodes: []string{"pve2"},
+			})
 		}, "storage nas is not defined for node pve1"},
 	}
 	for name, c := range cases {
@@ -38,7 +47,8 @@ func TestDisksOnUnusableStorage(t *testing.T) {
 				whole := digestOf(t, r.Plan(in))
 				c.do(r)
 				p := r.Plan(in)
-				if proxmoxtest.TakesAway(p, stays) || !proxmoxtest.TakesAway(p, g.Disks[0]) || !strings.Contains(proxmoxtest.Remains(p, stays), "left behind: "+c.says) {
+				if proxmoxtest.TakesAway(p, stays) || !proxmoxtest.TakesAway(p, g.Disks[0]) ||
+					!strings.Contains(proxmoxtest.Remains(p, stays), "left behind: "+c.says) {
 					t.Errorf("plan: got %s, want %s left behind, as %s", proxmoxtest.Told(p), stays, c.says)
 				}
 				if digestOf(t, p) == whole {

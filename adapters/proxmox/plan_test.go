@@ -35,7 +35,8 @@ func TestPlanOfEveryClass(t *testing.T) {
 	yes := true
 	for _, kind := range proxmoxtest.Kinds {
 		for _, class := range optest.Classes() {
-			if class == op.StorageWipe || !class.ActsOnGuest() && kind == pvesim.LXC || class.ActsOnGuest() && !proxmoxtest.ActsOn(class, kind) {
+			if class == op.StorageWipe || (!class.ActsOnGuest() && kind == pvesim.LXC) ||
+				(class.ActsOnGuest() && !proxmoxtest.ActsOn(class, kind)) {
 				continue
 			}
 			r := proxmoxtest.NewClassRig(t, true, atPlanNow)
@@ -116,11 +117,20 @@ func TestPlanNamesMissingPrivileges(t *testing.T) {
 		name, guests, cluster, root, says string
 		lost                              bool
 	}{
-		{"pools", "VM.Audit VM.Config.Disk VM.Backup", "Sys.Audit Datastore.Audit Datastore.AllocateSpace", "", "Pool.Audit on /pool", true},
-		{"the access control", "VM.Audit VM.Config.Disk VM.Backup", "Pool.Audit Datastore.Audit Datastore.AllocateSpace", "Sys.Audit", "Sys.Audit on /access", true},
+		{
+			"pools", "VM.Audit VM.Config.Disk VM.Backup",
+			"Sys.Audit Datastore.Audit Datastore.AllocateSpace", "", "Pool.Audit on /pool", true,
+		},
+		{
+			"the access control", "VM.Audit VM.Config.Disk VM.Backup",
+			"Pool.Audit Datastore.Audit Datastore.AllocateSpace", "Sys.Audit", "Sys.Audit on /access", true,
+		},
 		{"storages", "VM.Audit VM.Config.Disk VM.Backup", "Sys.Audit Pool.Audit", "", "Datastore.Audit on /storage", false},
 		{"backups", "VM.Audit VM.Config.Disk", "Sys.Audit Pool.Audit Datastore.Audit", "", "VM.Backup on /vms/107", false},
-		{"a disk's size", "VM.Audit VM.Backup", "Sys.Audit Pool.Audit Datastore.Audit", "", "Datastore.Audit on /storage/local-lvm and VM.Config.Disk on /vms/107", true},
+		{
+			"a disk's size", "VM.Audit VM.Backup", "Sys.Audit Pool.Audit Datastore.Audit", "",
+			"Datastore.Audit on /storage/local-lvm and VM.Config.Disk on /vms/107", true,
+		},
 		{"all guests", "", "Sys.Audit Pool.Audit Datastore.Audit Datastore.AllocateSpace", "", "VM.Audit on /vms, with propagate", false},
 	}
 	for _, c := range cases {
@@ -184,7 +194,8 @@ func TestPlanFindsTheGuest(t *testing.T) {
 	for _, g := range []op.Guest{{Type: op.QEMU, VMID: 999}, {Type: op.LXC, VMID: 107}} {
 		for _, node := range []string{"", "pve1"} {
 			in.Target = op.Target{Node: node, Guest: &g}
-			if p := r.Plan(in); len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0].Text, "guest "+fmt.Sprint(g.VMID)) || len(p.TakesAway) > 0 {
+			p := r.Plan(in)
+			if len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0].Text, "guest "+fmt.Sprint(g.VMID)) || len(p.TakesAway) > 0 {
 				t.Errorf("%v on %q: got %+v, want one obstacle and nothing taken", g, node, p)
 			}
 		}
@@ -226,7 +237,8 @@ func TestPlanReadsSizes(t *testing.T) {
 	r.Rig.Guest(pvesim.QEMU)
 	for text, want := range map[string]int64{
 		"32G": 32 << 30, "528K": 528 << 10, "1.5M": 3 << 19, "2T": 2 << 40, "4194304": 4 << 20, "0": 0,
-		"much": onStorage, "": onStorage, "G": onStorage, "-1G": onStorage, "NaN": onStorage, "Inf": onStorage, "99999999T": onStorage, "1e400": onStorage, "1G1": onStorage,
+		"much": onStorage, "": onStorage, "G": onStorage, "-1G": onStorage, "NaN": onStorage,
+		"Inf": onStorage, "99999999T": onStorage, "1e400": onStorage, "1G1": onStorage,
 	} {
 		r.Sim.EditGuest(107, map[string]string{"scsi0": "local-lvm:vm-107-disk-0,size=" + text})
 		p := r.Plan(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))

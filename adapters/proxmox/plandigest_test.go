@@ -35,10 +35,15 @@ func TestPlanDigestCoversOnlyLosses(t *testing.T) {
 		{"a disk in another place", func(r *proxmoxtest.ClassRig) {
 			r.Sim.EditGuest(107, map[string]string{"scsi1": "", "scsi9": "local-lvm:vm-107-disk-1,size=1G"})
 		}, false},
-		{"an entry of the access control list", func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/vms/107", "owner@pve", "PVEVMUser", true) }, true},
+		{
+			"an entry of the access control list",
+			func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/vms/107", "owner@pve", "PVEVMUser", true) }, true,
+		},
 		{"another pool", func(r *proxmoxtest.ClassRig) { r.Sim.SetPool(107, "") }, true},
 		{"a backup", func(r *proxmoxtest.ClassRig) {
-			r.Volume(pvesim.Volume{VolID: "local:backup/vzdump-qemu-107-2026_11_22-01_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst"})
+			r.Volume(pvesim.Volume{
+				VolID: "local:backup/vzdump-qemu-107-2026_11_22-01_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst",
+			})
 		}, false},
 		{"a replication job, which stays without purge", func(r *proxmoxtest.ClassRig) { r.Sim.RemoveReplication(107) }, false},
 		{"a guest that refers to a disk", func(r *proxmoxtest.ClassRig) {
@@ -90,7 +95,7 @@ func TestObserveReturnsPlan(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got := seen.Plan; planned && got != want || !planned && got != "" {
+				if got := seen.Plan; (planned && got != want) || (!planned && got != "") {
 					t.Errorf("planned %t: got plan %q, want %q if it is", planned, got, want)
 				}
 			}
@@ -135,7 +140,9 @@ func TestExpectedPlan(t *testing.T) {
 	}{
 		{"nothing has changed", func(*proxmoxtest.ClassRig) {}, true},
 		{"a backup was made", func(r *proxmoxtest.ClassRig) {
-			r.Volume(pvesim.Volume{VolID: "local:backup/vzdump-qemu-107-2026_11_22-01_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst"})
+			r.Volume(pvesim.Volume{
+				VolID: "local:backup/vzdump-qemu-107-2026_11_22-01_00_00.vma.zst", VMID: 107, Content: "backup", Format: "vma.zst",
+			})
 		}, true},
 		{"a snapshot was made", func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, "third", "") }, false},
 		{"a user got access", func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/vms/107", "owner@pve", "PVEVMUser", true) }, false},
@@ -164,7 +171,8 @@ func TestExpectedPlan(t *testing.T) {
 					o.Play().Want(t, "none", op.EffectDone)
 					return
 				}
-				if len(unmet) != 1 || !strings.HasPrefix(unmet[0], "expect.plan: signed for plan "+want) || !strings.Contains(unmet[0], seen.Plan) {
+				if len(unmet) != 1 || !strings.HasPrefix(unmet[0], "expect.plan: signed for plan "+want) ||
+					!strings.Contains(unmet[0], seen.Plan) {
 					t.Errorf("unmet: got %q, want the plan alone, with both digests", unmet)
 				}
 			})

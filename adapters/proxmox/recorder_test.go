@@ -35,18 +35,50 @@ func TestContractComplains(t *testing.T) {
 		{"other method", proxmoxtest.Call{Method: "POST", Path: vm}, "no such call"},
 		{"unknown parameter", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"force": {"1"}}}, "force is unknown"},
 		{"boolean as text", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"purge": {"true"}}}, "must be 0 or 1"},
-		{"number as text", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"1.7e+09"}}}, "not an integer"},
-		{"below the minimum", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"-1"}}}, "out of bounds"},
+		{
+			"number as text", proxmoxtest.Call{
+				Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"1.7e+09"}},
+			}, "not an integer",
+		},
+		{
+			"below the minimum", proxmoxtest.Call{
+				Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"-1"}},
+			}, "out of bounds",
+		},
 		{"above the maximum", proxmoxtest.Call{Method: "DELETE", Path: "/nodes/pve1/qemu/1000000000"}, "out of bounds"},
 		{"missing", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot"}, "snapname is missing"},
-		{"none of the enum", proxmoxtest.Call{Method: "POST", Path: "/nodes/pve1/vzdump", Params: url.Values{"mode": {"quick"}}}, "not one of"},
-		{"too long", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {strings.Repeat("s", 41)}}}, "too long"},
-		{"not of its format", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {"1st"}}}, "format pve-configid"},
-		{"not of its pattern", proxmoxtest.Call{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Params: url.Values{"disk": {"/dev/disk/by-id/x-1"}}}, "does not match"},
+		{
+			"none of the enum", proxmoxtest.Call{
+				Method: "POST", Path: "/nodes/pve1/vzdump", Params: url.Values{"mode": {"quick"}},
+			}, "not one of",
+		},
+		{
+			"too long", proxmoxtest.Call{
+				Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {strings.Repeat("s", 41)}},
+			}, "too long",
+		},
+		{
+			"not of its format", proxmoxtest.Call{
+				Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {"1st"}},
+			}, "format pve-configid",
+		},
+		{
+			"not of its pattern", proxmoxtest.Call{
+				Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Params: url.Values{"disk": {"/dev/disk/by-id/x-1"}},
+			}, "does not match",
+		},
 		{"twice", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"purge": {"1", "1"}}}, "given twice"},
 		{"in path and query", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"vmid": {"108"}}}, "given twice"},
-		{"without what it requires", proxmoxtest.Call{Method: "POST", Path: "/nodes/pve1/qemu", Params: url.Values{"vmid": {"107"}, "force": {"1"}}}, "requires archive"},
-		{"with a token where none is taken", proxmoxtest.Call{Method: "POST", Path: "/access/ticket", Params: url.Values{"username": {"a@pve"}, "password": {"b"}}, Token: true}, "no API token"},
+		{
+			"without what it requires", proxmoxtest.Call{
+				Method: "POST", Path: "/nodes/pve1/qemu", Params: url.Values{"vmid": {"107"}, "force": {"1"}},
+			}, "requires archive",
+		},
+		{
+			"with a token where none is taken", proxmoxtest.Call{
+				Method: "POST", Path: "/access/ticket", Params: url.Values{"username": {"a@pve"}, "password": {"b"}}, Token: true,
+			}, "no API token",
+		},
 		{"body of a deletion", proxmoxtest.Call{Method: "DELETE", Path: vm, Body: true}, "body"},
 	}
 	for _, c := range cases {
@@ -139,7 +171,9 @@ func TestRequestOfEveryClass(t *testing.T) {
 				pool.Node, pool.Size, pool.Members = "pve1", 1<<40, []string{"/dev/sdb"}
 				r.Add(r.Sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdb", Size: 1 << 40, Serial: "S1"}))
 				if pool.VG != "" {
-					r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: pool.VG, Size: 1 << 40, Members: pool.Members}))
+					r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+						Node: "pve1", Kind: storage.PoolLVM, Name: pool.VG, Size: 1 << 40, Members: pool.Members,
+					}))
 				}
 				r.Add(r.Sim.AddDiskPool(pool))
 				return op.Intent{
@@ -171,7 +205,9 @@ func TestFenceFitsTheContract(t *testing.T) {
 			r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: o.L.Request.Method, Path: o.L.Request.Path})
 			o.Play().Want(t, "ambiguous", op.EffectNone)
 			r.Tombstone(1, "")
-			if err := errors.Join(r.Host.Register().Retire(t.Context(), proxmoxtest.TombstoneName(1)), r.Host.Register().Forget(t.Context(), proxmoxtest.TombstoneName(1))); err != nil {
+			err := errors.Join(r.Host.Register().Retire(t.Context(), proxmoxtest.TombstoneName(1)),
+				r.Host.Register().Forget(t.Context(), proxmoxtest.TombstoneName(1)))
+			if err != nil {
 				t.Error(err)
 			}
 		})

@@ -22,7 +22,11 @@ func TestTheListOfAllGuestsDecidesNothing(t *testing.T) {
 	for _, typ := range []op.GuestType{op.QEMU, op.LXC} {
 		path := fmt.Sprintf("GET /nodes/pve1/%s/107/config", typ)
 		facts := func(row string) op.Facts {
-			r := proxmoxtest.NewRawHost(t).Alone("pve1", op.Guest{Type: typ, VMID: 107}, proxmoxtest.Data(proxmoxtest.ConfigFile(t, string(typ)+"-full"))).On(path, proxmoxtest.Data(proxmoxtest.ConfigFile(t, string(typ)+"-full"))).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.Resources, proxmoxtest.Data("["+row+"]"))
+			r := proxmoxtest.NewRawHost(t).Alone("pve1", op.Guest{Type: typ, VMID: 107},
+				proxmoxtest.Data(proxmoxtest.ConfigFile(t,
+					string(typ)+"-full"))).On(path, proxmoxtest.Data(proxmoxtest.ConfigFile(t,
+				string(typ)+"-full"))).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.Resources,
+				proxmoxtest.Data("["+row+"]"))
 			f, err := r.Host().Facts(t.Context(), proxmoxtest.Target(typ, 107))
 			if err != nil {
 				t.Fatal(err)
@@ -50,12 +54,21 @@ func TestScopeIsThatOfTheGuestThatIsThere(t *testing.T) {
 		rule gate.BenignRule
 		says string
 	}{
-		"granted by pool":                {gate.BenignRule{On: gate.On{Pools: []string{"team"}}}, "it is in no pool"},
-		"granted by storage":             {gate.BenignRule{On: gate.On{Storages: []string{"local-lvm"}}}, `storage "local" is not in`},
-		"granted by VMID, only by tag":   {gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Tags: []string{"disposable"}}}, `it has "prod"`},
-		"granted by VMID, only by name":  {gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Names: []string{"test-*"}}}, `its name "prod-1" matches none`},
-		"granted by VMID, only by node":  {gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Nodes: []string{"pve1"}}}, `it is on "pve2"`},
-		"granted by pool, only by names": {gate.BenignRule{On: gate.On{Pools: []string{"team"}}, Only: gate.Only{Names: []string{"test-1"}}}, "it is in no pool"},
+		"granted by pool":    {gate.BenignRule{On: gate.On{Pools: []string{"team"}}}, "it is in no pool"},
+		"granted by storage": {gate.BenignRule{On: gate.On{Storages: []string{"local-lvm"}}}, `storage "local" is not in`},
+		"granted by VMID, only by tag": {
+			gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Tags: []string{"disposable"}}}, `it has "prod"`,
+		},
+		"granted by VMID, only by name": {
+			gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Names: []string{"test-*"}}},
+			`its name "prod-1" matches none`,
+		},
+		"granted by VMID, only by node": {
+			gate.BenignRule{On: gate.On{VMIDs: []string{"107"}}, Only: gate.Only{Nodes: []string{"pve1"}}}, `it is on "pve2"`,
+		},
+		"granted by pool, only by names": {
+			gate.BenignRule{On: gate.On{Pools: []string{"team"}}, Only: gate.Only{Names: []string{"test-1"}}}, "it is in no pool",
+		},
 	}
 	for name, tt := range rules {
 		for _, kind := range proxmoxtest.Kinds {

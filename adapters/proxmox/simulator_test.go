@@ -26,14 +26,19 @@ func TestSimDestroy(t *testing.T) {
 		{"machine under HA, with purge", pvesim.QEMU, op.QEMU, op.Params{Purge: &yes}, func(g *pvesim.Guest) { g.HA = "stopped" }},
 		{"machine on the other node", pvesim.QEMU, op.QEMU, op.Params{}, func(g *pvesim.Guest) { g.Node = "pve2" }},
 		{"container", pvesim.LXC, op.LXC, op.Params{}, func(*pvesim.Guest) {}},
-		{"running container, with force", pvesim.LXC, op.LXC, op.Params{Force: &yes, Purge: &yes}, func(g *pvesim.Guest) { g.Running = true }},
+		{
+			"running container, with force", pvesim.LXC, op.LXC,
+			op.Params{Force: &yes, Purge: &yes},
+			func(g *pvesim.Guest) { g.Running = true },
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := proxmoxtest.NewRig(t)
 			r.Guest(c.kind, c.change)
 			l := r.Announce(c.typ, c.params)
-			if l.Observed.Digest == "" || len(l.Observed.Volumes) != 2 || len(l.Observed.MACs) != 1 || !l.Observed.Quorate || !l.Observed.NodeOnline {
+			if l.Observed.Digest == "" || len(l.Observed.Volumes) != 2 || len(l.Observed.MACs) != 1 ||
+				!l.Observed.Quorate || !l.Observed.NodeOnline {
 				t.Errorf("observed: got %+v", l.Observed)
 			}
 			facts, err := r.Host.Facts(t.Context(), l.Target)
@@ -142,12 +147,18 @@ func TestSimAmbiguousLaunches(t *testing.T) {
 		"lost with all it would have done": {cluster.Fault{Kind: cluster.FaultCut}, false},
 		"reply lost":                       {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
 		"596 and not executed":             {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false},
-		"596 and executed":                 {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
-		"502 and executed":                 {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, Reason: "Bad Gateway", Body: proxmoxtest.Page, After: true}, true},
-		"503 with data null, executed":     {cluster.Fault{Kind: cluster.FaultAnswer, Status: 503, Reason: "Service Unavailable", Body: `{"data":null}`, After: true}, true},
-		"empty 200, executed":              {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Reason: "OK", After: true}, true},
-		"malformed UPID":                   {cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3"}, true},
-		"the task can't be listed":         {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
+		"596 and executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true,
+		},
+		"502 and executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, Reason: "Bad Gateway", Body: proxmoxtest.Page, After: true}, true,
+		},
+		"503 with data null, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 503, Reason: "Service Unavailable", Body: `{"data":null}`, After: true}, true,
+		},
+		"empty 200, executed":      {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Reason: "OK", After: true}, true},
+		"malformed UPID":           {cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3"}, true},
+		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -188,17 +199,37 @@ func TestSimTaskEndsEarly(t *testing.T) {
 		want     op.Effect
 		residue  int
 	}{
-		"machine locked":                   {pvesim.QEMU, op.QEMU, func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"lock": "backup"}) }, "VM is locked (backup)", true, op.EffectNone, 0},
-		"killed before its checks":         {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("check"), "unexpected status", false, op.EffectUnknown, 0},
-		"killed before the first volume":   {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("free:0"), "unexpected status", false, op.EffectUnknown, 0},
-		"killed between the volumes":       {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("free:1"), "unexpected status", false, op.EffectPartial, 0},
-		"killed after the volumes":         {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("zombie"), "unexpected status", false, op.EffectPartial, 0},
-		"killed with the config emptied":   {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("access"), "unexpected status", false, op.EffectPartial, 0},
-		"killed before the last step":      {pvesim.QEMU, op.QEMU, proxmoxtest.Kill("unlink"), "unexpected status", false, op.EffectPartial, 0},
-		"container killed half-way":        {pvesim.LXC, op.LXC, proxmoxtest.Kill("free:1"), "unexpected status", false, op.EffectPartial, 0},
+		"machine locked": {
+			pvesim.QEMU, op.QEMU, func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"lock": "backup"}) },
+			"VM is locked (backup)", true, op.EffectNone, 0,
+		},
+		"killed before its checks": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("check"), "unexpected status", false, op.EffectUnknown, 0,
+		},
+		"killed before the first volume": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("free:0"), "unexpected status", false, op.EffectUnknown, 0,
+		},
+		"killed between the volumes": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("free:1"), "unexpected status", false, op.EffectPartial, 0,
+		},
+		"killed after the volumes": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("zombie"), "unexpected status", false, op.EffectPartial, 0,
+		},
+		"killed with the config emptied": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("access"), "unexpected status", false, op.EffectPartial, 0,
+		},
+		"killed before the last step": {
+			pvesim.QEMU, op.QEMU, proxmoxtest.Kill("unlink"), "unexpected status", false, op.EffectPartial, 0,
+		},
+		"container killed half-way": {
+			pvesim.LXC, op.LXC, proxmoxtest.Kill("free:1"), "unexpected status", false, op.EffectPartial, 0,
+		},
 		"a volume of a machine is stuck":   {pvesim.QEMU, op.QEMU, proxmoxtest.Stick, "WARNINGS: 1", false, op.EffectDone, 1},
 		"a volume of a container is stuck": {pvesim.LXC, op.LXC, proxmoxtest.Stick, "", false, op.EffectPartial, 0},
-		"quorum lost":                      {pvesim.QEMU, op.QEMU, func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Quorate: &off}) }, "Permission denied", false, op.EffectPartial, 0},
+		"quorum lost": {
+			pvesim.QEMU, op.QEMU, func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Quorate: &off}) },
+			"Permission denied", false, op.EffectPartial, 0,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -299,7 +330,9 @@ func TestSimLateExecution(t *testing.T) {
 	r := proxmoxtest.NewRig(t)
 	r.Guest(pvesim.QEMU)
 	l := r.Announce(op.QEMU, op.Params{})
-	held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true})
+	held := r.Fault(cluster.Fault{
+		Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true,
+	})
 	if _, err := proxmoxtest.Launch(t.Context(), r.Exec, l); err == nil || host.IsDefinite(err) {
 		t.Errorf("got %v, want an ambiguous error", err)
 	}

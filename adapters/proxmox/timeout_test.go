@@ -27,7 +27,8 @@ func TestTimeouts(t *testing.T) {
 	if _, err := h.Version(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("read: got %v, want a deadline exceeded", err)
 	}
-	if _, err := proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy], l); !errors.Is(err, context.DeadlineExceeded) || host.IsDefinite(err) {
+	if _, err := proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy],
+		l); !errors.Is(err, context.DeadlineExceeded) || host.IsDefinite(err) {
 		t.Errorf("launch: got %v, want a deadline exceeded, ambiguous", err)
 	}
 }

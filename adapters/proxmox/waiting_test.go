@@ -72,7 +72,9 @@ func TestMissingFiles(t *testing.T) {
 	if got, err := r.Host.MissingFiles(t.Context(), target); err != nil || got != nil {
 		t.Errorf("got %q, %v; want nothing", got, err)
 	}
-	r.Sim.EditGuest(107, map[string]string{"ide2": "local:iso/seed.iso,media=cdrom", "cicustom": "user=gone:snippets/user.yaml", "sata0": "/dev/disk/by-path/pci-0:1"})
+	r.Sim.EditGuest(107, map[string]string{
+		"ide2": "local:iso/seed.iso,media=cdrom", "cicustom": "user=gone:snippets/user.yaml", "sata0": "/dev/disk/by-path/pci-0:1",
+	})
 	r.Sim.DropVolume("pve1", "local-lvm:vm-107-disk-1")
 	want := []string{"cicustom user (gone:snippets/user.yaml)", "ide2 (local:iso/seed.iso)", "scsi1 (local-lvm:vm-107-disk-1)"}
 	if got, err := r.Host.MissingFiles(t.Context(), target); err != nil || !slices.Equal(got, want) {
@@ -99,13 +101,16 @@ func newBusyNode(t *testing.T) *busyNode {
 func (n *busyNode) run(count int, task string, at time.Time) {
 	for range count {
 		n.made++
-		n.rows = slices.Insert(n.rows, 0, fmt.Sprintf(`{"upid":"UPID:pve1:%08X:00026D28:%08X:%s:root@pam:","endtime":%d,"status":"OK"}`, n.made, at.Unix(), task, at.Unix()))
+		n.rows = slices.Insert(n.rows, 0,
+			fmt.Sprintf(`{"upid":"UPID:pve1:%08X:00026D28:%08X:%s:root@pam:","endtime":%d,"status":"OK"}`,
+				n.made, at.Unix(), task, at.Unix()))
 	}
 	n.rows = n.rows[:min(len(n.rows), 499)]
 	n.On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
 	for _, page := range [][2]int{{0, 500}, {0, 50}, {40, 500}} {
 		rows := n.rows[min(page[0], len(n.rows)):min(page[0]+page[1], len(n.rows))]
-		n.On(fmt.Sprintf("GET /nodes/pve1/tasks?limit=%d&source=all&start=%d", page[1], page[0]), proxmoxtest.Data("["+strings.Join(rows, ",")+"]"))
+		n.On(fmt.Sprintf("GET /nodes/pve1/tasks?limit=%d&source=all&start=%d", page[1], page[0]),
+			proxmoxtest.Data("["+strings.Join(rows, ",")+"]"))
 	}
 }
 

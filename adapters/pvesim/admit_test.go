@@ -26,20 +26,29 @@ func TestOnAdmit(t *testing.T) {
 		rights                   []string // objects and privileges
 	}{
 		{"destroy", "DELETE", "/qemu/105", "", pvesim.QEMU, []string{"/vms/105 VM.Allocate"}},
-		{"restore", "POST", "/qemu", restoreBody(pvesim.QEMU, "105", backup(pvesim.QEMU), ""), pvesim.QEMU, []string{"/vms/105 VM.Allocate"}},
+		{
+			"restore", "POST", "/qemu", restoreBody(pvesim.QEMU, "105", backup(pvesim.QEMU), ""),
+			pvesim.QEMU,
+			[]string{"/vms/105 VM.Allocate"},
+		},
 		{
 			"restore of a container", "POST", "/lxc", restoreBody(pvesim.LXC, "105", backup(pvesim.LXC), ""), pvesim.LXC,
 			[]string{"/vms/105 VM.Allocate", "/storage/local-lvm Datastore.AllocateSpace"},
 		},
 		{"creation", "POST", "/qemu", "vmid=106&name=new", pvesim.QEMU, []string{"/vms/106 VM.Allocate"}},
-		{"deletion of a volume", "DELETE", "/storage/local-lvm/content/" + url.PathEscape(volume), "", pvesim.QEMU, []string{"/storage/local-lvm Datastore.Allocate"}},
+		{
+			"deletion of a volume", "DELETE", "/storage/local-lvm/content/" + url.PathEscape(volume),
+			"", pvesim.QEMU,
+			[]string{"/storage/local-lvm Datastore.Allocate"},
+		},
 		{"backup", "POST", "/vzdump", "vmid=105&storage=local", pvesim.QEMU, []string{"/storage/local Datastore.AllocateSpace"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			manual := newManualClock(time.Unix(1795416000, 0).UTC())
 			var told []string
 			sim, err := pvesim.New(pvesim.Options{
-				Nodes: []string{"pve1"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc, Pace: pvesim.Pace{Start: time.Second},
+				Nodes: []string{"pve1"}, Now: clocktest.Ticking(manual.Now),
+				AfterFunc: manual.AfterFunc, Pace: pvesim.Pace{Start: time.Second},
 				OnAdmit: func(r pvesim.Request) { told = append(told, r.Tag) },
 			})
 			must(t, err)
@@ -70,7 +79,9 @@ func TestOnAdmit(t *testing.T) {
 			check(t, "told", strings.Join(told, " "), "")
 
 			allow()
-			held := r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: tt.method, Path: "/nodes/pve1" + tt.path, Times: 1})
+			held := r.inject(cluster.Fault{
+				Kind: cluster.FaultHold, Point: cluster.PointFork, Method: tt.method, Path: "/nodes/pve1" + tt.path, Times: 1,
+			})
 			late := send("late")
 			before := slices.Clone(told)
 			// A guest's ACL entries are removed with it.

@@ -33,7 +33,8 @@ func TestCloneToAnotherNode(t *testing.T) {
 	r.storage(pvesim.Storage{ID: "s", Type: "nfs", Content: []string{"images"}})
 	r.vm(105, 1)
 	const clone = "/nodes/pve1/qemu/105/clone"
-	check(t, "from a local storage", r.reason("POST", clone, "newid=106&full=1&target=pve2"), "can't clone VM to node 'pve2' (VM uses local storage)")
+	check(t, "from a local storage", r.reason("POST", clone, "newid=106&full=1&target=pve2"),
+		"can't clone VM to node 'pve2' (VM uses local storage)")
 	check(t, "to the same node", r.run("POST", clone, "newid=106&full=1&target=pve1"), "OK")
 	check(t, "node", r.guest(106).Node, "pve1")
 	r.vm(107, 0, func(g *pvesim.Guest) { g.Disks = []string{"s:1"} })
@@ -110,17 +111,23 @@ func TestConfigMarker(t *testing.T) {
 	const ct = "/nodes/pve1/lxc/201/config"
 	digest := r.guest(201).Digest
 	check(t, "write", r.call("PUT", ct, admin, "description=writ-id:00ff&digest="+digest).Status, 200)
-	check(t, "stale digest", r.reason("PUT", ct, "description=x&digest="+digest), "detected modified configuration - file changed by other user? Try again.")
-	check(t, "stale digest of a VM", r.reason("PUT", "/nodes/pve1/qemu/105/config", "description=x&digest="+digest), "checksum mismatch (file change by other user?)")
+	check(t, "stale digest", r.reason("PUT", ct, "description=x&digest="+digest),
+		"detected modified configuration - file changed by other user? Try again.")
+	check(t, "stale digest of a VM", r.reason("PUT", "/nodes/pve1/qemu/105/config", "description=x&digest="+digest),
+		"checksum mismatch (file change by other user?)")
 	check(t, "marker", r.guest(201).Description, "writ-id:00ff")
 	check(t, "required key", r.reason("PUT", ct, "delete=rootfs"), "unable to delete required option 'rootfs'")
-	check(t, "protected disk", r.reason("PUT", ct, "rootfs=local-lvm:vm-201-disk-0"), "can't update CT 201 drive 'rootfs' - protection mode enabled")
+	check(t, "protected disk", r.reason("PUT", ct, "rootfs=local-lvm:vm-201-disk-0"),
+		"can't update CT 201 drive 'rootfs' - protection mode enabled")
 	check(t, "lock of a container", r.call("PUT", ct, admin, "lock=backup").Status, 200)
 	check(t, "is one-way", r.reason("PUT", ct, "delete=lock"), "CT is locked (backup)")
 	check(t, "lock of a VM", r.reason("PUT", "/nodes/pve1/qemu/105/config", "lock=backup"), "only root can set 'lock' config")
-	check(t, "too long", r.call("PUT", ct, admin, "description="+strings.Repeat("x", 8193)).Errors["description"], "value may only be 8192 characters long")
-	check(t, "force needs delete", r.call("PUT", "/nodes/pve1/qemu/105/config", admin, "force=1").Errors["delete"], "missing property required by 'force'")
-	check(t, "skiplock", r.call("PUT", "/nodes/pve1/qemu/105/config", admin, "skiplock=1").Errors["skiplock"], "Only root may use this option.")
+	check(t, "too long", r.call("PUT", ct, admin, "description="+strings.Repeat("x", 8193)).Errors["description"],
+		"value may only be 8192 characters long")
+	check(t, "force needs delete", r.call("PUT", "/nodes/pve1/qemu/105/config", admin, "force=1").Errors["delete"],
+		"missing property required by 'force'")
+	check(t, "skiplock", r.call("PUT", "/nodes/pve1/qemu/105/config", admin, "skiplock=1").Errors["skiplock"],
+		"Only root may use this option.")
 }
 
 func TestUnlink(t *testing.T) {
@@ -133,7 +140,8 @@ func TestUnlink(t *testing.T) {
 	check(t, "unlink what is unused", r.call("PUT", unlink, admin, "idlist=unused0").Status, 200)
 	check(t, "frees it", r.disks(), 1)
 	r.sim.AddSnapshot(105, "s1", "")
-	check(t, "force on what a snapshot has", r.reason("PUT", unlink, "idlist=scsi1&force=1"), "unable to delete '"+g.Disks[1]+"' - volume is still in use (snapshot?)")
+	check(t, "force on what a snapshot has", r.reason("PUT", unlink, "idlist=scsi1&force=1"),
+		"unable to delete '"+g.Disks[1]+"' - volume is still in use (snapshot?)")
 	r.sim.DropSnapshot(105, "s1")
 	check(t, "force", r.call("PUT", unlink, admin, "idlist=scsi1&force=1").Status, 200)
 	check(t, "all freed", r.disks(), 0)

@@ -85,7 +85,8 @@ func TestDigestIsThatOfTheRealFile(t *testing.T) {
 		want   string
 	}{
 		"protected VM": {map[string]string{
-			"kvm": "0", "name": "vm112", "meta": "creation-qemu=7.2.22,ctime=1795416540", "memory": "64", "boot": "order=scsi0", "protection": "1",
+			"kvm": "0", "name": "vm112", "meta": "creation-qemu=7.2.22,ctime=1795416540",
+			"memory": "64", "boot": "order=scsi0", "protection": "1",
 			"smbios1": "uuid=d2a10d31-0d14-4932-807d-ed8e3f7daf6e", "scsi0": "lab:112/vm-112-disk-0.qcow2,size=10486K",
 			"vmgenid": "6b0c57cd-9720-42fc-8cb5-ee9b604692c0",
 		}, "d9bdf60f10934a0c9ff5256cfb362016ee347bca"},

@@ -114,15 +114,29 @@ func TestVolumeDeleteByKindOfStorage(t *testing.T) {
 	r.volume(pvesim.Volume{VolID: "safe:vm-105-disk-0", VMID: 105, Size: 1 << 30})
 	r.volume(pvesim.Volume{VolID: "tank:base-105-disk-0", VMID: 105, Size: 1 << 30})
 	r.volume(pvesim.Volume{VolID: "tank:base-105-disk-0/vm-106-disk-0", VMID: 106, Size: 1 << 30, Parent: "tank:base-105-disk-0"})
-	r.volume(pvesim.Volume{VolID: "local:backup/vzdump-qemu-105-2026_01_02-03_04_05.vma", VMID: 105, Size: 9, Content: "backup", Protected: true})
+	r.volume(pvesim.Volume{
+		VolID: "local:backup/vzdump-qemu-105-2026_01_02-03_04_05.vma", VMID: 105, Size: 9, Content: "backup", Protected: true,
+	})
 	cases := []struct{ name, path, exit, id string }{
 		{"missing on a directory", "local/content/local:105/vm-105-disk-7.raw", "OK", "105@local"},
 		{"missing on LVM thin", "local-lvm/content/vm-105-disk-7", "OK", "105@local-lvm"},
 		{"missing on ZFS", "tank/content/subvol-105-disk-7", "OK", "105@tank"},
-		{"missing on LVM", "thick/content/vm-105-disk-7", `lvremove 'thick/vm-105-disk-7' error:   Failed to find logical volume "thick/vm-105-disk-7"`, "105@thick"},
-		{"missing on a backup server", "pbs/content/pbs:backup/vm/105/2026-01-02T03:04:05Z", "proxmox-backup-client failed: Error: snapshot does not exist", "105@pbs"},
-		{"base of a linked clone", "tank/content/base-105-disk-0", "base volume 'base-105-disk-0' is still in use by linked clones", "105@tank"},
-		{"protected backup", "local/content/backup/vzdump-qemu-105-2026_01_02-03_04_05.vma", "cannot remove protected volume 'backup/vzdump-qemu-105-2026_01_02-03_04_05.vma' on 'local'", "105@local"},
+		{
+			"missing on LVM", "thick/content/vm-105-disk-7",
+			`lvremove 'thick/vm-105-disk-7' error:   Failed to find logical volume "thick/vm-105-disk-7"`, "105@thick",
+		},
+		{
+			"missing on a backup server", "pbs/content/pbs:backup/vm/105/2026-01-02T03:04:05Z",
+			"proxmox-backup-client failed: Error: snapshot does not exist", "105@pbs",
+		},
+		{
+			"base of a linked clone", "tank/content/base-105-disk-0",
+			"base volume 'base-105-disk-0' is still in use by linked clones", "105@tank",
+		},
+		{
+			"protected backup", "local/content/backup/vzdump-qemu-105-2026_01_02-03_04_05.vma",
+			"cannot remove protected volume 'backup/vzdump-qemu-105-2026_01_02-03_04_05.vma' on 'local'", "105@local",
+		},
 		{"disabled storage", "off/content/iso/a.iso", "storage 'off' is disabled", "off"},
 		{"zeroed by a second task", "safe/content/vm-105-disk-0", "OK", "105@safe"},
 	}
@@ -220,13 +234,16 @@ func TestVolumeRights(t *testing.T) {
 	check(t, "read", r.call("GET", path, "svc@pve!t", "").Reason, "Permission check failed (/vms/105, VM.Backup)")
 	check(t, "edit", r.call("PUT", path, "svc@pve!t", "protected=1").Reason, "Permission check failed (/vms/105, VM.Backup)")
 	r.sim.Grant("/vms/105", "svc@pve", "Backup", false)
-	check(t, "disk", r.call("DELETE", content+"local-lvm/content/vm-105-disk-0", "svc@pve!t", "").Reason, "Permission check failed (/storage/local-lvm, Datastore.Allocate)")
+	check(t, "disk", r.call("DELETE", content+"local-lvm/content/vm-105-disk-0", "svc@pve!t", "").Reason,
+		"Permission check failed (/storage/local-lvm, Datastore.Allocate)")
 	check(t, "edit", r.call("PUT", path, "svc@pve!t", "protected=1&notes=kept").Status, 200)
 	m, _ := r.call("GET", path, "svc@pve!t", "").Data.(map[string]any)
 	check(t, "notes", m["notes"], any("kept"))
 	check(t, "protected", m["protected"], any(1.0))
-	check(t, "notes of a disk", r.call("PUT", content+"local-lvm/content/vm-105-disk-0", admin, "notes=x").Reason, "attribute 'notes' is not supported for storage type 'lvmthin'")
-	check(t, "protection of an image", r.call("PUT", content+"local/content/iso/a.iso", admin, "protected=1").Reason, "only backups support attribute 'protected'")
+	check(t, "notes of a disk", r.call("PUT", content+"local-lvm/content/vm-105-disk-0", admin, "notes=x").Reason,
+		"attribute 'notes' is not supported for storage type 'lvmthin'")
+	check(t, "protection of an image", r.call("PUT", content+"local/content/iso/a.iso", admin, "protected=1").Reason,
+		"only backups support attribute 'protected'")
 	check(t, "unprotect", r.call("PUT", path, admin, "protected=0").Status, 200)
 	check(t, "delete", r.exit(r.upid("DELETE", path, "svc@pve!t")), "OK")
 	check(t, "effects", r.count(cluster.BackupDeleted), 1)
@@ -239,10 +256,15 @@ func TestContentByKindOfStorage(t *testing.T) {
 	r.vm(105, 0, func(g *pvesim.Guest) { g.Kind, g.Disks = pvesim.LXC, []string{"tank:1"} })
 	r.volume(pvesim.Volume{VolID: "pbs:backup/ct/105/2026-01-02T03:04:05Z", VMID: 105, Size: 9, Content: "backup", Format: "pbs-ct"})
 	cases := []struct{ path, want string }{
-		{"tank/content", `[{"content":"rootdir","format":"subvol","name":"subvol-105-disk-0","parent":null,"size":1073741824,"vmid":105,"volid":"tank:subvol-105-disk-0"}]`},
+		{
+			"tank/content", `[{"content":"rootdir","format":"subvol","name":"subvol-105-disk-0","parent":null,"size":1073741824,"vmid":105,"volid":"tank:subvol-105-disk-0"}]`,
+		},
 		{"tank/content?content=images", `[]`},
 		{"tank/content?vmid=106", `[]`},
-		{"pbs/content?vmid=105", `[{"content":"backup","ctime":1767323045,"format":"pbs-ct","size":9,"subtype":"lxc","vmid":105,"volid":"pbs:backup/ct/105/2026-01-02T03:04:05Z"}]`},
+		{
+			"pbs/content?vmid=105",
+			`[{"content":"backup","ctime":1767323045,"format":"pbs-ct","size":9,"subtype":"lxc","vmid":105,"volid":"pbs:backup/ct/105/2026-01-02T03:04:05Z"}]`,
+		},
 	}
 	for _, c := range cases {
 		check(t, c.path, string(r.call("GET", content+c.path, admin, "").Body), `{"data":`+c.want+`}`)

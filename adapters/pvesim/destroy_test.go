@@ -75,14 +75,16 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "access"}, exit: "unexpected status", disks: 0, guest: "destroyed",
 		},
 		"a failure with any text": {
-			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "start", Text: "no space left on device\n"}, exit: "no space left on device", disks: 3, guest: "there",
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "start", Text: "no space left on device\n"},
+			exit:  "no space left on device", disks: 3, guest: "there",
 		},
 		"qemu: a volume that cannot be removed is a warning": {
 			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*-disk-1"}, exit: "WARNINGS: 1", disks: 1, guest: "none",
 		},
 		"lxc: a volume that cannot be removed is the end": {
 			kind:  pvesim.LXC,
-			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*-disk-1", Text: "unlink failed"}, exit: "unlink failed", disks: 2, guest: "there",
+			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*-disk-1", Text: "unlink failed"},
+			exit:  "unlink failed", disks: 2, guest: "there",
 		},
 		"no quorum: disks gone, config untouched": {
 			fault: cluster.Fault{Kind: cluster.TaskHold, Stage: "check"},
@@ -93,7 +95,8 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 		},
 		"lock of user.cfg not had: zombie": {
 			prepare: func(r *rig) { r.sim.HoldUserConfig() },
-			exit:    "access permissions cleanup for VM 105 failed: cfs-lock 'file-user_cfg' error: got lock request timeout", disks: 0, guest: "destroyed",
+			exit:    "access permissions cleanup for VM 105 failed: cfs-lock 'file-user_cfg' error: got lock request timeout",
+			disks:   0, guest: "destroyed",
 		},
 		"qemu: stopping the task is swallowed and orphans one volume": {
 			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "free:1"},
@@ -227,7 +230,8 @@ func TestDestroyOptions(t *testing.T) {
 		r.sim.DropVolume("pve1", extra.VolID)
 	}
 	r.vm(105, 1, func(g *pvesim.Guest) { g.Kind, g.Running = pvesim.LXC, true })
-	check(t, "running container", r.call("DELETE", "/nodes/pve1/lxc/105", admin, "").Reason, "unable to destroy CT 105 - container is running")
+	check(t, "running container", r.call("DELETE", "/nodes/pve1/lxc/105", admin, "").Reason,
+		"unable to destroy CT 105 - container is running")
 	check(t, "forced", r.exit(r.upid("DELETE", "/nodes/pve1/lxc/105?force=1", admin)), "OK")
 	check(t, "stopped first", r.count(cluster.GuestStopped), 1)
 }

@@ -16,7 +16,9 @@ const disksPath = "/nodes/pve1/disks"
 // disk plugs a disk into pve1.
 func (r *rig) disk(devpath string, change ...func(*pvesim.Disk)) {
 	r.t.Helper()
-	d := pvesim.Disk{Node: "pve1", DevPath: devpath, Size: 1 << 30, Serial: "S-" + devpath[5:], WWN: "0x5000" + devpath[5:], Model: "M1", Vendor: "V1"}
+	d := pvesim.Disk{
+		Node: "pve1", DevPath: devpath, Size: 1 << 30, Serial: "S-" + devpath[5:], WWN: "0x5000" + devpath[5:], Model: "M1", Vendor: "V1",
+	}
 	for _, f := range change {
 		f(&d)
 	}
@@ -42,7 +44,9 @@ func TestDisksList(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.disk("/dev/sda", func(d *pvesim.Disk) {
 		d.Type, d.GPT, d.ByIDLink = "hdd", true, "/dev/disk/by-id/ata-M1_S"
-		d.Partitions = []storage.Partition{{DevPath: "/dev/sda1", Size: 1 << 20, Used: "EFI", Mounted: true}, {DevPath: "/dev/sda2", Size: 1 << 29}}
+		d.Partitions = []storage.Partition{
+			{DevPath: "/dev/sda1", Size: 1 << 20, Used: "EFI", Mounted: true}, {DevPath: "/dev/sda2", Size: 1 << 29},
+		}
 	})
 	r.disk("/dev/nvme0n1", func(d *pvesim.Disk) { d.Type, d.Serial = "nvme", "" })
 	r.disk("/dev/loop0")
@@ -88,7 +92,9 @@ func TestDisksList(t *testing.T) {
 func TestWipeDisk(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.disk("/dev/sdb", func(d *pvesim.Disk) {
-		d.Partitions = []storage.Partition{{DevPath: "/dev/sdb1", Size: 1 << 20, Used: "ext4", Mounted: true}, {DevPath: "/dev/sdb2", Size: 1 << 20, Held: true}}
+		d.Partitions = []storage.Partition{
+			{DevPath: "/dev/sdb1", Size: 1 << 20, Used: "ext4", Mounted: true}, {DevPath: "/dev/sdb2", Size: 1 << 20, Held: true},
+		}
 	})
 	wipe := func(dev string) *reply { return r.asRoot("PUT", disksPath+"/wipedisk", "disk="+dev) }
 	check(t, "a token", r.call("PUT", disksPath+"/wipedisk", admin, "disk=/dev/sdb").Reason, "Permission check failed (user != root@pam)")
@@ -112,7 +118,8 @@ func TestWipeDisk(t *testing.T) {
 	check(t, "partitions left", len(r.sim.Disks()[0].Partitions), 0)
 	r.diskPool(pvesim.DiskPool{Kind: storage.PoolZFS, Name: "tank", Members: []string{"/dev/sdb"}})
 	upid, _ = wipe("/dev/sdb").Data.(string)
-	check(t, "member of a pool", r.exit(upid), "error wiping '/dev/sdb': wipefs: error: /dev/sdb: probing initialization failed: Device or resource busy")
+	check(t, "member of a pool", r.exit(upid),
+		"error wiping '/dev/sdb': wipefs: error: /dev/sdb: probing initialization failed: Device or resource busy")
 	check(t, "effects in the end", r.count(cluster.DiskWiped), 1)
 }
 
@@ -168,11 +175,13 @@ func TestPoolRemovalErrors(t *testing.T) {
 		{"no ZFS pool", "/zfs/nope", "command 'zpool destroy nope' failed: exit code 1", nil, 0},
 		{"no directory", "/directory/nope", "OK", nil, 0},
 		{
-			"config cannot be written after the destruction", "/lvm/vg1?cleanup-config=1", "config cleanup failed - cfs-lock 'file-storage_cfg' error: no quorum!",
+			"config cannot be written after the destruction", "/lvm/vg1?cleanup-config=1",
+			"config cleanup failed - cfs-lock 'file-storage_cfg' error: no quorum!",
 			func(r *rig) { r.node("pve1", pvesim.NodeControl{Quorate: new(false)}) }, 1,
 		},
 		{
-			"a member is gone after the destruction", "/lvm/vg1?cleanup-disks=1", "cleanup failed - Couldn't get the size of the device sdb",
+			"a member is gone after the destruction", "/lvm/vg1?cleanup-disks=1",
+			"cleanup failed - Couldn't get the size of the device sdb",
 			func(r *rig) { r.sim.RemoveDisk("pve1", "/dev/sdb") }, 1,
 		},
 		{"thin pool beside others", "/lvmthin/data?volume-group=vg1&cleanup-disks=1", "volume group 'vg1' still in use", nil, 1},
@@ -212,7 +221,8 @@ func TestPoolRemovalRights(t *testing.T) {
 	check(t, "nothing", r.call("DELETE", disksPath+"/zfs/tank", "svc@pve!t", "").Reason, "Permission check failed (/, Sys.Modify)")
 	r.sim.AddRole("Modify", "Sys.Modify")
 	r.sim.Grant("/", "svc@pve", "Modify", false)
-	check(t, "with the config", r.call("DELETE", disksPath+"/zfs/tank?cleanup-config=1", "svc@pve!t", "").Reason, "Permission check failed (/storage, Datastore.Allocate)")
+	check(t, "with the config", r.call("DELETE", disksPath+"/zfs/tank?cleanup-config=1", "svc@pve!t", "").Reason,
+		"Permission check failed (/storage, Datastore.Allocate)")
 	check(t, "alone", r.call("DELETE", disksPath+"/zfs/tank", "svc@pve!t", "").Status, 200)
 	check(t, "lists", r.call("GET", disksPath+"/zfs", "svc@pve!t", "").Reason, "Permission check failed (/, Sys.Audit)")
 	check(t, "disks", r.call("GET", disksPath+"/list", "svc@pve!t", "").Reason, "Permission check failed")

@@ -13,8 +13,11 @@ func TestDriveNotations(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	check(t, "machine", r.run("POST", "/nodes/pve1/qemu", "vmid=120&scsi0=file%3Dlocal-lvm%3A8%2Caio%3Dio_uring"), "OK")
 	check(t, "container", r.run("POST", "/nodes/pve1/lxc", "vmid=121&ostemplate=local:vztmpl/x.tar.gz&rootfs=volume%3Dlocal%3A5"), "OK")
-	check(t, "with no disk of its own", r.run("POST", "/nodes/pve1/lxc", "vmid=122&ostemplate=local:vztmpl/x.tar.gz&storage=local-lvm"), "OK")
-	for vmid, want := range map[int]string{120: "local-lvm:vm-120-disk-0", 121: "local:121/vm-121-disk-0.raw", 122: "local-lvm:vm-122-disk-0"} {
+	check(t, "with no disk of its own",
+		r.run("POST", "/nodes/pve1/lxc", "vmid=122&ostemplate=local:vztmpl/x.tar.gz&storage=local-lvm"), "OK")
+	for vmid, want := range map[int]string{
+		120: "local-lvm:vm-120-disk-0", 121: "local:121/vm-121-disk-0.raw", 122: "local-lvm:vm-122-disk-0",
+	} {
 		if g, _ := r.sim.Guest(vmid); len(g.Disks) != 1 || g.Disks[0] != want {
 			t.Errorf("guest %d: got disks %q, want %s", vmid, g.Disks, want)
 		}
@@ -63,7 +66,8 @@ func TestForceWithoutAnArchive(t *testing.T) {
 	for _, archive := range []string{"archive=", "archive=0"} {
 		r := newRig(t, pvesim.Pace{})
 		r.vm(105, 1)
-		check(t, "without force", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=105&"+archive).Reason, "unable to create VM 105 - VM 105 already exists on node 'pve1'")
+		check(t, "without force", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=105&"+archive).Reason,
+			"unable to create VM 105 - VM 105 already exists on node 'pve1'")
 		check(t, "with force", r.run("POST", "/nodes/pve1/qemu", "vmid=105&force=1&"+archive), "OK")
 		if g, _ := r.sim.Guest(105); len(g.Disks) > 0 || r.sim.Effects()[0].Kind != cluster.GuestOverwritten {
 			t.Errorf("got disks %q, effects %+v, want the guest of before lost", g.Disks, r.sim.Effects())

@@ -23,17 +23,29 @@ func TestFaultsOnRequests(t *testing.T) {
 		gone   bool
 		sent   bool // a daemon took it up
 	}{
-		"reply lost":            {cluster.Fault{Kind: cluster.FaultCut, After: true}, 0, "", "", true, true},
-		"request lost":          {cluster.Fault{Kind: cluster.FaultCut}, 0, "", "", false, false},
-		"595":                   {cluster.Fault{Kind: cluster.FaultAnswer, Status: 595}, 595, "No route to host", "", false, false},
-		"596, not executed":     {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596}, 596, "Connection timed out", "", false, false},
-		"596, executed":         {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, After: true}, 596, "Connection timed out", "", true, true},
-		"HTML of a balancer":    {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, After: true}, 502, "Bad Gateway", "<html>", true, true},
-		"503 with data null":    {cluster.Fault{Kind: cluster.FaultAnswer, Status: 503}, 503, "Service Unavailable", `{"data":null}`, false, false},
-		"empty 200":             {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, After: true}, 200, "OK", "", true, true},
-		"401":                   {cluster.Fault{Kind: cluster.FaultAnswer, Status: 401}, 401, "Authentication failed!", "", false, false},
-		"malformed UPID":        {cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3:4:5"}, 200, "OK", `{"data":"UPID:pve1:1:2:3:4:5"}`, true, true},
-		"not entered as active": {cluster.Fault{Kind: cluster.FaultActiveLock}, 500, "can't lock file '/var/log/pve/tasks/.active.lock' - got timeout", `{"data":null`, true, true},
+		"reply lost":        {cluster.Fault{Kind: cluster.FaultCut, After: true}, 0, "", "", true, true},
+		"request lost":      {cluster.Fault{Kind: cluster.FaultCut}, 0, "", "", false, false},
+		"595":               {cluster.Fault{Kind: cluster.FaultAnswer, Status: 595}, 595, "No route to host", "", false, false},
+		"596, not executed": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596}, 596, "Connection timed out", "", false, false},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, After: true}, 596, "Connection timed out", "", true, true,
+		},
+		"HTML of a balancer": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, After: true}, 502, "Bad Gateway", "<html>", true, true,
+		},
+		"503 with data null": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 503}, 503, "Service Unavailable", `{"data":null}`, false, false,
+		},
+		"empty 200": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, After: true}, 200, "OK", "", true, true},
+		"401":       {cluster.Fault{Kind: cluster.FaultAnswer, Status: 401}, 401, "Authentication failed!", "", false, false},
+		"malformed UPID": {
+			cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3:4:5"}, 200, "OK", `{"data":"UPID:pve1:1:2:3:4:5"}`, true, true,
+		},
+		"not entered as active": {
+			cluster.Fault{Kind: cluster.FaultActiveLock},
+			500,
+			"can't lock file '/var/log/pve/tasks/.active.lock' - got timeout", `{"data":null`, true, true,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +56,7 @@ func TestFaultsOnRequests(t *testing.T) {
 			check(t, "cut", got.Cut, c.status == 0)
 			check(t, "status", got.Status, c.status)
 			check(t, "reason", got.Reason, c.reason)
-			if !strings.HasPrefix(string(got.Body), c.body) || c.body == "" && len(got.Body) > 0 {
+			if !strings.HasPrefix(string(got.Body), c.body) || (c.body == "" && len(got.Body) > 0) {
 				t.Errorf("body: got %q, want %q", got.Body, c.body)
 			}
 			_, there := r.sim.Guest(105)

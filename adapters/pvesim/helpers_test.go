@@ -24,7 +24,9 @@ type rig struct {
 func newRig(tb testing.TB, pace pvesim.Pace) *rig {
 	tb.Helper()
 	manual := newManualClock(time.Unix(1795416000, 0).UTC())
-	sim, err := pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc, Pace: pace})
+	sim, err := pvesim.New(pvesim.Options{
+		Nodes: []string{"pve1", "pve2"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc, Pace: pace,
+	})
 	must(tb, err)
 	tb.Cleanup(sim.Close)
 	r := &rig{t: tb, sim: sim, clock: manual}

@@ -47,7 +47,8 @@ func TestBytesOnTheWire(t *testing.T) {
 	auth := "Authorization: PVEAPIToken=" + admin + "=" + labSecret + "\r\n"
 	stamp := regexp.MustCompile(`(Date|Expires): [^\r]+`)
 	head := func(status string, more ...string) string {
-		return "HTTP/1.1 " + status + "\r\nCache-Control: max-age=0\r\nConnection: close\r\n" + strings.Join(more, "") + "Date: …\r\nExpires: …\r\nPragma: no-cache\r\nServer: pve-api-daemon/3.0\r\n\r\n"
+		return "HTTP/1.1 " + status + "\r\nCache-Control: max-age=0\r\nConnection: close\r\n" + strings.Join(more, "") +
+			"Date: …\r\nExpires: …\r\nPragma: no-cache\r\nServer: pve-api-daemon/3.0\r\n\r\n"
 	}
 	jsonType := "Content-Type: application/json;charset=UTF-8\r\n"
 	length := func(n int) string { return fmt.Sprintf("Content-Length: %d\r\n", n) }

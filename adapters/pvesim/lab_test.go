@@ -34,7 +34,9 @@ func newLab(t *testing.T) *lab {
 	t.Cleanup(sim.Close)
 	l := &lab{t: t, sim: sim, clock: manual, upids: map[string]string{}, undo: func() {}, storage: map[string]func(){}}
 	sim.RemoveStorage("local-lvm")
-	sim.AddStorage(pvesim.Storage{ID: "lab", Type: "dir", Path: "/srv/store", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup"}})
+	sim.AddStorage(pvesim.Storage{
+		ID: "lab", Type: "dir", Path: "/srv/store", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup"},
+	})
 	for _, u := range []string{"bars@pve", "aud@pve", "none@pve", "owner@pve"} {
 		sim.AddUser(u, "secret12")
 	}
@@ -44,9 +46,11 @@ func newLab(t *testing.T) *lab {
 		l.token(id, false)
 	}
 	l.token("bars@pve!priv", true)
-	l.add(pvesim.Guest{VMID: 100, Name: "vm100", Disks: []string{"lab:0.01,format=qcow2"}, Deaf: true, Running: true, Config: map[string]string{
-		"boot": "order=scsi0", "kvm": "0", "scsihw": "virtio-scsi-pci", "memory": "64",
-	}})
+	l.add(pvesim.Guest{
+		VMID: 100, Name: "vm100", Disks: []string{"lab:0.01,format=qcow2"}, Deaf: true, Running: true, Config: map[string]string{
+			"boot": "order=scsi0", "kvm": "0", "scsihw": "virtio-scsi-pci", "memory": "64",
+		},
+	})
 	l.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 200, Name: "ct200", Disks: []string{"lab:0.05"}, Running: true, Config: map[string]string{
 		"ostype": "unmanaged", "memory": "64", "swap": "0",
 	}})
@@ -88,10 +92,12 @@ func (l *lab) before(file, name string) {
 	l.wrongSecret = name == "token-wrong-secret"
 	switch {
 	case strings.HasPrefix(name, "during-vzdump-"):
-	case soon[name] || strings.HasPrefix(name, "qemu-restore-stopped-force-broken-archive-") || file == "cluster" || strings.HasPrefix(name, "setup-create-1") && file == "destroy":
+	case soon[name] || strings.HasPrefix(name, "qemu-restore-stopped-force-broken-archive-") || file == "cluster" ||
+		(strings.HasPrefix(name, "setup-create-1") && file == "destroy"):
 		l.clock.Advance(300 * time.Millisecond)
 	case !strings.HasPrefix(name, "running-") && !strings.Contains(name, "immediately") && !strings.Contains(name, "-during") &&
-		!strings.Contains(name, "twice-at-once") && !strings.Contains(name, "while-first") && name != "stop-task" && !strings.HasSuffix(name, "-own-token"):
+		!strings.Contains(name, "twice-at-once") && !strings.Contains(name, "while-first") && name != "stop-task" &&
+		!strings.HasSuffix(name, "-own-token"):
 		l.clock.Advance(21 * time.Second)
 	}
 	if strings.Contains(name, "twice-at-once") && strings.Contains(name, "-task-") {

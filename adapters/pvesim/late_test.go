@@ -25,9 +25,12 @@ func TestLateRequestMeetsAnotherGuest(t *testing.T) {
 					r.token("svc@pve!writ", pvesim.Token{})
 					req := request("DELETE", "/nodes/pve1/"+string(kind)+"/331", "svc@pve!writ", "")
 					if restore {
-						req = request("POST", "/nodes/pve1/"+string(kind), "svc@pve!writ", restoreBody(kind, "331", r.backup(331).VolID, ""))
+						req = request("POST", "/nodes/pve1/"+string(kind), "svc@pve!writ",
+							restoreBody(kind, "331", r.backup(331).VolID, ""))
 					}
-					r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Method: req.Method, ClientGone: true, Delay: heldUp})
+					r.inject(cluster.Fault{
+						Kind: cluster.FaultHold, Point: cluster.PointArrival, Method: req.Method, ClientGone: true, Delay: heldUp,
+					})
 					check(t, "client", r.wait(r.send(req)).Cut, true)
 					r.sim.DestroyGuest(331)
 					second := r.vm(331, 1, func(g *pvesim.Guest) { g.Kind, g.Name = kind, "second" })
@@ -80,7 +83,9 @@ func TestWorkerWithoutItsGoAhead(t *testing.T) {
 					row, _ := rows[0].(map[string]any)
 					check(t, "task's status", row["status"], any("unexpected status"))
 					upid, _ := row["upid"].(string)
-					check(t, "log", r.log(upid), map[bool]string{false: "no content", true: "unable to open file - No such file or directory"}[noLog])
+					check(t, "log", r.log(upid), map[bool]string{
+						false: "no content", true: "unable to open file - No such file or directory",
+					}[noLog])
 					check(t, "exit", r.exit(upid), map[bool]string{false: "unexpected status", true: "no such task"}[noLog])
 				}
 				check(t, "effects", len(r.sim.Effects()), 0)

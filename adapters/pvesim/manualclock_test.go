@@ -62,7 +62,7 @@ func (c *manualClock) fire(end time.Time) bool {
 	for len(c.queue) > 0 && c.queue[0].f == nil {
 		heap.Pop(&c.queue)
 	}
-	if len(c.queue) == 0 || !end.IsZero() && c.queue[0].at.After(end) {
+	if len(c.queue) == 0 || (!end.IsZero() && c.queue[0].at.After(end)) {
 		c.mu.Unlock()
 		return false
 	}
@@ -87,7 +87,7 @@ type timerHeap []*manualTimer
 
 func (h timerHeap) Len() int { return len(h) }
 func (h timerHeap) Less(i, j int) bool {
-	return h[i].at.Before(h[j].at) || h[i].at.Equal(h[j].at) && h[i].seq < h[j].seq
+	return h[i].at.Before(h[j].at) || (h[i].at.Equal(h[j].at) && h[i].seq < h[j].seq)
 }
 func (h timerHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 

@@ -43,6 +43,7 @@ func TestPageReads(t *testing.T) {
 		}
 		check(t, path, strings.Join(slices.Sorted(maps.Keys(one)), " "), want)
 	}
-	check(t, "without a backup job", string(r.call("GET", "/cluster/backup-info/not-backed-up", admin, "").Body), `{"data":[{"name":"web","type":"qemu","vmid":105}]}`)
+	check(t, "without a backup job", string(r.call("GET", "/cluster/backup-info/not-backed-up", admin, "").Body),
+		`{"data":[{"name":"web","type":"qemu","vmid":105}]}`)
 	check(t, "Ceph", r.reason("GET", "/nodes/pve1/ceph/status", ""), "binary not installed: /usr/bin/ceph-mon")
 }

@@ -43,32 +43,80 @@ func TestPower(t *testing.T) {
 	}{
 		{name: "start", path: vm105 + "start", exit: "OK", started: 1},
 		{name: "start a running VM", path: vm105 + "start", change: []func(*pvesim.Guest){running}, exit: "VM 105 already running"},
-		{name: "start a running VM under backup", path: vm105 + "start", change: []func(*pvesim.Guest){running, locked("backup")}, exit: "OK"},
+		{
+			name: "start a running VM under backup", path: vm105 + "start",
+			change: []func(*pvesim.Guest){running, locked("backup")}, exit: "OK",
+		},
 		{name: "start a suspended VM", path: vm105 + "start", change: []func(*pvesim.Guest){locked("suspended")}, exit: "OK", started: 1},
-		{name: "start a locked VM", path: vm105 + "start", change: []func(*pvesim.Guest){locked("rollback")}, exit: "VM is locked (rollback)"},
-		{name: "start a template", path: vm105 + "start", change: []func(*pvesim.Guest){template}, exit: "you can't start a vm if it's a template"},
+		{
+			name: "start a locked VM", path: vm105 + "start",
+			change: []func(*pvesim.Guest){locked("rollback")}, exit: "VM is locked (rollback)",
+		},
+		{
+			name: "start a template", path: vm105 + "start", change: []func(*pvesim.Guest){template},
+			exit: "you can't start a vm if it's a template",
+		},
 		{name: "start as on a migration", path: vm105 + "start", body: "migratedfrom=pve2", sync: "Parameter verification failed."},
 		{name: "stop", path: vm105 + "stop", change: []func(*pvesim.Guest){deaf}, exit: "OK", stopped: 1},
 		{name: "stop a stopped, locked VM", path: vm105 + "stop", change: []func(*pvesim.Guest){locked("backup")}, exit: "OK"},
-		{name: "stop a locked VM", path: vm105 + "stop", change: []func(*pvesim.Guest){running, locked("backup")}, exit: "VM is locked (backup)"},
+		{
+			name: "stop a locked VM", path: vm105 + "stop",
+			change: []func(*pvesim.Guest){running, locked("backup")}, exit: "VM is locked (backup)",
+		},
 		{name: "stop with keepActive", path: vm105 + "stop", body: "keepActive=1", sync: "Parameter verification failed."},
 		{name: "shutdown", path: vm105 + "shutdown", change: []func(*pvesim.Guest){running}, exit: "OK", stopped: 1},
-		{name: "shutdown not obeyed", path: vm105 + "shutdown", body: "timeout=5", change: []func(*pvesim.Guest){deaf}, exit: "VM quit/powerdown failed - got timeout"},
-		{name: "shutdown with force", path: vm105 + "shutdown", body: "timeout=5&forceStop=1", change: []func(*pvesim.Guest){deaf}, exit: "OK", stopped: 1},
+		{
+			name: "shutdown not obeyed", path: vm105 + "shutdown", body: "timeout=5",
+			change: []func(*pvesim.Guest){deaf}, exit: "VM quit/powerdown failed - got timeout",
+		},
+		{
+			name: "shutdown with force", path: vm105 + "shutdown", body: "timeout=5&forceStop=1",
+			change: []func(*pvesim.Guest){deaf}, exit: "OK", stopped: 1,
+		},
 		{name: "reboot", path: vm105 + "reboot", change: []func(*pvesim.Guest){running}, exit: "OK", stopped: 1, started: 1},
 		{name: "reset a stopped VM", path: vm105 + "reset", sync: "VM 105 not running"},
-		{name: "reset a locked VM", path: vm105 + "reset", change: []func(*pvesim.Guest){running, locked("backup")}, exit: "VM is locked (backup)"},
+		{
+			name: "reset a locked VM", path: vm105 + "reset",
+			change: []func(*pvesim.Guest){running, locked("backup")}, exit: "VM is locked (backup)",
+		},
 		{name: "reboot a stopped VM", path: vm105 + "reboot", sync: "VM 105 not running"},
-		{name: "reboot not obeyed", path: vm105 + "reboot", change: []func(*pvesim.Guest){deaf}, exit: "VM quit/powerdown failed - got timeout"},
-		{name: "reboot a missing VM", path: "/nodes/pve1/qemu/999/status/reboot", sync: "unable to find configuration file for VM 999 on node 'pve1'"},
+		{
+			name: "reboot not obeyed", path: vm105 + "reboot",
+			change: []func(*pvesim.Guest){deaf}, exit: "VM quit/powerdown failed - got timeout",
+		},
+		{
+			name: "reboot a missing VM", path: "/nodes/pve1/qemu/999/status/reboot",
+			sync: "unable to find configuration file for VM 999 on node 'pve1'",
+		},
 		{name: "start a container", path: ct201 + "start", exit: "OK", started: 1},
-		{name: "start a mounted container", path: ct201 + "start", change: []func(*pvesim.Guest){locked("mounted")}, exit: "OK", started: 1},
-		{name: "start a container template", path: ct201 + "start", change: []func(*pvesim.Guest){template}, exit: "you can't start a CT if it's a template"},
-		{name: "stop a locked container", path: ct201 + "stop", change: []func(*pvesim.Guest){running, locked("backup")}, exit: "CT is locked (backup)"},
-		{name: "shutdown of a container not obeyed", path: ct201 + "shutdown", body: "timeout=3", change: []func(*pvesim.Guest){deaf}, exit: "container did not stop"},
-		{name: "shutdown of a container with force", path: ct201 + "shutdown", body: "timeout=3&forceStop=1", change: []func(*pvesim.Guest){deaf}, exit: "OK", stopped: 1},
-		{name: "shutdown of a container with a VM's parameter", path: ct201 + "shutdown", body: "keepActive=0", change: []func(*pvesim.Guest){running}, sync: "Parameter verification failed."},
-		{name: "reboot a locked container", path: ct201 + "reboot", change: []func(*pvesim.Guest){deaf, locked("backup")}, exit: "OK", stopped: 1, started: 1},
+		{
+			name: "start a mounted container", path: ct201 + "start",
+			change: []func(*pvesim.Guest){locked("mounted")}, exit: "OK", started: 1,
+		},
+		{
+			name: "start a container template", path: ct201 + "start",
+			change: []func(*pvesim.Guest){template}, exit: "you can't start a CT if it's a template",
+		},
+		{
+			name: "stop a locked container", path: ct201 + "stop",
+			change: []func(*pvesim.Guest){running, locked("backup")}, exit: "CT is locked (backup)",
+		},
+		{
+			name: "shutdown of a container not obeyed", path: ct201 + "shutdown", body: "timeout=3",
+			change: []func(*pvesim.Guest){deaf}, exit: "container did not stop",
+		},
+		{
+			name: "shutdown of a container with force", path: ct201 + "shutdown",
+			body: "timeout=3&forceStop=1", change: []func(*pvesim.Guest){deaf}, exit: "OK", stopped: 1,
+		},
+		{
+			name: "shutdown of a container with a VM's parameter", path: ct201 + "shutdown", body: "keepActive=0",
+			change: []func(*pvesim.Guest){running}, sync: "Parameter verification failed.",
+		},
+		{
+			name: "reboot a locked container", path: ct201 + "reboot",
+			change: []func(*pvesim.Guest){deaf, locked("backup")}, exit: "OK", stopped: 1, started: 1,
+		},
 		{name: "reboot a stopped container", path: ct201 + "reboot", sync: "VM 201 not running"},
 	}
 	for _, c := range cases {
@@ -195,7 +243,8 @@ func TestHAResources(t *testing.T) {
 	check(t, "unknown guest", r.reason("POST", all, "sid=vm:999"), "resource 'vm:999' does not exist in cluster")
 	check(t, "number without a guest", r.reason("POST", all, "sid=999"), "unable to detect SID from VMID - VM/CT 999 does not exist")
 	check(t, "other kind", r.reason("POST", all, "sid=vm:201"), "resource 'vm:201' - guest with ID 201 is not a VM")
-	check(t, "no sid", r.call("POST", all, admin, "sid=:").Errors["sid"], "invalid format - value does not look like a valid ha resource id\n")
+	check(t, "no sid", r.call("POST", all, admin, "sid=:").Errors["sid"],
+		"invalid format - value does not look like a valid ha resource id\n")
 	check(t, "add by number", r.call("POST", all, admin, "sid=201&state=stopped&comment=x").Status, 200)
 	check(t, "add", r.call("POST", all, admin, "sid=vm:105&max_restart=2").Status, 200)
 	check(t, "add again", r.reason("POST", all, "sid=vm:105"), "create resource failed: resource ID 'vm:105' already defined")
@@ -206,7 +255,8 @@ func TestHAResources(t *testing.T) {
 	check(t, "is carried out", r.guest(105).Running, false)
 	check(t, "stale digest", r.reason("PUT", all+"/vm:105", "state=started&digest="+digest),
 		"update resources config failed: detected modified configuration - file changed by other user? Try again.")
-	check(t, "destroy", r.reason("DELETE", "/nodes/pve1/qemu/105", ""), "unable to remove VM 105 - used in HA resources and purge parameter not set.")
+	check(t, "destroy", r.reason("DELETE", "/nodes/pve1/qemu/105", ""),
+		"unable to remove VM 105 - used in HA resources and purge parameter not set.")
 	status, _ := r.call("GET", "/cluster/ha/status/current", admin, "").Data.([]any)
 	check(t, "status rows", len(status), 3)
 	check(t, "remove", r.call("DELETE", all+"/vm:105", admin, "").Status, 200)

@@ -15,17 +15,23 @@ var prepareStorage = map[string]func(*lab){
 	"storage:content-list-all": func(l *lab) {
 		base := "lab:121/base-121-disk-0.qcow2"
 		l.volume(pvesim.Volume{VolID: base, Node: "pve1", VMID: 121, Size: 10737664, Format: "qcow2"})
-		l.volume(pvesim.Volume{VolID: base + "/122/vm-122-disk-0.qcow2", Node: "pve1", VMID: 122, Size: 10737664, Format: "qcow2", Parent: base})
+		l.volume(pvesim.Volume{
+			VolID: base + "/122/vm-122-disk-0.qcow2", Node: "pve1", VMID: 122, Size: 10737664, Format: "qcow2", Parent: base,
+		})
 	},
 	"storage:content-list-backup": func(l *lab) {
 		for name, format := range map[string]string{
-			"vzdump-lxc-777-2026_01_02-03_04_05": "tar.zst", "vzdump-qemu-150-2026_01_02-03_04_05": "vma.zst", "vzdump-qemu-150-2026_01_02-03_04_06": "vma.zst",
+			"vzdump-lxc-777-2026_01_02-03_04_05": "tar.zst", "vzdump-qemu-150-2026_01_02-03_04_05": "vma.zst",
+			"vzdump-qemu-150-2026_01_02-03_04_06": "vma.zst",
 		} {
 			vmid := 150
 			if format == "tar.zst" {
 				vmid = 777
 			}
-			l.volume(pvesim.Volume{VolID: "lab:backup/" + name + "." + format, Node: "pve1", VMID: vmid, Size: 1, Content: "backup", Format: format, Notes: "note"})
+			l.volume(pvesim.Volume{
+				VolID: "lab:backup/" + name + "." + format, Node: "pve1", VMID: vmid,
+				Size: 1, Content: "backup", Format: format, Notes: "note",
+			})
 		}
 	},
 	"storage:content-get-iso":  func(l *lab) { l.iso("test") },
@@ -71,7 +77,9 @@ var prepareStorage = map[string]func(*lab){
 	"backup:restore-broken-archive-force-over-201": func(l *lab) { l.broken("lxc-200", "tar.zst") },
 
 	"disks:lvm-list": func(l *lab) {
-		must(l.t, l.sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "h5vg", Size: 20971520, Members: []string{"/dev/loop0"}}))
+		must(l.t, l.sim.AddDiskPool(pvesim.DiskPool{
+			Node: "pve1", Kind: storage.PoolLVM, Name: "h5vg", Size: 20971520, Members: []string{"/dev/loop0"},
+		}))
 	},
 }
 
@@ -83,7 +91,8 @@ func (l *lab) iso(name string) {
 func (l *lab) broken(of, format string) {
 	_, vmid, _ := strings.Cut(of, "-")
 	l.volume(pvesim.Volume{
-		VolID: "lab:backup/vzdump-" + of + "-2026_02_02-02_02_02." + format, Node: "pve1", VMID: int(vmid[0]-'0')*100 + int(vmid[1]-'0')*10 + int(vmid[2]-'0'),
+		VolID: "lab:backup/vzdump-" + of + "-2026_02_02-02_02_02." + format, Node: "pve1",
+		VMID: int(vmid[0]-'0')*100 + int(vmid[1]-'0')*10 + int(vmid[2]-'0'),
 		Size: 4, Content: "backup", Format: format,
 	})
 }

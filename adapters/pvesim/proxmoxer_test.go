@@ -23,7 +23,9 @@ func TestWithProxmoxer(t *testing.T) {
 	python := pythonWithProxmoxer(t)
 	sim, err := pvesim.New(pvesim.Options{
 		Nodes: []string{"pve1", "pve2"}, AuthDelay: -1,
-		Pace: pvesim.Pace{Start: 2 * time.Millisecond, Volume: 5 * time.Millisecond, Cleanup: 2 * time.Millisecond, Power: 5 * time.Millisecond},
+		Pace: pvesim.Pace{
+			Start: 2 * time.Millisecond, Volume: 5 * time.Millisecond, Cleanup: 2 * time.Millisecond, Power: 5 * time.Millisecond,
+		},
 	})
 	must(t, err)
 	t.Cleanup(sim.Close)
@@ -42,7 +44,8 @@ func TestWithProxmoxer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, python, filepath.Join("testdata", "drive.py"))
-	cmd.Env = append(os.Environ(), "PVESIM_HOST="+strings.TrimPrefix(srv.URL, "https://"), "PVESIM_CA="+ca, "PVESIM_SECRET="+token, "PVESIM_PASSWORD=correct horse")
+	cmd.Env = append(os.Environ(), "PVESIM_HOST="+strings.TrimPrefix(srv.URL, "https://"),
+		"PVESIM_CA="+ca, "PVESIM_SECRET="+token, "PVESIM_PASSWORD=correct horse")
 	var said strings.Builder
 	cmd.Stderr = &said
 	out, err := cmd.Output()
@@ -61,7 +64,8 @@ func effectsOfEachClass(t *testing.T, sim *pvesim.Sim) {
 		happened[e.Kind]++
 	}
 	for kind, want := range map[cluster.EffectKind]int{
-		cluster.GuestDestroyed: 2, cluster.GuestRestored: 2, cluster.GuestRolledBack: 2, cluster.SnapshotCreated: 2, cluster.SnapshotDeleted: 2,
+		cluster.GuestDestroyed: 2, cluster.GuestRestored: 2, cluster.GuestRolledBack: 2,
+		cluster.SnapshotCreated: 2, cluster.SnapshotDeleted: 2,
 		cluster.BackupCreated: 2, cluster.BackupDeleted: 2, cluster.PoolDestroyed: 4, cluster.DiskWiped: 1,
 		cluster.GuestStarted: 6, cluster.GuestStopped: 6,
 	} {

@@ -31,7 +31,8 @@ func TestPveum(t *testing.T) {
 		t.Fatalf("make a token: got %q, %v", secret, err)
 	}
 	check(t, "log in", r.call("POST", "/access/ticket", "", "username=carol@pve&password=secret+word").Status, 200)
-	check(t, "what it may", string(r.call("GET", "/access/permissions?userid=carol@pve!ci", admin, "").Body), `{"data":{"/vms":{"VM.Audit":0}}}`)
+	check(t, "what it may", string(r.call("GET", "/access/permissions?userid=carol@pve!ci", admin, "").Body),
+		`{"data":{"/vms":{"VM.Audit":0}}}`)
 	if _, err := pveumtest.Run(r.sim, "pveum user token modify carol@pve ci --privsep 1", ""); err != nil {
 		t.Fatal(err)
 	}

@@ -52,6 +52,8 @@ func TestPrunePreviewShowsHiddenBackups(t *testing.T) {
 	}
 	r.readWith()
 	want := []map[string]any{{"ctime": float64(backup.CTime), "mark": "keep", "type": "qemu", "vmid": 472, "volid": backup.VolID}}
-	check(t, "preview", fmt.Sprint(r.call("GET", local+"/prunebackups?vmid=472&prune-backups=keep-all%3D1", reader, "").Data), fmt.Sprint(want))
-	check(t, "pruning", r.call("DELETE", local+"/prunebackups?vmid=472&prune-backups=keep-last%3D1", reader, "").Status, http.StatusForbidden)
+	check(t, "preview", fmt.Sprint(r.call("GET", local+"/prunebackups?vmid=472&prune-backups=keep-all%3D1", reader, "").Data),
+		fmt.Sprint(want))
+	check(t, "pruning", r.call("DELETE", local+"/prunebackups?vmid=472&prune-backups=keep-last%3D1", reader, "").Status,
+		http.StatusForbidden)
 }

@@ -20,7 +20,8 @@ func TestReads(t *testing.T) {
 	r.sim.AddSnapshot(105, "s2", "")
 	r.token("svc@pve!w-1", pvesim.Token{Comment: "op-1", Expire: 1, Privsep: true})
 	if err := r.sim.AddVolume(pvesim.Volume{
-		VolID: "local:backup/vzdump-qemu-105-2026_01_02-03_04_06.vma.zst", Node: "pve1", VMID: 105, Size: 7, Content: "backup", Format: "vma.zst", Protected: true,
+		VolID: "local:backup/vzdump-qemu-105-2026_01_02-03_04_06.vma.zst", Node: "pve1",
+		VMID: 105, Size: 7, Content: "backup", Format: "vma.zst", Protected: true,
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +40,10 @@ func TestReads(t *testing.T) {
 				`{"description":"","name":"s2","parent":"s1","snaptime":1795416000,"vmstate":0},` +
 				`{"description":"You are here!","digest":"` + g.Digest + `","name":"current","parent":"s2","running":0}]`,
 		},
-		{"/cluster/ha/resources/vm:105", `{"digest":"0561679b29143c08786e9cb0143315067250039f","sid":"vm:105","state":"started","type":"vm"}`},
+		{
+			"/cluster/ha/resources/vm:105",
+			`{"digest":"0561679b29143c08786e9cb0143315067250039f","sid":"vm:105","state":"started","type":"vm"}`,
+		},
 		{"/cluster/replication", `[]`},
 		{"/access/users/svc@pve/token", `[{"comment":"op-1","expire":1,"privsep":1,"tokenid":"w-1"}]`},
 		{
@@ -47,7 +51,9 @@ func TestReads(t *testing.T) {
 			`[{"content":"backup","ctime":1767323046,"format":"vma.zst","protected":1,"size":7,"subtype":"qemu","vmid":105,"volid":"local:backup/vzdump-qemu-105-2026_01_02-03_04_06.vma.zst"}]`,
 		},
 		{
-			"/storage?type=lvmthin", `[{"content":"images","digest":"` + storageDigest + `","storage":"local-lvm","thinpool":"data","type":"lvmthin","vgname":"local-lvm"}]`,
+			"/storage?type=lvmthin",
+			`[{"content":"images","digest":"` + storageDigest +
+				`","storage":"local-lvm","thinpool":"data","type":"lvmthin","vgname":"local-lvm"}]`,
 		},
 	}
 	for _, c := range cases {
@@ -110,7 +116,8 @@ func TestCreateOverHTTP(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.sim.AddPool("p1", "")
 	id, _ := r.call("GET", "/cluster/nextid", admin, "").Data.(string)
-	made := r.call("POST", "/nodes/pve1/qemu", admin, "vmid="+id+"&name=web&memory=1024&scsi0=local-lvm:8&net0=virtio,bridge=vmbr0&tags=a,b&pool=p1&start=1")
+	made := r.call("POST", "/nodes/pve1/qemu", admin,
+		"vmid="+id+"&name=web&memory=1024&scsi0=local-lvm:8&net0=virtio,bridge=vmbr0&tags=a,b&pool=p1&start=1")
 	upid, _ := made.Data.(string)
 	check(t, "exit", r.exit(upid), "OK")
 	g, ok := r.sim.Guest(100)
@@ -121,7 +128,8 @@ func TestCreateOverHTTP(t *testing.T) {
 	check(t, "tags", g.Config["tags"], "a;b")
 	check(t, "MACs", len(g.MACs), 1)
 	check(t, "drive", g.Config["scsi0"], "local-lvm:vm-100-disk-0,size=8G")
-	check(t, "config's cores", r.call("PUT", "/nodes/pve1/qemu/100/config", admin, "cores=0").Errors["cores"], "value must have a minimum value of 1")
+	check(t, "config's cores", r.call("PUT", "/nodes/pve1/qemu/100/config", admin, "cores=0").Errors["cores"],
+		"value must have a minimum value of 1")
 	check(t, "detached", r.call("PUT", "/nodes/pve1/qemu/100/config", admin, "delete=scsi0").Status, 200)
 	check(t, "volumes", r.disks(), 1)
 	check(t, "freed", r.call("PUT", "/nodes/pve1/qemu/100/config", admin, "delete=unused0").Status, 200)

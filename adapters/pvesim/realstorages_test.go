@@ -45,7 +45,10 @@ func TestBusyVolumeLosesItsSnapshots(t *testing.T) {
 		logged             bool
 	}{
 		{"local-lvm", "local-lvm:vm-202-disk-0", "lvremove 'pve/vm-202-disk-0' error:   Logical volume pve/vm-202-disk-0 in use.", true},
-		{"local-zfs", "local-zfs:subvol-202-disk-0", "zfs error: cannot unmount '/rpool/data/subvol-202-disk-0': pool or dataset is busy", false},
+		{
+			"local-zfs", "local-zfs:subvol-202-disk-0",
+			"zfs error: cannot unmount '/rpool/data/subvol-202-disk-0': pool or dataset is busy", false,
+		},
 	} {
 		for _, path := range []string{ct202, "/nodes/pve1/storage/" + c.store + "/content/" + c.volid} {
 			r := storageRig(t, pvesim.LXC, c.store)

@@ -237,12 +237,12 @@ func (l *lab) compare(at string, got, want any, complain func(string, ...any)) {
 	case string:
 		g, ok := got.(string)
 		key := at[strings.LastIndex(at, ".")+1:]
-		if !ok || !volatile[key] && l.plain(g) != l.plain(w) {
+		if !ok || (!volatile[key] && l.plain(g) != l.plain(w)) {
 			complain("%s: got %v, want %v", at, got, want)
 		}
 	default:
 		key := at[strings.LastIndex(at, ".")+1:]
-		if reflect.TypeOf(got) != reflect.TypeOf(want) || !volatile[key] && !reflect.DeepEqual(got, want) {
+		if reflect.TypeOf(got) != reflect.TypeOf(want) || (!volatile[key] && !reflect.DeepEqual(got, want)) {
 			complain("%s: got %v (%T), want %v (%T)", at, got, got, want, want)
 		}
 	}

@@ -157,18 +157,21 @@ func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 			},
 		},
 		{
-			name: "a storage without room for disks, before it", exit: "Content type 'images' is not available on storage 'local-lvm'", state: "web", disks: 2,
+			name: "a storage without room for disks, before it",
+			exit: "Content type 'images' is not available on storage 'local-lvm'", state: "web", disks: 2,
 			prepare: func(r *rig) {
 				r.storage(pvesim.Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"rootdir"}})
 			},
 		},
 		{
-			name: "quorum lost before it", exit: "unable to open file '/etc/pve/nodes/pve1/qemu-server/105.conf.tmp.", state: "web locked create", disks: 2,
+			name: "quorum lost before it", exit: "unable to open file '/etc/pve/nodes/pve1/qemu-server/105.conf.tmp.",
+			state: "web locked create", disks: 2,
 			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "stub"},
 			during: func(r *rig, _ string) { r.node("pve1", pvesim.NodeControl{Quorate: new(false)}) },
 		},
 		{
-			name: "the guest's lock is not had", exit: "can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout", state: "web", disks: 2,
+			name: "the guest's lock is not had",
+			exit: "can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout", state: "web", disks: 2,
 			fault: cluster.Fault{Kind: cluster.TaskHold, Stage: "check"},
 			during: func(r *rig, _ string) {
 				if _, ok := r.sim.HoldConfigLock("pve1", pvesim.QEMU, 105); !ok {
@@ -283,7 +286,8 @@ func TestRestoreCTThatDoesNotEndWell(t *testing.T) {
 			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "allocate:0", Text: "tar: bad header"},
 		},
 		{
-			name: "an error after it leaves no container, and its old disks", exit: "unable to restore CT 205 - mkfs failed", state: "none", disks: 2, vanished: 1,
+			name: "an error after it leaves no container, and its old disks",
+			exit: "unable to restore CT 205 - mkfs failed", state: "none", disks: 2, vanished: 1,
 			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "free:0", Text: "mkfs failed"},
 		},
 		{
@@ -334,27 +338,46 @@ func TestRestoreRefusedInTheReply(t *testing.T) {
 	r.storage(pvesim.Storage{ID: "off", Type: "dir", Path: "/off", Content: []string{"rootdir"}, Disabled: true})
 	cases := []struct{ name, path, body, want string }{
 		{"no force", "qemu", "vmid=105&archive=" + vma, "unable to restore VM 105 - VM 105 already exists on node 'pve1'"},
-		{"a container's VMID", "qemu", "vmid=205&force=1&archive=" + vma, "unable to restore VM 205 - close (rename) atomic file '/etc/pve/nodes/pve1/qemu-server/205.conf' failed: File exists"},
-		{"no archive", "qemu", "vmid=105&force=1&archive=local:backup/vzdump-qemu-1-2020.vma", "volume 'local:backup/vzdump-qemu-1-2020.vma' does not exist"},
-		{"no backup", "qemu", "vmid=105&force=1&archive=local:iso/a.iso", "unable to use volume local:iso/a.iso - content type needs to be 'backup'"},
+		{
+			"a container's VMID", "qemu", "vmid=205&force=1&archive=" + vma,
+			"unable to restore VM 205 - close (rename) atomic file '/etc/pve/nodes/pve1/qemu-server/205.conf' failed: File exists",
+		},
+		{
+			"no archive", "qemu", "vmid=105&force=1&archive=local:backup/vzdump-qemu-1-2020.vma",
+			"volume 'local:backup/vzdump-qemu-1-2020.vma' does not exist",
+		},
+		{
+			"no backup", "qemu", "vmid=105&force=1&archive=local:iso/a.iso",
+			"unable to use volume local:iso/a.iso - content type needs to be 'backup'",
+		},
 		{"a path", "qemu", "vmid=105&force=1&archive=/tmp/a.vma", "Only root can pass arbitrary filesystem paths."},
 		{"storage that is off", "lxc", "vmid=205&force=1&restore=1&storage=off&ostemplate=" + tar, "storage 'off' is disabled"},
-		{"mount points alone", "lxc", "vmid=205&force=1&restore=1&mp0=local:1&ostemplate=" + tar, "mount points configured, but 'rootfs' not set - aborting"},
+		{
+			"mount points alone", "lxc", "vmid=205&force=1&restore=1&mp0=local:1&ostemplate=" + tar,
+			"mount points configured, but 'rootfs' not set - aborting",
+		},
 	}
 	for _, c := range cases {
 		check(t, c.name, r.call("POST", "/nodes/pve1/"+c.path, admin, c.body).Reason, c.want)
 	}
-	check(t, "a drive and an archive", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=105&force=1&scsi1=local:1&archive="+vma).Errors["scsi1"], "option conflicts with option 'archive'")
-	check(t, "unique without an archive", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=107&unique=1").Errors["archive"], "missing property required by 'unique'")
-	check(t, "no directory for containers", r.call("POST", "/nodes/pve1/lxc", admin, "vmid=207&restore=1&storage=plain&ostemplate="+tar).Reason, "storage 'plain' does not exist")
+	check(t, "a drive and an archive",
+		r.call("POST", "/nodes/pve1/qemu", admin, "vmid=105&force=1&scsi1=local:1&archive="+vma).Errors["scsi1"],
+		"option conflicts with option 'archive'")
+	check(t, "unique without an archive", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=107&unique=1").Errors["archive"],
+		"missing property required by 'unique'")
+	check(t, "no directory for containers",
+		r.call("POST", "/nodes/pve1/lxc", admin,
+			"vmid=207&restore=1&storage=plain&ostemplate="+tar).Reason, "storage 'plain' does not exist")
 	release, _ := r.sim.HoldConfigLock("pve1", pvesim.QEMU, 105)
 	begun := r.clock.Now()
-	check(t, "lock", r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "105", vma, "")).Reason, "unable to restore VM 105 - can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout")
+	check(t, "lock", r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "105", vma, "")).Reason,
+		"unable to restore VM 105 - can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout")
 	check(t, "after", r.clock.Now().Sub(begun), 5*time.Second)
 	release()
 	r.node("pve1", pvesim.NodeControl{Quorate: new(false)})
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
-		check(t, "no quorum: "+string(kind), r.call("POST", "/nodes/pve1/"+string(kind), admin, restoreBody(kind, "105", vma, "")).Reason, "cluster not ready - no quorum?")
+		check(t, "no quorum: "+string(kind),
+			r.call("POST", "/nodes/pve1/"+string(kind), admin, restoreBody(kind, "105", vma, "")).Reason, "cluster not ready - no quorum?")
 	}
 	check(t, "effects", len(r.sim.Effects()), 0)
 	check(t, "state", r.state(105), "web")
@@ -376,14 +399,16 @@ func TestRestoreRights(t *testing.T) {
 	check(t, "nothing", post(pvesim.QEMU, "105", vma).Reason, "Permission check failed")
 	r.sim.Grant("/vms", "svc@pve", "Backup", true)
 	check(t, "a VMID with no guest", post(pvesim.QEMU, "107", vma).Reason, "Permission check failed")
-	check(t, "another's archive", post(pvesim.QEMU, "105", "local:backup/vzdump-qemu-1-2020.vma").Reason, "Permission check failed (/storage/local, Datastore.AllocateSpace)")
+	check(t, "another's archive", post(pvesim.QEMU, "105", "local:backup/vzdump-qemu-1-2020.vma").Reason,
+		"Permission check failed (/storage/local, Datastore.AllocateSpace)")
 	upid, _ := post(pvesim.QEMU, "105", vma).Data.(string)
 	check(t, "no room on the storage", r.exit(upid), "Permission check failed (/storage/local-lvm, Datastore.AllocateSpace)")
 	r.sim.Grant("/storage/local-lvm", "svc@pve", "PVEDatastoreUser", false)
 	upid, _ = post(pvesim.QEMU, "105", vma).Data.(string)
 	check(t, "backup rights are enough", r.exit(upid), "OK")
 	upid, _ = post(pvesim.LXC, "205", tar).Data.(string)
-	check(t, "a privileged container over an unprivileged one", r.exit(upid), "unable to restore CT 205 - Permission check failed (/, Sys.Modify)")
+	check(t, "a privileged container over an unprivileged one", r.exit(upid),
+		"unable to restore CT 205 - Permission check failed (/, Sys.Modify)")
 	check(t, "state", r.state(205), "web")
 }
 
@@ -405,7 +430,9 @@ func TestRestoreOptions(t *testing.T) {
 	check(t, "nothing overwritten", r.count(cluster.GuestOverwritten), 0)
 	check(t, "restored", r.count(cluster.GuestRestored), 1)
 	check(t, "started", r.count(cluster.GuestStarted), 1)
-	check(t, "unknown pool", r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "108", archive, "&pool=p2")).Reason, "Permission check failed (pool 'p2' does not exist)")
+	check(t, "unknown pool",
+		r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "108", archive, "&pool=p2")).Reason,
+		"Permission check failed (pool 'p2' does not exist)")
 }
 
 func TestRestoreTwiceAtOnce(t *testing.T) {

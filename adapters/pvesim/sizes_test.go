@@ -80,7 +80,8 @@ func TestMigrationCorrectsSizesAndRenamesDisks(t *testing.T) {
 func TestMountPointWithoutLimitHasSizeZero(t *testing.T) {
 	for store, volid := range map[string]string{"zfs": "zfs:subvol-120-disk-0", "btr": "btr:120/subvol-120-disk-0.subvol"} {
 		r := rigWithEveryStorage(t)
-		check(t, "create", r.run("POST", "/nodes/pve1/lxc", "vmid=120&ostemplate=local:vztmpl/x.tar.gz&rootfs=local-lvm:1&mp0="+store+":0,mp%3D/data"), "OK")
+		check(t, "create", r.run("POST", "/nodes/pve1/lxc",
+			"vmid=120&ostemplate=local:vztmpl/x.tar.gz&rootfs=local-lvm:1&mp0="+store+":0,mp%3D/data"), "OK")
 		check(t, "config", r.guest(120).Config["mp0"], volid+",mp=/data,size=0T")
 		check(t, "listed", r.listedSize("pve1", volid), 0)
 		check(t, "ctime", r.contentRow("pve1", volid)["ctime"], nil)

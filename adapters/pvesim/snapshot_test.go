@@ -79,7 +79,8 @@ func TestSnapshotCreate(t *testing.T) {
 
 	check(t, "again", r.run("POST", snap105, "snapname=one"), "snapshot name 'one' already used")
 	check(t, "reserved", r.reason("POST", snap105, "snapname=Pending"), "unable to use snapshot name 'pending' (reserved name)")
-	check(t, "too long", r.call("POST", snap105, admin, "snapname="+strings.Repeat("x", 41)).Errors["snapname"], "value may only be 40 characters long")
+	check(t, "too long", r.call("POST", snap105, admin, "snapname="+strings.Repeat("x", 41)).Errors["snapname"],
+		"value may only be 40 characters long")
 	check(t, "count stays", r.count(cluster.SnapshotCreated), 1)
 }
 
@@ -103,16 +104,43 @@ func TestSnapshotLeftovers(t *testing.T) {
 		lock, state, exit                         string
 		snapshots                                 int
 	}{
-		{"create killed before the lock", "POST", "", "snapname=s3", "qmsnapshot", "prepare", cluster.TaskKill, "", "", "unexpected status", 2},
-		{"create killed at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3},
+		{
+			"create killed before the lock", "POST", "", "snapname=s3", "qmsnapshot",
+			"prepare", cluster.TaskKill, "", "", "unexpected status", 2,
+		},
+		{
+			"create killed at a volume", "POST", "", "snapname=s3", "qmsnapshot",
+			"volume:1", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3,
+		},
 		{"create failing at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", cluster.TaskFail, "", "", "out of space", 2},
-		{"create killed before the end", "POST", "", "snapname=s3", "qmsnapshot", "finish", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3},
-		{"delete killed between locks", "DELETE", "/s2", "", "qmdelsnapshot", "prepare", cluster.TaskKill, "snapshot-delete", "", "unexpected status", 2},
-		{"delete failing at a volume", "DELETE", "/s2", "", "qmdelsnapshot", "volume:1", cluster.TaskFail, "snapshot-delete", "delete", "out of space", 2},
-		{"delete killed before the end", "DELETE", "/s2", "", "qmdelsnapshot", "finish", cluster.TaskKill, "snapshot-delete", "delete", "unexpected status", 2},
-		{"rollback killed before the lock", "POST", "/s2/rollback", "", "qmrollback", "mark", cluster.TaskKill, "", "", "unexpected status", 2},
-		{"rollback killed between volumes", "POST", "/s2/rollback", "", "qmrollback", "volume:1", cluster.TaskKill, "rollback", "", "unexpected status", 2},
-		{"rollback failing before the end", "POST", "/s2/rollback", "", "qmrollback", "finish", cluster.TaskFail, "rollback", "", "out of space", 2},
+		{
+			"create killed before the end", "POST", "", "snapname=s3", "qmsnapshot",
+			"finish", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3,
+		},
+		{
+			"delete killed between locks", "DELETE", "/s2", "", "qmdelsnapshot",
+			"prepare", cluster.TaskKill, "snapshot-delete", "", "unexpected status", 2,
+		},
+		{
+			"delete failing at a volume", "DELETE", "/s2", "", "qmdelsnapshot", "volume:1",
+			cluster.TaskFail, "snapshot-delete", "delete", "out of space", 2,
+		},
+		{
+			"delete killed before the end", "DELETE", "/s2", "", "qmdelsnapshot", "finish",
+			cluster.TaskKill, "snapshot-delete", "delete", "unexpected status", 2,
+		},
+		{
+			"rollback killed before the lock", "POST", "/s2/rollback", "",
+			"qmrollback", "mark", cluster.TaskKill, "", "", "unexpected status", 2,
+		},
+		{
+			"rollback killed between volumes", "POST", "/s2/rollback", "", "qmrollback",
+			"volume:1", cluster.TaskKill, "rollback", "", "unexpected status", 2,
+		},
+		{
+			"rollback failing before the end", "POST", "/s2/rollback", "", "qmrollback",
+			"finish", cluster.TaskFail, "rollback", "", "out of space", 2,
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -158,7 +186,8 @@ func TestSnapshotDelete(t *testing.T) {
 func TestRollback(t *testing.T) {
 	r := snapshotRig(t, func(g *pvesim.Guest) { g.Description = "as it was" })
 	before := r.guest(105)
-	r.call("PUT", "/nodes/pve1/qemu/105/config", admin, "name=renamed&protection=1&description=writ-id:77&memory=1024&scsi2=local-lvm:vm-105-disk-9")
+	r.call("PUT", "/nodes/pve1/qemu/105/config", admin,
+		"name=renamed&protection=1&description=writ-id:77&memory=1024&scsi2=local-lvm:vm-105-disk-9")
 	must(t, r.sim.AddVolume(pvesim.Volume{VolID: "local-lvm:vm-105-disk-9", Node: "pve1", VMID: 105, Size: 1 << 30}))
 	r.sim.PowerGuest(105, true)
 	check(t, "rollback of a protected, running guest", r.run("POST", snap105+"/s1/rollback", ""), "OK")
@@ -229,7 +258,8 @@ func TestRollbackWithoutQuorum(t *testing.T) {
 func TestRollbackOfContainerLeavesNoTrace(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Content: []string{"images", "rootdir"}})
-	if _, err := r.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 201, Name: "ct", Disks: []string{"tank:1"}, Description: "writ-id:77"}); err != nil {
+	_, err := r.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 201, Name: "ct", Disks: []string{"tank:1"}, Description: "writ-id:77"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	const ct = "/nodes/pve1/lxc/201"
@@ -241,7 +271,8 @@ func TestRollbackOfContainerLeavesNoTrace(t *testing.T) {
 	m, _ := r.call("GET", ct+"/config", admin, "").Data.(map[string]any)
 	check(t, "description as it is read", m["description"], any("writ-id:77\n"))
 	check(t, "vmstate is for VMs", r.call("POST", ct+"/snapshot", admin, "snapname=s2&vmstate=1").Status, 400)
-	check(t, "create of a missing container", r.run("POST", "/nodes/pve1/lxc/999/snapshot", "snapname=s1"), "Configuration file 'nodes/pve1/lxc/999.conf' does not exist")
+	check(t, "create of a missing container", r.run("POST", "/nodes/pve1/lxc/999/snapshot", "snapname=s1"),
+		"Configuration file 'nodes/pve1/lxc/999.conf' does not exist")
 }
 
 func TestRollbackOnZFS(t *testing.T) {
@@ -251,13 +282,15 @@ func TestRollbackOnZFS(t *testing.T) {
 	for _, name := range []string{"s1", "s2"} {
 		check(t, "create "+name, r.run("POST", snap105, "snapname="+name), "OK")
 	}
-	check(t, "not the newest", r.run("POST", snap105+"/s1/rollback", ""), "can't rollback, 's1' is not most recent snapshot on '"+g.Disks[0]+"'")
+	check(t, "not the newest", r.run("POST", snap105+"/s1/rollback", ""),
+		"can't rollback, 's1' is not most recent snapshot on '"+g.Disks[0]+"'")
 	check(t, "nothing was stopped for it", r.guest(105).Running, true)
 	check(t, "nor locked", r.guest(105).Lock, "")
 
 	r.sim.PowerGuest(105, false)
 	r.sim.AddReplication(105, "pve2")
-	check(t, "destroy", r.reason("DELETE", "/nodes/pve1/qemu/105", ""), "There is a replication job '105-0' for guest '105' - Please remove that first.")
+	check(t, "destroy", r.reason("DELETE", "/nodes/pve1/qemu/105", ""),
+		"There is a replication job '105-0' for guest '105' - Please remove that first.")
 	check(t, "destroy with purge", r.run("DELETE", "/nodes/pve1/qemu/105?purge=1", ""), "OK")
 	check(t, "jobs", fmt.Sprint(r.call("GET", "/cluster/replication", admin, "").Data), "[]")
 }
@@ -273,7 +306,8 @@ func TestSnapshotLocks(t *testing.T) {
 	check(t, "rollback after that", r.run("POST", snap105+"/s1/rollback", ""), "OK")
 
 	release, _ = r.sim.HoldConfigLock("pve1", pvesim.QEMU, 105)
-	check(t, "rollback under the config's lock", r.run("POST", snap105+"/s1/rollback", ""), "can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout")
+	check(t, "rollback under the config's lock", r.run("POST", snap105+"/s1/rollback", ""),
+		"can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout")
 	release()
 	check(t, "and free again", r.run("POST", snap105+"/s1/rollback", ""), "OK")
 }

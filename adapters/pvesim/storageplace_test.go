@@ -45,14 +45,22 @@ func TestNamesOfOnePlace(t *testing.T) {
 	for name, pair := range map[string][2]pvesim.Storage{
 		"a folder where a share is mounted": {share, {ID: "again", Type: "dir", Path: "/mnt/pve/nas/", Content: images}},
 		"one share twice":                   {share, {ID: "again", Type: "nfs", Server: "10.0.0.9", Export: "/tank/vm/", Content: images}},
-		"one folder twice":                  {{ID: "nas", Type: "dir", Path: "/srv/vm", Content: images}, {ID: "again", Type: "dir", Path: "/srv/vm", Content: images}},
+		"one folder twice": {
+			{ID: "nas", Type: "dir", Path: "/srv/vm", Content: images}, {ID: "again", Type: "dir", Path: "/srv/vm", Content: images},
+		},
 		"one Ceph pool": {
 			{ID: "nas", Type: "rbd", Pool: "vm", Content: images},
 			{ID: "again", Type: "rbd", Pool: "vm", Content: images, Options: map[string]string{"krbd": "1"}},
 		},
-		"one thin pool":         {{ID: "nas", Type: "lvmthin", VG: "pve", Content: images}, {ID: "again", Type: "lvmthin", VG: "pve", Content: images}},
-		"unknown type":          {{ID: "nas", Type: "san", On: "array 1", Content: images}, {ID: "again", Type: "san", On: "array 1", Content: images}},
-		"defined the other way": {{ID: "nas", Type: "dir", Path: "/mnt/pve/again", Content: images}, {ID: "again", Type: "nfs", Content: images}},
+		"one thin pool": {
+			{ID: "nas", Type: "lvmthin", VG: "pve", Content: images}, {ID: "again", Type: "lvmthin", VG: "pve", Content: images},
+		},
+		"unknown type": {
+			{ID: "nas", Type: "san", On: "array 1", Content: images}, {ID: "again", Type: "san", On: "array 1", Content: images},
+		},
+		"defined the other way": {
+			{ID: "nas", Type: "dir", Path: "/mnt/pve/again", Content: images}, {ID: "again", Type: "nfs", Content: images},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, pvesim.Pace{})
@@ -63,7 +71,9 @@ func TestNamesOfOnePlace(t *testing.T) {
 			check(t, "by its own name", r.listed("pve1", "nas", admin), g.Disks[0])
 			check(t, "by the other", r.listed("pve1", "again", admin), other)
 			check(t, "volumes", r.disks(), 1)
-			totals := [2]any{r.row("/nodes/pve1/storage", "storage", "nas")["total"], r.row("/nodes/pve1/storage", "storage", "again")["total"]}
+			totals := [2]any{
+				r.row("/nodes/pve1/storage", "storage", "nas")["total"], r.row("/nodes/pve1/storage", "storage", "again")["total"],
+			}
 			check(t, "total size", totals[1], totals[0])
 			check(t, "deletion", r.exit(r.upid("DELETE", content+"again/content/"+other, admin)), "OK")
 			check(t, "afterwards", r.listed("pve1", "nas", admin), "")
@@ -135,7 +145,10 @@ func TestOptionsOfStorages(t *testing.T) {
 		},
 		{pvesim.Storage{Type: "lvm", VG: "vg1", Nodes: []string{"pve1", "pve2"}}, map[string]any{"vgname": "vg1", "nodes": "pve1,pve2"}},
 		{pvesim.Storage{Type: "lvmthin", Disabled: true}, map[string]any{"vgname": "st1", "thinpool": "data", "disable": 1.0}},
-		{pvesim.Storage{Type: "rbd", Pool: "vm", MonHost: "10.0.0.1 10.0.0.2"}, map[string]any{"pool": "vm", "monhost": "10.0.0.1 10.0.0.2", "shared": 1.0}},
+		{
+			pvesim.Storage{Type: "rbd", Pool: "vm", MonHost: "10.0.0.1 10.0.0.2"},
+			map[string]any{"pool": "vm", "monhost": "10.0.0.1 10.0.0.2", "shared": 1.0},
+		},
 	} {
 		c.st.ID, c.st.Content = "st1", []string{"images"}
 		r.storage(c.st)
@@ -177,14 +190,19 @@ func TestStoragesOutOfReach(t *testing.T) {
 	}{
 		"disabled":      {pvesim.Storage{Type: "dir", Disabled: true}, "storage 'gone' is disabled"},
 		"share offline": {pvesim.Storage{Type: "nfs", Offline: true}, "storage 'gone' is not online"},
-		"folder gone":   {pvesim.Storage{Type: "dir", Offline: true}, "unable to activate storage 'gone' - directory '/srv/gone' does not exist or is unreachable"},
+		"folder gone": {
+			pvesim.Storage{Type: "dir", Offline: true},
+			"unable to activate storage 'gone' - directory '/srv/gone' does not exist or is unreachable",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, pvesim.Pace{})
 			r.storage(pvesim.Storage{ID: "gone", Type: c.st.Type, Content: []string{"images", "rootdir"}})
 			state := func(disabled, offline bool) {
 				t.Helper()
-				check(t, "changed", r.sim.EditStorage("gone", func(st *pvesim.Storage) { st.Disabled, st.Offline = disabled, offline }), true)
+				check(t, "changed", r.sim.EditStorage("gone", func(st *pvesim.Storage) {
+					st.Disabled, st.Offline = disabled, offline
+				}), true)
 			}
 			disk := r.vm(134, 0, func(g *pvesim.Guest) { g.Disks = []string{"gone:1"} }).Disks[0]
 			ct := r.vm(135, 0, func(g *pvesim.Guest) { g.Kind, g.Disks = pvesim.LXC, []string{"gone:1"} }).Disks[0]

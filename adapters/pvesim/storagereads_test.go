@@ -24,10 +24,19 @@ func TestSingleVolumes(t *testing.T) {
 	}
 	cases := []struct{ path, want string }{
 		{"tank/content/vm-105-disk-0", `{"data":{"format":"raw","path":"/dev/zvol/tank/vm-105-disk-0","size":4096,"used":4096}}`},
-		{"dir/content/vztmpl/debian.tar.zst", `{"data":{"format":"raw","path":"/srv/dir/template/cache/debian.tar.zst","size":10,"used":4096}}`},
+		{
+			"dir/content/vztmpl/debian.tar.zst",
+			`{"data":{"format":"raw","path":"/srv/dir/template/cache/debian.tar.zst","size":10,"used":4096}}`,
+		},
 		{"dir/content/snippets/a.yaml", `{"data":{"format":"raw","path":"/srv/dir/snippets/a.yaml","size":10,"used":4096}}`},
-		{"dir/content/backup/other.tar.gz", `{"data":{"format":"raw","notes":"","path":"/srv/dir/dump/other.tar.gz","protected":0,"size":10,"used":4096}}`},
-		{"dir/content/105/vm-105-disk-0.qcow2", `{"data":{"format":"qcow2","path":"/srv/dir/images/105/vm-105-disk-0.qcow2","size":1073741824,"used":278528}}`},
+		{
+			"dir/content/backup/other.tar.gz",
+			`{"data":{"format":"raw","notes":"","path":"/srv/dir/dump/other.tar.gz","protected":0,"size":10,"used":4096}}`,
+		},
+		{
+			"dir/content/105/vm-105-disk-0.qcow2",
+			`{"data":{"format":"qcow2","path":"/srv/dir/images/105/vm-105-disk-0.qcow2","size":1073741824,"used":278528}}`,
+		},
 	}
 	for _, c := range cases {
 		check(t, c.path, string(r.call("GET", content+c.path, admin, "").Body), c.want)
@@ -151,5 +160,6 @@ func TestLostReplyOfARestore(t *testing.T) {
 	check(t, "cut", r.call("DELETE", content+"local/content/"+archive, admin, "").Cut, true)
 	check(t, "deleted all the same", r.count(cluster.BackupDeleted), 1)
 	r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: "imgdel", VMID: 105, Stage: cluster.StageLock})
-	check(t, "a fault by the owner in the id", r.exit(r.upid("DELETE", content+"local-lvm/content/vm-105-disk-0", admin)), "unexpected status")
+	check(t, "a fault by the owner in the id",
+		r.exit(r.upid("DELETE", content+"local-lvm/content/vm-105-disk-0", admin)), "unexpected status")
 }

@@ -88,7 +88,8 @@ func TestWhoMayTouchTokens(t *testing.T) {
 	check(t, "the user by ticket", r.asService("POST", tokenPath, "").Status, 200)
 	check(t, "the user's own token", r.call("GET", tokenPath, "svc@pve!all", "").Reason, "Permission check failed")
 	check(t, "User.Modify on its group", r.call("GET", tokenPath, "boss@pve!t1", "").Status, 200)
-	check(t, "missing token", r.asService("PUT", "/access/users/svc@pve/token/nope", "expire=1").Reason, "no such token 'nope' for user 'svc@pve'")
+	check(t, "missing token", r.asService("PUT", "/access/users/svc@pve/token/nope", "expire=1").Reason,
+		"no such token 'nope' for user 'svc@pve'")
 }
 
 func TestAttemptTokenWorksOnceAndExpires(t *testing.T) {

@@ -110,7 +110,8 @@ func TestManyTokens(t *testing.T) {
 	comment := strings.Repeat("x", 170)
 	made := 0
 	for r.call("POST", fmt.Sprintf("/access/users/svc@pve/token/w-%d?comment=%s", made, comment), admin, "").Status == 200 {
-		check(t, "roles", r.call("PUT", "/access/acl", admin, fmt.Sprintf("path=/vms/100&propagate=0&roles=WritAttempt&tokens=svc@pve!w-%d", made)).Status, 200)
+		check(t, "roles", r.call("PUT", "/access/acl", admin,
+			fmt.Sprintf("path=/vms/100&propagate=0&roles=WritAttempt&tokens=svc@pve!w-%d", made)).Status, 200)
 		made++
 	}
 	check(t, "thousands", made > 4000, true)

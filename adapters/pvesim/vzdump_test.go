@@ -127,13 +127,16 @@ func TestBackupThatDoesNotEndWell(t *testing.T) {
 			prepare: func(r *rig) { r.node("pve1", pvesim.NodeControl{Quorate: new(false)}) },
 		},
 		{
-			name: "a storage that is off", exit: "could not activate storage 'local': storage 'local' is disabled", state: "web", running: true,
+			name: "a storage that is off", exit: "could not activate storage 'local': storage 'local' is disabled",
+			state: "web", running: true,
 			prepare: func(r *rig) {
 				r.storage(pvesim.Storage{ID: "local", Type: "dir", Path: "/x", Content: []string{"backup"}, Disabled: true})
 			},
 		},
 		{
-			name: "a storage for something else", exit: "could not get storage information for 'local': can't use storage 'local' for backups - wrong content type", state: "web", running: true,
+			name:  "a storage for something else",
+			exit:  "could not get storage information for 'local': can't use storage 'local' for backups - wrong content type",
+			state: "web", running: true,
 			prepare: func(r *rig) {
 				r.storage(pvesim.Storage{ID: "local", Type: "dir", Path: "/x", Content: []string{"iso"}})
 			},
@@ -176,7 +179,10 @@ func TestBackupJobs(t *testing.T) {
 	check(t, "one of two fails", r.exit(upid), "job errors")
 	check(t, "worker's id", strings.Split(upid, ":")[6], "")
 	log := r.log(upid)
-	for _, line := range []string{"INFO: skip external VMs: 107", "ERROR: Backup of VM 106 failed - VM is locked (migrate)", "INFO: Finished Backup of VM 105 (00:00:00)"} {
+	for _, line := range []string{
+		"INFO: skip external VMs: 107", "ERROR: Backup of VM 106 failed - VM is locked (migrate)",
+		"INFO: Finished Backup of VM 105 (00:00:00)",
+	} {
 		if !strings.Contains(log, line) {
 			t.Errorf("log: got\n%s\nwant a line %q", log, line)
 		}
@@ -196,7 +202,13 @@ func TestBackupRemovesOldOnesOnlyIfRetentionSaysSo(t *testing.T) {
 		more    string
 		backups int
 		deleted int
-	}{{"", 1, 0}, {"", 2, 0}, {"&prune-backups=keep-last%3D3&remove=0", 3, 0}, {"&prune-backups=keep-last%3D1", 1, 3}, {"&protected=1", 2, 3}} {
+	}{
+		{"", 1, 0},
+		{"", 2, 0},
+		{"&prune-backups=keep-last%3D3&remove=0", 3, 0},
+		{"&prune-backups=keep-last%3D1", 1, 3},
+		{"&protected=1", 2, 3},
+	} {
 		check(t, c.more+": exit", r.exit(r.dumps("vmid=105&storage=local"+c.more)), "OK")
 		check(t, c.more+": backups", r.disks()-1, c.backups)
 		check(t, c.more+": deleted", r.count(cluster.BackupDeleted), c.deleted)
@@ -258,7 +270,8 @@ func TestBackupStopsOthers(t *testing.T) {
 	check(t, "the first", r.exit(first), "interrupted by signal")
 	check(t, "state", r.state(105), "web")
 	r.token("svc@pve!t", pvesim.Token{})
-	check(t, "rights", r.call("POST", "/nodes/pve1/vzdump", "svc@pve!t", "stop=1").Reason, "Permission check failed (/nodes/pve1, Sys.Modify)")
+	check(t, "rights", r.call("POST", "/nodes/pve1/vzdump", "svc@pve!t", "stop=1").Reason,
+		"Permission check failed (/nodes/pve1, Sys.Modify)")
 }
 
 func TestBackupRights(t *testing.T) {
@@ -268,7 +281,8 @@ func TestBackupRights(t *testing.T) {
 	post := func(body string) *reply { return r.call("POST", "/nodes/pve1/vzdump", "svc@pve!t", body) }
 	check(t, "options of root", post("vmid=105&storage=local&script=/x").Errors["script"], "Only root may set this option.")
 	check(t, "a limit", post("vmid=105&storage=local&bwlimit=1").Reason, "Permission check failed (/, Sys.Modify)")
-	check(t, "retention", post("vmid=105&storage=local&prune-backups=keep-last%3D1").Reason, "Permission check failed (/storage/local, Datastore.Allocate)")
+	check(t, "retention", post("vmid=105&storage=local&prune-backups=keep-last%3D1").Reason,
+		"Permission check failed (/storage/local, Datastore.Allocate)")
 	check(t, "the storage", post("vmid=105&storage=local").Reason, "Permission check failed (/storage/local, Datastore.AllocateSpace)")
 	r.sim.Grant("/storage/local", "svc@pve", "PVEDatastoreUser", false)
 	upid, _ := post("vmid=105&storage=local").Data.(string)
@@ -331,14 +345,25 @@ func TestBackupIsVerifiedOnABackupServer(t *testing.T) {
 func TestBackupLogsWhatItLeavesOut(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 2)
-	r.sim.EditGuest(105, map[string]string{"scsi1": "local-lvm:vm-105-disk-1,backup=0", "ide2": "none,media=cdrom", "efidisk0": "local-lvm:vm-105-disk-9"})
-	if _, err := r.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 106, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1", "local-lvm:1"}}); err != nil {
+	r.sim.EditGuest(105, map[string]string{
+		"scsi1": "local-lvm:vm-105-disk-1,backup=0", "ide2": "none,media=cdrom", "efidisk0": "local-lvm:vm-105-disk-9",
+	})
+	_, err := r.sim.AddGuest(pvesim.Guest{
+		Kind: pvesim.LXC, VMID: 106, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1", "local-lvm:1"},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.sim.EditGuest(106, map[string]string{"mp0": "local-lvm:vm-106-disk-1,mp=/data", "mp1": "/srv,mp=/srv"})
 	for vmid, want := range map[string][]string{
-		"105": {"exclude disk 'scsi1' 'local-lvm:vm-105-disk-1' (backup=no)", "exclude disk 'efidisk0' 'local-lvm:vm-105-disk-9' (efidisk but no OMVF BIOS)"},
-		"106": {"excluding volume mount point mp0 ('/data') from backup (disabled)", "excluding bind mount point mp1 ('/srv') from backup (not a volume)"},
+		"105": {
+			"exclude disk 'scsi1' 'local-lvm:vm-105-disk-1' (backup=no)",
+			"exclude disk 'efidisk0' 'local-lvm:vm-105-disk-9' (efidisk but no OMVF BIOS)",
+		},
+		"106": {
+			"excluding volume mount point mp0 ('/data') from backup (disabled)",
+			"excluding bind mount point mp1 ('/srv') from backup (not a volume)",
+		},
 	} {
 		upid := r.dumps("vmid=" + vmid + "&storage=local")
 		check(t, vmid, r.exit(upid), "OK")
@@ -355,12 +380,15 @@ func TestBackupLogsWhatItLeavesOut(t *testing.T) {
 func TestExtractConfig(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 2)
-	r.sim.EditGuest(105, map[string]string{"scsi1": "local-lvm:vm-105-disk-1,backup=0", "ide2": "none,media=cdrom", "unused0": "local-lvm:vm-105-disk-9"})
+	r.sim.EditGuest(105, map[string]string{
+		"scsi1": "local-lvm:vm-105-disk-1,backup=0", "ide2": "none,media=cdrom", "unused0": "local-lvm:vm-105-disk-9",
+	})
 	path := "/nodes/pve1/vzdump/extractconfig?volume=" + r.backup(105).VolID
 	config, _ := r.call("GET", path, admin, "").Data.(string)
 	check(t, "its end", config[max(0, strings.Index(config, "#qmdump#")):], "#qmdump#map:scsi0:drive-scsi0:local-lvm:raw:\n")
 	check(t, "unused drives", strings.Contains(config, "unused0"), false)
 	r.token("svc@pve!t", pvesim.Token{})
 	r.sim.Grant("/storage/local", "svc@pve", "PVEDatastoreAdmin", false)
-	check(t, "with all rights on the storage alone", r.call("GET", path, "svc@pve!t", "").Reason, "Permission check failed (/vms/105, VM.Backup)")
+	check(t, "with all rights on the storage alone", r.call("GET", path, "svc@pve!t", "").Reason,
+		"Permission check failed (/vms/105, VM.Backup)")
 }

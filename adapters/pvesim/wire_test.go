@@ -48,7 +48,8 @@ func sendAs(t *testing.T, method, address, kind string, body io.Reader, header .
 func TestWhereATicketMayStand(t *testing.T) {
 	sim, sv := serve(t, pvesim.Listen{})
 	sim.AddUser("tf@pve", "terraform")
-	_, text := sendAs(t, "POST", sv.URL+"/api2/json/access/ticket", "application/x-www-form-urlencoded", strings.NewReader("username=tf@pve&password=terraform"))
+	_, text := sendAs(t, "POST", sv.URL+"/api2/json/access/ticket",
+		"application/x-www-form-urlencoded", strings.NewReader("username=tf@pve&password=terraform"))
 	var login struct {
 		Data struct{ Ticket, CSRFPreventionToken string }
 	}
@@ -59,12 +60,16 @@ func TestWhereATicketMayStand(t *testing.T) {
 		header []string
 		want   string
 	}{
-		"as it is":          {"GET", []string{"Cookie", "PVEAuthCookie=" + ticket}, "200 OK"},
-		"escaped":           {"GET", []string{"Cookie", "x=y; PVEAuthCookie=" + url.QueryEscape(ticket)}, "200 OK"},
-		"as a token":        {"GET", []string{"Authorization", "PVEAuthCookie=" + ticket}, "200 OK"},
-		"before a token":    {"GET", []string{"Cookie", "PVEAuthCookie=bad", "Authorization", adminToken}, "401 Authentication failed!"},
-		"a write alone":     {"POST", []string{"Cookie", "PVEAuthCookie=" + ticket}, "401 Permission denied - invalid csrf token"},
-		"and with its mate": {"POST", []string{"Cookie", "PVEAuthCookie=" + ticket, "CSRFPreventionToken", login.Data.CSRFPreventionToken}, "501 Method 'POST /version' not implemented"},
+		"as it is":       {"GET", []string{"Cookie", "PVEAuthCookie=" + ticket}, "200 OK"},
+		"escaped":        {"GET", []string{"Cookie", "x=y; PVEAuthCookie=" + url.QueryEscape(ticket)}, "200 OK"},
+		"as a token":     {"GET", []string{"Authorization", "PVEAuthCookie=" + ticket}, "200 OK"},
+		"before a token": {"GET", []string{"Cookie", "PVEAuthCookie=bad", "Authorization", adminToken}, "401 Authentication failed!"},
+		"a write alone":  {"POST", []string{"Cookie", "PVEAuthCookie=" + ticket}, "401 Permission denied - invalid csrf token"},
+		"and with its mate": {
+			"POST",
+			[]string{"Cookie", "PVEAuthCookie=" + ticket, "CSRFPreventionToken", login.Data.CSRFPreventionToken},
+			"501 Method 'POST /version' not implemented",
+		},
 	} {
 		if status, _ := sendAs(t, c.method, sv.URL+"/api2/json/version", "", nil, c.header...); status != c.want {
 			t.Errorf("%s: %s, want %s", name, status, c.want)
@@ -93,12 +98,13 @@ func TestUpload(t *testing.T) {
 	}
 	address := sv.URL + "/api2/json/nodes/pve1/storage/local/upload"
 	kind, body := form(false)
-	if status, text := sendAs(t, "POST", address, kind, body, "Authorization", adminToken); status != "200 OK" || !strings.Contains(text, ":imgcopy::"+admin+":") {
+	if status, text := sendAs(t, "POST", address, kind, body, "Authorization", adminToken); status != "200 OK" ||
+		!strings.Contains(text, ":imgcopy::"+admin+":") {
 		t.Fatalf("%s %s", status, text)
 	}
 	found := false
 	for _, v := range sim.Volumes() {
-		found = found || v.VolID == "local:iso/test.iso" && v.Size == int64(len(file))
+		found = found || (v.VolID == "local:iso/test.iso" && v.Size == int64(len(file)))
 	}
 	if !found {
 		t.Errorf("the file is not there: %+v", sim.Volumes())
@@ -149,7 +155,9 @@ func TestClientsThatAreLeftWithoutAnAnswer(t *testing.T) {
 		for pause, answered := range map[time.Duration]bool{4 * time.Second: true, 6 * time.Second: false} {
 			conn, err := sv.Dial(t.Context(), "tcp", "pve1:8006")
 			must(t, err)
-			_, _ = io.WriteString(conn, "POST /api2/json/version HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: "+adminToken+"\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n")
+			_, _ = io.WriteString(conn,
+				"POST /api2/json/version HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: "+adminToken+
+					"\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n")
 			var sending sync.WaitGroup
 			sending.Go(func() {
 				time.Sleep(pause)

@@ -84,7 +84,8 @@ func TestProxyEnds(t *testing.T) {
 	}
 	send := func(conn net.Conn, line string) {
 		t.Helper()
-		if _, err := io.WriteString(conn, line+" HTTP/1.1\r\nHost: x\r\nAuthorization: PVEAPIToken="+admin+"="+labSecret+"\r\n\r\n"); err != nil {
+		_, err := io.WriteString(conn, line+" HTTP/1.1\r\nHost: x\r\nAuthorization: PVEAPIToken="+admin+"="+labSecret+"\r\n\r\n")
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -35,11 +35,15 @@ func sendOne(t *testing.T, c Config) (dropped uint64, log string) {
 }
 
 func TestAnswersOfTheCollector(t *testing.T) {
-	partly, err := proto.Marshal(&collector.ExportTraceServiceResponse{PartialSuccess: &collector.ExportTracePartialSuccess{RejectedSpans: 1, ErrorMessage: "too old (really)\n"}})
+	partly, err := proto.Marshal(&collector.ExportTraceServiceResponse{
+		PartialSuccess: &collector.ExportTracePartialSuccess{RejectedSpans: 1, ErrorMessage: "too old (really)\n"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	advice, err := proto.Marshal(&collector.ExportTraceServiceResponse{PartialSuccess: &collector.ExportTracePartialSuccess{ErrorMessage: "use another port"}})
+	advice, err := proto.Marshal(&collector.ExportTraceServiceResponse{
+		PartialSuccess: &collector.ExportTracePartialSuccess{ErrorMessage: "use another port"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +79,8 @@ func TestAnswersOfTheCollector(t *testing.T) {
 				CAPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
 			}
 			dropped, log := sendOne(t, c)
-			if dropped != x.dropped || !strings.Contains(log, x.logged) || (log == "") != (x.logged == "") || strings.Contains(log, "hush") {
+			if dropped != x.dropped || !strings.Contains(log, x.logged) || (log == "") != (x.logged == "") ||
+				strings.Contains(log, "hush") {
 				t.Errorf("%d dropped, want %d; log: %s", dropped, x.dropped, log)
 			}
 			if err := Try(t.Context(), c); (err == nil) != (x.status == 200) {

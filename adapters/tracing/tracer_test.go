@@ -259,7 +259,9 @@ func TestSampling(t *testing.T) {
 			t.Fatal("the caller's traceparent was ignored")
 		}
 		o.End(job.Answer{Outcome: job.Succeeded}, anOp())
-		for _, wrong := range []string{"", "x", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00", "00-00000000000000000000000000000000-00f067aa0ba902b7-01"} {
+		for _, wrong := range []string{
+			"", "x", "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00", "00-00000000000000000000000000000000-00f067aa0ba902b7-01",
+		} {
 			if tracer.Begin(ContinueFrom(t.Context(), wrong), anOp()) != nil {
 				t.Errorf("an op was traced for traceparent %q", wrong)
 			}

@@ -42,7 +42,10 @@ people: {bob: {keys: [{key: %q, format: ssh}]}}
 roles: {operator: {holders: [bob], quorum: 1, max_lifetime: 7d, allow: [{classes: [guest-destroy, guest-shutdown], on: {vmids: [100-199]}, undo: 14d}]}}
 `, strings.TrimSpace(read(t, a.key+".pub")))
 	a.agentSite = newAgentSiteWith(t, policy, func(sim *pvesim.Sim) []string {
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(sim)+"\n")}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(sim)+"\n"),
+		}
 	}, guests...)
 	a.session = a.connect("of an agent", "", nil)
 	return a
@@ -60,7 +63,8 @@ func (a *agentWithBin) writ(args ...string) {
 func (a *agentWithBin) requests(vmid int) agentsRequest {
 	a.t.Helper()
 	r, said := callTool[agentsRequest](a.t, a.session, "request_operation", object{
-		"operation": object{"class": "guest-destroy", "type": "qemu", "vmid": vmid}, "reason": "unused", "key": fmt.Sprint(vmid), "shut_down": true,
+		"operation": object{"class": "guest-destroy", "type": "qemu", "vmid": vmid},
+		"reason":    "unused", "key": fmt.Sprint(vmid), "shut_down": true,
 	})
 	if r.State != "open" {
 		a.t.Fatalf("guest %d: %s", vmid, said)
@@ -85,9 +89,12 @@ func (a *agentWithBin) approved(id string) agentsRequest {
 
 func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 	t.Parallel()
-	a := newAgentWithBin(t, pvesim.Guest{Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true})
+	a := newAgentWithBin(t, pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true,
+	})
 	made := a.requests(106)
-	if left := time.Until(made.ExpiresAt); left < 23*time.Hour || left > 24*time.Hour || made.Link == "" || !strings.HasPrefix(made.Status, "Nothing happens until") {
+	left := time.Until(made.ExpiresAt)
+	if left < 23*time.Hour || left > 24*time.Hour || made.Link == "" || !strings.HasPrefix(made.Status, "Nothing happens until") {
 		t.Errorf("without an approval: got %+v, want it to end after a day", made)
 	}
 	waits := a.approved(made.Request)
@@ -99,7 +106,8 @@ func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 	if got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request}); got.Next != waits.Status {
 		t.Errorf("approved: got %s", said)
 	}
-	if got, said := callTool[agentsRequest](t, a.session, "withdraw_request", object{"request": made.Request, "reason": "needed"}); got.Wait.State != "kept" || !got.Wait.Day.IsZero() {
+	if got, said := callTool[agentsRequest](t, a.session, "withdraw_request",
+		object{"request": made.Request, "reason": "needed"}); got.Wait.State != "kept" || !got.Wait.Day.IsZero() {
 		t.Errorf("withdrawn: got %s", said)
 	}
 	got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request})
@@ -109,7 +117,8 @@ func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 
 	untouched := a.requests(105)
 	callTool[object](t, a.session, "withdraw_request", object{"request": untouched.Request, "reason": "needed"})
-	if got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": untouched.Request}); !strings.HasPrefix(got.Next, "Nothing was done") {
+	if got, said := callTool[explained](t, a.session, "explain_refusal",
+		object{"request": untouched.Request}); !strings.HasPrefix(got.Next, "Nothing was done") {
 		t.Errorf("withdrawn before an approval: got %s", said)
 	}
 }
@@ -125,7 +134,8 @@ func TestApprovedGuestsInBinDontCountAsOpenRequestsOfAgent(t *testing.T) {
 	for _, g := range guests {
 		last = a.requests(g.VMID)
 	}
-	if _, said := callTool[object](t, a.session, "request_operation", asking("sixth", "unused")); !strings.HasPrefix(said, "error: too-many-requests") {
+	_, said := callTool[object](t, a.session, "request_operation", asking("sixth", "unused"))
+	if !strings.HasPrefix(said, "error: too-many-requests") {
 		t.Errorf("before an approval: got %s", said)
 	}
 	a.approved(last.Request)

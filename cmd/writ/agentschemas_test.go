@@ -63,9 +63,11 @@ func TestToolErrorsNameTheToolsFields(t *testing.T) {
 		"operation.vmid":                    {"class": "guest-destroy", "type": "qemu", "vmid": 5},
 		"operation.type and operation.vmid": {"class": "guest-destroy", "node": "pve1"},
 		"operation.params.snapshot":         {"class": "snapshot-rollback", "type": "qemu", "vmid": 105},
-		"operation.params.cleanup_disks":    {"class": "guest-destroy", "type": "qemu", "vmid": 105, "params": object{"cleanup_disks": true}},
-		"operation.volume":                  {"class": "volume-delete", "node": "pve1", "volume": "no id"},
-		"operation.pool.volume_group":       {"class": "storage-wipe", "node": "pve1", "pool": object{"kind": "lvmthin", "name": "data"}},
+		"operation.params.cleanup_disks": {
+			"class": "guest-destroy", "type": "qemu", "vmid": 105, "params": object{"cleanup_disks": true},
+		},
+		"operation.volume":            {"class": "volume-delete", "node": "pve1", "volume": "no id"},
+		"operation.pool.volume_group": {"class": "storage-wipe", "node": "pve1", "pool": object{"kind": "lvmthin", "name": "data"}},
 	} {
 		expect("show_plan", object{"operation": operation}, field)
 		expect("request_operation", object{"operation": operation, "reason": "OPS-1", "key": "key"}, field)
@@ -97,7 +99,8 @@ func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
 	c := s.connect("of an agent", "", options)
 	_, err := c.CallTool(t.Context(), &mcp.CallToolParams{Name: "request_operation", Arguments: asking("new", "OPS-1")})
 	made, said = callTool[request](t, c, "request_operation", asking("new", "OPS-1"))
-	if made.Link == "" || err == nil || !strings.Contains(err.Error(), "request "+made.Request) || !strings.Contains(err.Error(), made.Link) {
+	if made.Link == "" || err == nil || !strings.Contains(err.Error(), "request "+made.Request) ||
+		!strings.Contains(err.Error(), made.Link) {
 		t.Errorf("got %v, and then %s", err, said)
 	}
 }
@@ -106,7 +109,9 @@ func TestFindGuestPagesWithAgeAndLastStart(t *testing.T) {
 	t.Parallel()
 	var guests []pvesim.Guest
 	for vmid := 200; vmid < 225; vmid++ {
-		guests = append(guests, pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("ci-", vmid), Running: true, Created: time.Now().Add(-241 * time.Hour).Unix()})
+		guests = append(guests, pvesim.Guest{
+			Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("ci-", vmid), Running: true, Created: time.Now().Add(-241 * time.Hour).Unix(),
+		})
 	}
 	c := newAgentSite(t, guests...).connect("of an agent", "", nil)
 	var got []int
@@ -134,7 +139,8 @@ func TestFindGuestPagesWithAgeAndLastStart(t *testing.T) {
 	if len(slices.Compact(got)) != 26 || !slices.IsSorted(got) {
 		t.Errorf("got %v, want 105 and 200 to 224", got)
 	}
-	if _, said := callTool[object](t, c, "find_guest", object{"search": "200"}); !strings.Contains(said, `"last_start":"`+time.Now().UTC().Format("2006")) {
+	if _, said := callTool[object](t, c, "find_guest", object{"search": "200"}); !strings.Contains(said,
+		`"last_start":"`+time.Now().UTC().Format("2006")) {
 		t.Errorf("got %s, want the last start", said)
 	}
 }

@@ -55,7 +55,8 @@ func TestServiceWithEventStoreDB(t *testing.T) {
 	host := w.start("pvesim", "--dir", "sim", "--nodes", "pve1,pve2", "--guests", "3", "--task-time", "1ms", "--auth-delay", "10ms")
 	hostURL := host.await(regexp.MustCompile(`(?m)^ *url +(\S+)`))
 	for name, value := range map[string]string{
-		"HOST_PROXMOX_URL": hostURL, "HOST_PROXMOX_TOKEN_ID": "writ@pve!writ", "HOST_PROXMOX_TOKEN_SECRET_FILE": "sim/pvesim-token-secret", "HOST_PROXMOX_CA_FILE": "sim/pvesim-ca.pem",
+		"HOST_PROXMOX_URL": hostURL, "HOST_PROXMOX_TOKEN_ID": "writ@pve!writ",
+		"HOST_PROXMOX_TOKEN_SECRET_FILE": "sim/pvesim-token-secret", "HOST_PROXMOX_CA_FILE": "sim/pvesim-ca.pem",
 		"HOST_PROXMOX_USER": "writ-launch@pve", "HOST_PROXMOX_ROLE_PREFIX": "Writ", "HOST_PROXMOX_PASSWORD_FILE": "sim/pvesim-password",
 		"LISTEN": "127.0.0.1:0", "INSTANCE": "a",
 	} {
@@ -97,8 +98,10 @@ roles:
 `, strings.TrimSpace(string(public)))
 	must(t, os.WriteFile("lab/policy.yaml", []byte(policy), 0o600))
 	order := func(vmid, file string) {
-		w.do("sign", "--audience", audience, "--url", hostURL, "--token-id", "writ@pve!writ", "--token-secret-file", "sim/pvesim-token-secret",
-			"--ca-file", "sim/pvesim-ca.pem", "--qemu", vmid, "--requested-by", "alice", "--reason", "retire it", "--key", "alice.key", "--yes", "--out", file)
+		w.do("sign", "--audience", audience, "--url", hostURL, "--token-id",
+			"writ@pve!writ", "--token-secret-file", "sim/pvesim-token-secret",
+			"--ca-file", "sim/pvesim-ca.pem", "--qemu", vmid, "--requested-by", "alice",
+			"--reason", "retire it", "--key", "alice.key", "--yes", "--out", file)
 	}
 	order("101", "db.writ")
 	order("100", "web.writ")

@@ -31,15 +31,20 @@ func TestApproveRejectsInconsistentRequests(t *testing.T) {
 	size := int64(32 << 30)
 	target := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	plan := op.Plan{Class: op.GuestDestroy, Target: target, TakesAway: []op.PlanItem{
-		{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size}, {Kind: op.PlanSnapshot, Name: "before-upgrade", Time: 1766000000},
+		{
+			Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size,
+		}, {Kind: op.PlanSnapshot, Name: "before-upgrade", Time: 1766000000},
 	}}
 	digest, err := plan.Digest()
 	must(t, err)
 	now := time.Now().UTC().Truncate(time.Second)
 	order := signedop.Document{
-		Version: signedop.Version, Nonce: op.Nonce(strings.Repeat("6f1c9a0e", 4)), Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestDestroy, Target: target,
-		Expect: signedop.Expect{SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", Volumes: []string{"local-lvm:vm-105-disk-0"}, Plan: digest.String()},
-		Role:   "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "retire web-3",
+		Version: signedop.Version, Nonce: op.Nonce(strings.Repeat("6f1c9a0e", 4)),
+		Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestDestroy, Target: target,
+		Expect: signedop.Expect{
+			SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", Volumes: []string{"local-lvm:vm-105-disk-0"}, Plan: digest.String(),
+		},
+		Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "retire web-3",
 	}
 	key, fingerprint := newKeyFile(t)
 	for name, x := range map[string]struct {
@@ -82,7 +87,9 @@ func TestApproveRejectsInconsistentRequests(t *testing.T) {
 			}))
 			defer service.Close()
 			var out bytes.Buffer
-			code := run(context.Background(), []string{"approve", string(order.Nonce), "--url", service.URL, "--key", key, "--yes"}, strings.NewReader(""), &out, &out)
+			code := run(context.Background(), []string{
+				"approve", string(order.Nonce), "--url", service.URL, "--key", key, "--yes",
+			}, strings.NewReader(""), &out, &out)
 			if signed := handedIn.Load() == 1; signed != x.signed || (code == 0) != x.signed || !strings.Contains(out.String(), x.say) {
 				t.Errorf("got exit code %d, signed: %t, want %t, and %q in\n%s", code, signed, x.signed, x.say, out.String())
 			}
@@ -118,7 +125,8 @@ func TestApproveSubmitsShutdownLast(t *testing.T) {
 		status int // of the answer for the destroy
 		want   []op.Nonce
 	}{
-		"approved": {http.StatusOK, []op.Nonce{destroy, stop}}, "refused": {http.StatusForbidden, []op.Nonce{destroy}}, "unavailable": {http.StatusServiceUnavailable, []op.Nonce{destroy}},
+		"approved": {http.StatusOK, []op.Nonce{destroy, stop}}, "refused": {http.StatusForbidden, []op.Nonce{destroy}},
+		"unavailable": {http.StatusServiceUnavailable, []op.Nonce{destroy}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var signed []op.Nonce
@@ -163,5 +171,8 @@ func requestOf(t *testing.T, n, after op.Nonce) requests.OpRequest {
 		Role:   "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(24 * time.Hour), Reason: "retire web-3",
 	})
 	shown := ops.PlanOf(plan)
-	return requests.OpRequest{Nonce: string(n), State: "open", Document: document, Plan: &shown, After: string(after), Needed: 2, Approvals: []requests.Approval{}}
+	return requests.OpRequest{
+		Nonce: string(n), State: "open", Document: document, Plan: &shown,
+		After: string(after), Needed: 2, Approvals: []requests.Approval{},
+	}
 }

@@ -165,7 +165,8 @@ func TestExportFromRunningService(t *testing.T) {
 		t.Helper()
 		var out, errs strings.Builder
 		file := filepath.Join(dir, name)
-		if code := run(t.Context(), append([]string{"audit", "export", "--out", file}, from...), strings.NewReader(""), &out, &errs); code != console.ExitOK {
+		code := run(t.Context(), append([]string{"audit", "export", "--out", file}, from...), strings.NewReader(""), &out, &errs)
+		if code != console.ExitOK {
 			t.Fatalf("%s: exit code %d: %s", name, code, errs.String())
 		}
 		data, err := os.ReadFile(file)
@@ -185,7 +186,8 @@ func TestExportFromRunningService(t *testing.T) {
 	stop(t, s)
 	folder := export("folder", "--store", c.Store.Embedded.Path)
 	for name, got := range map[string][]byte{"in one go": inOne, "in two goes": inTwo} {
-		if events := got[:bytes.LastIndex(got, []byte(`{"manifest"`))]; !bytes.HasPrefix(folder, events) || bytes.Count(events, []byte("\n")) < 21 {
+		events := got[:bytes.LastIndex(got, []byte(`{"manifest"`))]
+		if !bytes.HasPrefix(folder, events) || bytes.Count(events, []byte("\n")) < 21 {
 			t.Errorf("%s: the service's export is not that of its folder", name)
 		}
 	}
@@ -296,7 +298,9 @@ func TestExportKeepsOtherFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			must(t, os.WriteFile(out+".part", tt.data, 0o600))
 			var told bytes.Buffer
-			code := run(context.Background(), []string{"audit", "export", "--store", filepath.Join(dir, "ledger"), "--out", out}, strings.NewReader(""), &told, &told)
+			code := run(context.Background(), []string{
+				"audit", "export", "--store", filepath.Join(dir, "ledger"), "--out", out,
+			}, strings.NewReader(""), &told, &told)
 			if code != console.ExitFailed || !strings.Contains(told.String(), tt.says) {
 				t.Errorf("got exit code %d and %s, want %d and %q", code, &told, console.ExitFailed, tt.says)
 			}
@@ -314,7 +318,9 @@ func TestInterruptedExportSaysHowToResume(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var told bytes.Buffer
-	code := run(ctx, []string{"audit", "export", "--store", filepath.Join(dir, "ledger"), "--out", filepath.Join(dir, "out")}, strings.NewReader(""), &told, &told)
+	code := run(ctx, []string{
+		"audit", "export", "--store", filepath.Join(dir, "ledger"), "--out", filepath.Join(dir, "out"),
+	}, strings.NewReader(""), &told, &told)
 	if code != console.ExitFailed || strings.Count(told.String(), "the same command resumes") != 1 {
 		t.Errorf("got exit code %d and %s, want %d and how it goes on", code, &told, console.ExitFailed)
 	}

@@ -160,7 +160,7 @@ func scriptRefused(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	text, err := runWrit(ts, "", "submit", "--wait", "1m", args[0]+".writ")
 	re := regexp.MustCompile("^" + args[1] + ": (?s:.*)" + args[2])
-	if err == nil || !re.MatchString(text) || strings.Contains(text, "effect ") && !strings.Contains(text, "effect    none") {
+	if err == nil || !re.MatchString(text) || (strings.Contains(text, "effect ") && !strings.Contains(text, "effect    none")) {
 		ts.Fatalf("submit %s: got %v and\n%s\nwant it refused, effect none, as %s", args[0], err, text, re)
 	}
 	scriptAccount(ts, false, nil)
@@ -235,7 +235,9 @@ func askSim(ts *testscript.TestScript, method, path, body string) []byte {
 	if !roots.AppendCertsFromPEM(pem) {
 		ts.Check(errors.New("no certificate in " + ts.Getenv("SIM_CA_FILE")))
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}}
+	client := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true},
+	}
 	req, err := http.NewRequestWithContext(context.Background(), method, ts.Getenv("SIM_URL")+"/sim"+path, strings.NewReader(body))
 	ts.Check(err)
 	resp, err := client.Do(req)

@@ -65,7 +65,8 @@ func TestCommandsFindConfiguration(t *testing.T) {
 	// The token's secret is missing there, so the host is not asked.
 	secret := filepath.Join(filepath.Dir(path), "token-secret")
 	for _, line := range []string{
-		"plan --qemu 100", "sign --qemu 100 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned --out " + filepath.Join(t.TempDir(), "x.writ"),
+		"plan --qemu 100", "sign --qemu 100 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned --out " +
+			filepath.Join(t.TempDir(), "x.writ"),
 	} {
 		if said, code := runs(t, strings.Fields(line)...); code == 0 || !strings.Contains(said, secret) {
 			t.Errorf("writ %s: exit code %d, and it does not look for %s:\n%s", line, code, secret, said)
@@ -176,7 +177,9 @@ func TestFlagsParseDecimalNumbersAndDays(t *testing.T) {
 
 func TestNoServiceOnWindows(t *testing.T) {
 	t.Parallel()
-	for command, refused := range map[string]bool{"demo": true, "setup": true, "init site": true, "serve": true, "version": false, "keygen --help": false} {
+	for command, refused := range map[string]bool{
+		"demo": true, "setup": true, "init site": true, "serve": true, "version": false, "keygen --help": false,
+	} {
 		var out bytes.Buffer
 		root := newRootCmd(&console.Console{Out: &out, Err: &out})
 		refuseServices(root)
@@ -201,7 +204,8 @@ func TestVersion(t *testing.T) {
 	commit, date = "0123456789abcdef", "2026-12-22T05:42:32Z"
 	for _, args := range [][]string{{"version"}, {"--version"}} {
 		var out bytes.Buffer
-		if code := run(t.Context(), args, nil, &out, &out); code != 0 || !strings.HasPrefix(out.String(), "writ "+want+", commit 0123456789abcdef of 2026-12-22T05:42:32Z (go") {
+		code := run(t.Context(), args, nil, &out, &out)
+		if code != 0 || !strings.HasPrefix(out.String(), "writ "+want+", commit 0123456789abcdef of 2026-12-22T05:42:32Z (go") {
 			t.Errorf("writ %s: exit code %d: %s", args[0], code, out.String())
 		}
 	}
@@ -229,7 +233,8 @@ func TestNotifyTestTriesEveryRecipient(t *testing.T) {
 	path := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
 	notify := func(args ...string) (code int, out string) {
 		var stdout, stderr bytes.Buffer
-		code = run(context.Background(), append([]string{"notify", "test", "--config", path}, args...), strings.NewReader(""), &stdout, &stderr)
+		code = run(context.Background(), append([]string{"notify", "test", "--config", path}, args...),
+			strings.NewReader(""), &stdout, &stderr)
 		return code, stdout.String() + stderr.String()
 	}
 	if code, out := notify(); code != 1 || !strings.Contains(out, "lists no recipients") {
@@ -245,7 +250,8 @@ func TestNotifyTestTriesEveryRecipient(t *testing.T) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, out := notify(); code != 1 || !strings.Contains(out, "good  taken") || !strings.Contains(out, "bad   FAILED: ") || strings.Contains(out, "/wrong") {
+	if code, out := notify(); code != 1 || !strings.Contains(out, "good  taken") ||
+		!strings.Contains(out, "bad   FAILED: ") || strings.Contains(out, "/wrong") {
 		t.Errorf("got %d and %q", code, out)
 	}
 	if code, out := notify("good"); code != 0 || sent.Load() != 3 {

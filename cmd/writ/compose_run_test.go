@@ -296,7 +296,8 @@ func TestWithComposeServices(t *testing.T) {
 		// Everything that it prints at the end works as it is, except for the two words that it explains.
 		_, next, _ := strings.Cut(said, "All is set up. Next:\n")
 		next, _, _ = strings.Cut(next, "\n\nThe guest ")
-		next = strings.NewReplacer("'my first order'", "'my first order' --json | tee request", "ID", `"$(grep -oE '"nonce":"[0-9a-f]+' request | cut -d'"' -f4)" --yes`,
+		next = strings.NewReplacer("'my first order'", "'my first order' --json | tee request",
+			"ID", `"$(grep -oE '"nonce":"[0-9a-f]+' request | cut -d'"' -f4)" --yes`,
 			"--key KEY", "--key "+s.path("volumes/writ-sim/key")).Replace(next)
 		before, after, _ := strings.Cut(next, "docker compose up")
 		s.shell(before, "writ-home")
@@ -340,7 +341,8 @@ func TestWithComposeServices(t *testing.T) {
 			s.run(way.init, s.file.Services[way.init].Command)
 			s.firstSteps(way.serve, host)
 			s.serve(way.serve,
-				"WRIT_HOST_PROXMOX_URL="+host, "WRIT_HOST_PROXMOX_TOKEN_ID="+simcluster.TokenID, "WRIT_HOST_PROXMOX_USER="+simcluster.ServiceUser, "WRIT_HOST_PROXMOX_ROLE_PREFIX=Writ",
+				"WRIT_HOST_PROXMOX_URL="+host, "WRIT_HOST_PROXMOX_TOKEN_ID="+simcluster.TokenID,
+				"WRIT_HOST_PROXMOX_USER="+simcluster.ServiceUser, "WRIT_HOST_PROXMOX_ROLE_PREFIX=Writ",
 				"WRIT_HOST_PROXMOX_CA_FILE=/etc/writ/pve-root-ca.pem", "WRIT_SELF_GUESTS=[qemu/100]")
 		})
 	}
@@ -387,7 +389,8 @@ func (s *stage) demo() {
 		steps[i] += " --yes"
 	}
 	steps = append(steps, "! writ passkey confirm bob 0000-0000 --config writ.yaml")
-	if said := s.shell(strings.Join(steps, "\n"), "demo"); !strings.Contains(said, "has all signatures that it needs") || !strings.Contains(said, "no new passkey with this number") {
+	said := s.shell(strings.Join(steps, "\n"), "demo")
+	if !strings.Contains(said, "has all signatures that it needs") || !strings.Contains(said, "no new passkey with this number") {
 		s.t.Errorf("bob and carol approve: %s", said)
 	}
 }

@@ -108,7 +108,8 @@ func TestComposeUpgradesDatabase(t *testing.T) {
 		}
 		owner := c.Services[name+"-owner"]
 		chown := []string{"chown", "-R", s.User, old[0].Target, old[1].Target}
-		if !slices.Equal(owner.Entrypoint, chown) || !slices.Equal(owner.Volumes, old) || s.DependsOn[name+"-owner"]["condition"] != "service_completed_successfully" {
+		if !slices.Equal(owner.Entrypoint, chown) || !slices.Equal(owner.Volumes, old) ||
+			s.DependsOn[name+"-owner"]["condition"] != "service_completed_successfully" {
 			t.Errorf("%s: nothing hands the old volumes over before it starts", name)
 		}
 	}
@@ -132,7 +133,8 @@ func TestComposeKeepsReleasedNames(t *testing.T) {
 		"pvesim": {"sim", "pvesim"}, "writ-sim": {"sim", "writ-sim"}, "init-sim": {"setup-sim", "writ-sim"},
 	} {
 		s := c.Services[name]
-		if !slices.Contains(s.Profiles, old.profile) || !slices.ContainsFunc(s.Volumes, func(m composeMount) bool { return m.Source == old.volume }) {
+		if !slices.Contains(s.Profiles, old.profile) ||
+			!slices.ContainsFunc(s.Volumes, func(m composeMount) bool { return m.Source == old.volume }) {
 			t.Errorf("%s: got profiles %v and volumes %v, want also %+v", name, s.Profiles, s.Volumes, old)
 		}
 	}
@@ -149,7 +151,8 @@ func TestUpgradePageNamesServices(t *testing.T) {
 	must(t, err)
 	row := regexp.MustCompile("(?m)^\\| image .*`docker compose up -d --build --no-deps SERVICE`.*$").FindString(string(page))
 	for name, s := range c.Services {
-		if serves := s.Image == composeWrit && len(s.Healthcheck.Test) > 0 && name != "writ-sim"; strings.Contains(row, "`"+name+"`") != serves {
+		serves := s.Image == composeWrit && len(s.Healthcheck.Test) > 0 && name != "writ-sim"
+		if strings.Contains(row, "`"+name+"`") != serves {
 			t.Errorf("%s: is it among the services to upgrade in %q? Want %t", name, row, serves)
 		}
 	}
@@ -193,7 +196,8 @@ func TestComposeProfilesAreComplete(t *testing.T) {
 		t.Skip("docker-compose is not installed, which could check the same")
 	}
 	for args, want := range map[string]string{
-		"config --services": "eventstore eventstore-owner writ", "--profile demo config --services": "demo", "--profile home config --services": "writ-home",
+		"config --services":                "eventstore eventstore-owner writ",
+		"--profile demo config --services": "demo", "--profile home config --services": "writ-home",
 		"config --quiet init": "", "config --quiet init-cluster": "", "config --quiet writ-cluster": "", "config --quiet setup": "",
 		"--env-file /dev/null config --quiet writ": "", // with a .env that selects nothing
 	} {
@@ -280,14 +284,14 @@ func TestComposeIsolatesContainers(t *testing.T) {
 		if !s.ReadOnly || !slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
 			t.Errorf("%s: read_only %v, cap_drop %v, security_opt %v: not confined", name, s.ReadOnly, s.CapDrop, s.SecurityOpt)
 		}
-		if owner && s.NetworkMode != "none" || !owner && !uid.MatchString(s.User) {
+		if (owner && s.NetworkMode != "none") || (!owner && !uid.MatchString(s.User)) {
 			t.Errorf("%s: runs as %q, want a number that is not root's", name, s.User)
 		}
 		if s.Image != composeWrit && !tag.MatchString(s.Image) {
 			t.Errorf("%s: image %s names no version", name, s.Image)
 		}
 		once := slices.ContainsFunc(s.Profiles, func(p string) bool { return strings.HasPrefix(p, "setup") })
-		if has := len(s.Healthcheck.Test) > 1; has == (once && s.Image == composeWrit || owner || slices.Contains(unasked, name)) {
+		if has := len(s.Healthcheck.Test) > 1; has == ((once && s.Image == composeWrit) || owner || slices.Contains(unasked, name)) {
 			t.Errorf("%s: has a health check: %v", name, has)
 		}
 		for _, port := range s.Ports {
@@ -358,7 +362,8 @@ func TestComposeCommandsAreValid(t *testing.T) {
 			lines[name+", health check"] = test[2:]
 		}
 	}
-	for _, m := range regexp.MustCompile(`docker compose .*\b(?:run --rm|exec)(?: -T)? ([a-z-]+) ([^<>\n`+"`"+`]+)`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`docker compose .*\b(?:run --rm|exec)(?: -T)? ([a-z-]+) ([^<>\n`+"`"+
+		`]+)`).FindAllStringSubmatch(text, -1) {
 		if c.Services[m[1]].Image != composeWrit {
 			t.Errorf("%s: no service of this program has the name %s", m[0], m[1])
 		}
@@ -369,7 +374,8 @@ func TestComposeCommandsAreValid(t *testing.T) {
 	}
 	for name, args := range lines {
 		var out bytes.Buffer
-		if code := run(t.Context(), append(slices.Clone(args), "--help"), strings.NewReader(""), &out, &out); code != console.ExitOK || !strings.Contains(out.String(), "Usage:\n  writ "+firstWord(args)) {
+		code := run(t.Context(), append(slices.Clone(args), "--help"), strings.NewReader(""), &out, &out)
+		if code != console.ExitOK || !strings.Contains(out.String(), "Usage:\n  writ "+firstWord(args)) {
 			t.Errorf("%s: writ %s: exit code %d\n%s", name, strings.Join(args, " "), code, out.String())
 		}
 	}
@@ -403,7 +409,8 @@ func TestComposeVariablesAreValid(t *testing.T) {
 			}
 			continue
 		}
-		for _, word := range regexp.MustCompile(`KURRENTDB_[A-Z_]+`).FindAllString(strings.Join(append(environ, s.Entrypoint...), "\n"), -1) {
+		for _, word := range regexp.MustCompile(`KURRENTDB_[A-Z_]+`).FindAllString(strings.Join(append(environ, s.Entrypoint...), "\n"),
+			-1) {
 			if !slices.Contains(database, strings.TrimPrefix(word, "KURRENTDB_")) {
 				t.Errorf("%s: the database has no option %s", name, word)
 			}
@@ -475,7 +482,8 @@ func TestDockerfileIsComplete(t *testing.T) {
 	if out, err := exec.Command(program, "version").CombinedOutput(); err != nil || !strings.HasPrefix(string(out), want) {
 		t.Errorf("the program that was built: %v\n%s", err, out)
 	}
-	if out, err := exec.Command("go", "version", "-m", program).CombinedOutput(); err != nil || !strings.Contains(string(out), "CGO_ENABLED=0") {
+	if out, err := exec.Command("go", "version", "-m", program).CombinedOutput(); err != nil ||
+		!strings.Contains(string(out), "CGO_ENABLED=0") {
 		t.Errorf("the program was built with C: %v\n%s", err, out)
 	}
 }

@@ -51,7 +51,7 @@ func (d *demoRun) start() *json.Decoder {
 // wantEnd checks how the demo has ended, and that it has left nothing behind.
 func (d *demoRun) wantEnd(code int) {
 	d.t.Helper()
-	if got := d.ProcessState.ExitCode(); got != code || d.stderr.Len() > 0 && code == console.ExitOK {
+	if got := d.ProcessState.ExitCode(); got != code || (d.stderr.Len() > 0 && code == console.ExitOK) {
 		d.t.Errorf("exit code %d, want %d; on standard error: %s", got, code, &d.stderr)
 	}
 	leftNothing(d.t, d.dir)

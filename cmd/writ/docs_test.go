@@ -82,7 +82,8 @@ func wrongIn(root *cobra.Command, words []string) string {
 			return "there is no " + word
 		}
 		m := flagForm.FindStringSubmatch(word)
-		if m != nil && c.Flag(m[1]) == nil && (len(m[1]) > 1 || c.Flags().ShorthandLookup(m[1]) == nil) && m[1] != "help" && m[1] != "version" {
+		if m != nil && c.Flag(m[1]) == nil && (len(m[1]) > 1 || c.Flags().ShorthandLookup(m[1]) == nil) &&
+			m[1] != "help" && m[1] != "version" {
 			return "it has no " + m[0]
 		}
 	}
@@ -267,7 +268,7 @@ func logKeys(t *testing.T) []string {
 				return true
 			}
 			first, ok := logCalls[method.Sel.Name]
-			if !ok || first > 0 && (len(call.Args) < first || !isText(call.Args[first-1])) {
+			if !ok || (first > 0 && (len(call.Args) < first || !isText(call.Args[first-1]))) {
 				return true
 			}
 			for i := first; i < len(call.Args); i += 2 {

@@ -59,7 +59,9 @@ func (w *doctorWorld) obey(d doctor.Diagnosis) {
 
 func has(d doctor.Diagnosis, check string, state doctor.State, says ...string) bool {
 	return slices.ContainsFunc(d.Checks, func(f doctor.Finding) bool {
-		return f.Check == check && f.State == state && !slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(f.Found+"\n"+f.Remedy, s) })
+		return f.Check == check && f.State == state && !slices.ContainsFunc(says, func(s string) bool {
+			return !strings.Contains(f.Found+"\n"+f.Remedy, s)
+		})
 	})
 }
 
@@ -76,7 +78,8 @@ func TestDoctorGuidesSetup(t *testing.T) {
 		t.Errorf("without secrets: got %+v sent, want nothing", sent)
 	}
 	if !has(first, "secrets", doctor.Fail, pvehost.TokenFileKey, "no such file", "pveum user token remove writ@pve look-") ||
-		!has(first, "secrets", doctor.Fail, pvehost.PasswordFileKey, "no such file", "pveum passwd writ-", "To go without a service user") ||
+		!has(first, "secrets", doctor.Fail, pvehost.PasswordFileKey,
+			"no such file", "pveum passwd writ-", "To go without a service user") ||
 		!has(first, "api", doctor.OK, "can be reached") {
 		t.Errorf("without secrets: got %+v, want to be told of both files, and that the host is there", rest(first))
 	}
@@ -84,7 +87,8 @@ func TestDoctorGuidesSetup(t *testing.T) {
 	const lead = "They only let writ read the host, because the policy allows nothing yet.\n" +
 		"They assume that the host isn't set up for writ.\n\n  pveum role add Writ-"
 	if !strings.Contains(text, lead) ||
-		!strings.Contains(text, "Run this again once the policy allows something") || strings.Contains(text, "another ledger uses this cluster") {
+		!strings.Contains(text, "Run this again once the policy allows something") ||
+		strings.Contains(text, "another ledger uses this cluster") {
 		t.Errorf("got\n%s\nwant commands, and for what they are", text)
 	}
 	w.obey(first)
@@ -190,7 +194,8 @@ func TestDoctorWithoutHost(t *testing.T) {
 func TestDoctorCreatesUserForExistingPassword(t *testing.T) {
 	w := newNewcomer(t)
 	w.write("proxmox-password", "chosen before\n")
-	if d := w.examine(console.ExitFailed); !slices.ContainsFunc(d.Commands, func(line string) bool { return strings.HasPrefix(line, "pveum passwd") }) {
+	d := w.examine(console.ExitFailed)
+	if !slices.ContainsFunc(d.Commands, func(line string) bool { return strings.HasPrefix(line, "pveum passwd") }) {
 		t.Errorf("got the commands %q, want one that sets the password", d.Commands)
 	}
 }
@@ -202,8 +207,12 @@ func TestDoctorChecksFilesForListening(t *testing.T) {
 		environ map[string]string
 		says    string
 	}{
-		"a certificate":              {map[string]string{"TLS_CERT_FILE": "none", "TLS_KEY_FILE": "none"}, "tls: "},
-		"a password of subscribers":  {map[string]string{"SERVE_EVENTS_LISTEN": "127.0.0.1:0", "SERVE_EVENTS_USER": "s", "SERVE_EVENTS_PASSWORD_FILE": "none"}, "serve.events_password_file: "},
+		"a certificate": {map[string]string{"TLS_CERT_FILE": "none", "TLS_KEY_FILE": "none"}, "tls: "},
+		"a password of subscribers": {
+			map[string]string{
+				"SERVE_EVENTS_LISTEN": "127.0.0.1:0", "SERVE_EVENTS_USER": "s", "SERVE_EVENTS_PASSWORD_FILE": "none",
+			}, "serve.events_password_file: ",
+		},
 		"a tokens file that is none": {map[string]string{"TOKENS_FILE": "policy.yaml"}, "tokens_file: "},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -256,7 +265,8 @@ func TestDoctorWithSharedRoles(t *testing.T) {
 		each.edit(config.FileName, `(?m)^    role_prefix: .*\n`, "")
 	}
 	w.obey(w.examine(console.ExitFailed))
-	if text := o.run(console.ExitFailed, "doctor", "--config", o.file(config.FileName)); !strings.Contains(text, "If a role already exists") {
+	text := o.run(console.ExitFailed, "doctor", "--config", o.file(config.FileName))
+	if !strings.Contains(text, "If a role already exists") {
 		t.Errorf("got\n%s\nwant a warning of roles that another ledger has", text)
 	}
 	o.obey(o.examine(console.ExitFailed)) // who has nothing yet can't know: what is there is refused

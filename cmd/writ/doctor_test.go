@@ -197,8 +197,10 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 		checks = append(checks, f.Check)
 	}
 	want := []string{
-		"api", "version", "certificate", "certificate", "quorum", "node pve1", "clock of pve1", "tasks of pve1", "node pve2", "clock of pve2", "tasks of pve2",
-		"credentials", "service user", "attempt roles", "privileges", "least privilege", "guests", "backups", "user.cfg", "policy", "keys", "ledger", "policy in force", "older versions", "high-water mark", "disk", "fsync",
+		"api", "version", "certificate", "certificate", "quorum", "node pve1",
+		"clock of pve1", "tasks of pve1", "node pve2", "clock of pve2", "tasks of pve2",
+		"credentials", "service user", "attempt roles", "privileges", "least privilege", "guests", "backups", "user.cfg",
+		"policy", "keys", "ledger", "policy in force", "older versions", "high-water mark", "disk", "fsync",
 	}
 	if !slices.Equal(checks, want) {
 		t.Errorf("checks: got %q, want %q", checks, want)
@@ -358,7 +360,8 @@ func TestDoctorFindings(t *testing.T) {
 			}
 			for _, f := range d.Checks {
 				text := f.Found + f.Remedy
-				if f.Check+" "+string(f.State) == c.want && !slices.ContainsFunc(c.says, func(s string) bool { return !strings.Contains(text, s) }) {
+				if f.Check+" "+string(f.State) == c.want &&
+					!slices.ContainsFunc(c.says, func(s string) bool { return !strings.Contains(text, s) }) {
 					return
 				}
 			}
@@ -411,7 +414,8 @@ func TestDoctorWithRunningService(t *testing.T) {
 		return d.Checks[i]
 	}
 	find := func(d doctor.Diagnosis) doctor.Finding { return findCheck(d, "ledger") }
-	if f := find(w.examine(console.ExitOK, "--url", s.URL)); f.State != doctor.OK || !strings.Contains(f.Found, "held by the service at "+s.URL) {
+	if f := find(w.examine(console.ExitOK, "--url", s.URL)); f.State != doctor.OK ||
+		!strings.Contains(f.Found, "held by the service at "+s.URL) {
 		t.Errorf("while it runs: got %+v, want the service's word", f)
 	}
 	if f := find(w.examine(console.ExitOK)); f.State != doctor.OK {
@@ -425,7 +429,8 @@ func TestDoctorWithRunningService(t *testing.T) {
 	original, err := os.ReadFile(w.file("policy.yaml"))
 	w.must(err)
 	w.edit("policy.yaml", `max_lifetime: 24h`, "max_lifetime: 12h")
-	if f := findCheck(w.examine(console.ExitOK, "--url", s.URL), "policy in force"); f.State != doctor.Warn || !strings.Contains(f.Remedy, "reload") {
+	if f := findCheck(w.examine(console.ExitOK, "--url", s.URL), "policy in force"); f.State != doctor.Warn ||
+		!strings.Contains(f.Remedy, "reload") {
 		t.Errorf("after a change of the policy file: got %+v, want a warning that it isn't in force", f)
 	}
 	w.write("policy.yaml", string(original))
@@ -476,7 +481,8 @@ func TestDoctorBypass(t *testing.T) {
 		secret, err := w.sim.AddToken(id, pvesim.Token{})
 		w.must(err)
 		w.must(os.WriteFile(w.file("ci.secret"), []byte(secret), 0o600))
-		w.run(console.ExitOK, "gateway", "client", "add", name, "--credential", id, "--secret-file", w.file("ci.secret"), "--config", w.file(config.FileName))
+		w.run(console.ExitOK, "gateway", "client", "add", name, "--credential", id,
+			"--secret-file", w.file("ci.secret"), "--config", w.file(config.FileName))
 	}
 	got = w.run(console.ExitOK, "doctor", "--bypass", "--config", w.file(config.FileName))
 	for text, want := range map[string]bool{
@@ -491,7 +497,8 @@ func TestDoctorBypass(t *testing.T) {
 	// A token that sees less says so, and the exit code does.
 	w.sim.Revoke("/", "writ@pve!writ")
 	got = w.run(console.ExitFailed, "doctor", "--bypass", "--config", w.file(config.FileName))
-	if !strings.Contains(got, "not complete: the access control list: token writ@pve!writ sees only its own entries, give it Sys.Audit on /access\n") {
+	if !strings.Contains(got,
+		"not complete: the access control list: token writ@pve!writ sees only its own entries, give it Sys.Audit on /access\n") {
 		t.Errorf("got\n%s\nwant it to say what is missing", got)
 	}
 }
@@ -510,7 +517,8 @@ func TestDoctorChecksUserConfig(t *testing.T) {
 			w.setUp()
 			w.sim.FillUserConfig(c.free)
 			rest := rest(w.examine(c.code))
-			if len(rest) != 1 || rest[0].Check != "user.cfg" || rest[0].State != c.state || !strings.Contains(rest[0].Found, c.says) || !strings.Contains(rest[0].Remedy, "pveum") {
+			if len(rest) != 1 || rest[0].Check != "user.cfg" || rest[0].State != c.state ||
+				!strings.Contains(rest[0].Found, c.says) || !strings.Contains(rest[0].Remedy, "pveum") {
 				t.Errorf("got %+v, want %s of user.cfg that says %q", rest, c.state, c.says)
 			}
 		})

@@ -43,7 +43,8 @@ func anEvent(t *testing.T, n int, typ, data string) func(http.ResponseWriter, st
 			t.Errorf("event %d is asked for behind %q, want %q", n, lastID, want)
 		}
 		w.Header().Set("Content-Type", "text/event-stream")
-		fmt.Fprintf(w, "id: l:s:%d\ndata: {\"cursor\":\"l:s:%d\",\"stream\":\"op-x\",\"revision\":%d,\"type\":%q,\"data\":%s}\n\n: half of", n, n, n, typ, data)
+		fmt.Fprintf(w, "id: l:s:%d\ndata: {\"cursor\":\"l:s:%d\",\"stream\":\"op-x\",\"revision\":%d,\"type\":%q,\"data\":%s}\n\n: half of",
+			n, n, n, typ, data)
 	}
 }
 
@@ -106,7 +107,8 @@ func TestTailFollowsAcrossProxyErrors(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out, errs := &until{text: " B ", end: cancel}, &bytes.Buffer{}
-	if code := run(ctx, []string{"events", "tail", "--follow", "--url", srv.URL}, strings.NewReader(""), out, errs); code != console.ExitOK || !strings.Contains(out.written.String(), " B ") {
+	code := run(ctx, []string{"events", "tail", "--follow", "--url", srv.URL}, strings.NewReader(""), out, errs)
+	if code != console.ExitOK || !strings.Contains(out.written.String(), " B ") {
 		t.Errorf("code %d, shown %q, said %q; want both events", code, &out.written, errs)
 	}
 }
@@ -114,7 +116,11 @@ func TestTailFollowsAcrossProxyErrors(t *testing.T) {
 // Reasons are free text, and must not be able to fake events.
 func TestTailPrintsEventsOnOneLine(t *testing.T) {
 	t.Parallel()
-	said := &teller{anEvent(t, 1, "OpRefused", `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"x\n2026-11-23T09:00:00Z  op-6f1c9a0e…  3  OpSucceeded"}`), caughtUp}
+	said := &teller{
+		anEvent(t, 1, "OpRefused",
+			`{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"x\n2026-11-23T09:00:00Z  op-6f1c9a0e…  3  OpSucceeded"}`),
+		caughtUp,
+	}
 	srv := httptest.NewServer(said)
 	defer srv.Close()
 	var out, errs bytes.Buffer
@@ -146,10 +152,16 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 		flag string
 	}{
 		"a certificate that is not trusted": {[]string{"--url", secure.URL}, "--service-ca-file"},
-		"another host's certificate":        {[]string{"--url", "https://localhost:" + port, "--service-ca-file", ca}, "--url must name the service"},
-		"TLS where there is none":           {[]string{"--url", strings.Replace(plain.URL, "http:", "https:", 1)}, "--url must begin with http://"},
-		"no TLS where there is":             {[]string{"--url", strings.Replace(secure.URL, "https:", "http:", 1)}, "--url must begin with https://"},
-		"no client certificate":             {[]string{"--url", strict.URL, "--service-ca-file", ca}, "--client-cert-file"},
+		"another host's certificate": {
+			[]string{"--url", "https://localhost:" + port, "--service-ca-file", ca}, "--url must name the service",
+		},
+		"TLS where there is none": {
+			[]string{"--url", strings.Replace(plain.URL, "http:", "https:", 1)}, "--url must begin with http://",
+		},
+		"no TLS where there is": {
+			[]string{"--url", strings.Replace(secure.URL, "https:", "http:", 1)}, "--url must begin with https://",
+		},
+		"no client certificate": {[]string{"--url", strict.URL, "--service-ca-file", ca}, "--client-cert-file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, command := range [][]string{
@@ -162,7 +174,8 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 				var out bytes.Buffer
 				said := &until{text: "going on in", end: cancel}
 				code := run(ctx, append(command, c.args...), strings.NewReader(""), &out, said)
-				if text := out.String() + said.written.String(); code != console.ExitFailed || !strings.Contains(text, c.flag) || strings.Count(text, "\n") != 1 {
+				if text := out.String() + said.written.String(); code != console.ExitFailed ||
+					!strings.Contains(text, c.flag) || strings.Count(text, "\n") != 1 {
 					t.Errorf("%s: code %d, said %q; want %d and a line with %s", command[0], code, text, console.ExitFailed, c.flag)
 				}
 			}
@@ -176,7 +189,8 @@ func TestTailFollowsAcrossRestart(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	said := &until{text: "going on in", end: cancel}
-	if code := run(ctx, []string{"events", "tail", "--follow", "--url", "http://" + addr}, strings.NewReader(""), io.Discard, said); code != console.ExitOK || !strings.Contains(said.written.String(), "refused") {
+	code := run(ctx, []string{"events", "tail", "--follow", "--url", "http://" + addr}, strings.NewReader(""), io.Discard, said)
+	if code != console.ExitOK || !strings.Contains(said.written.String(), "refused") {
 		t.Errorf("code %d, said %q; want it to go on until it is interrupted", code, &said.written)
 	}
 }

@@ -77,11 +77,14 @@ func TestEventstorePersistsEvents(t *testing.T) {
 	defer interrupt()
 	client = esdbClient(t, ready.URL)
 	from := esdb.Position{Commit: last.CommitPosition - 2, Prepare: last.CommitPosition - 2}
-	s, err := client.SubscribeToAll(ctx, esdb.SubscribeToAllOptions{From: from, Filter: &esdb.SubscriptionFilter{Type: esdb.StreamFilterType, Prefixes: []string{"ord"}}})
+	s, err := client.SubscribeToAll(ctx, esdb.SubscribeToAllOptions{
+		From: from, Filter: &esdb.SubscriptionFilter{Type: esdb.StreamFilterType, Prefixes: []string{"ord"}},
+	})
 	must(t, err)
 	for i := 1; i < 3; i++ {
 		e := s.Recv().EventAppeared
-		if e == nil || e.OriginalEvent().EventNumber != uint64(i) || e.OriginalEvent().ContentType != "application/octet-stream" || e.OriginalEvent().Data[0] != byte(i) {
+		if e == nil || e.OriginalEvent().EventNumber != uint64(i) ||
+			e.OriginalEvent().ContentType != "application/octet-stream" || e.OriginalEvent().Data[0] != byte(i) {
 			t.Fatalf("got %+v, want revision %d as it was written", e, i)
 		}
 	}
@@ -117,7 +120,9 @@ func TestEventstoreImport(t *testing.T) {
 		e, err := read.Recv()
 		must(t, err)
 		r := e.OriginalEvent()
-		if got := fmt.Sprintf("%d %s@%d %s %s %d", r.Position.Commit, r.StreamID, r.EventNumber, r.EventType, r.ContentType, r.CreatedDate.UnixNano()); got != want {
+		got := fmt.Sprintf("%d %s@%d %s %s %d",
+			r.Position.Commit, r.StreamID, r.EventNumber, r.EventType, r.ContentType, r.CreatedDate.UnixNano())
+		if got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

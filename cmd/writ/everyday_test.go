@@ -87,7 +87,8 @@ func (e everyday) await(line, pattern string) {
 
 func (e everyday) request(line string) (id string) {
 	e.Helper()
-	return nonceLine.FindStringSubmatch(e.do(line+" --reason OPS-123:the-new-shop-has-been-live-for-a-month", 0, nonceLine.String()).String())[1]
+	return nonceLine.FindStringSubmatch(e.do(line+" --reason OPS-123:the-new-shop-has-been-live-for-a-month",
+		0, nonceLine.String()).String())[1]
 }
 
 func TestEverydayCommands(t *testing.T) {
@@ -108,8 +109,9 @@ roles:
 `), 0o600))
 	for name, value := range map[string]string{
 		"WRIT_CONFIG": site, "WRIT_LISTEN": "127.0.0.1:0", "WRIT_TOKENS_FILE": "tokens.yaml", "SUDO_USER": "ben",
-		"WRIT_HOST_PROXMOX_URL": ready.URL, "WRIT_HOST_PROXMOX_CA_FILE": ready.CAFile, "WRIT_HOST_PROXMOX_ROLE_PREFIX": proxmox.DefaultRolePrefix,
-		"WRIT_HOST_PROXMOX_TOKEN_ID": ready.TokenID, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE": ready.SecretFile,
+		"WRIT_HOST_PROXMOX_URL": ready.URL, "WRIT_HOST_PROXMOX_CA_FILE": ready.CAFile,
+		"WRIT_HOST_PROXMOX_ROLE_PREFIX": proxmox.DefaultRolePrefix,
+		"WRIT_HOST_PROXMOX_TOKEN_ID":    ready.TokenID, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE": ready.SecretFile,
 		"WRIT_HOST_PROXMOX_USER": ready.User, "WRIT_HOST_PROXMOX_PASSWORD_FILE": ready.PasswordFile,
 	} {
 		t.Setenv(name, value)
@@ -132,7 +134,9 @@ roles:
 	e.await("bin", `cache-3.* waiting`)
 	e.await("bin", `web-1.* waiting`)
 
-	for _, line := range []string{"plan web-1", "sign web-1 --unsigned --yes --requested-by ben --reason x --out " + filepath.Join(dir, "x.writ")} {
+	for _, line := range []string{
+		"plan web-1", "sign web-1 --unsigned --yes --requested-by ben --reason x --out " + filepath.Join(dir, "x.writ"),
+	} {
 		screen := e.do(line, 0, `in the recycle bin: keep it \(writ keep --qemu 100\), or .*\(writ bin destroy --qemu 100\)`)
 		if strings.Contains(screen.String(), "remove the protection") {
 			t.Errorf("writ %s tells people to remove the protection:\n%s", line, screen)

@@ -151,7 +151,8 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		if !slices.Contains(second, member) && len(feature.Of(typ, withMember(path))) == 0 {
-			t.Errorf("%s: the second release can't read it, and refuses all of its stream: see CONTRIBUTING.md, A new event, or a new member", member)
+			t.Errorf("%s: the second release can't read it, and refuses all of its stream: see CONTRIBUTING.md, A new event, or a new member",
+				member)
 		}
 	}
 }
@@ -169,11 +170,14 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 		delete(now, member)
 	}
 	apart := []string{
-		"document.params.start", "document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
+		// comes with OpStarted.intent.params
+		"document.params.start", "document.params.allow_identity_mismatch", "document.params.sync_time_on_resume",
 		"document.at_once", "document.signed_at", "document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
-		"PolicyLoaded.policy.benign.*.on.topics",                                                                      // no valid policy has it
-		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class
+		// no valid policy has it
+		"PolicyLoaded.policy.benign.*.on.topics",
+		// only the desk orders that class
+		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart",
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")

@@ -54,9 +54,11 @@ func problemOf(status int, reason string) *route.Problem {
 func runSubmit(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	writ := writtest.File(t, "x.writ", "{}")
-	intent := writtest.File(t, "intent.json", `{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"qemu","vmid":100}},"params":{}}`)
+	intent := writtest.File(t, "intent.json",
+		`{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"qemu","vmid":100}},"params":{}}`)
 	var o, e bytes.Buffer
-	code = run(context.Background(), append([]string{"submit", writ, "--intent", intent, "--wait", "0s"}, args...), strings.NewReader(""), &o, &e)
+	code = run(context.Background(), append([]string{"submit", writ, "--intent", intent, "--wait", "0s"}, args...),
+		strings.NewReader(""), &o, &e)
 	return code, o.String(), e.String()
 }
 
@@ -94,7 +96,8 @@ func TestSubmitExitCodes(t *testing.T) {
 			if n := s.got.Load(); n != 1 {
 				t.Errorf("sent %d times, want once", n)
 			}
-			if code, out, _ := runSubmit(t, "--json", "--url", s.URL); code != c.code || strings.Count(out, "\n") != 1 || !json.Valid([]byte(out)) {
+			if code, out, _ := runSubmit(t, "--json", "--url", s.URL); code != c.code ||
+				strings.Count(out, "\n") != 1 || !json.Valid([]byte(out)) {
 				t.Errorf("with --json: exit code %d, want %d and one object on a line: %s", code, c.code, out)
 			}
 		})
@@ -186,12 +189,18 @@ func TestRecoveryListsProtectedGuests(t *testing.T) {
 	t.Parallel()
 	s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
 		say(w, http.StatusOK, ops.Recovery{Surveyed: true, CaughtUp: true, Fenced: []ops.FencedGuest{
-			{Nonce: strings.Repeat("ab", 16), Class: "guest-destroy", Target: ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 105}}, Name: "web-3", Detail: "until 03:12"},
+			{
+				Nonce: strings.Repeat("ab", 16), Class: "guest-destroy",
+				Target: ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 105}}, Name: "web-3", Detail: "until 03:12",
+			},
 			{Nonce: strings.Repeat("cd", 16), Class: "guest-destroy", Detail: "qm set 105 --delete protection", LeftToPeople: true},
 		}})
 	})
 	said := mustRun(t, "recovery", "ls", "--url", s.URL)
-	for _, want := range []string{"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ lifts it: until 03:12", "guest-destroy cdcdcdcd…: LEFT TO YOU: qm set 105 --delete protection"} {
+	for _, want := range []string{
+		"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ lifts it: until 03:12",
+		"guest-destroy cdcdcdcd…: LEFT TO YOU: qm set 105 --delete protection",
+	} {
 		if !strings.Contains(said, want) {
 			t.Errorf("got\n%s\nwant it to say %q", said, want)
 		}
@@ -206,13 +215,16 @@ func TestListSkipsEmptyPages(t *testing.T) {
 		case n == 1 && cursor == "":
 			say(w, http.StatusOK, ops.OpList{Next: "v3-1"})
 		case n == 2 && cursor == "v3-1" && r.URL.Query().Get("vmid") == "105":
-			say(w, http.StatusOK, ops.OpList{Next: "v3-2", CaughtUp: true, Ops: []ops.OpItem{{Nonce: strings.Repeat("ab", 16), Class: "guest-destroy", State: "failed"}}})
+			say(w, http.StatusOK, ops.OpList{
+				Next: "v3-2", CaughtUp: true, Ops: []ops.OpItem{{Nonce: strings.Repeat("ab", 16), Class: "guest-destroy", State: "failed"}},
+			})
 		default:
 			t.Errorf("request %d: %s", n, r.URL)
 		}
 	})
 	var out, errs strings.Builder
-	code := run(t.Context(), []string{"ops", "ls", "--vmid", "105", "--state", "failed", "--url", service.URL}, strings.NewReader(""), &out, &errs)
+	code := run(t.Context(), []string{"ops", "ls", "--vmid", "105", "--state", "failed", "--url", service.URL},
+		strings.NewReader(""), &out, &errs)
 	if code != 0 || !strings.Contains(out.String(), "abababab…") || !strings.Contains(out.String(), "--cursor v3-2") {
 		t.Errorf("exit code %d, got\n%s%s\nwant the op, and how to go on", code, &out, &errs)
 	}
@@ -268,10 +280,15 @@ func TestShowPlan(t *testing.T) {
 			{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1", Size: size(528 << 10), Note: "efidisk0"},
 			{Kind: op.PlanSnapshot, Name: "be\x1b[31mfore", Time: 1763888400},
 		},
-		Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105", Note: "as by pulling the plug"}},
-		Remains:   []op.PlanItem{{Kind: op.PlanReplication, Name: "105-0 to pve2"}},
-		Obstacles: op.Obstacles{{Field: op.FieldProtection, Text: "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"}},
-		Unknown:   []op.PlanGap{{What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
+		Stops:   []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105", Note: "as by pulling the plug"}},
+		Remains: []op.PlanItem{{Kind: op.PlanReplication, Name: "105-0 to pve2"}},
+		Obstacles: op.Obstacles{
+			{
+				Field: op.FieldProtection,
+				Text:  "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)",
+			},
+		},
+		Unknown: []op.PlanGap{{What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
 	}
 	var b strings.Builder
 	order.ShowPlan(console.SafeWriter{W: &b}, p)
@@ -304,7 +321,9 @@ func TestShowPlan(t *testing.T) {
 	backup := op.PlanItem{Kind: op.PlanBackup, Name: "local:backup/a", Size: size(0)}
 	unsure := backup
 	unsure.Note = `can't tell whose it is: of virtual machine "web"`
-	for want, remains := range map[string][]op.PlanItem{"No backup of the guest was seen": nil, "It is unknown whether": {unsure}, "": {unsure, backup}} {
+	for want, remains := range map[string][]op.PlanItem{
+		"No backup of the guest was seen": nil, "It is unknown whether": {unsure}, "": {unsure, backup},
+	} {
 		b.Reset()
 		order.PlanBackups(&b, op.Plan{Class: p.Class, TakesAway: p.TakesAway, Remains: remains})
 		if got := b.String(); !strings.Contains(got, want) || (got == "") != (want == "") {
@@ -315,7 +334,9 @@ func TestShowPlan(t *testing.T) {
 	p.Remains = []op.PlanItem{backup}
 	b.Reset()
 	order.ShowPlan(console.SafeWriter{W: &b}, p)
-	for text, there := range map[string]bool{"No digest": true, "Digest of": false, "No backup": false, "It is unknown": false, "local:backup/a  size unknown": true} {
+	for text, there := range map[string]bool{
+		"No digest": true, "Digest of": false, "No backup": false, "It is unknown": false, "local:backup/a  size unknown": true,
+	} {
 		if strings.Contains(b.String(), text) != there {
 			t.Errorf("got\n%s\nwant %q in it: %t", b.String(), text, there)
 		}
@@ -325,7 +346,8 @@ func TestShowPlan(t *testing.T) {
 func TestHumanBytes(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[int64]string{
-		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 528 << 10: "528 KiB", 3 << 29: "1.5 GiB", 32 << 30: "32 GiB", 1 << 40: "1 TiB", 1<<63 - 1: "8 EiB",
+		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 528 << 10: "528 KiB",
+		3 << 29: "1.5 GiB", 32 << 30: "32 GiB", 1 << 40: "1 TiB", 1<<63 - 1: "8 EiB",
 	} {
 		if got := console.HumanBytes(n); got != want {
 			t.Errorf("%d: got %s, want %s", n, got, want)

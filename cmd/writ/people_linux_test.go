@@ -26,7 +26,11 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	}{
 		{"invite alice", []question{{"Retire the old passkey", []string{"yes"}}, later()}, 0, "--number NUMBER --retire-old yes"},
 		{"invite ben", []question{second("yes"), shell(""), {"May ben approve", []string{""}}, later()}, 0, "their page hides that button"},
-		{"invite ben", []question{second("yes"), shell("no"), {"May ben approve", []string{"yes"}}, later()}, 0, "yes --destroy-now yes --approve-shell no"},
+		{
+			"invite ben",
+			[]question{second("yes"), shell("no"), {"May ben approve", []string{"yes"}}, later()},
+			0, "yes --destroy-now yes --approve-shell no",
+		},
 		{"invite ben", []question{second(""), shell(), {"May ben approve", nil}, later()}, 0, "The policy is unchanged"},
 		{"people remove alice", []question{{"Change it?", []string{""}}}, 1, "Nothing was changed"},
 	} {

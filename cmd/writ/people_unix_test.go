@@ -69,12 +69,14 @@ func newTeam(t *testing.T) *team {
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := sitetest.New(t, dir)
-	for _, v := range append(clusterWithServiceUser(t), "WRIT_TOKENS_FILE=tokens.yaml", "WRIT_SERVE_URL="+teamPage, "WRIT_CONFIG="+path, "SUDO_USER=alice") {
+	for _, v := range append(clusterWithServiceUser(t), "WRIT_TOKENS_FILE=tokens.yaml",
+		"WRIT_SERVE_URL="+teamPage, "WRIT_CONFIG="+path, "SUDO_USER=alice") {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
 	}
 	key, _ := newKeyPair(t)
-	must(t, os.WriteFile(filepath.Join(dir, "policy.yaml"), []byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, key+".pub")), 1)), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "policy.yaml"),
+		[]byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, key+".pub")), 1)), 0o600))
 	m := &team{t: t}
 	m.conf, err = config.Load(path, os.Environ())
 	must(t, err)
@@ -98,8 +100,10 @@ func clusterWithServiceUser(t *testing.T) []string {
 	must(t, err)
 	t.Cleanup(func() { _ = host.Close() })
 	return []string{
-		"WRIT_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(t, "secret", "secret\n"),
-		"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
+		"WRIT_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_URL=" + host.URL,
+		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(t, "secret", "secret\n"),
+		"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+		"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
 	}
 }
 
@@ -237,7 +241,8 @@ func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
 	phone.wantSession(http.StatusUnauthorized)
 	m.newDevice().signsIn(http.StatusUnauthorized)
 	proof := phone.proof()
-	if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got, []byte(`"person":"alice","scopes":["read","submit"]`)) {
+	if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got,
+		[]byte(`"person":"alice","scopes":["read","submit"]`)) {
 		t.Errorf("got %s", got)
 	}
 	m.newDevice().call("POST", "/v1/session/passkey", proof, http.StatusGone)
@@ -351,7 +356,8 @@ func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 	m := newTeam(t)
 	_, said := m.invite("ben --second-person yes")
 	owner := m.policy().Roles["owner"]
-	if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 || owner.RequesterCounts {
+	if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 ||
+		owner.RequesterCounts {
 		t.Errorf("the owner's role is %+v after\n%s", owner, said)
 	}
 	m.do("invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")

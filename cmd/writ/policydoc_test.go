@@ -196,7 +196,8 @@ func (p documentedPolicy) decide(t *testing.T, policy *gate.Policy, row []string
 	}
 
 	order := signedop.StandingOrder{
-		Version: signedop.StandingOrderVersion, Nonce: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", Audience: doc.Audience, Client: client, Role: doc.Role, RequestedBy: "erin",
+		Version: signedop.StandingOrderVersion, Nonce: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+		Audience: doc.Audience, Client: client, Role: doc.Role, RequestedBy: "erin",
 		Classes: []op.Class{class}, On: signedop.On{VMIDs: []string{target}}, Limits: []signedop.Limit{{Ops: 10}},
 		NotBefore: doc.NotBefore, ExpiresAt: doc.NotBefore.AddDate(0, 0, 30), Reason: "nightly CI",
 	}
@@ -277,7 +278,8 @@ func TestPolicyDocIsComplete(t *testing.T) {
 	t.Parallel()
 	page, all := documentedPolicies(t)
 	tables := map[reflect.Type]string{
-		reflect.TypeFor[gate.PolicyDocument](): "", reflect.TypeFor[gate.Key](): "people.NAME.keys[]", reflect.TypeFor[gate.Role](): "roles.NAME",
+		reflect.TypeFor[gate.PolicyDocument](): "", reflect.TypeFor[gate.Key](): "people.NAME.keys[]",
+		reflect.TypeFor[gate.Role](): "roles.NAME",
 		reflect.TypeFor[gate.Rule](): "roles.NAME.allow[]", reflect.TypeFor[gate.BenignRule](): "benign[]",
 		reflect.TypeFor[gate.PowerRule](): "without_approval[]",
 	}
@@ -297,7 +299,8 @@ func TestPolicyDocIsComplete(t *testing.T) {
 			for _, m := range inBackticks.FindAllStringSubmatch(row[0], -1) {
 				got = append(got, m[1])
 				path := files.JoinKey(name, m[1])
-				if want := map[reflect.Kind]string{reflect.Bool: "`false`", reflect.Int: "`0`"}[memberKind(part, m[1])]; want != "" && row[1] != want && row[1] != "required" {
+				want := map[reflect.Kind]string{reflect.Bool: "`false`", reflect.Int: "`0`"}[memberKind(part, m[1])]
+				if want != "" && row[1] != want && row[1] != "required" {
 					t.Errorf("docs/policy.md has the default %q for %s, want %s", row[1], path, want)
 				}
 				if row[1] == "required" && !isRequired(t, example, path) {

@@ -18,7 +18,9 @@ import (
 // guest adds a stopped guest with one disk, and changes its configuration.
 func (w *doctorWorld) guest(kind pvesim.Kind, vmid int, values map[string]string) {
 	w.t.Helper()
-	_, err := w.sim.AddGuest(pvesim.Guest{Kind: kind, VMID: vmid, Node: "pve1", Name: "web", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+	_, err := w.sim.AddGuest(pvesim.Guest{
+		Kind: kind, VMID: vmid, Node: "pve1", Name: "web", Disks: []string{"local-lvm:1"}, MACs: []string{""},
+	})
 	w.must(err)
 	w.sim.EditGuest(vmid, values)
 }
@@ -42,7 +44,9 @@ func (w *doctorWorld) serve() (request func(flags ...string) (approve []string))
 	return func(flags ...string) []string {
 		w.t.Helper()
 		made := mustRun(w.t, append([]string{"request", "--reason", "test", "--url", s.URL, "--json"}, flags...)...)
-		return []string{"approve", regexp.MustCompile(`[0-9a-f]{32,}`).FindString(made), "--key", w.file("alice.key"), "--yes", "--url", s.URL}
+		return []string{
+			"approve", regexp.MustCompile(`[0-9a-f]{32,}`).FindString(made), "--key", w.file("alice.key"), "--yes", "--url", s.URL,
+		}
 	}
 }
 
@@ -89,7 +93,8 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 		_, err := pveumtest.Run(w.sim, line, "")
 		w.must(err)
 	}
-	wantSaid(t, mustRun(t, doctor...), "nothing beyond that", "read the configuration of ", "user writ-launch@pve listed those of qemu/15", "user writ-launch@pve read local:backup/")
+	wantSaid(t, mustRun(t, doctor...), "nothing beyond that", "read the configuration of ",
+		"user writ-launch@pve listed those of qemu/15", "user writ-launch@pve read local:backup/")
 	wantSaid(t, mustRun(t, "plan", "--config", w.file(config.FileName), "--qemu", "151"), backup, "of this guest")
 	if said := mustRun(t, append(doctor, "--bypass")...); strings.Contains(said, "can go") || strings.Contains(said, "writ@pve") {
 		t.Errorf("got\n%s\nwant that the token can destroy nothing", said)
@@ -107,7 +112,9 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	secret, err := w.sim.AddToken("alice@pve!look", pvesim.Token{})
 	w.must(err)
 	w.write("look", secret)
-	url, token := os.Getenv("WRIT_HOST_PROXMOX_URL"), []string{"--token-id", "alice@pve!look", "--token-secret-file", w.file("look"), "--ca-file", w.file("ca.pem")}
+	url, token := os.Getenv("WRIT_HOST_PROXMOX_URL"), []string{
+		"--token-id", "alice@pve!look", "--token-secret-file", w.file("look"), "--ca-file", w.file("ca.pem"),
+	}
 	disk := func(vmid, n int) string {
 		volid := fmt.Sprintf("local-lvm:vm-%d-disk-%d", vmid, n)
 		w.must(w.sim.AddVolume(pvesim.Volume{VolID: volid, Node: "pve1", VMID: vmid, Size: 1 << 30, Content: "images", Format: "raw"}))
@@ -127,11 +134,14 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 
 	for _, command := range [][]string{
 		{"plan"},
-		{"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--requested-by", "alice", "--reason", "test", "--key", w.file("alice.key"), "--yes", "--out", w.file("a.writ")},
+		{
+			"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--requested-by", "alice", "--reason",
+			"test", "--key", w.file("alice.key"), "--yes", "--out", w.file("a.writ"),
+		},
 	} {
 		said := mustRun(t, slices.Concat(command, []string{"--qemu", "150", "--url", url}, token)...)
 		wantSaid(t, said, backup, "only names and times are shown", disks, container, "PVEAuditor can't show")
-		if strings.Contains(said, "give token") || strings.Contains(said, "missing") && !strings.Contains(said, "right missing") {
+		if strings.Contains(said, "give token") || (strings.Contains(said, "missing") && !strings.Contains(said, "right missing")) {
 			t.Errorf("got\n%s\nwant no advice to grant more, and no missing disk", said)
 		}
 	}

@@ -33,8 +33,10 @@ func TestReleasedNamesStay(t *testing.T) {
 	}
 	there := make(map[string]bool)
 	for _, name := range slices.Concat(
-		commandNames(newRootCmd(&console.Console{})), keyNames(reflect.TypeFor[config.Config](), "config:"), apiNames(t), figureNames(t), alarmNames(t),
-		tagNames(t, "json:", "json", "cmd/writ", "domain", "projections"), tagNames(t, "policy:", "yaml", "domain/gate"), tagNames(t, "sim:", "json", "adapters/pvesim"),
+		commandNames(newRootCmd(&console.Console{})), keyNames(reflect.TypeFor[config.Config](),
+			"config:"), apiNames(t), figureNames(t), alarmNames(t),
+		tagNames(t, "json:", "json", "cmd/writ", "domain", "projections"), tagNames(t,
+			"policy:", "yaml", "domain/gate"), tagNames(t, "sim:", "json", "adapters/pvesim"),
 	) {
 		there[name] = true
 	}
@@ -156,7 +158,8 @@ func simulatorServes(t *testing.T, method, path string) bool {
 	must(t, err)
 	defer sim.Close()
 	w := httptest.NewRecorder()
-	sim.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, "1"), nil))
+	sim.Handler().ServeHTTP(w,
+		httptest.NewRequestWithContext(t.Context(), method, regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, "1"), nil))
 	return w.Code < 300 || json.Valid(w.Body.Bytes())
 }
 

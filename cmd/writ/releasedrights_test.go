@@ -32,7 +32,9 @@ func TestDestroysRunWithReleasedRights(t *testing.T) {
 			file := sitetest.New(t, r.dir)
 			sim, host := clusterWithRights(t, r, read(t, list))
 			r.run(t, 0, "keygen", "--out", r.path("alice.key"), "--person", "alice", "--no-passphrase")
-			must(t, os.WriteFile(file, []byte("agent: lab\nstore: {embedded: {path: ledger}}\npolicy: {path: policy.yaml}\nlisten: 127.0.0.1:0\nhost: {proxmox: {"+host+"}}\n"), 0o600))
+			must(t, os.WriteFile(file,
+				[]byte("agent: lab\nstore: {embedded: {path: ledger}}\npolicy: {path: policy.yaml}\nlisten: 127.0.0.1:0\nhost: {proxmox: {"+
+					host+"}}\n"), 0o600))
 			must(t, os.WriteFile(r.path("policy.yaml"), fmt.Appendf(nil, `version: 1
 people: {alice: {keys: [{key: %s, format: ssh}]}}
 roles:

@@ -58,7 +58,8 @@ func TestCommandsAcceptCommonEncodings(t *testing.T) {
 	mustRun(t, "keygen", "--no-passphrase", "--person", "alice", "--out", key)
 	mustRun(t, "keygen", "--passphrase-file", passphrase, "--person", "bob", "--out", locked)
 	mustRun(t, "sign", "--yes", "--audience", "lab/3f9c2ab41d6e4a70", "--node", "pve1", "--qemu", "105", "--requested-by", "alice",
-		"--expect-name", "web-3", "--expect-smbios-uuid", "5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", "--expect-volume", "local-lvm:vm-105-disk-0",
+		"--expect-name", "web-3", "--expect-smbios-uuid",
+		"5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", "--expect-volume", "local-lvm:vm-105-disk-0",
 		"--reason", "Zoë: retire it", "--unsigned", "--out", writ)
 	canonical, err := order.ReadFile(writ)
 	must(t, err)
@@ -104,7 +105,8 @@ func TestCommandsAcceptCommonEncodings(t *testing.T) {
 		if said, code := sign("signed", "--attach", writtest.File(t, "s", copied(signature)), "--key-pub", key+".pub"); code != 0 {
 			t.Errorf("a signature copied %s: %s", how, said)
 		}
-		if f, err := order.ReadFile(writtest.File(t, "x.writ", copied(wrapped(read(t, writ))))); err != nil || string(f.Raw) != string(canonical.Raw) {
+		f, err := order.ReadFile(writtest.File(t, "x.writ", copied(wrapped(read(t, writ)))))
+		if err != nil || string(f.Raw) != string(canonical.Raw) {
 			t.Errorf("a writ copied %s: %v", how, err)
 		}
 	}
@@ -168,7 +170,8 @@ func TestWrongFilesAreExplained(t *testing.T) {
 	}
 	writ := filepath.Join(dir, "x.writ")
 	mustRun(t, "sign", "--yes", "--audience", "lab/3f9c2ab41d6e4a70", "--node", "pve1", "--qemu", "105", "--requested-by", "alice",
-		"--expect-name", "web-3", "--expect-smbios-uuid", "5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", "--expect-volume", "local-lvm:vm-105-disk-0",
+		"--expect-name", "web-3", "--expect-smbios-uuid",
+		"5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", "--expect-volume", "local-lvm:vm-105-disk-0",
 		"--reason", "x", "--unsigned", "--out", writ)
 	wrappedKey := writtest.File(t, "wrapped.pub", wrapped(read(t, key+".pub")))
 	for _, c := range []struct{ signature, key, want string }{
@@ -177,21 +180,27 @@ func TestWrongFilesAreExplained(t *testing.T) {
 		{writtest.File(t, "x.sig", " \n"), key + ".pub", "x.sig: the file is empty"},
 		{writ, wrappedKey, "wrapped.pub: not a line of type, base64 and comment as in a .pub file: copy it whole, on one line"},
 	} {
-		if said, code := runs(t, "cosign", writ, "--attach", c.signature, "--key-pub", c.key); code == 0 || !strings.Contains(said, c.want) {
+		said, code := runs(t, "cosign", writ, "--attach", c.signature, "--key-pub", c.key)
+		if code == 0 || !strings.Contains(said, c.want) {
 			t.Errorf("attached: %s, want %q", said, c.want)
 		}
 	}
-	for how, text := range map[string]string{"half": read(t, writ)[:200], "quoted by a spreadsheet": strings.ReplaceAll(read(t, writ), `"`, `""`), "another": "version: 1\n"} {
-		if _, err := order.ReadFile(writtest.File(t, "x.writ", text)); err == nil || !strings.Contains(err.Error(), "take the file itself, not a copy of its text") {
+	for how, text := range map[string]string{
+		"half": read(t, writ)[:200], "quoted by a spreadsheet": strings.ReplaceAll(read(t, writ), `"`, `""`), "another": "version: 1\n",
+	} {
+		_, err := order.ReadFile(writtest.File(t, "x.writ", text))
+		if err == nil || !strings.Contains(err.Error(), "take the file itself, not a copy of its text") {
 			t.Errorf("a writ, %s: %v", how, err)
 		}
 	}
 	odd := writtest.File(t, "p", "M\xfcller\n")
-	if said := mustRun(t, "keygen", "--passphrase-file", odd, "--out", filepath.Join(dir, "odd")); !strings.Contains(said, "can decrypt the key, because its passphrase can't be typed") {
+	if said := mustRun(t, "keygen", "--passphrase-file", odd, "--out",
+		filepath.Join(dir, "odd")); !strings.Contains(said, "can decrypt the key, because its passphrase can't be typed") {
 		t.Errorf("a passphrase in Windows-1252: %s", said)
 	}
 	ansi := writtest.File(t, "policy.yaml", "version: 1\npeople:\n  Zo\xeb: {}\n")
-	if said, code := runs(t, "policy", "check", ansi); code == 0 || !strings.Contains(said, "policy.yaml:3: ") || !strings.Contains(said, "Windows-1252") {
+	if said, code := runs(t, "policy", "check", ansi); code == 0 || !strings.Contains(said, "policy.yaml:3: ") ||
+		!strings.Contains(said, "Windows-1252") {
 		t.Errorf("a policy in Windows-1252: %s", said)
 	}
 }

@@ -214,7 +214,8 @@ func TestServeTLSWithOwnListener(t *testing.T) {
 		t.Errorf("URL %s, want that of the listener", s.URL)
 	}
 	var out, errs strings.Builder
-	if code := run(t.Context(), []string{"ops", "ls", "--url", s.URL, "--service-ca-file", c.TLS.CertFile}, strings.NewReader(""), &out, &errs); code != 0 {
+	if code := run(t.Context(), []string{"ops", "ls", "--url", s.URL, "--service-ca-file", c.TLS.CertFile},
+		strings.NewReader(""), &out, &errs); code != 0 {
 		t.Errorf("ops ls: exit code %d: %s", code, errs.String())
 	}
 	if code := run(t.Context(), []string{"ops", "ls", "--url", s.URL}, strings.NewReader(""), &out, &errs); code != console.ExitFailed {
@@ -314,7 +315,8 @@ func scriptSettings(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(json.Unmarshal(askSim(ts, http.MethodGet, "/guests", ""), &guests))
 	for _, g := range guests {
 		if strconv.Itoa(g.VMID) == args[0] {
-			ts.Check(os.WriteFile(ts.MkAbs(args[1]), fmt.Appendf(nil, "notes %q\nprotected %t\n%q\n", g.Description, g.Protection, g.Config), 0o600))
+			ts.Check(os.WriteFile(ts.MkAbs(args[1]),
+				fmt.Appendf(nil, "notes %q\nprotected %t\n%q\n", g.Description, g.Protection, g.Config), 0o600))
 			return
 		}
 	}
@@ -421,7 +423,8 @@ func scriptTool(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 3 {
 		ts.Fatalf("usage: tool METHOD PATH FORM")
 	}
-	r, err := http.NewRequestWithContext(context.Background(), args[0], ts.Getenv("GATEWAY")+"/api2/json"+args[1], strings.NewReader(args[2]))
+	r, err := http.NewRequestWithContext(context.Background(), args[0],
+		ts.Getenv("GATEWAY")+"/api2/json"+args[1], strings.NewReader(args[2]))
 	ts.Check(err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Authorization", "PVEAPIToken="+ts.Getenv("SIM_TOKEN_ID")+"="+strings.TrimSpace(ts.ReadFile(ts.Getenv("SIM_SECRET_FILE"))))

@@ -129,7 +129,11 @@ func TestSetupInteractive(t *testing.T) {
 	must(t, err)
 	password, address := string(bytes.TrimSpace(root)), strings.TrimPrefix(host.URL, "https://")
 	questions := []question{
-		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL, host.URL + "/api2/json"}},
+		{
+			"Address of one node", []string{
+				"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL, host.URL + "/api2/json",
+			},
+		},
 		{"Is it the same?", []string{interrupt, "y", "y"}},
 		{"Password of root@pam", []string{"wrong", interrupt, "", password, password, password, password, password, password}},
 		{"Your name", []string{"Alice Smith", interrupt, "alice", "alice", "alice", "alice", "alice"}},
@@ -177,9 +181,11 @@ func TestSetupConfiguresEveryNode(t *testing.T) {
 			if after {
 				initFor(t, at, ready.URLs["pve2"])
 			}
-			said := mustRun(t, "setup", "--config", at("site/writ.yaml"), "--url", ready.URLs["pve2"], "--fingerprint", ready.Fingerprints["pve2"],
+			said := mustRun(t, "setup", "--config", at("site/writ.yaml"), "--url",
+				ready.URLs["pve2"], "--fingerprint", ready.Fingerprints["pve2"],
 				"--key", at("key.pub"), "--person", "alice", "--admin-password-file", ready.RootFile, "--yes")
-			if !strings.Contains(said, "Node pve3 could not be reached") || !strings.Contains(said, "Put the addresses of pve1, pve2 into") {
+			if !strings.Contains(said, "Node pve3 could not be reached") ||
+				!strings.Contains(said, "Put the addresses of pve1, pve2 into") {
 				t.Errorf("got %s, want each node named", said)
 			}
 			c, err := config.Load(at("site/writ.yaml"), nil)
@@ -192,7 +198,9 @@ func TestSetupConfiguresEveryNode(t *testing.T) {
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM([]byte(read(t, ready.CAFile)))
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}}
+	client := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true},
+	}
 	resp, err := client.Get(ready.URL + "/sim/guests") //nolint:noctx // the server ends with the test
 	must(t, err)
 	defer resp.Body.Close()
@@ -248,14 +256,16 @@ func TestSetupWithoutSudoKeepsSecrets(t *testing.T) {
 	must(t, os.WriteFile(at("site/tokens.yaml"), []byte("tokens: []\n"), 0))
 	serve := withoutRootsPowers(t, "serve", "--config", at("site/writ.yaml"))
 	serve.Env = append(os.Environ(), "WRIT_LISTEN=127.0.0.1:0")
-	if out, err := serve.CombinedOutput(); err == nil || !strings.Contains(string(out), "tokens.yaml: permission denied\n") || !strings.Contains(string(out), "sudo chown writ FILE") {
+	if out, err := serve.CombinedOutput(); err == nil || !strings.Contains(string(out), "tokens.yaml: permission denied\n") ||
+		!strings.Contains(string(out), "sudo chown writ FILE") {
 		t.Errorf("%v\n%s", err, out)
 	}
 
 	// Without write access, setup fails before it asks questions.
 	must(t, os.Mkdir(at("locked"), 0o500))
 	out, err = withoutRootsPowers(t, append(setup(at("locked/site/writ.yaml")), "--url", ready.URL)...).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "locked: permission denied") || !strings.Contains(string(out), "run the command with sudo") {
+	if err == nil || !strings.Contains(string(out), "locked: permission denied") ||
+		!strings.Contains(string(out), "run the command with sudo") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -41,7 +41,8 @@ func setupFolder(t *testing.T) (at func(name string) string) {
 // setupArgs returns a setup command that asks nothing.
 func setupArgs(at func(name string) string, ready simcluster.Ready, more ...string) []string {
 	return append([]string{
-		"setup", "--config", at("site/writ.yaml"), "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", at("key.pub"), "--person", "alice",
+		"setup", "--config", at("site/writ.yaml"), "--url", ready.URL, "--fingerprint",
+		ready.Fingerprints["pve1"], "--key", at("key.pub"), "--person", "alice",
 		"--admin-password-file", ready.RootFile, "--yes",
 	}, more...)
 }
@@ -160,7 +161,8 @@ func rootOf(t *testing.T, ready simcluster.Ready) *access.Administrator {
 	t.Helper()
 	conf, err := api.TLSConfig(nil, []string{ready.Fingerprints["pve1"]})
 	must(t, err)
-	root, err := access.AdministratorWithPassword(t.Context(), ready.URL, conf, "root@pam", api.Secret(strings.TrimSpace(read(t, ready.RootFile))))
+	root, err := access.AdministratorWithPassword(t.Context(), ready.URL, conf,
+		"root@pam", api.Secret(strings.TrimSpace(read(t, ready.RootFile))))
 	must(t, err)
 	return root
 }
@@ -231,16 +233,23 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 	at := setupFolder(t)
 	must(t, os.WriteFile(at("wrong"), []byte("wrong\n"), 0o600))
 	right := map[string]string{
-		"config": at("site/writ.yaml"), "url": ready.URL, "fingerprint": ready.Fingerprints["pve1"], "person": "alice", "key": at("key.pub"),
+		"config": at("site/writ.yaml"), "url": ready.URL,
+		"fingerprint": ready.Fingerprints["pve1"], "person": "alice", "key": at("key.pub"),
 		"admin": "root@pam", "admin-password-file": ready.RootFile, "vmids": "100-199",
 	}
 	wrong := map[string][]string{
-		"config": {at("site/other.yaml")}, "url": {"", "my server", "ftp://127.0.0.1", ready.URL + "/x", "http://192.0.2.1:8006"}, "fingerprint": {"AA:BB"}, "within": {"100", "qemu/999"},
+		"config": {at("site/other.yaml")}, "url": {
+			"", "my server", "ftp://127.0.0.1", ready.URL + "/x", "http://192.0.2.1:8006",
+		}, "fingerprint": {"AA:BB"}, "within": {"100", "qemu/999"},
 		"person": {"Alice Smith"}, "key": {"", at("none.pub"), at("key"), "ssh-rsa AAAA alice"}, "vmids": {"all", "1-9"},
-		"admin": {"root"}, "admin-password-file": {at("none"), at("wrong")}, "admin-token": {"root"}, "admin-token-secret-file": {at("none")},
-		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"}, "wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
+		"admin": {"root"}, "admin-password-file": {at("none"), at("wrong")},
+		"admin-token": {"root"}, "admin-token-secret-file": {at("none")},
+		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"},
+		"wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
 	}
-	for _, alone := range []string{"certificate-key", "name", "gateway-url", "notices-secret-file", "mail-server", "mail-user", "mail-from"} {
+	for _, alone := range []string{
+		"certificate-key", "name", "gateway-url", "notices-secret-file", "mail-server", "mail-user", "mail-from",
+	} {
 		wrong[alone] = []string{"x"}
 	}
 	setup, _, err := newRootCmd(&console.Console{}).Find([]string{"setup"})
@@ -267,7 +276,8 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 			}
 			t.Setenv("HOME", at("")) // where no key is
 			var out, errs bytes.Buffer
-			if code := run(t.Context(), args, strings.NewReader(""), &out, &errs); code == 0 || !strings.Contains(errs.String(), "--"+flag) {
+			code := run(t.Context(), args, strings.NewReader(""), &out, &errs)
+			if code == 0 || !strings.Contains(errs.String(), "--"+flag) {
 				t.Errorf("--%s %q: exit code %d, and the flag is not named:\n%s", flag, value, code, errs.String())
 			}
 			if _, err := os.Stat(at("site")); err == nil {
@@ -284,7 +294,8 @@ func TestSetupAfterInit(t *testing.T) {
 	defer interrupt()
 	at := setupFolder(t)
 	initFor(t, at, ready.URL)
-	mustRun(t, "setup", "--config", at("site/writ.yaml"), "--fingerprint", ready.Fingerprints["pve1"], "--key", at("key.pub"), "--person", "alice", "--admin-password-file", ready.RootFile, "--yes", "--no-guest")
+	mustRun(t, "setup", "--config", at("site/writ.yaml"), "--fingerprint", ready.Fingerprints["pve1"], "--key",
+		at("key.pub"), "--person", "alice", "--admin-password-file", ready.RootFile, "--yes", "--no-guest")
 }
 
 // Another server could collect the administrator's password.
@@ -295,7 +306,10 @@ func TestSetupSendsNothingToUnconfirmedHost(t *testing.T) {
 	defer other.Close()
 	at := setupFolder(t)
 	fingerprint := strings.Repeat("AA:", 31) + "AA"
-	setup := []string{"setup", "--url", other.URL, "--key", at("key.pub"), "--person", "alice", "--admin-password-file", writtest.File(t, "password", "secret\n"), "--yes"}
+	setup := []string{
+		"setup", "--url", other.URL, "--key", at("key.pub"), "--person", "alice",
+		"--admin-password-file", writtest.File(t, "password", "secret\n"), "--yes",
+	}
 	for how, more := range map[string][]string{
 		"no fingerprint":      {"--config", at("new/writ.yaml")},
 		"another fingerprint": {"--config", at("new/writ.yaml"), "--fingerprint", fingerprint},
@@ -321,8 +335,10 @@ func TestSetupWithToken(t *testing.T) {
 	}
 	must(t, root.Do(t.Context(), http.MethodPost, api.TokensPath("root@pam")+"/setup", url.Values{"privsep": {"0"}}, &made))
 	at := setupFolder(t)
-	said := mustRun(t, "setup", "--config", at("site/writ.yaml"), "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", at("key.pub"),
-		"--person", "alice", "--admin-token", "root@pam!setup", "--admin-token-secret-file", writtest.File(t, "secret", made.Value+"\n"), "--yes")
+	said := mustRun(t, "setup", "--config", at("site/writ.yaml"), "--url", ready.URL,
+		"--fingerprint", ready.Fingerprints["pve1"], "--key", at("key.pub"),
+		"--person", "alice", "--admin-token", "root@pam!setup", "--admin-token-secret-file",
+		writtest.File(t, "secret", made.Value+"\n"), "--yes")
 	if !strings.Contains(said, "All is set up.") {
 		t.Error(said)
 	}
@@ -401,7 +417,8 @@ func TestInitRejectsInvalidPerson(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lab := filepath.Join(t.TempDir(), "lab")
 			var out bytes.Buffer
-			if code := run(c.ctx, append([]string{"init", lab}, c.args...), nil, &out, &out); code == 0 || !strings.Contains(out.String(), c.says) {
+			code := run(c.ctx, append([]string{"init", lab}, c.args...), nil, &out, &out)
+			if code == 0 || !strings.Contains(out.String(), c.says) {
 				t.Errorf("exit code %d: %s, want it to say %q", code, out.String(), c.says)
 			}
 			if _, err := os.Stat(lab); err == nil {

@@ -171,7 +171,8 @@ func checkAgreement(t *testing.T, name string, now time.Time, policy *gate.Polic
 	must(t, err)
 	file, err := order.ParseFile(raw)
 	must(t, err)
-	authentic, refusal := gate.Authenticate(now, policy, gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, gate.Submission{Intent: d.Intent(), Envelope: raw})
+	authentic, refusal := gate.Authenticate(now, policy, gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"},
+		gate.Submission{Intent: d.Intent(), Envelope: raw})
 	var people []string
 	views := order.CheckSignatures(now, policy, file)
 	for _, v := range views {
@@ -196,7 +197,8 @@ func TestStandingOrderLimitsAcceptAnyDuration(t *testing.T) {
 		"1d": "within 1d", "24h": "within 24h", "2w": "within 14d", "1w2d": "within 9d", "1d12h": "within 36h", "1h30m": "within 90m",
 		"90s": "is not a time", "5": "is not a time", "1y": "is not a time", "-1d": "is not a time",
 	} {
-		terms := writtest.File(t, "terms.yaml", "client: terraform\nclasses: [guest-destroy]\non: {vmids: [100-199]}\nonly: {own: true}\nlimits: [{ops: 3, per: "+per+"}]\n")
+		terms := writtest.File(t, "terms.yaml",
+			"client: terraform\nclasses: [guest-destroy]\non: {vmids: [100-199]}\nonly: {own: true}\nlimits: [{ops: 3, per: "+per+"}]\n")
 		said, _ := runs(t, "sign", "--standing", terms, "--audience", "lab/3f9c2ab41d6e4a70", "--requested-by", "alice", "--reason", "x",
 			"--key", key, "--yes", "--out", filepath.Join(t.TempDir(), "x"))
 		if !strings.Contains(said, want) {
@@ -252,7 +254,9 @@ roles:
 	writ(0, "Passkey "+enrolled["bob"]+" of bob signs on "+page, "policy", "check", path("policy.yaml"))
 
 	attach := func(person string, more ...string) []string {
-		return append([]string{"cosign", path("x.writ"), "--attach", path(person + ".sig"), "--key-pub", path(person + ".pub"), "--format", "webauthn"}, more...)
+		return append([]string{
+			"cosign", path("x.writ"), "--attach", path(person + ".sig"), "--key-pub", path(person + ".pub"), "--format", "webauthn",
+		}, more...)
 	}
 	writ(2, "a passkey signs on a web page, not here", "cosign", path("x.writ"), "--key", path("bob.pub"), "--format", "webauthn", "--yes")
 	writ(2, "can't be used there", attach("bob", "--origin", "https://example.net")...)
@@ -329,7 +333,8 @@ func TestSignExplainsMissingIdentity(t *testing.T) {
 	w.sim.EditGuest(g.VMID, map[string]string{"meta": ""})
 	want := fmt.Sprintf("qm set %d --vmgenid 1", g.VMID)
 	order := []string{
-		"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--qemu", fmt.Sprint(g.VMID), "--requested-by", "alice", "--reason", "old", "--key", w.file("alice.key"), "--yes", "--out", w.file("x.writ"),
+		"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--qemu", fmt.Sprint(g.VMID), "--requested-by",
+		"alice", "--reason", "old", "--key", w.file("alice.key"), "--yes", "--out", w.file("x.writ"),
 	}
 	for name, more := range map[string][]string{
 		"by the host": {"--config", w.file(config.FileName)},
@@ -341,7 +346,8 @@ func TestSignExplainsMissingIdentity(t *testing.T) {
 			}
 		})
 	}
-	if out := w.run(console.ExitOK, "plan", "--config", w.file(config.FileName), "--qemu", fmt.Sprint(g.VMID)); !strings.Contains(out, want) {
+	out := w.run(console.ExitOK, "plan", "--config", w.file(config.FileName), "--qemu", fmt.Sprint(g.VMID))
+	if !strings.Contains(out, want) {
 		t.Errorf("plan: got\n%s\nwant it to name %s", out, want)
 	}
 }

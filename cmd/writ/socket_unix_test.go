@@ -36,14 +36,16 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := sitetest.New(t, dir)
 	cert, key := writtest.Certificate(t)
-	for _, v := range append(sitetest.Cluster(t), "WRIT_TLS_CERT_FILE="+cert, "WRIT_TLS_KEY_FILE="+key, "WRIT_TOKENS_FILE=tokens.yaml", "WRIT_CONFIG="+path, "SUDO_USER=ben") {
+	for _, v := range append(sitetest.Cluster(t), "WRIT_TLS_CERT_FILE="+cert, "WRIT_TLS_KEY_FILE="+key,
+		"WRIT_TOKENS_FILE=tokens.yaml", "WRIT_CONFIG="+path, "SUDO_USER=ben") {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
 	}
 	const page = "https://writ.example.org"
 	old, err := passkeytest.New("writ.example.org", page)
 	must(err)
-	must(os.WriteFile(filepath.Join(dir, "policy.yaml"), []byte("version: 1\npeople:\n  ben:\n    keys:\n      - key: "+old.Line()+"\n        format: webauthn\nroles: {}\n"), 0o600))
+	must(os.WriteFile(filepath.Join(dir, "policy.yaml"),
+		[]byte("version: 1\npeople:\n  ben:\n    keys:\n      - key: "+old.Line()+"\n        format: webauthn\nroles: {}\n"), 0o600))
 	c, err := config.Load(path, os.Environ())
 	must(err)
 
@@ -69,7 +71,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 	must(err)
 	signature, err := phone.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
 	must(err)
-	reply, err := local.Do(t.Context(), http.MethodPost, "/v1/passkeys", map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature})
+	reply, err := local.Do(t.Context(), http.MethodPost, "/v1/passkeys",
+		map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature})
 	must(err)
 	var made requests.NewPasskey
 	must(json.Unmarshal(reply.Body, &made))
@@ -80,7 +83,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	if code := run(t.Context(), []string{"passkey", "confirm", "ben", made.Number}, nil, &out, &out); code != 0 || !strings.Contains(out.String(), "ben holds no role") {
+	code := run(t.Context(), []string{"passkey", "confirm", "ben", made.Number}, nil, &out, &out)
+	if code != 0 || !strings.Contains(out.String(), "ben holds no role") {
 		t.Errorf("passkey confirm: exit code %d: %s", code, &out)
 	}
 
@@ -94,7 +98,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 
 	// The headers of the socket don't authenticate anywhere else.
 	remote := &apiclient.Client{Base: s.URL, HTTP: trusting(t, cert)}
-	reply, err = remote.DoWith(t.Context(), http.Header{route.PersonHeader: {"ben"}, route.UserHeader: {"ben"}}, http.MethodGet, "/v1/session", nil)
+	reply, err = remote.DoWith(t.Context(),
+		http.Header{route.PersonHeader: {"ben"}, route.UserHeader: {"ben"}}, http.MethodGet, "/v1/session", nil)
 	if err != nil || reply.Status != http.StatusUnauthorized {
 		t.Errorf("over the network: got %d, %v, want 401", reply.Status, err)
 	}

@@ -39,7 +39,8 @@ var examples = []struct {
 func goExample(t *testing.T) []string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "subscribe-go")
-	if out, err := exec.Command("go", "build", "-o", program, "github.com/writ-pve/writ/docs/examples/subscribe-go").CombinedOutput(); err != nil {
+	out, err := exec.Command("go", "build", "-o", program, "github.com/writ-pve/writ/docs/examples/subscribe-go").CombinedOutput()
+	if err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
 	return []string{program, "-checkpoint"}
@@ -56,7 +57,8 @@ func kurrentExample(t *testing.T) []string {
 func buildWithKurrentDB(t *testing.T, source string) (program string) {
 	t.Helper()
 	dir := t.TempDir()
-	renamed := strings.NewReplacer(`"github.com/EventStore/EventStore-Client-Go/v4/esdb"`, `esdb "github.com/kurrent-io/KurrentDB-Client-Go/kurrentdb"`,
+	renamed := strings.NewReplacer(`"github.com/EventStore/EventStore-Client-Go/v4/esdb"`,
+		`esdb "github.com/kurrent-io/KurrentDB-Client-Go/kurrentdb"`,
 		"ExpectedRevision:", "StreamState:")
 	for _, pattern := range []string{"testdata/kurrentdb/go.*", filepath.Join(source, "*.go")} {
 		paths, err := filepath.Glob(pattern)

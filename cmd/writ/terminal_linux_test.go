@@ -31,7 +31,8 @@ func TestApproveFollowsOperationOnTerminal(t *testing.T) {
 	order.NotBefore = time.Now().UTC().Truncate(time.Second)
 	order.ExpiresAt = order.NotBefore.Add(time.Hour)
 	r := requests.OpRequest{
-		Nonce: string(order.Nonce), State: "open", Class: string(order.Class), Document: encode(t, order), Needed: 1, MaySign: []string{"bob"}, Approvals: []requests.Approval{},
+		Nonce: string(order.Nonce), State: "open", Class: string(order.Class), Document: encode(t, order),
+		Needed: 1, MaySign: []string{"bob"}, Approvals: []requests.Approval{},
 	}
 	asked := 0
 	service := serviceThat(t, func(_ int, w http.ResponseWriter, req *http.Request) {
@@ -48,7 +49,8 @@ func TestApproveFollowsOperationOnTerminal(t *testing.T) {
 		}
 		say(w, http.StatusOK, r)
 	})
-	screen, code := atTerminal(t, dir, []question{{"Add your signature?", []string{"yes"}}}, "approve", string(order.Nonce), "--key", "key", "--url", service.URL)
+	screen, code := atTerminal(t, dir, []question{{"Add your signature?", []string{"yes"}}},
+		"approve", string(order.Nonce), "--key", "key", "--url", service.URL)
 	if code != 0 || !strings.Contains(screen, "Waiting for its end") || !strings.Contains(screen, "succeeded: the guest is gone") {
 		t.Errorf("exit code %d\n%s", code, screen)
 	}

@@ -47,7 +47,8 @@ func TestConcurrentTokenChanges(t *testing.T) {
 			for i := range each {
 				name := who + string(rune('0'+i))
 				var errs bytes.Buffer
-				if code := run(t.Context(), []string{"token", "create", name, "--scope", "read", "--config", path}, nil, io.Discard, &errs); code != 0 {
+				if code := run(t.Context(), []string{"token", "create", name, "--scope", "read", "--config", path},
+					nil, io.Discard, &errs); code != 0 {
 					t.Errorf("create %s: exit code %d: %s", name, code, errs.String())
 				}
 				if i%2 == 1 {
@@ -93,7 +94,8 @@ func TestInvalidTokensFile(t *testing.T) {
 	} {
 		must(t, os.WriteFile(c.TokensFile, []byte(f.text), 0o600))
 		tokens, err := c.AllTokens()
-		if (err == nil) != (f.says == "") || err != nil && (!strings.Contains(err.Error(), f.says) || !strings.Contains(err.Error(), "tokens.yaml")) {
+		if (err == nil) != (f.says == "") ||
+			(err != nil && (!strings.Contains(err.Error(), f.says) || !strings.Contains(err.Error(), "tokens.yaml"))) {
 			t.Errorf("%s: %+v, %v; want an error that names the file and says %q", name, tokens, err, f.says)
 		}
 		var errs bytes.Buffer
@@ -110,8 +112,14 @@ func issue(t *testing.T, subject pkix.Name) (caFile, certFile, keyFile string) {
 	must(t, err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
-	ca := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	leaf := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: subject, NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	ca := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"}, NotAfter: time.Now().Add(time.Hour),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+	leaf := &x509.Certificate{
+		SerialNumber: big.NewInt(2), Subject: subject, NotAfter: time.Now().Add(time.Hour),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
 	write := func(name, kind string, der []byte, err error) string {
 		must(t, err)
 		return writtest.File(t, name, string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
@@ -157,7 +165,13 @@ func TestClientCertificates(t *testing.T) {
 	if err != nil || !roots.AppendCertsFromPEM(text) {
 		t.Fatalf("read the service's certificate: %v", err)
 	}
-	web := &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}}}
+	web := &http.Client{
+		Transport: &http.Transport{
+			ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{
+				RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
+			},
+		},
+	}
 	defer web.CloseIdleConnections()
 	fetch := func(path string) *http.Response {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+path, nil)
@@ -173,8 +187,10 @@ func TestClientCertificates(t *testing.T) {
 	figures, _ := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
 	for _, want := range []string{
-		`writ_view_caught_up{view="recoveryqueue"} 1`, `writ_queue_limit 1024`, `writ_launching_halted 0`, `writ_ops_in_flight{state="launching"} 0`,
-		`writ_http_requests_total{operation="GET /v1/ops",status="401"} 1`, `writ_build_info{version="test"} 1`, `writ_ledger_disk_free_bytes `, `go_goroutines `,
+		`writ_view_caught_up{view="recoveryqueue"} 1`, `writ_queue_limit 1024`,
+		`writ_launching_halted 0`, `writ_ops_in_flight{state="launching"} 0`,
+		`writ_http_requests_total{operation="GET /v1/ops",status="401"} 1`,
+		`writ_build_info{version="test"} 1`, `writ_ledger_disk_free_bytes `, `go_goroutines `,
 	} {
 		if !bytes.Contains(figures, []byte(want)) {
 			t.Errorf("the figures lack %s:\n%s", want, figures)
@@ -200,7 +216,8 @@ func TestClientCertificates(t *testing.T) {
 	if err := required.Clients.RequestCertificates(conf); err != nil || conf.ClientAuth != tls.RequireAndVerifyClientCert {
 		t.Errorf("required: %v, %v; want it demanded", conf.ClientAuth, err)
 	}
-	if err := (config.Clients{CAFile: c.Policy.Path}).RequestCertificates(conf); err == nil || !strings.Contains(err.Error(), "clients.ca_file") {
+	if err := (config.Clients{CAFile: c.Policy.Path}).RequestCertificates(conf); err == nil ||
+		!strings.Contains(err.Error(), "clients.ca_file") {
 		t.Errorf("authorities that are none: %v, want an error of clients.ca_file", err)
 	}
 }
@@ -243,7 +260,8 @@ func TestTokenCreateWeb(t *testing.T) {
 	writ := func(code int, want string, args ...string) string {
 		t.Helper()
 		var out strings.Builder
-		if got := run(t.Context(), append(args, "--config", path), strings.NewReader(""), &out, &out); got != code || !strings.Contains(out.String(), want) {
+		got := run(t.Context(), append(args, "--config", path), strings.NewReader(""), &out, &out)
+		if got != code || !strings.Contains(out.String(), want) {
 			t.Fatalf("writ %v: exit code %d, want %d and %q in:\n%s", args, got, code, want, out.String())
 		}
 		return out.String()

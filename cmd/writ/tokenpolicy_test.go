@@ -48,7 +48,9 @@ func TestSetupCompliesWithTokenPolicy(t *testing.T) {
 
 func TestSetupRenewsExpiredToken(t *testing.T) {
 	t.Parallel()
-	for policy, keepsSecret := range map[string]bool{"max-lifetime=7776000": true, "max-lifetime=7776000,disallow-expiry-extension=1": false} {
+	for policy, keepsSecret := range map[string]bool{
+		"max-lifetime=7776000": true, "max-lifetime=7776000,disallow-expiry-extension=1": false,
+	} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			ready, interrupt := startPvesim(t, "--guests", "1", "--release", "9.3", "--auth-delay", "1ms")
@@ -61,7 +63,8 @@ func TestSetupRenewsExpiredToken(t *testing.T) {
 			secret := read(t, c.Host.Proxmox.TokenSecretFile)
 			user, name, _ := strings.Cut(c.Host.Proxmox.TokenID, "!")
 			must(t, root.Do(t.Context(), http.MethodPut, api.TokensPath(user)+"/"+name, url.Values{"expire": {"1000"}}, nil))
-			if said, code := runs(t, "doctor", "--config", at("site/writ.yaml")); code == 0 || !strings.Contains(said, "writ setup renews it") {
+			if said, code := runs(t, "doctor", "--config", at("site/writ.yaml")); code == 0 ||
+				!strings.Contains(said, "writ setup renews it") {
 				t.Errorf("doctor with an expired token: exit code %d\n%s", code, said)
 			}
 

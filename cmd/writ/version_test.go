@@ -11,17 +11,30 @@ func TestVersionNamesCommit(t *testing.T) {
 	of := func(version string, settings ...debug.BuildSetting) *debug.BuildInfo {
 		return &debug.BuildInfo{Main: debug.Module{Version: version}, Settings: settings}
 	}
-	clone := []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.time", Value: "2026-12-24T00:00:00Z"}, {Key: "vcs.modified", Value: "true"}}
+	clone := []debug.BuildSetting{
+		{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.time", Value: "2026-12-24T00:00:00Z"}, {Key: "vcs.modified", Value: "true"},
+	}
 	for name, c := range map[string]struct {
 		number string
 		info   *debug.BuildInfo
 		want   versionInfo
 	}{
-		"go install of a release":                {tagged, of("v1.2.3"), versionInfo{Version: "1.2.3", Commit: hash, Date: "2026-12-23T01:53:25Z"}},
-		"go install of a branch":                 {"1.2.3\n", of("v0.0.0-20261223015325-0e5b9a56f3c1"), versionInfo{Version: "1.2.3", Commit: "0e5b9a56f3c1", Date: "2026-12-23T01:53:25Z"}},
-		"go install of a commit after a release": {tagged, of("v1.2.4-0.20261223015325-0e5b9a56f3c1"), versionInfo{Version: "1.2.3", Commit: "0e5b9a56f3c1", Date: "2026-12-23T01:53:25Z"}},
-		"a clone with changes":                   {tagged, of("v1.2.3+dirty", clone...), versionInfo{Version: "1.2.3", Commit: "abc", Date: "2026-12-24T00:00:00Z", Modified: true}},
-		"files without a repository":             {"1.2.3\n", of("(devel)"), versionInfo{Version: "1.2.3"}},
+		"go install of a release": {
+			tagged, of("v1.2.3"), versionInfo{Version: "1.2.3", Commit: hash, Date: "2026-12-23T01:53:25Z"},
+		},
+		"go install of a branch": {
+			"1.2.3\n", of("v0.0.0-20261223015325-0e5b9a56f3c1"),
+			versionInfo{Version: "1.2.3", Commit: "0e5b9a56f3c1", Date: "2026-12-23T01:53:25Z"},
+		},
+		"go install of a commit after a release": {
+			tagged, of("v1.2.4-0.20261223015325-0e5b9a56f3c1"),
+			versionInfo{Version: "1.2.3", Commit: "0e5b9a56f3c1", Date: "2026-12-23T01:53:25Z"},
+		},
+		"a clone with changes": {
+			tagged, of("v1.2.3+dirty", clone...),
+			versionInfo{Version: "1.2.3", Commit: "abc", Date: "2026-12-24T00:00:00Z", Modified: true},
+		},
+		"files without a repository": {"1.2.3\n", of("(devel)"), versionInfo{Version: "1.2.3"}},
 	} {
 		if got := identify(c.number, c.info); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

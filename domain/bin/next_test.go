@@ -38,7 +38,8 @@ var (
 // asItWas is guest 105 in the recycle bin.
 func asItWas() op.Observed {
 	return op.Observed{
-		Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Name: "web", SMBIOSUUID: "a", VMGenID: "a", Status: "stopped", Protection: true,
+		Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Name: "web",
+		SMBIOSUUID: "a", VMGenID: "a", Status: "stopped", Protection: true,
 		InBin: string(setAside[:8]), Config: op.ConfigSeen{Fingerprint: "f"},
 	}
 }
@@ -52,7 +53,8 @@ func guestsInEachState(t *testing.T) map[bin.State]bin.Guest {
 		Draft: bin.Draft{Identity: bin.IdentityOf(asItWas()), Terms: terms, Config: "f"},
 	}
 	began := &bin.Began{
-		Check: bin.Check{OffAt: start}, Fingerprint: bin.Fingerprint{Config: "f", Protection: true, Line: true}, Since: start, Day: day, MarkedAt: start,
+		Check: bin.Check{OffAt: start}, Fingerprint: bin.Fingerprint{Config: "f", Protection: true, Line: true},
+		Since: start, Day: day, MarkedAt: start,
 	}
 	all := map[bin.State]bin.Guest{bin.StateNone: bin.New(bin.GuestStream(105))}
 	for _, way := range [][]bin.Event{
@@ -162,7 +164,8 @@ func TestNextInEverySituation(t *testing.T) {
 	for state, g := range guestsInEachState(t) {
 		each(dimensions(), nil, func(variants []variant) {
 			s := situation{policy: terms, look: bin.Look{
-				Approvals: 1, ApprovedAt: start, MarkedAt: start, Guest: &bin.Seen{Observed: asItWas(), At: start.Add(time.Hour)}, Survey: &bin.Seen{Observed: asItWas()},
+				Approvals: 1, ApprovedAt: start, MarkedAt: start,
+				Guest: &bin.Seen{Observed: asItWas(), At: start.Add(time.Hour)}, Survey: &bin.Seen{Observed: asItWas()},
 			}}
 			harmless := true
 			for _, v := range variants {
@@ -214,12 +217,14 @@ func TestStreamRejectsEventsThatShortenTheWait(t *testing.T) {
 		state bin.State
 		event bin.Event
 	}{
-		"an early day":       {bin.StateWaiting, &bin.DayCame{Header: early}},
-		"an early release":   {bin.StateDue, &bin.Released{Header: early}},
-		"an earlier day":     {bin.StateWaiting, &bin.DayMoved{Header: early, Day: early.At}},
-		"another request":    {bin.StateDue, &bin.Released{Header: bin.Header{Request: setAside, At: day}}},
-		"a kept guest":       {bin.StateLeaving, &bin.Released{Header: bin.Header{Request: nonce, At: day}}},
-		"marks of two stays": {bin.StateWaiting, &bin.Replaced{Header: early, Order: bin.Order{Target: guests[bin.StateWaiting].Order.Target}}},
+		"an early day":     {bin.StateWaiting, &bin.DayCame{Header: early}},
+		"an early release": {bin.StateDue, &bin.Released{Header: early}},
+		"an earlier day":   {bin.StateWaiting, &bin.DayMoved{Header: early, Day: early.At}},
+		"another request":  {bin.StateDue, &bin.Released{Header: bin.Header{Request: setAside, At: day}}},
+		"a kept guest":     {bin.StateLeaving, &bin.Released{Header: bin.Header{Request: nonce, At: day}}},
+		"marks of two stays": {
+			bin.StateWaiting, &bin.Replaced{Header: early, Order: bin.Order{Target: guests[bin.StateWaiting].Order.Target}},
+		},
 	} {
 		if _, err := guests[c.state].Apply(c.event); err == nil {
 			t.Errorf("%s is accepted", name)

@@ -21,7 +21,8 @@ func TestMarkingAGuestAgainDoesNotProlongItsWait(t *testing.T) {
 		}
 		first := time.Now().UTC()
 		for range 2 {
-			r, err := bin.Begin(t.Context(), store, clocktest.Clock{}, &op.SetAside{SetAside: setAside, Guest: op.Guest{Type: op.QEMU, VMID: 110}, At: time.Now().UTC()})
+			r, err := bin.Begin(t.Context(), store, clocktest.Clock{},
+				&op.SetAside{SetAside: setAside, Guest: op.Guest{Type: op.QEMU, VMID: 110}, At: time.Now().UTC()})
 			if err != nil || !r.SetAside.At.Equal(first) {
 				t.Errorf("got %v, %v; want the record of %s", r, err, first)
 			}

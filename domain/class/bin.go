@@ -31,7 +31,9 @@ var guestKeep = Description{
 		May:  map[string]string{"delete": "protection", "onboot": "1", "description": "{set_aside}"},
 	}),
 	Params: []Param{
-		{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"},
+		{Name: "set_aside", Required: true},
+		{Name: "digest", Required: true},
+		{Name: "leave_protected"},
 		{Name: "autostart"},
 	},
 	Needs:         []Condition{AsOrdered, Unlocked, NothingPending},

@@ -37,7 +37,8 @@ func TestEveryClassIsDescribed(t *testing.T) {
 			onGuest := false
 			for on, r := range d.Requests {
 				onGuest = onGuest || on.IsGuest()
-				wrong(r.Method == "" || !strings.HasPrefix(r.Path, "/nodes/{node}/") || r.Task == "" && d.OrderedBy == "", "a request has a method, a path on a node and a task")
+				wrong(r.Method == "" || !strings.HasPrefix(r.Path, "/nodes/{node}/") ||
+					(r.Task == "" && d.OrderedBy == ""), "a request has a method, a path on a node and a task")
 				texts := []string{r.Path}
 				for _, args := range []map[string]string{r.Must, r.May} {
 					for _, value := range args {
@@ -54,7 +55,8 @@ func TestEveryClassIsDescribed(t *testing.T) {
 			wrong(d.Order == "" || d.Outcome == "", "Order, Outcome: lists say in a word what is ordered, and what has become of it")
 			wrong(len(d.Requests) == 0, "Requests: it acts on nothing")
 			wrong(len(d.Needs) == 0, "Needs: something must be true of its target before the launch")
-			wrong(onGuest && d.Takes != class.TakesNothing && !d.Requires(class.DisksInPlace), "Needs: DisksInPlace, or the guest's volumes aren't checked before they are taken away")
+			wrong(onGuest && d.Takes != class.TakesNothing && !d.Requires(class.DisksInPlace),
+				"Needs: DisksInPlace, or the guest's volumes aren't checked before they are taken away")
 			wrong(len(d.Rights) == 0 && !d.ActsOn(class.Disk), "Rights: a request takes some privilege")
 			if d.Benign {
 				wrong(d.Takes != class.TakesNothing || d.Stops != "", "a benign class takes nothing away and stops nothing")
@@ -76,7 +78,8 @@ func TestEveryCallIsDescribed(t *testing.T) {
 		if !slices.Contains(class.Topics(), c.Topic) || c.Title == "" || c.Headline == "" || len(c.Losses) == 0 {
 			t.Errorf("%s %s: a call has a topic, a title, a headline and losses", c.Method, c.Path)
 		}
-		path := strings.NewReplacer("/qemu/{vmid}/config", "/{type}/{vmid}/config", "/lxc/{vmid}/config", "/{type}/{vmid}/config").Replace(c.Path)
+		path := strings.NewReplacer("/qemu/{vmid}/config", "/{type}/{vmid}/config",
+			"/lxc/{vmid}/config", "/{type}/{vmid}/config").Replace(c.Path)
 		if !regexp.MustCompile("(?m)^\\| `" + string(c.Topic) + "` .*" + c.Method + ".*" + regexp.QuoteMeta(path) + "`").Match(page) {
 			t.Errorf("docs/classes.md: the row of topic %s lacks %s %s", c.Topic, c.Method, path)
 		}
@@ -145,7 +148,8 @@ func classTable() string {
 			signature = "benign"
 		}
 		for _, cells := range order {
-			fmt.Fprintf(&out, "| `%s` | %s | %s | "+cells+" |\n", d.Name, signature, strings.Join(rows[cells].targets, ", "), cmp.Or(strings.Join(slices.Compact(rows[cells].tasks), ", "), "none"))
+			fmt.Fprintf(&out, "| `%s` | %s | %s | "+cells+" |\n", d.Name, signature,
+				strings.Join(rows[cells].targets, ", "), cmp.Or(strings.Join(slices.Compact(rows[cells].tasks), ", "), "none"))
 		}
 	}
 	out.WriteString("\n| class | rights |\n| --- | --- |\n")
@@ -169,12 +173,16 @@ func classTable() string {
 
 func rightsOf(d *class.Description) string {
 	on := map[class.Object]string{
-		class.OnGuest: "the guest", class.OnBackedUp: "the backed-up guest", class.OnStorage: "the storage", class.OnGivenStorage: "`storage`",
-		class.OnArchiveStorage: "the archive's storage", class.OnRoot: "`/`", class.OnStorages: "`/storage`", class.OnBridges: "bridges", class.OnMappings: "mappings",
+		class.OnGuest: "the guest", class.OnBackedUp: "the backed-up guest",
+		class.OnStorage: "the storage", class.OnGivenStorage: "`storage`",
+		class.OnArchiveStorage: "the archive's storage", class.OnRoot: "`/`",
+		class.OnStorages: "`/storage`", class.OnBridges: "bridges", class.OnMappings: "mappings",
 	}
 	when := map[class.Case]string{
-		class.OwnedBackup: "for a backup with a known owner", class.StrayBackup: "for a backup without one", class.OthersArchive: "for another guest's archive",
-		class.StrayArchive: "for an archive without a known owner", class.InArchive: "if the archive uses them", class.RemovingStorages: "with `cleanup_config`",
+		class.OwnedBackup: "for a backup with a known owner", class.StrayBackup: "for a backup without one",
+		class.OthersArchive: "for another guest's archive",
+		class.StrayArchive:  "for an archive without a known owner",
+		class.InArchive:     "if the archive uses them", class.RemovingStorages: "with `cleanup_config`",
 		class.Starting: "with `start`",
 	}
 	var all []string

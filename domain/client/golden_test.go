@@ -14,18 +14,35 @@ import (
 func TestEventsAsStored(t *testing.T) {
 	h := client.Header{Client: "terraform", Agent: "lab", Instance: "i-1", Epoch: 3, At: start}
 	web := client.Guest{Type: op.QEMU, VMID: 911, Name: "web-3", SMBIOSUUID: "5c6f0d9e-8b7a-4c3d-9e2f-1a0b3c4d5e6f"}
-	box := client.Guest{Type: op.LXC, VMID: 912, Name: "box", MACs: []string{"BC:24:11:0A:0B:0C"}, WritID: "0123456789abcdef0123456789abcdef"}
-	destroy := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}, Params: op.Params{Purge: new(true)}}
+	box := client.Guest{
+		Type: op.LXC, VMID: 912, Name: "box", MACs: []string{"BC:24:11:0A:0B:0C"}, WritID: "0123456789abcdef0123456789abcdef",
+	}
+	destroy := op.Intent{
+		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}},
+		Params: op.Params{Purge: new(true)},
+	}
 	const nonce = "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e"
 	for _, e := range []client.Event{
-		&client.MadeGuest{Header: h, Guest: web, Node: "pve1", UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmclone:100:root@pam!terraform:"},
+		&client.MadeGuest{
+			Header: h, Guest: web, Node: "pve1", UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmclone:100:root@pam!terraform:",
+		},
 		&client.SawGuests{Header: h, Guests: []client.Guest{web, box}},
 		&client.FoundTaken{Header: h, VMID: 911},
 		&client.Disguised{Header: h, VMID: 911},
-		&client.Owns{Header: h, VMID: 911, UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmclone:100:root@pam!terraform:", Protection: true, Disks: []string{"tank:vm-911-disk-0"}},
+		&client.Owns{
+			Header: h, VMID: 911, UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmclone:100:root@pam!terraform:",
+			Protection: true, Disks: []string{"tank:vm-911-disk-0"},
+		},
 		&client.Protected{Header: h, VMID: 911, Digest: "5e7302453c12fa48d9201488843c5eff92f862dc", Until: start.Add(time.Hour)},
-		&client.Moved{Header: h, VMID: 911, Node: "pve1", UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmmove:911:root@pam!terraform:", From: "local dir /var/lib/vz", To: "second dir /mnt/second"},
-		&client.Ordered{Header: h, Nonce: nonce, UPID: "UPID:pve1:5000A1B2:00C3D4E5:6743F2A0:qmdestroy:911:root@pam!terraform:", Intent: destroy, Guest: &web},
+		&client.Moved{
+			Header: h, VMID: 911, Node: "pve1",
+			UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmmove:911:root@pam!terraform:",
+			From: "local dir /var/lib/vz", To: "second dir /mnt/second",
+		},
+		&client.Ordered{
+			Header: h, Nonce: nonce, UPID: "UPID:pve1:5000A1B2:00C3D4E5:6743F2A0:qmdestroy:911:root@pam!terraform:",
+			Intent: destroy, Guest: &web,
+		},
 		&client.Refused{Header: h, Nonce: nonce, Intent: destroy, Guest: &web, Why: "another one is meant", Until: start.Add(time.Hour)},
 	} {
 		data, err := op.Marshal(e)

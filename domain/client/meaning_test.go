@@ -90,12 +90,14 @@ func TestJudge(t *testing.T) {
 		"taken by its own":                     {[]client.Event{made(web), taken()}, web, client.Means, true, ""},
 		"taken in the place of its own":        {[]client.Event{made(web), taken()}, db, client.Unproven, false, "taken"},
 		"made after it was taken":              {[]client.Event{taken(), made(web)}, web, client.Means, true, ""},
-		"disguised as its own":                 {[]client.Event{made(web), &client.Disguised{VMID: 911}}, web, client.Unproven, false, "another identity"},
-		"a container in the place of a VM":     {[]client.Event{made(web)}, ct("web", "AA"), client.Wrong, false, ""},
-		"its container":                        {[]client.Event{made(ct("web", "AA"))}, ct("web", "AA", "BB"), client.Means, true, ""},
-		"another container":                    {[]client.Event{made(ct("web", "AA"))}, ct("db", "BB"), client.Wrong, false, ""},
-		"a container that was made again":      {[]client.Event{made(ct("web", "AA"))}, ct("web", "BB"), client.Unproven, false, ""},
-		"a container without a network":        {[]client.Event{made(ct("web"))}, ct("web"), client.Unproven, false, ""},
+		"disguised as its own": {
+			[]client.Event{made(web), &client.Disguised{VMID: 911}}, web, client.Unproven, false, "another identity",
+		},
+		"a container in the place of a VM": {[]client.Event{made(web)}, ct("web", "AA"), client.Wrong, false, ""},
+		"its container":                    {[]client.Event{made(ct("web", "AA"))}, ct("web", "AA", "BB"), client.Means, true, ""},
+		"another container":                {[]client.Event{made(ct("web", "AA"))}, ct("db", "BB"), client.Wrong, false, ""},
+		"a container that was made again":  {[]client.Event{made(ct("web", "AA"))}, ct("web", "BB"), client.Unproven, false, ""},
+		"a container without a network":    {[]client.Event{made(ct("web"))}, ct("web"), client.Unproven, false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := tell(t, tt.events...)
@@ -140,7 +142,7 @@ func TestBegunInRecordsOfOlderVersions(t *testing.T) {
 		"in the place of one that was shown": {[]client.Event{saw(web), made(db)}, true},
 	} {
 		s := tell(t, tt.events...)
-		if begun, before := s.h.Begun(911); !before.IsZero() != tt.again || tt.again && !begun.Equal(s.now) {
+		if begun, before := s.h.Begun(911); !before.IsZero() != tt.again || (tt.again && !begun.Equal(s.now)) {
 			t.Errorf("%s: begun at %s, after a use since %s", name, begun, before)
 		}
 	}

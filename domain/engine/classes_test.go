@@ -116,7 +116,8 @@ func TestEveryClassRuns(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				got, h := undertakingOf(c).run(t)
 				if got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
-					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
+					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one",
+						got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
 			})
 		})
@@ -126,7 +127,8 @@ func TestEveryClassRuns(t *testing.T) {
 			u := undertakingOf(op.StorageWipe)
 			wipeOf(&u)
 			if got, h := u.run(t); got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
-				t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
+				t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one",
+					got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 			}
 		})
 	})
@@ -140,7 +142,8 @@ func TestHibernatedGuestCanBeDestroyedOrStarted(t *testing.T) {
 				u := undertakingOf(class)
 				u.seen.Lock = "suspended"
 				if got, h := u.run(t); got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
-					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
+					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one",
+						got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
 			})
 		})
@@ -154,8 +157,14 @@ func TestUnmetPreconditionIsNamed(t *testing.T) {
 		change func(*undertaking)
 		want   string
 	}{
-		{"another machine is rolled back", op.SnapshotRollback, func(u *undertaking) { u.seen.SMBIOSUUID = "x" }, "expect.smbios_uuid: signed for"},
-		{"another machine is restored over", op.RestoreOverwrite, func(u *undertaking) { u.seen.VMGenID = "x" }, "expect.vmgenid: signed for"},
+		{
+			"another machine is rolled back", op.SnapshotRollback,
+			func(u *undertaking) { u.seen.SMBIOSUUID = "x" }, "expect.smbios_uuid: signed for",
+		},
+		{
+			"another machine is restored over", op.RestoreOverwrite,
+			func(u *undertaking) { u.seen.VMGenID = "x" }, "expect.vmgenid: signed for",
+		},
 		{"another machine is stopped", op.GuestStop, func(u *undertaking) { u.seen.Volumes = nil }, "expect.volumes: signed for"},
 		{"no machine", op.GuestReboot, func(u *undertaking) { u.seen.Found = false }, "target: there is no qemu guest 105"},
 		{"a benign op on a container instead", op.GuestStart, func(u *undertaking) { u.seen.Type = op.LXC }, "target: signed for"},
@@ -163,47 +172,116 @@ func TestUnmetPreconditionIsNamed(t *testing.T) {
 		{"node away", op.StorageWipe, func(u *undertaking) { u.seen.NodeOnline = false }, "node: "},
 		{"another node", op.StorageWipe, func(u *undertaking) { u.seen.Node = "pve2" }, "signed for node pve1"},
 
-		{"a guest that is replicated", op.GuestDestroy, func(u *undertaking) { u.doc.Params.Purge = nil; u.seen.Replication = []string{"105-0 to pve2"} }, "replication: the guest is replicated (105-0 to pve2)"},
-		{"a template with clones", op.GuestDestroy, func(u *undertaking) { u.seen.Clones = []string{"local-zfs:vm-200-disk-0"} }, "clones: "},
+		{
+			"a guest that is replicated", op.GuestDestroy, func(u *undertaking) {
+				u.doc.Params.Purge = nil
+				u.seen.Replication = []string{"105-0 to pve2"}
+			}, "replication: the guest is replicated (105-0 to pve2)",
+		},
+		{
+			"a template with clones", op.GuestDestroy,
+			func(u *undertaking) { u.seen.Clones = []string{"local-zfs:vm-200-disk-0"} }, "clones: ",
+		},
 		{"a protected guest is restored over", op.RestoreOverwrite, func(u *undertaking) { u.seen.Protection = true }, "protection: "},
-		{"a running guest is restored over", op.RestoreOverwrite, func(u *undertaking) { u.seen.Status = "running" }, "status: the guest is running; stop it first"},
+		{
+			"a running guest is restored over", op.RestoreOverwrite,
+			func(u *undertaking) { u.seen.Status = "running" }, "status: the guest is running; stop it first",
+		},
 		{"no archive", op.RestoreOverwrite, func(u *undertaking) { u.seen.Archive = nil }, "archive: the host has no local:backup/"},
 		{"an archive of another size", op.RestoreOverwrite, func(u *undertaking) { u.seen.Archive.Size++ }, "expect.archive.size"},
 		{"an archive of another time", op.RestoreOverwrite, func(u *undertaking) { u.seen.Archive.CTime++ }, "expect.archive.ctime"},
 
-		{"no snapshot", op.SnapshotRollback, func(u *undertaking) { u.seen.Snapshot = nil }, "params.snapshot: the guest has no snapshot before"},
-		{"another snapshot of the name", op.SnapshotDelete, func(u *undertaking) { u.seen.Snapshot.Time++ }, "expect.snapshot.time: signed for 2025-07-01 00:01:40 UTC, the host has 2025-07-01 00:01:41 UTC; it has changed, or it is another one"},
+		{
+			"no snapshot", op.SnapshotRollback, func(u *undertaking) { u.seen.Snapshot = nil },
+			"params.snapshot: the guest has no snapshot before",
+		},
+		{
+			"another snapshot of the name", op.SnapshotDelete, func(u *undertaking) { u.seen.Snapshot.Time++ },
+			"expect.snapshot.time: signed for 2025-07-01 00:01:40 UTC, the host has 2025-07-01 00:01:41 UTC; it has changed, or it is another one",
+		},
 		{"half a snapshot", op.SnapshotRollback, func(u *undertaking) { u.seen.Snapshot.State = "delete" }, "incomplete (delete)"},
-		{"a snapshot there already", op.SnapshotCreate, func(u *undertaking) { u.seen.Snapshot = &op.SnapshotSeen{Name: "before"} }, "has a snapshot before already"},
+		{
+			"a snapshot there already", op.SnapshotCreate, func(u *undertaking) {
+				u.seen.Snapshot = &op.SnapshotSeen{Name: "before"}
+			}, "has a snapshot before already",
+		},
 		{"a template is rolled back", op.SnapshotRollback, func(u *undertaking) { u.seen.Template = true }, "template: "},
 		{"HA would start it again", op.SnapshotRollback, func(u *undertaking) { u.seen.HAManaged = true }, "ha: "},
 		{"a locked guest", op.SnapshotDelete, func(u *undertaking) { u.seen.Lock = "backup" }, "lock: the guest is locked (backup)"},
-		{"a lock that may be left over", op.SnapshotDelete, func(u *undertaking) { u.seen.Lock = "snapshot-delete" }, "run qm unlock 105 on node pve1"},
-		{"a hibernated guest", op.SnapshotRollback, func(u *undertaking) { u.seen.Lock = "suspended" }, "the guest is hibernated (suspended); start it first"},
-		{"a hibernated guest is restored over", op.RestoreOverwrite, func(u *undertaking) { u.seen.Lock = "suspended" }, "the guest is hibernated (suspended); start it first"},
+		{
+			"a lock that may be left over", op.SnapshotDelete,
+			func(u *undertaking) { u.seen.Lock = "snapshot-delete" }, "run qm unlock 105 on node pve1",
+		},
+		{
+			"a hibernated guest", op.SnapshotRollback, func(u *undertaking) { u.seen.Lock = "suspended" },
+			"the guest is hibernated (suspended); start it first",
+		},
+		{
+			"a hibernated guest is restored over", op.RestoreOverwrite,
+			func(u *undertaking) { u.seen.Lock = "suspended" }, "the guest is hibernated (suspended); start it first",
+		},
 		{"a backup under way", op.BackupCreate, func(u *undertaking) { u.seen.Lock = "backup" }, "lock: "},
 
-		{"a stopped guest is stopped", op.GuestStop, func(u *undertaking) { u.seen.Status = "stopped" }, "status: the guest is stopped, there is nothing to do"},
-		{"a running guest is started", op.GuestStart, func(u *undertaking) { u.seen.Status = "running" }, "status: the guest is running, there is nothing to do"},
+		{
+			"a stopped guest is stopped", op.GuestStop, func(u *undertaking) { u.seen.Status = "stopped" },
+			"status: the guest is stopped, there is nothing to do",
+		},
+		{
+			"a running guest is started", op.GuestStart, func(u *undertaking) { u.seen.Status = "running" },
+			"status: the guest is running, there is nothing to do",
+		},
 		{"a template is started", op.GuestStart, func(u *undertaking) { u.seen.Template = true }, "template: "},
 		{"a guest under HA", op.GuestShutdown, func(u *undertaking) { u.seen.HAManaged = true }, "ha: "},
 
 		{"no volume", op.VolumeDelete, func(u *undertaking) { u.seen.Volume = nil }, "target: there is no volume tank:vm-105-disk-1"},
-		{"another volume was looked at", op.VolumeDelete, func(u *undertaking) { u.seen.Volume.ID = "tank:vm-106-disk-1" }, "target: there is no volume"},
+		{
+			"another volume was looked at", op.VolumeDelete,
+			func(u *undertaking) { u.seen.Volume.ID = "tank:vm-106-disk-1" }, "target: there is no volume",
+		},
 		{"a volume that was made again", op.VolumeDelete, func(u *undertaking) { u.seen.Volume.CTime++ }, "expect.volume.ctime"},
-		{"a volume whose time was not signed", op.VolumeDelete, func(u *undertaking) { u.doc.Expect.Volume.CTime = nil }, "expect.volume.ctime: signed for none"},
-		{"a volume in use", op.VolumeDelete, func(u *undertaking) { u.seen.Volume.Users = []string{"qemu/105 scsi1"} }, "in use by qemu/105 scsi1"},
-		{"a backup as a volume", op.VolumeDelete, func(u *undertaking) { u.seen.Volume.Content = "backup" }, "which class volume-delete is not for"},
-		{"a disk as a backup", op.BackupDelete, func(u *undertaking) { u.seen.Volume.Content = "images" }, "which class backup-delete is not for"},
+		{
+			"a volume whose time was not signed", op.VolumeDelete,
+			func(u *undertaking) { u.doc.Expect.Volume.CTime = nil }, "expect.volume.ctime: signed for none",
+		},
+		{
+			"a volume in use", op.VolumeDelete,
+			func(u *undertaking) { u.seen.Volume.Users = []string{"qemu/105 scsi1"} }, "in use by qemu/105 scsi1",
+		},
+		{
+			"a backup as a volume", op.VolumeDelete, func(u *undertaking) { u.seen.Volume.Content = "backup" },
+			"which class volume-delete is not for",
+		},
+		{
+			"a disk as a backup", op.BackupDelete, func(u *undertaking) { u.seen.Volume.Content = "images" },
+			"which class backup-delete is not for",
+		},
 		{"a protected backup", op.BackupDelete, func(u *undertaking) { u.seen.Volume.Protected = true }, "protection: the backup"},
 
-		{"another pool of the name", op.StorageWipe, func(u *undertaking) { u.seen.Pool.Members = []string{"/dev/sdb", "/dev/sdd"} }, "expect.pool.members"},
+		{
+			"another pool of the name", op.StorageWipe,
+			func(u *undertaking) { u.seen.Pool.Members = []string{"/dev/sdb", "/dev/sdd"} }, "expect.pool.members",
+		},
 		{"a pool of another size", op.StorageWipe, func(u *undertaking) { u.seen.Pool.Size++ }, "expect.pool.size"},
 		{"a pool of another kind", op.StorageWipe, func(u *undertaking) { u.seen.Pool.Kind = op.LVM }, "target: there is no zfs pool tank"},
-		{"a pool with guests", op.StorageWipe, func(u *undertaking) { u.seen.Pool.Users = []string{"qemu/105 scsi0"} }, "in use by qemu/105 scsi0"},
-		{"a pool with storages that were not signed away", op.StorageWipe, func(u *undertaking) { u.doc.Params.CleanupConfig = nil }, "storages are defined on it (tank)"},
-		{"another disk at the path", op.StorageWipe, func(u *undertaking) { wipeOf(u); u.seen.Disk.Serial = "other" }, "expect.disk.serial"},
-		{"a disk of another model", op.StorageWipe, func(u *undertaking) { wipeOf(u); u.doc.Expect.Disk.Model = "870"; u.seen.Disk.Model = "860" }, "expect.disk.model"},
+		{
+			"a pool with guests", op.StorageWipe,
+			func(u *undertaking) { u.seen.Pool.Users = []string{"qemu/105 scsi0"} }, "in use by qemu/105 scsi0",
+		},
+		{
+			"a pool with storages that were not signed away", op.StorageWipe,
+			func(u *undertaking) { u.doc.Params.CleanupConfig = nil }, "storages are defined on it (tank)",
+		},
+		{
+			"another disk at the path", op.StorageWipe,
+			func(u *undertaking) { wipeOf(u); u.seen.Disk.Serial = "other" }, "expect.disk.serial",
+		},
+		{
+			"a disk of another model", op.StorageWipe, func(u *undertaking) {
+				wipeOf(u)
+				u.doc.Expect.Disk.Model = "870"
+				u.seen.Disk.Model = "860"
+			}, "expect.disk.model",
+		},
 		{"another world wide name", op.StorageWipe, func(u *undertaking) { wipeOf(u); u.doc.Expect.Disk.WWN = "0x1" }, "expect.disk.wwn"},
 		{"a disk of another size", op.StorageWipe, func(u *undertaking) { wipeOf(u); u.seen.Disk.Size++ }, "expect.disk.size"},
 		{"a disk in use", op.StorageWipe, func(u *undertaking) { wipeOf(u); u.seen.Disk.Used = "LVM" }, "in use (LVM)"},
@@ -247,7 +325,8 @@ func TestUnsignedOpsHaveStreamsOfTheirOwn(t *testing.T) {
 			w.wantTypes(a.Nonce, op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded)
 			o := w.op(a.Nonce)
 			if s := o.Started; !s.Keyless || len(s.Envelope) != 0 || len(s.Signers) != 0 || s.SubmittedBy != "ci" {
-				t.Errorf("on record: keyless %t, %d bytes of envelope, signers %v, by %q; want a keyless op by ci", s.Keyless, len(s.Envelope), s.Signers, s.SubmittedBy)
+				t.Errorf("on record: keyless %t, %d bytes of envelope, signers %v, by %q; want a keyless op by ci",
+					s.Keyless, len(s.Envelope), s.Signers, s.SubmittedBy)
 			}
 			if o.Applied() {
 				t.Error("an unsigned op has an applied key")
@@ -321,7 +400,8 @@ func TestAnswerNamesWhatHostLacks(t *testing.T) {
 		w.wantOutcome(got, job.Failed)
 		w.wantTypes(u.doc.Nonce, op.TypeStarted, op.TypeFailed)
 		f := got.Failure
-		if f.Kind != op.KindNoExecutor || f.Effect != op.EffectNone || !strings.Contains(f.Message, "the key of the cellar is missing; nothing was sent") {
+		if f.Kind != op.KindNoExecutor || f.Effect != op.EffectNone ||
+			!strings.Contains(f.Message, "the key of the cellar is missing; nothing was sent") {
 			t.Errorf("failure: got %+v, want %s, effect none, and what is missing", f, op.KindNoExecutor)
 		}
 		if h.LaunchCount() != 0 {
@@ -346,10 +426,12 @@ func TestOpWithMatchingPlanRuns(t *testing.T) {
 				u.doc.Expect.Plan, u.seen.Plan = planSigned, planSigned
 				got, h := u.run(t)
 				if got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
-					t.Fatalf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
+					t.Fatalf("got %s (%s: %s) after %d requests, want succeeded after one",
+						got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
 				if l := h.Launches()[0].Announced; l.Observed.Plan != planSigned || !h.Launches()[0].Attempt.Planned {
-					t.Errorf("announced: plan %q, planned %t, want %s and true", l.Observed.Plan, h.Launches()[0].Attempt.Planned, planSigned)
+					t.Errorf("announced: plan %q, planned %t, want %s and true",
+						l.Observed.Plan, h.Launches()[0].Attempt.Planned, planSigned)
 				}
 			})
 		})
@@ -367,8 +449,10 @@ func TestOpWithOtherPlanIsNotLaunched(t *testing.T) {
 					u := undertakingOf(c)
 					u.doc.Expect.Plan, u.seen.Plan = planSigned, seen
 					got, h := u.run(t)
-					if got.Outcome != job.Failed || got.Failure.Kind != op.KindPrecondition || got.Failure.Effect != op.EffectNone || h.LaunchCount() != 0 {
-						t.Fatalf("got %s (%s: %s) after %d requests, want a precondition that is not met, effect none, after none", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
+					if got.Outcome != job.Failed || got.Failure.Kind != op.KindPrecondition ||
+						got.Failure.Effect != op.EffectNone || h.LaunchCount() != 0 {
+						t.Fatalf("got %s (%s: %s) after %d requests, want a precondition that is not met, effect none, after none",
+							got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 					}
 					for _, want := range []string{"expect.plan: signed for plan " + planSigned, seen, "plan again"} {
 						if !strings.Contains(got.Failure.Message, want) {
@@ -386,7 +470,8 @@ func TestPlanIsOnlyReadIfExpected(t *testing.T) {
 		u := undertakingOf(op.GuestDestroy)
 		u.seen.Plan = planOther
 		got, h := u.run(t)
-		if got.Outcome != job.Succeeded || h.LaunchCount() != 1 || h.Launches()[0].Attempt.Planned || h.Launches()[0].Announced.Observed.Plan != "" {
+		if got.Outcome != job.Succeeded || h.LaunchCount() != 1 || h.Launches()[0].Attempt.Planned ||
+			h.Launches()[0].Announced.Observed.Plan != "" {
 			t.Errorf("got %s, attempts %+v, want one that is not planned", got.Outcome, h.Launches())
 		}
 	})

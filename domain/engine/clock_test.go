@@ -177,7 +177,8 @@ func TestSlowLooks(t *testing.T) {
 				}
 				got := w.runToEnd(signed(t, order(web3())))
 				if got.Outcome != c.want || looks != c.looks || asks != c.asks {
-					t.Errorf("got %s (%s) after %d looks and %d questions for facts, want %s after %d and %d", got.Outcome, got.Detail, looks, asks, c.want, c.looks, c.asks)
+					t.Errorf("got %s (%s) after %d looks and %d questions for facts, want %s after %d and %d",
+						got.Outcome, got.Detail, looks, asks, c.want, c.looks, c.asks)
 				}
 				if c.want == job.Failed {
 					w.wantTypes(got.Nonce, op.TypeStarted, op.TypeFailed)

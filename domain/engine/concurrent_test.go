@@ -110,7 +110,8 @@ func TestFullQueueRejectsSubmission(t *testing.T) {
 		}
 		refused := w.engine.RunSignedJob(context.Background(), signed(t, docs[2]))
 		w.wantOutcome(refused, job.QueueFull)
-		if want := "the queue is full (limits.queue), and writ ops ls lists what is in it; nothing was done, deliver the same writ again later"; refused.Detail != want {
+		want := "the queue is full (limits.queue), and writ ops ls lists what is in it; nothing was done, deliver the same writ again later"
+		if refused.Detail != want {
 			t.Errorf("detail: got %q, want %q", refused.Detail, want)
 		}
 		w.wantTypes(docs[2].Nonce)

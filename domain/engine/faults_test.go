@@ -223,7 +223,9 @@ type mistakenStore struct {
 	mistakes int // still to be made
 }
 
-func (s *mistakenStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *mistakenStore) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if events[0].Type == s.typ && s.mistakes > 0 {
 		s.mistakes--
 		return eventstore.Appended{Revision: expected.Next() + 3}, nil
@@ -317,7 +319,9 @@ type hangingStore struct {
 	waits []time.Duration // for how long each was waited for
 }
 
-func (s *hangingStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *hangingStore) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	s.mu.Lock()
 	hang := strings.HasPrefix(string(stream), op.StreamPrefix) && !s.hung[stream]
 	s.hung[stream] = true
@@ -372,7 +376,9 @@ type truncatedStore struct {
 
 var errTruncated = &eventstore.CorruptError{Stream: "op", Why: "it was truncated"}
 
-func (s truncatedStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s truncatedStore) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	done, err := s.Store.Append(ctx, stream, expected, events...)
 	if _, ofOp := op.NonceOfStream(string(stream)); ofOp && (events[0].Type == s.at || s.lost.Load()) {
 		s.lost.Store(true)
@@ -381,7 +387,9 @@ func (s truncatedStore) Append(ctx context.Context, stream eventstore.StreamID, 
 	return done, err
 }
 
-func (s truncatedStore) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s truncatedStore) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	if _, ofOp := op.NonceOfStream(string(stream)); ofOp && s.lost.Load() {
 		return func(yield func(eventstore.Recorded, error) bool) { yield(eventstore.Recorded{}, errTruncated) }
 	}
@@ -400,7 +408,7 @@ func TestAppendToTruncatedStreamEndsJob(t *testing.T) {
 				if a.Outcome == job.InFlight {
 					a = w.engine.Wait(ctx, d.Nonce)
 				}
-				if a.Outcome != job.Corrupt && a.Outcome != job.Indeterminate || ctx.Err() != nil {
+				if (a.Outcome != job.Corrupt && a.Outcome != job.Indeterminate) || ctx.Err() != nil {
 					t.Errorf("got %v (%s), want that the record is damaged", a.Outcome, a.Detail)
 				}
 				if sent := w.host.LaunchCount(); sent > 0 && (at == op.TypeStarted || at == op.TypeLaunching) {

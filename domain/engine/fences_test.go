@@ -92,7 +92,8 @@ func TestWaitingOpIsInterruptedByFence(t *testing.T) {
 		next := another("next in line")
 		w.wantOutcome(w.runToEnd(signed(t, next)), job.Failed)
 		o := w.op(next.Nonce)
-		if o.Failed.Kind != op.KindInterrupted || !strings.Contains(o.Failed.Message, "protected against a late request of op "+w.op(d.Nonce).OpID) {
+		if o.Failed.Kind != op.KindInterrupted ||
+			!strings.Contains(o.Failed.Message, "protected against a late request of op "+w.op(d.Nonce).OpID) {
 			t.Errorf("got %s: %s, want the fence as the reason", o.Failed.Kind, o.Failed.Message)
 		}
 	})
@@ -156,8 +157,12 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 		when time.Duration // it is released by then
 		says string
 	}{
-		"the setting is 0":               {noLift, nil, time.Minute, "this service lifts no protection, as it is configured. To remove it: qm set 105 --delete protection"},
-		"the configuration was changed":  {func(*engine.Config) {}, edit(func(g *op.Observed) { g.Digest = "changed" }), hold + time.Minute, "protected by others"},
+		"the setting is 0": {
+			noLift, nil, time.Minute, "this service lifts no protection, as it is configured. To remove it: qm set 105 --delete protection",
+		},
+		"the configuration was changed": {
+			func(*engine.Config) {}, edit(func(g *op.Observed) { g.Digest = "changed" }), hold + time.Minute, "protected by others",
+		},
 		"others had protected it before": {func(*engine.Config) {}, nil, hold + time.Minute, "protected by others"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -613,7 +618,8 @@ func TestProtectsSaysWhenToTryAgain(t *testing.T) {
 				}
 				pass(time.Minute)
 				got := w.engine.Protects(d.Target)
-				if !strings.Contains(got, w.op(d.Nonce).OpID) || !strings.Contains(got, c.want) || !strings.HasSuffix(got, ": try again after that") {
+				if !strings.Contains(got, w.op(d.Nonce).OpID) || !strings.Contains(got, c.want) ||
+					!strings.HasSuffix(got, ": try again after that") {
 					t.Errorf("got %q", got)
 				}
 				if c.unsettled {

@@ -15,7 +15,9 @@ import (
 
 // Something that the task began may still act, so no other op gets the target.
 func TestOpStaysInFlightWhileTargetIsInUse(t *testing.T) {
-	for effect, want := range map[op.Effect]job.Outcome{op.EffectPartial: job.Failed, op.EffectDone: job.Succeeded, op.EffectNone: job.Failed} {
+	for effect, want := range map[op.Effect]job.Outcome{
+		op.EffectPartial: job.Failed, op.EffectDone: job.Succeeded, op.EffectNone: job.Failed,
+	} {
 		t.Run(string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
@@ -74,7 +76,9 @@ func TestProbeWaitsWhileTargetIsBeingChanged(t *testing.T) {
 				looks := 0
 				w.host.OnProbe = func(string) {
 					looks++
-					w.host.Finding = &host.Finding{Passing: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}}}
+					w.host.Finding = &host.Finding{
+						Passing: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}},
+					}
 					if looks >= tt.looks {
 						w.host.Finding = found(op.EffectDone, "another guest")
 					}
@@ -93,7 +97,9 @@ func TestTaskThatNeverStartedHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		task("unexpected status", false)(w)
-		w.host.Finding = &host.Finding{NeverStarted: true, Evidence: op.Evidence{Effect: op.EffectNone, Reasons: []string{"its log is empty"}}}
+		w.host.Finding = &host.Finding{
+			NeverStarted: true, Evidence: op.Evidence{Effect: op.EffectNone, Reasons: []string{"its log is empty"}},
+		}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Failed)
 		if f := w.op(d.Nonce).Failed; f.Kind != op.KindNotExecuted || f.Effect != op.EffectNone {

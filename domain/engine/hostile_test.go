@@ -49,7 +49,9 @@ func TestWaitReturnsEndRecordedByAnotherInstance(t *testing.T) {
 				return
 			}
 			o := w.op(d.Nonce)
-			appendEvent(w, &o, &op.Succeeded{Header: nextHeader(o), ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}})
+			appendEvent(w, &o, &op.Succeeded{
+				Header: nextHeader(o), ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}},
+			})
 		}
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
 	})
@@ -137,7 +139,8 @@ func TestCallerMayReuseSubmissionBuffers(t *testing.T) {
 		})
 		w.wantOutcome(w.runToEnd(sub), job.Succeeded)
 		if o := w.op(d.Nonce); string(o.Started.Envelope) != want || o.Launching.Target.Guest.VMID != 105 {
-			t.Errorf("on record: envelope of %d bytes for guest %d, want what was submitted", len(o.Started.Envelope), o.Launching.Target.Guest.VMID)
+			t.Errorf("on record: envelope of %d bytes for guest %d, want what was submitted",
+				len(o.Started.Envelope), o.Launching.Target.Guest.VMID)
 		}
 	})
 }

@@ -52,7 +52,9 @@ func TestLateTaskIsIndeterminate(t *testing.T) {
 					}
 					return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
 				}
-				w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: tt.unseen}
+				w.host.Finding = &host.Finding{
+					Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: tt.unseen,
+				}
 				if tt.looked > 0 {
 					w.host.Finding.Looked = looked.Add(tt.looked)
 				}
@@ -128,7 +130,9 @@ func TestRecoveryJudgesWhenTaskBegan(t *testing.T) {
 				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 					return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
 				}
-				w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
+				w.host.Finding = &host.Finding{
+					Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true,
+				}
 				d := dieAt(w, op.TypeTaskRunning)
 				w.start(recovering(w))
 				<-w.engine.Ready()

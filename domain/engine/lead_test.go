@@ -46,7 +46,7 @@ func TestTakeOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken.Cut()
-	if err := third.Holds(ctx); err == nil || errors.As(err, &superseded) && superseded.Epoch == 3 {
+	if err := third.Holds(ctx); err == nil || (errors.As(err, &superseded) && superseded.Epoch == 3) {
 		t.Errorf("got %v, want an error that says it could not be found out", err)
 	}
 }

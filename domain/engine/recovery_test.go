@@ -176,7 +176,7 @@ func TestRecovery(t *testing.T) {
 				pass(30 * time.Minute)
 
 				o := w.op(d.Nonce)
-				if o.State != tt.state || o.Failed != nil && o.Failed.Kind != tt.kind {
+				if o.State != tt.state || (o.Failed != nil && o.Failed.Kind != tt.kind) {
 					t.Errorf("state: got %s (%s), want %s", o.State, failure(o), tt.state)
 				}
 				w.wantTypes(d.Nonce, strings.Fields(tt.events)...)
@@ -221,7 +221,8 @@ func TestRecoveryTriesAgain(t *testing.T) {
 		w.host.Do(func(h *hosttest.Host) { h.Launcher = nil })
 		got := w.runToEnd(signed(t, d))
 		w.wantOutcome(got, job.Succeeded)
-		if last := w.host.Launches()[w.host.LaunchCount()-1].Attempt; last.Number != 2 || !slices.Equal(last.Earlier, []int{1}) || last.ExpiresAt.IsZero() {
+		last := w.host.Launches()[w.host.LaunchCount()-1].Attempt
+		if last.Number != 2 || !slices.Equal(last.Earlier, []int{1}) || last.ExpiresAt.IsZero() {
 			t.Errorf("attempt: got %+v, want number 2 after 1", last)
 		}
 	})
@@ -423,7 +424,9 @@ func TestKilledWorkerBlocksTargetWhileChildMayRun(t *testing.T) {
 		w.stop()
 		w.start(recovering(w))
 		task("unexpected status", false)(w)
-		w.host.Finding = &host.Finding{MayStillAct: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"a child may be at work"}}}
+		w.host.Finding = &host.Finding{
+			MayStillAct: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"a child may be at work"}},
+		}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		got := w.runToEnd(signed(t, another("rival")))
@@ -452,7 +455,9 @@ type countingStore struct {
 	reading, most, read atomic.Int32
 }
 
-func (s *countingStore) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s *countingStore) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		now := s.reading.Add(1)
 		for was := s.most.Load(); now > was && !s.most.CompareAndSwap(was, now); was = s.most.Load() {
@@ -653,7 +658,9 @@ type unreadable struct {
 	read func(context.Context) error // what comes instead
 }
 
-func (s unreadable) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s unreadable) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	if !s.bad[stream] {
 		return s.Store.ReadStream(ctx, stream, from)
 	}

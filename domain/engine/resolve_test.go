@@ -74,10 +74,14 @@ func TestResolve(t *testing.T) {
 			reachable, as("failed", op.EffectNone), []signedop.Signer{alice}, job.Failed, "", "", "OpStarted OpLaunching OpFailed",
 		},
 		"launching, effect none, but the request may still act": {
-			cutOff, as("failed", op.EffectNone), []signedop.Signer{alice}, job.Conflict, "", "pve1 does not answer", "OpStarted OpLaunching",
+			cutOff, as("failed", op.EffectNone),
+			[]signedop.Signer{alice},
+			job.Conflict, "", "pve1 does not answer", "OpStarted OpLaunching",
 		},
 		"running, partial": {
-			forgotten, as("failed", op.EffectPartial), []signedop.Signer{alice}, job.Failed, "", "", "OpStarted OpLaunching OpTaskRunning OpFailed",
+			forgotten, as("failed", op.EffectPartial),
+			[]signedop.Signer{alice},
+			job.Failed, "", "", "OpStarted OpLaunching OpTaskRunning OpFailed",
 		},
 		"running, effect none, but the task may run": {
 			forgotten, as("failed", op.EffectNone),
@@ -89,7 +93,9 @@ func TestResolve(t *testing.T) {
 			cutOff, as("failed", op.EffectUnknown), nil, job.RefusedByGate, gate.Unsigned, "", "OpStarted OpLaunching",
 		},
 		"signed by a stranger": {
-			cutOff, as("failed", op.EffectUnknown), []signedop.Signer{person("mallory")}, job.RefusedByGate, gate.UnknownKey, "", "OpStarted OpLaunching",
+			cutOff, as("failed", op.EffectUnknown),
+			[]signedop.Signer{person("mallory")},
+			job.RefusedByGate, gate.UnknownKey, "", "OpStarted OpLaunching",
 		},
 		"in a role that may not resolve": {
 			cutOff, func(r *signedop.Resolution) { r.Role = "operator" },
@@ -97,7 +103,9 @@ func TestResolve(t *testing.T) {
 			job.RefusedByGate, gate.RoleNotPermitted, "", "OpStarted OpLaunching",
 		},
 		"for another attempt": {
-			cutOff, func(r *signedop.Resolution) { r.Attempt = 2 }, []signedop.Signer{alice}, job.Conflict, "", "attempt 2", "OpStarted OpLaunching",
+			cutOff, func(r *signedop.Resolution) { r.Attempt = 2 },
+			[]signedop.Signer{alice},
+			job.Conflict, "", "attempt 2", "OpStarted OpLaunching",
 		},
 		"signed over an older state": {
 			forgotten, func(r *signedop.Resolution) { r.Revision = 1 },
@@ -132,10 +140,13 @@ func TestResolve(t *testing.T) {
 				} else if o.Succeeded != nil {
 					kept = o.Succeeded.Resolution
 				}
-				if settled := tt.want == job.Failed || tt.want == job.Succeeded; settled != (kept != nil && slices.Equal(kept.Envelope, raw)) {
+				settled := tt.want == job.Failed || tt.want == job.Succeeded
+				if settled != (kept != nil && slices.Equal(kept.Envelope, raw)) {
 					t.Errorf("resolution on record: got %+v", kept)
 				}
-				if r := w.refused(); tt.want == job.RefusedByGate && (len(r) != 1 || r[0].Reason != string(tt.reason) || !r[0].Resolution || r[0].NonceShort != d.Nonce.Short()) {
+				r := w.refused()
+				if tt.want == job.RefusedByGate &&
+					(len(r) != 1 || r[0].Reason != string(tt.reason) || !r[0].Resolution || r[0].NonceShort != d.Nonce.Short()) {
 					t.Errorf("refusals on record: got %+v", r)
 				}
 				if left := len(w.engine.Unresolved()); (left == 0) != (kept != nil) {
@@ -220,7 +231,8 @@ func TestNoEffectNeedsCompleteTaskHistory(t *testing.T) {
 				if !strings.Contains(got.Detail, "the list begins later") {
 					t.Errorf("detail: got %q, want the reason of the search in it", got.Detail)
 				}
-				w.wantOutcome(w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectUnknown), person("alice")), "test"), job.Failed)
+				w.wantOutcome(w.engine.Resolve(context.Background(),
+					settling(w, d.Nonce, as("failed", op.EffectUnknown), person("alice")), "test"), job.Failed)
 			})
 		})
 	}

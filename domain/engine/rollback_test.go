@@ -63,7 +63,8 @@ func newLedger(t *testing.T) (*world, *fakeWitness) {
 	w := newWorld(t)
 	w.stop()
 	f := new(fakeWitness)
-	if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "test"}); err != nil {
+	err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "test"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.start(witnessedBy(f))
@@ -140,7 +141,8 @@ func TestOldCopyOfLedgerLaunchesNothing(t *testing.T) {
 
 		t.Log("people accept it: it gets a new audience, and what was signed before is void")
 		w.stop()
-		if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
+		if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab",
+			op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
 			t.Fatal(err)
 		}
 		p, err := leader.ReadProvenance(context.Background(), w.memory)
@@ -165,7 +167,9 @@ func TestAcceptedCredentialsKeepTheirPositions(t *testing.T) {
 		w, f := newLedger(t)
 		accept := func(credentials ...string) {
 			w.stop()
-			if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "alice", Attempts: credentials}); err != nil {
+			err := leader.AcceptRollback(context.Background(), w.memory, f, "lab",
+				op.RollbackAccepted{Audience: string(ledgerID), By: "alice", Attempts: credentials})
+			if err != nil {
 				t.Fatal(err)
 			}
 			w.start(witnessedBy(f))
@@ -543,7 +547,9 @@ func TestRecoveryWaitsUntilHostWasAsked(t *testing.T) {
 				return nil, errors.New("no route to host")
 			}
 		}
-		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *engine.Config) { c.RollbackDetection = leader.Detection{HighWater: f, Foreign: foreign} })
+		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *engine.Config) {
+			c.RollbackDetection = leader.Detection{HighWater: f, Foreign: foreign}
+		})
 		pass(time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateStarted {
 			t.Errorf("the host was not asked yet: got %s, want started", o.State)

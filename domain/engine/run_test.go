@@ -83,8 +83,10 @@ func TestAttemptEnds(t *testing.T) {
 		"managed by HA":                {guest(func(g *op.Observed) { g.HAManaged = true }), with(refusedLate, "HA")},
 		"no quorum":                    {guest(func(g *op.Observed) { g.Quorate = false }), with(away, "quorate")},
 		"node offline":                 {guest(func(g *op.Observed) { g.NodeOnline = false }), with(away, "online")},
-		"node offline, and renamed":    {guest(func(g *op.Observed) { g.NodeOnline, g.Name = false, "db-1" }), with(refusedLate, "expect.name")},
-		"gone":                         {func(w *world) { delete(w.host.Guests, 105) }, with(refusedLate, "there is no qemu guest 105")},
+		"node offline, and renamed": {
+			guest(func(g *op.Observed) { g.NodeOnline, g.Name = false, "db-1" }), with(refusedLate, "expect.name"),
+		},
+		"gone": {func(w *world) { delete(w.host.Guests, 105) }, with(refusedLate, "there is no qemu guest 105")},
 		"the host can't be read": {
 			func(w *world) { w.host.Failures["Observe"] = 99 }, with(away, "tried 4 times"),
 		},
@@ -207,7 +209,8 @@ func TestAttemptEnds(t *testing.T) {
 				}
 				if tt.want.outcome == job.Failed {
 					if got.Failure.Kind != tt.want.kind || got.Failure.Effect != tt.want.effect {
-						t.Errorf("failure: got %s, effect %s; want %s, effect %s", got.Failure.Kind, got.Failure.Effect, tt.want.kind, tt.want.effect)
+						t.Errorf("failure: got %s, effect %s; want %s, effect %s",
+							got.Failure.Kind, got.Failure.Effect, tt.want.kind, tt.want.effect)
 					}
 				}
 				if n := w.host.Effects[d.Nonce]; n != tt.want.effects {
@@ -395,7 +398,8 @@ func TestUnsignedOpNeedsRuleAndExecutor(t *testing.T) {
 				got := w.runToEnd(job.Submission{Intent: intent, SubmittedBy: tt.caller})
 				w.wantOutcome(got, tt.want)
 				if tt.want == job.Failed && (got.Failure.Kind != op.KindNoExecutor || got.Failure.Effect != op.EffectNone) {
-					t.Errorf("failure: got %s, effect %s; want %s, effect %s", got.Failure.Kind, got.Failure.Effect, op.KindNoExecutor, op.EffectNone)
+					t.Errorf("failure: got %s, effect %s; want %s, effect %s",
+						got.Failure.Kind, got.Failure.Effect, op.KindNoExecutor, op.EffectNone)
 				}
 				if tt.want == job.RefusedByGate && got.Reason != gate.NotPermitted {
 					t.Errorf("reason: got %s, want %s", got.Reason, gate.NotPermitted)
@@ -472,7 +476,8 @@ func TestSecondLook(t *testing.T) {
 
 				got := w.engine.Wait(context.Background(), d.Nonce)
 				w.wantOutcome(got, job.Failed)
-				if got.Failure.Kind != tt.kind || got.Failure.Effect != op.EffectNone || !strings.Contains(got.Failure.Reason+got.Detail, tt.says) {
+				if got.Failure.Kind != tt.kind || got.Failure.Effect != op.EffectNone ||
+					!strings.Contains(got.Failure.Reason+got.Detail, tt.says) {
 					t.Errorf("failure: got %s (%s), effect %s: %s", got.Failure.Kind, got.Failure.Reason, got.Failure.Effect, got.Detail)
 				}
 				w.wantTypes(d.Nonce, op.TypeStarted, op.TypeFailed)
@@ -523,7 +528,8 @@ func TestResubmittedWritIsAlreadyApplied(t *testing.T) {
 		hostDown bool
 		restart  bool
 	}{
-		"at once": {}, "after it has expired": {wait: 2 * time.Hour}, "while the host is down": {hostDown: true}, "to a restarted service": {restart: true, hostDown: true},
+		"at once": {}, "after it has expired": {wait: 2 * time.Hour},
+		"while the host is down": {hostDown: true}, "to a restarted service": {restart: true, hostDown: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

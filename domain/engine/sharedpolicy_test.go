@@ -135,7 +135,8 @@ func TestPolicyReloadedByClonedMachineCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
-		if _, err := engine.NewPolicyBook(w.memory, w.who, systemClock{}).Enforce(context.Background(), stricter(), op.Digest{}); err != nil {
+		_, err := engine.NewPolicyBook(w.memory, w.who, systemClock{}).Enforce(context.Background(), stricter(), op.Digest{})
+		if err != nil {
 			t.Fatal(err)
 		}
 		w.wantNoLaunchOfAnother()

@@ -207,7 +207,9 @@ type muteStore struct {
 	readOnce bool // it is once an op was read
 }
 
-func (s muteStore) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s muteStore) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	_, ofOp := op.NonceOfStream(string(stream))
 	if ofOp && s.mute.Load() {
 		return func(yield func(eventstore.Recorded, error) bool) {

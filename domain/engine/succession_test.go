@@ -93,7 +93,8 @@ func TestMarkNeverMovesBack(t *testing.T) {
 		pass(2 * time.Minute)
 		got2 := w.runToEnd(signed(t, another("rival")))
 		if f.now().Position < ahead.Position {
-			t.Errorf("mark went back from %d to %d; halted: %v; first %s, second %s", ahead.Position, f.now().Position, w.engine.Suspended(), got.Outcome, got2.Outcome)
+			t.Errorf("mark went back from %d to %d; halted: %v; first %s, second %s",
+				ahead.Position, f.now().Position, w.engine.Suspended(), got.Outcome, got2.Outcome)
 		}
 	})
 }
@@ -155,7 +156,8 @@ func TestOldCopyOfLedgerEndsNoOps(t *testing.T) {
 		pass(time.Minute)
 		t.Logf("halted: %v", w.engine.Suspended())
 		if o := w.op(d.Nonce); o.State == op.StateFailedClean {
-			t.Errorf("on record: %s, effect %s, %q; the host had its effect %d times", o.State, o.Failed.Effect, o.Failed.Message, w.host.Effects[d.Nonce])
+			t.Errorf("on record: %s, effect %s, %q; the host had its effect %d times",
+				o.State, o.Failed.Effect, o.Failed.Message, w.host.Effects[d.Nonce])
 		}
 	})
 }
@@ -184,7 +186,8 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 			t.Fatal("a still leads")
 		}
 		h.Do(func(h *hosttest.Host) { h.Finding = nil })
-		b.wantOutcome(b.engine.Resolve(context.Background(), settling(b, d.Nonce, as("failed", op.EffectNone), person("alice")), "test"), job.Failed)
+		b.wantOutcome(b.engine.Resolve(context.Background(),
+			settling(b, d.Nonce, as("failed", op.EffectNone), person("alice")), "test"), job.Failed)
 		h.Do(func(h *hosttest.Host) {
 			h.Launcher = timeout // on its way
 		})
@@ -252,7 +255,10 @@ func TestOnLeadEndsWithTerm(t *testing.T) {
 
 func TestTooShortLeaseIsRejected(t *testing.T) {
 	w := newWorld(t)
-	cfg := engine.Config{Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "x"}, Store: w.store, Policies: w.book, Host: w.host, Clock: systemClock{}, Draw: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1}
+	cfg := engine.Config{
+		Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "x"}, Store: w.store,
+		Policies: w.book, Host: w.host, Clock: systemClock{}, Draw: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1,
+	}
 	e, err := engine.New(context.Background(), cfg)
 	if err == nil {
 		t.Error("a lease of 1 ns was taken")
@@ -398,7 +404,9 @@ type heldClaim struct {
 	claiming, claimed chan struct{}
 }
 
-func (h heldClaim) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (h heldClaim) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	got, err := h.Store.Append(ctx, stream, expected, events...)
 	if events[0].Type == op.TypeStarted {
 		close(h.claiming)
@@ -414,7 +422,9 @@ func TestClockAheadAtStartCausesNoLastingHarm(t *testing.T) {
 		clock := new(roundClock)
 		guarded := func(c *engine.Config) {
 			c.Clock = clock
-			c.RollbackDetection = leader.Detection{HighWater: f, HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil }}
+			c.RollbackDetection = leader.Detection{
+				HighWater: f, HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil },
+			}
 		}
 		clock.set(8 * time.Hour) // a hardware clock in local time
 		w.start(guarded)
@@ -453,7 +463,9 @@ func TestTakeoverOfUnknownOutcomeIsRetried(t *testing.T) {
 }
 
 func newWorldFaulty(w *world, f func(storetest.AppendCall) storetest.Fault) *world {
-	o := &world{t: w.t, memory: w.memory, store: storetest.NewFaulty(w.memory), host: w.host, log: w.log, who: w.who, drawn: 1 << 33, book: w.book}
+	o := &world{
+		t: w.t, memory: w.memory, store: storetest.NewFaulty(w.memory), host: w.host, log: w.log, who: w.who, drawn: 1 << 33, book: w.book,
+	}
 	var once atomic.Bool
 	o.store.OnAppend = func(c storetest.AppendCall) storetest.Fault {
 		if once.Load() {
@@ -527,7 +539,9 @@ func TestRunningInstanceStopsAfterAcceptedRollback(t *testing.T) {
 		w, f := newLedger(t)
 		pass(time.Minute)
 		d := order(web3())
-		if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
+		err := leader.AcceptRollback(context.Background(), w.memory, f, "lab",
+			op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"})
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := w.runToEnd(signed(t, d)); got.Outcome == job.Succeeded {
@@ -547,7 +561,8 @@ func TestClosedStoreIsNotRecovered(t *testing.T) {
 		pass(time.Minute)
 		s := w.engine.Leadership()
 		if s.Leads || w.host.Fences > 0 {
-			t.Errorf("over the closed store: leads %t, %d fences, op is %s (halted: %v)", s.Leads, w.host.Fences, w.op(d.Nonce).State, s.Suspended)
+			t.Errorf("over the closed store: leads %t, %d fences, op is %s (halted: %v)",
+				s.Leads, w.host.Fences, w.op(d.Nonce).State, s.Suspended)
 		}
 	})
 }

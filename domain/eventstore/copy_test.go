@@ -38,7 +38,8 @@ func (w *writer) add(t *testing.T, stream string, n int) {
 	t.Helper()
 	for range n {
 		tail := w.tails[stream]
-		rec, after, err := tail.Seal(ledgerID, stream, strings.TrimPrefix(stream, "op-"), "Happened", fmt.Appendf(nil, `{"n":%d}`, tail.Next))
+		rec, after, err := tail.Seal(ledgerID, stream, strings.TrimPrefix(stream, "op-"),
+			"Happened", fmt.Appendf(nil, `{"n":%d}`, tail.Next))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,8 +96,10 @@ func equal(t *testing.T, target, source eventstore.Store) {
 	}
 	for i, g := range got {
 		w := want[i]
-		if g.Stream != w.Stream || g.Revision != w.Revision || g.ID != w.ID || g.Type != w.Type || !bytes.Equal(g.Data, w.Data) || !bytes.Equal(g.Metadata, w.Metadata) {
-			t.Fatalf("event %d: got revision %d of %s, want revision %d of %s, equal in everything", i, g.Revision, g.Stream, w.Revision, w.Stream)
+		if g.Stream != w.Stream || g.Revision != w.Revision || g.ID != w.ID || g.Type != w.Type ||
+			!bytes.Equal(g.Data, w.Data) || !bytes.Equal(g.Metadata, w.Metadata) {
+			t.Fatalf("event %d: got revision %d of %s, want revision %d of %s, equal in everything",
+				i, g.Revision, g.Stream, w.Revision, w.Stream)
 		}
 	}
 }
@@ -105,7 +108,10 @@ func TestCopy(t *testing.T) {
 	source, _ := sampleLedger(t)
 	target := storetest.NewMemory(ledgerID)
 	var told []eventstore.CopyProgress
-	report, err := eventstore.Copy(t.Context(), source, target, eventstore.CopyOptions{Chain: chained, Progress: func(p eventstore.CopyProgress) { told = append(told, p) }})
+	report, err := eventstore.Copy(t.Context(), source, target,
+		eventstore.CopyOptions{Chain: chained, Progress: func(p eventstore.CopyProgress) {
+			told = append(told, p)
+		}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +134,8 @@ func TestCopy(t *testing.T) {
 }
 
 func TestCopyAnEmptyLedger(t *testing.T) {
-	report, err := eventstore.Copy(t.Context(), storetest.NewMemory(ledgerID), storetest.NewMemory(ledgerID), eventstore.CopyOptions{Chain: chained})
+	report, err := eventstore.Copy(t.Context(), storetest.NewMemory(ledgerID),
+		storetest.NewMemory(ledgerID), eventstore.CopyOptions{Chain: chained})
 	if err != nil || report.Events != 0 {
 		t.Errorf("got %+v, %v, want nothing", report, err)
 	}
@@ -240,7 +247,8 @@ func TestCopyRejects(t *testing.T) {
 			target := storetest.NewMemory(ledgerID)
 			c.prepare(t, target, source)
 			before := len(all(t, target))
-			_, err := eventstore.Copy(t.Context(), source, target, eventstore.CopyOptions{Chain: chained, Leave: []eventstore.StreamID{"closed"}})
+			_, err := eventstore.Copy(t.Context(), source, target,
+				eventstore.CopyOptions{Chain: chained, Leave: []eventstore.StreamID{"closed"}})
 			var different *eventstore.DifferentError
 			if !errors.As(err, &different) || different.Stream != c.stream {
 				t.Errorf("got error %v, want a *DifferentError for %s", err, c.stream)
@@ -251,7 +259,8 @@ func TestCopyRejects(t *testing.T) {
 		})
 	}
 	source, _ := sampleLedger(t)
-	if _, err := eventstore.Copy(t.Context(), source, storetest.NewMemory("0000000000000000"), eventstore.CopyOptions{Chain: chained}); err == nil {
+	if _, err := eventstore.Copy(t.Context(), source, storetest.NewMemory("0000000000000000"),
+		eventstore.CopyOptions{Chain: chained}); err == nil {
 		t.Error("into another ledger: got no error")
 	}
 	if _, err := eventstore.Copy(t.Context(), source, storetest.NewMemory(ledgerID), eventstore.CopyOptions{}); err == nil {
@@ -276,7 +285,8 @@ func TestCopySkipsStreamsToLeave(t *testing.T) {
 	w.add(t, "closed", 1)
 	w.add(t, "policy", 1)
 	target := storetest.NewMemory(ledgerID)
-	report, err := eventstore.Copy(t.Context(), source, target, eventstore.CopyOptions{Chain: chained, Leave: []eventstore.StreamID{"closed"}})
+	report, err := eventstore.Copy(t.Context(), source, target,
+		eventstore.CopyOptions{Chain: chained, Leave: []eventstore.StreamID{"closed"}})
 	if err != nil || report.Events != uint64(len(all(t, source))-1) {
 		t.Errorf("got %+v, %v, want all but one event", report, err)
 	}
@@ -322,7 +332,8 @@ func TestCopyFailsIfSourceGrows(t *testing.T) {
 func TestCopyReportsBrokenChains(t *testing.T) {
 	source, w := sampleLedger(t)
 	w.add(t, "agent-lab", 2)
-	put(t, source, "agent-lab", 2, eventstore.Proposed{ID: eventstore.EventID{9}, Type: "Happened", Data: []byte(`{}`), Metadata: []byte(`{}`)})
+	put(t, source, "agent-lab", 2,
+		eventstore.Proposed{ID: eventstore.EventID{9}, Type: "Happened", Data: []byte(`{}`), Metadata: []byte(`{}`)})
 	target := storetest.NewMemory(ledgerID)
 	report, err := eventstore.Copy(t.Context(), source, target, eventstore.CopyOptions{Chain: chained})
 	if err != nil {

@@ -25,14 +25,18 @@ func TestFeaturesOfEvents(t *testing.T) {
 		"a member":                  {op.TypeLaunching, `{"observed":{"pid":7}}`, "just-started"},
 		"a type":                    {op.TypeFenced, `{}`, "fence"},
 		"a guest's stream":          {bin.TypeOrdered, `{}`, "guest-state"},
-		"marks as before":           {op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&onboot=0&protection=1"}}`, ""},
-		"marks without autostart":   {op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&protection=1"}}`, "bin-marks"},
-		"a keep as before":          {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection&description=x"}}`, ""},
-		"a keep without a line":     {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection"}}`, "bin-marks"},
-		"no JSON":                   {op.TypeLaunching, `{"observed":{"pid":`, ""},
+		"marks as before": {
+			op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&onboot=0&protection=1"}}`, "",
+		},
+		"marks without autostart": {
+			op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&protection=1"}}`, "bin-marks",
+		},
+		"a keep as before":      {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection&description=x"}}`, ""},
+		"a keep without a line": {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection"}}`, "bin-marks"},
+		"no JSON":               {op.TypeLaunching, `{"observed":{"pid":`, ""},
 	} {
 		got := feature.Of(tt.typ, []byte(tt.data))
-		if tt.want == "" && len(got) > 0 || tt.want != "" && (len(got) != 1 || got[0].Name != tt.want) {
+		if (tt.want == "" && len(got) > 0) || (tt.want != "" && (len(got) != 1 || got[0].Name != tt.want)) {
 			t.Errorf("%s: got %v, want %q", name, got, tt.want)
 		}
 	}
@@ -41,7 +45,9 @@ func TestFeaturesOfEvents(t *testing.T) {
 func TestFeaturesOfPolicies(t *testing.T) {
 	with := func(change func(*gate.PolicyDocument, *gate.Role)) gate.PolicyDocument {
 		d := gate.PolicyDocument{Version: 1, People: map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: "k", Format: "ssh"}}}}}
-		r := gate.Role{Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}}}}
+		r := gate.Role{
+			Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}}},
+		}
 		change(&d, &r)
 		d.Roles = map[string]gate.Role{"operator": r}
 		return d
@@ -58,7 +64,7 @@ func TestFeaturesOfPolicies(t *testing.T) {
 		"lifetime-in-days":        func(_ *gate.PolicyDocument, r *gate.Role) { r.MaxLifetime = "1d12h" },
 	} {
 		got := feature.OfPolicy(with(change))
-		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0].Name != want) {
+		if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Name != want)) {
 			t.Errorf("got %v, want %q", got, want)
 		}
 	}
@@ -71,7 +77,8 @@ func TestFeatureOfAnOrderForOneRun(t *testing.T) {
 			Version: 1, Nonce: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e", Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestStop,
 			Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 			Expect: signedop.Expect{SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", Volumes: []string{}, Run: run},
-			Role:   "operator", RequestedBy: "alice", NotBefore: time.Unix(1793498400, 0).UTC(), ExpiresAt: time.Unix(1793502000, 0).UTC(), Reason: "it hangs",
+			Role:   "operator", RequestedBy: "alice", NotBefore: time.Unix(1793498400, 0).UTC(),
+			ExpiresAt: time.Unix(1793502000, 0).UTC(), Reason: "it hangs",
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -80,7 +87,7 @@ func TestFeatureOfAnOrderForOneRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := feature.Of(op.TypeStarted, data); len(got) > 0 != (run != nil) || run != nil && got[0].Name != "one-run" {
+		if got := feature.Of(op.TypeStarted, data); len(got) > 0 != (run != nil) || (run != nil && got[0].Name != "one-run") {
 			t.Errorf("run %v: got features %v", run, got)
 		}
 	}
@@ -132,7 +139,8 @@ func TestFeaturesOfRequestsInTheRecycleBin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := feature.Of(request.TypeMade, data); want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0].Name != want) {
+		got := feature.Of(request.TypeMade, data)
+		if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Name != want)) {
 			t.Errorf("got %v, want %q", got, want)
 		}
 	}
@@ -152,7 +160,9 @@ func TestFeaturesOfValues(t *testing.T) {
 		if _, err := signedop.ParseFormat(f.String()); err != nil {
 			break
 		}
-		policies[f.String()] = gate.PolicyDocument{People: map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: "k", Format: f.String()}}}}}
+		policies[f.String()] = gate.PolicyDocument{
+			People: map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: "k", Format: f.String()}}}},
+		}
 	}
 	for value, policy := range policies {
 		if got, want := len(feature.OfPolicy(policy)) > 0, !slices.Contains(first, value); got != want {
@@ -163,7 +173,9 @@ func TestFeaturesOfValues(t *testing.T) {
 
 func TestMachineWithoutUUIDIsAFeature(t *testing.T) {
 	const id = "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"
-	for want, x := range map[bool]signedop.Expect{true: {VMGenID: id, Volumes: []string{}}, false: {SMBIOSUUID: id, VMGenID: id, Volumes: []string{}}} {
+	for want, x := range map[bool]signedop.Expect{
+		true: {VMGenID: id, Volumes: []string{}}, false: {SMBIOSUUID: id, VMGenID: id, Volumes: []string{}},
+	} {
 		at := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 		doc, err := signedop.Document{
 			Version: 1, Nonce: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e", Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestStop, Role: "operator",
@@ -184,7 +196,8 @@ func TestMachineWithoutUUIDIsAFeature(t *testing.T) {
 			request.TypeMade: map[string]any{"document": doc, "at": at},
 		} {
 			data, _ := json.Marshal(event)
-			if got := feature.Of(typ, data); slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "no-uuid" }) != want {
+			got := feature.Of(typ, data)
+			if slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "no-uuid" }) != want {
 				t.Errorf("%s: got %v, want no-uuid: %t", typ, got, want)
 			}
 		}

@@ -134,7 +134,9 @@ type slow struct {
 	takes time.Duration
 }
 
-func (s slow) Append(ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s slow) Append(
+	ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if stream == feature.Stream {
 		select {
 		case <-time.After(s.takes):
@@ -148,7 +150,9 @@ func (s slow) Append(ctx context.Context, stream eventstore.StreamID, at eventst
 // refusing rejects the records of features.
 type refusing struct{ *storetest.Faulty }
 
-func (r refusing) Append(ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (r refusing) Append(
+	ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if stream == feature.Stream {
 		return eventstore.Appended{}, errors.New("no room")
 	}

@@ -28,9 +28,11 @@ func TestClosedPorts(t *testing.T) {
 		"a drop for one address": {rules{in("DROP", "", "", "192.0.2.9"), all}, nil},
 		"disabled":               {rules{{Type: "in", Action: "ACCEPT"}}, both},
 		"outgoing":               {rules{{Type: "out", Action: "ACCEPT", Enable: 1}}, both},
-		"with errors":            {rules{{Type: "in", Action: "ACCEPT", Enable: 1, Errors: map[string]any{"source": "no such ipset"}}}, both},
-		"the macro SSH":          {rules{{Type: "in", Action: "ACCEPT", Enable: 1, Macro: "SSH"}}, both},
-		"the macro HTTPS":        {rules{{Type: "in", Action: "ACCEPT", Enable: 1, Macro: "HTTPS"}}, []int{8007}},
+		"with errors": {
+			rules{{Type: "in", Action: "ACCEPT", Enable: 1, Errors: map[string]any{"source": "no such ipset"}}}, both,
+		},
+		"the macro SSH":   {rules{{Type: "in", Action: "ACCEPT", Enable: 1, Macro: "SSH"}}, both},
+		"the macro HTTPS": {rules{{Type: "in", Action: "ACCEPT", Enable: 1, Macro: "HTTPS"}}, []int{8007}},
 	} {
 		if got := firewall.Closed(c.rules, both); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

@@ -19,14 +19,45 @@ func TestCountApprovals(t *testing.T) {
 		missing string
 		maySign []string
 	}{
-		"no signature":      {nil, nil, nil, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
-		"one of two":        {nil, []signedop.Signer{alice}, []gate.Fault{""}, false, "1 more person must sign", []string{"bob", "carol"}},
-		"two of two":        {nil, []signedop.Signer{alice, bob}, []gate.Fault{"", ""}, true, "", nil},
-		"one person twice":  {nil, []signedop.Signer{alice, aliceLaptop}, []gate.Fault{"", gate.SignedAlready}, false, "1 more person must sign", []string{"bob", "carol"}},
-		"a revoked key":     {nil, []signedop.Signer{dave, bob}, []gate.Fault{gate.Fault(gate.KeyRevoked), ""}, false, "1 more person must sign", []string{"alice", "carol"}},
-		"an expired key":    {nil, []signedop.Signer{erin}, []gate.Fault{gate.Fault(gate.KeyExpired)}, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
-		"a stranger":        {nil, []signedop.Signer{stranger}, []gate.Fault{gate.Fault(gate.UnknownKey)}, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
-		"who holds no role": {nil, []signedop.Signer{frank}, []gate.Fault{gate.NotAHolder}, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
+		"no signature": {nil, nil, nil, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
+		"one of two":   {nil, []signedop.Signer{alice}, []gate.Fault{""}, false, "1 more person must sign", []string{"bob", "carol"}},
+		"two of two":   {nil, []signedop.Signer{alice, bob}, []gate.Fault{"", ""}, true, "", nil},
+		"one person twice": {
+			nil,
+			[]signedop.Signer{alice, aliceLaptop},
+			[]gate.Fault{"", gate.SignedAlready},
+			false, "1 more person must sign",
+			[]string{"bob", "carol"},
+		},
+		"a revoked key": {
+			nil,
+			[]signedop.Signer{dave, bob},
+			[]gate.Fault{gate.Fault(gate.KeyRevoked), ""},
+			false, "1 more person must sign",
+			[]string{"alice", "carol"},
+		},
+		"an expired key": {
+			nil,
+			[]signedop.Signer{erin},
+			[]gate.Fault{gate.Fault(gate.KeyExpired)},
+			false, "2 more people must sign",
+			[]string{"alice", "bob", "carol"},
+		},
+		"a stranger": {
+			nil,
+			[]signedop.Signer{stranger},
+			[]gate.Fault{gate.Fault(gate.UnknownKey)},
+			false, "2 more people must sign",
+			[]string{"alice", "bob", "carol"},
+		},
+		"who holds no role": {
+			nil,
+			[]signedop.Signer{frank},
+			[]gate.Fault{gate.NotAHolder},
+			false,
+			"2 more people must sign",
+			[]string{"alice", "bob", "carol"},
+		},
 		"the requester": {
 			func(r *request) { r.order.RequestedBy = "Alice" },
 			[]signedop.Signer{alice},
@@ -35,18 +66,38 @@ func TestCountApprovals(t *testing.T) {
 			[]string{"bob", "carol"},
 		},
 		"the requester, who counts": {
-			func(r *request) { r.order.RequestedBy, r.order.Role = "alice", "solo" }, []signedop.Signer{alice}, []gate.Fault{""}, true, "", nil,
+			func(r *request) { r.order.RequestedBy, r.order.Role = "alice", "solo" },
+			[]signedop.Signer{alice},
+			[]gate.Fault{""},
+			true, "", nil,
 		},
-		"without a touch": {func(r *request) { r.order.Role = "touched" }, []signedop.Signer{alice}, []gate.Fault{gate.NoTouch}, false, "1 more person must sign", []string{"carol"}},
-		"without a PIN":   {func(r *request) { r.order.Role = "verified" }, []signedop.Signer{carol}, []gate.Fault{gate.NoPIN}, false, "1 more person must sign", []string{"carol"}},
+		"without a touch": {
+			func(r *request) { r.order.Role = "touched" },
+			[]signedop.Signer{alice},
+			[]gate.Fault{gate.NoTouch},
+			false, "1 more person must sign",
+			[]string{"carol"},
+		},
+		"without a PIN": {
+			func(r *request) { r.order.Role = "verified" },
+			[]signedop.Signer{carol},
+			[]gate.Fault{gate.NoPIN},
+			false, "1 more person must sign",
+			[]string{"carol"},
+		},
 		"too few other people can": {
 			func(r *request) {
 				r.order.RequestedBy = "alice"
-				r.policy.Roles["operator"] = gate.Role{Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "1h", Allow: r.policy.Roles["operator"].Allow}
+				r.policy.Roles["operator"] = gate.Role{
+					Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "1h", Allow: r.policy.Roles["operator"].Allow,
+				}
 			}, []signedop.Signer{bob}, []gate.Fault{""}, false, "too few other people can", nil,
 		},
 		"a role that is gone": {
-			func(r *request) { r.order.Role = "gone" }, []signedop.Signer{alice}, []gate.Fault{gate.Fault(gate.RoleNotPermitted)}, false, "the policy has no role", nil,
+			func(r *request) { r.order.Role = "gone" },
+			[]signedop.Signer{alice},
+			[]gate.Fault{gate.Fault(gate.RoleNotPermitted)},
+			false, "the policy has no role", nil,
 		},
 	} {
 		r := allowed()
@@ -60,7 +111,8 @@ func TestCountApprovals(t *testing.T) {
 				t.Errorf("%s: fault %q is explained by %q", name, s.Fault, s.Why)
 			}
 		}
-		if !slices.Equal(faults, x.faults) || got.Enough != x.enough || !strings.Contains(got.Missing, x.missing) || !slices.Equal(got.MaySign, x.maySign) {
+		if !slices.Equal(faults, x.faults) || got.Enough != x.enough || !strings.Contains(got.Missing, x.missing) ||
+			!slices.Equal(got.MaySign, x.maySign) {
 			t.Errorf("%s: got faults %q, enough %t, missing %q, may sign %v;\nwant %q, %t, %q, %v",
 				name, faults, got.Enough, got.Missing, got.MaySign, x.faults, x.enough, x.missing, x.maySign)
 		}
@@ -79,9 +131,13 @@ func TestApprovalsOffTheWeb(t *testing.T) {
 		missing string
 		maySign []string
 	}{
-		"no signature":               {nil, false, "2 more people must sign, 1 of them off the web", []string{"alice", "bob", "carol"}},
-		"a passkey":                  {[]signedop.Signer{ofAlice}, false, "1 more person must sign off the web", []string{"alice", "bob", "carol"}},
-		"two passkeys":               {[]signedop.Signer{ofAlice, ofBob}, false, "1 more person must sign off the web", []string{"alice", "bob", "carol"}},
+		"no signature": {nil, false, "2 more people must sign, 1 of them off the web", []string{"alice", "bob", "carol"}},
+		"a passkey": {
+			[]signedop.Signer{ofAlice}, false, "1 more person must sign off the web", []string{"alice", "bob", "carol"},
+		},
+		"two passkeys": {
+			[]signedop.Signer{ofAlice, ofBob}, false, "1 more person must sign off the web", []string{"alice", "bob", "carol"},
+		},
 		"two, and a key of one":      {[]signedop.Signer{ofAlice, ofBob, alice}, true, "", nil},
 		"a passkey and a key of one": {[]signedop.Signer{ofAlice, alice}, false, "1 more person must sign", []string{"bob", "carol"}},
 	} {

@@ -14,7 +14,9 @@ func withBackup() *request {
 	r := withUndo()
 	r.policy.Roles["operator"].Allow[0].Backup = gate.BackupVerified
 	r.order.Expect.Volumes = []string{"local-lvm:vm-105-disk-0"}
-	r.facts.Backup = &op.BackupSeen{ID: "pbs:backup/vm/105/2026-11-12T00:00:00Z", Began: r.record.At.Unix() + 1, Verified: true, Volumes: r.order.Expect.Volumes}
+	r.facts.Backup = &op.BackupSeen{
+		ID: "pbs:backup/vm/105/2026-11-12T00:00:00Z", Began: r.record.At.Unix() + 1, Verified: true, Volumes: r.order.Expect.Volumes,
+	}
 	return r
 }
 
@@ -60,7 +62,9 @@ func TestDestroyNeedsABackup(t *testing.T) {
 func TestLacksBackup(t *testing.T) {
 	r := withBackup()
 	r.facts.Backup = nil
-	for demand, want := range map[gate.Backup]gate.Backup{"": "", gate.BackupExists: gate.BackupExists, gate.BackupVerified: gate.BackupVerified} {
+	for demand, want := range map[gate.Backup]gate.Backup{
+		"": "", gate.BackupExists: gate.BackupExists, gate.BackupVerified: gate.BackupVerified,
+	} {
 		r.policy.Roles["operator"].Allow[0].Backup = demand
 		p := must(gate.Compile(r.policy, serial))
 		if got := p.LacksBackup(r.now, r.order, r.facts, r.record); got.Backup != want {
@@ -91,7 +95,8 @@ func TestBackupRequiresUndo(t *testing.T) {
 func TestProtectBackupRequiresBackup(t *testing.T) {
 	r := withUndo()
 	r.policy.Roles["operator"].Allow[0].ProtectBackup = true
-	if _, err := gate.Compile(r.policy, serial); err == nil || !strings.Contains(err.Error(), "allow[0].protect_backup: the rule demands no backup") {
+	_, err := gate.Compile(r.policy, serial)
+	if err == nil || !strings.Contains(err.Error(), "allow[0].protect_backup: the rule demands no backup") {
 		t.Errorf("got %v, want it to name protect_backup", err)
 	}
 }

@@ -19,14 +19,18 @@ const (
 // fullPolicy sets every member.
 func fullPolicy() gate.PolicyDocument {
 	on := func() gate.On {
-		return gate.On{VMIDs: []string{"100-199"}, Pools: []string{"test"}, Storages: []string{"tank"}, Topics: []class.Topic{class.Retention}}
+		return gate.On{
+			VMIDs: []string{"100-199"}, Pools: []string{"test"}, Storages: []string{"tank"}, Topics: []class.Topic{class.Retention},
+		}
 	}
 	only := func() gate.Only {
 		return gate.Only{Names: []string{"web-*"}, Tags: []string{"old"}, Nodes: []string{"pve1"}}
 	}
 	return gate.PolicyDocument{
 		Version: 1, ClockSkew: "30s",
-		People: map[string]gate.Person{"bob": {Keys: []gate.Key{{Key: firstKey, Format: "ssh", Origins: []string{"https://writ.example.org"}}}}},
+		People: map[string]gate.Person{
+			"bob": {Keys: []gate.Key{{Key: firstKey, Format: "ssh", Origins: []string{"https://writ.example.org"}}}},
+		},
 		Roles: map[string]gate.Role{"operator": {
 			Holders: []string{"bob"}, Quorum: 2, MaxLifetime: "24h",
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: on(), Only: only(), Undo: "14d", Backup: gate.BackupExists}},
@@ -53,7 +57,10 @@ func TestDiffDescribesChanges(t *testing.T) {
 		}, []string{"bob got a key (SHA256:eUXGGm1YGsMA…).", "alice is new in the policy."}},
 		"a key moves to another person": {func(d *gate.PolicyDocument) {
 			d.People = map[string]gate.Person{"eve": d.People["bob"]}
-		}, []string{"eve got a key (SHA256:+DiY3wvvV6Tu…).", "bob is no longer in the policy.", "bob's key (SHA256:+DiY3wvvV6Tu…) was removed.", "eve is new in the policy."}},
+		}, []string{
+			"eve got a key (SHA256:+DiY3wvvV6Tu…).", "bob is no longer in the policy.",
+			"bob's key (SHA256:+DiY3wvvV6Tu…) was removed.", "eve is new in the policy.",
+		}},
 		"revoked": {
 			func(d *gate.PolicyDocument) { d.People["bob"].Keys[0].RevokedAt = "2026-12-01T00:00:00Z" },
 			[]string{"bob's key (SHA256:+DiY3wvvV6Tu…) is revoked from 2026-12-01T00:00:00Z."},
@@ -66,9 +73,14 @@ func TestDiffDescribesChanges(t *testing.T) {
 		}},
 		"another role": {func(d *gate.PolicyDocument) {
 			d.Roles = map[string]gate.Role{"solo": {
-				Holders: []string{"bob"}, Quorum: 1, Resolve: true, Allow: []gate.Rule{{Classes: []op.Class{op.GuestStop}, On: gate.On{VMIDs: []string{"105"}}}},
+				Holders: []string{"bob"}, Quorum: 1, Resolve: true, Allow: []gate.Rule{
+					{Classes: []op.Class{op.GuestStop}, On: gate.On{VMIDs: []string{"105"}}},
+				},
 			}}
-		}, []string{"The role operator was removed.", "The role solo is new: 1 of bob (not the requester) can approve guest-stop on guests 105; settling unknown outcomes."}},
+		}, []string{
+			"The role operator was removed.",
+			"The role solo is new: 1 of bob (not the requester) can approve guest-stop on guests 105; settling unknown outcomes.",
+		}},
 		"nothing that matters": {func(*gate.PolicyDocument) {}, []string{"Only the order of entries changed."}},
 	} {
 		after := fullPolicy()

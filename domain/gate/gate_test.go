@@ -183,10 +183,19 @@ func TestPermitRepeatsTheChecksOfBenignClasses(t *testing.T) {
 	}{
 		{"nothing has changed", before, site, r.facts, gate.Benign},
 		{"the caller is no longer named", with(func(b *gate.BenignRule) { b.Callers = []string{"ci"} }), site, r.facts, gate.NotPermitted},
-		{"the class is no longer named", with(func(b *gate.BenignRule) { b.Classes = []op.Class{op.SnapshotCreate} }), site, r.facts, gate.NotPermitted},
-		{"the target is no longer granted", with(func(b *gate.BenignRule) { b.On.VMIDs = []string{"106-199"} }), site, r.facts, gate.NotPermitted},
+		{
+			"the class is no longer named", with(func(b *gate.BenignRule) { b.Classes = []op.Class{op.SnapshotCreate} }),
+			site, r.facts, gate.NotPermitted,
+		},
+		{
+			"the target is no longer granted", with(func(b *gate.BenignRule) { b.On.VMIDs = []string{"106-199"} }),
+			site, r.facts, gate.NotPermitted,
+		},
 		{"narrowed to the node it is on", with(func(b *gate.BenignRule) { b.Only.Nodes = []string{"pve1"} }), site, r.facts, gate.Benign},
-		{"narrowed to the node it has left", with(func(b *gate.BenignRule) { b.Only.Nodes = []string{"pve1"} }), site, elsewhere, gate.NotPermitted},
+		{
+			"narrowed to the node it has left", with(func(b *gate.BenignRule) { b.Only.Nodes = []string{"pve1"} }),
+			site, elsewhere, gate.NotPermitted,
+		},
 		{"it is writ's own guest", before, self, r.facts, gate.Self},
 		{"no policy", nil, site, r.facts, gate.NotPermitted},
 		{"an empty policy", new(gate.Policy), site, r.facts, gate.NotPermitted},
@@ -264,9 +273,13 @@ func TestHostileInput(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			a, d := gate.Authenticate(now, p, site, gate.Submission{Intent: good.intent, Envelope: c.raw})
 			if a != nil || d.Reason != gate.Malformed || len(d.Detail) > gate.MaxDetailBytes {
-				t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d", d.Reason, len(d.Detail), gate.Malformed, gate.MaxDetailBytes)
+				t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d",
+					d.Reason, len(d.Detail), gate.Malformed, gate.MaxDetailBytes)
 			}
-			if bytes := testing.AllocsPerRun(3, func() { gate.Authenticate(now, p, site, gate.Submission{Intent: good.intent, Envelope: c.raw}) }); bytes > 5000 {
+			bytes := testing.AllocsPerRun(3, func() {
+				gate.Authenticate(now, p, site, gate.Submission{Intent: good.intent, Envelope: c.raw})
+			})
+			if bytes > 5000 {
 				t.Errorf("%.0f allocations to refuse it, want few", bytes)
 			}
 		})
@@ -282,7 +295,8 @@ func TestHostileInput(t *testing.T) {
 		}
 		r.signers[15] = frank
 		if d := r.decide(); d.Reason != gate.RoleNotPermitted || len(d.Detail) > gate.MaxDetailBytes {
-			t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d", d.Reason, len(d.Detail), gate.RoleNotPermitted, gate.MaxDetailBytes)
+			t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d",
+				d.Reason, len(d.Detail), gate.RoleNotPermitted, gate.MaxDetailBytes)
 		}
 	})
 	t.Run("a benign intent of 1 MB each", func(t *testing.T) {
@@ -296,9 +310,11 @@ func TestHostileInput(t *testing.T) {
 			{"ci", op.Target{Node: huge, Guest: guest(105)}, gate.Malformed},
 			{"ci", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.GuestType(huge), VMID: 105}}, gate.Malformed},
 		} {
-			a, d := gate.Authenticate(now, p, site, gate.Submission{Intent: op.Intent{Class: op.GuestStart, Target: c.target}, Caller: c.caller})
+			a, d := gate.Authenticate(now, p, site,
+				gate.Submission{Intent: op.Intent{Class: op.GuestStart, Target: c.target}, Caller: c.caller})
 			if a != nil || d.Reason != c.want || len(d.Detail) > gate.MaxDetailBytes || strings.ContainsRune(d.Detail, '\x1b') {
-				t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d", d.Reason, len(d.Detail), c.want, gate.MaxDetailBytes)
+				t.Errorf("reason %s with a detail of %d bytes, want %s with at most %d",
+					d.Reason, len(d.Detail), c.want, gate.MaxDetailBytes)
 			}
 		}
 	})

@@ -48,18 +48,27 @@ func TestGateDecidesHostCalls(t *testing.T) {
 		spoil           func(*request)
 		want            gate.Reason
 	}{
-		"granted":              {reboot, "command=reboot", "", nil, gate.Signed},
-		"granted, on a guest":  {disk, "disk=scsi0&target-vmid=106", "", nil, gate.Signed},
-		"another topic":        {reboot, "command=reboot", "", func(r *request) { r.policy = documentWith(callRule(class.Retention)) }, gate.OutOfScope},
-		"the rule's node":      {reboot, "command=reboot", "", onOneNode, gate.Signed},
-		"beyond that node":     {"DELETE /storage/nfs", "", "", onOneNode, gate.OutOfScope},
-		"another caller":       {reboot, "command=reboot", "", func(r *request) { r.caller = "carol@pve" }, gate.NotPermitted},
-		"other old values":     {"DELETE /storage/nfs", "", "type=nfs", func(r *request) { r.intent.Params.Old = "type=dir" }, gate.IntentMismatch},
-		"other parameters":     {disk, "disk=scsi0&target-vmid=106", "", func(r *request) { r.intent.Params.Form = "disk=scsi1&target-vmid=106" }, gate.IntentMismatch},
-		"unsigned":             {reboot, "command=reboot", "", func(r *request) { r.bare = true }, gate.Unsigned},
-		"writ's node":          {reboot, "command=reboot", "", func(r *request) { r.facts.Guests = []int{105, 150} }, gate.Self},
-		"a shutdown":           {reboot, "command=shutdown", "", nil, gate.Signed},
-		"only reboots":         {reboot, "command=shutdown", "", func(r *request) { r.policy = documentWith(callRule(class.NodeReboot)) }, gate.OutOfScope},
+		"granted":             {reboot, "command=reboot", "", nil, gate.Signed},
+		"granted, on a guest": {disk, "disk=scsi0&target-vmid=106", "", nil, gate.Signed},
+		"another topic": {
+			reboot, "command=reboot", "", func(r *request) { r.policy = documentWith(callRule(class.Retention)) }, gate.OutOfScope,
+		},
+		"the rule's node":  {reboot, "command=reboot", "", onOneNode, gate.Signed},
+		"beyond that node": {"DELETE /storage/nfs", "", "", onOneNode, gate.OutOfScope},
+		"another caller":   {reboot, "command=reboot", "", func(r *request) { r.caller = "carol@pve" }, gate.NotPermitted},
+		"other old values": {
+			"DELETE /storage/nfs", "", "type=nfs", func(r *request) { r.intent.Params.Old = "type=dir" }, gate.IntentMismatch,
+		},
+		"other parameters": {
+			disk, "disk=scsi0&target-vmid=106", "",
+			func(r *request) { r.intent.Params.Form = "disk=scsi1&target-vmid=106" }, gate.IntentMismatch,
+		},
+		"unsigned":    {reboot, "command=reboot", "", func(r *request) { r.bare = true }, gate.Unsigned},
+		"writ's node": {reboot, "command=reboot", "", func(r *request) { r.facts.Guests = []int{105, 150} }, gate.Self},
+		"a shutdown":  {reboot, "command=shutdown", "", nil, gate.Signed},
+		"only reboots": {
+			reboot, "command=shutdown", "", func(r *request) { r.policy = documentWith(callRule(class.NodeReboot)) }, gate.OutOfScope,
+		},
 		"writ's node goes off": {reboot, "command=shutdown", "", func(r *request) { r.facts.Guests = []int{105, 150} }, gate.Self},
 		"writ's copies":        {"DELETE /cluster/replication/150-0", "", "", nil, gate.Self},
 		"writ's storage":       {"DELETE /storage/ledger", "", "", nil, gate.Self},
@@ -109,10 +118,15 @@ func TestStandingOrderCannotNameHostCalls(t *testing.T) {
 func TestHostCallsAlwaysNeedApproval(t *testing.T) {
 	t.Parallel()
 	doc, on := document(), gate.On{VMIDs: []string{"105"}, Topics: class.Topics()}
-	doc.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: on}, {Callers: []string{"ci"}, Classes: []op.Class{op.HostCall}, On: on}}
+	doc.Benign = []gate.BenignRule{
+		{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: on},
+		{Callers: []string{"ci"}, Classes: []op.Class{op.HostCall}, On: on},
+	}
 	doc.WithoutApproval = []gate.PowerRule{{Classes: []op.Class{op.GuestStop}, On: on}, {Classes: []op.Class{op.HostCall}, On: on}}
 	_, err := gate.Compile(doc, 1)
-	for _, want := range []string{"benign[0].on.topics", "benign[1].classes[0]", "without_approval[0].on.topics", "without_approval[1].on.topics[0]"} {
+	for _, want := range []string{
+		"benign[0].on.topics", "benign[1].classes[0]", "without_approval[0].on.topics", "without_approval[1].on.topics[0]",
+	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a problem with %s", err, want)
 		}

@@ -79,7 +79,9 @@ func TestPasskeysInAPolicy(t *testing.T) {
 		spoil func(*gate.PolicyDocument)
 		want  string
 	}{
-		"origins of another key": {func(d *gate.PolicyDocument) { d.People["frank"].Keys[0].Origins = []string{page} }, "people.frank.keys[0].origins: "},
+		"origins of another key": {
+			func(d *gate.PolicyDocument) { d.People["frank"].Keys[0].Origins = []string{page} }, "people.frank.keys[0].origins: ",
+		},
 		"another site": {func(d *gate.PolicyDocument) {
 			d.People["bob"].Keys[1].Origins = []string{"https://example.org"}
 		}, "people.bob.keys[1].origins: "},
@@ -97,11 +99,14 @@ func TestPasskeysInAPolicy(t *testing.T) {
 			r.OffWeb = 1
 			d.Roles["stopper"] = r
 		}, "roles.stopper.off_web: 1 must sign off the web, but only 0"},
-		"no origins at all": {func(d *gate.PolicyDocument) { d.People["bob"].Keys[1].Origins = []string{} }, "people.bob.keys[1].origins: given but empty"},
+		"no origins at all": {
+			func(d *gate.PolicyDocument) { d.People["bob"].Keys[1].Origins = []string{} }, "people.bob.keys[1].origins: given but empty",
+		},
 		// The touch by a passkey, and off the web a key without one: neither signature has both.
 		"no holder can prove a touch off the web": {func(d *gate.PolicyDocument) {
 			d.Roles["touched"] = gate.Role{
-				Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "1h", OffWeb: 1, FIDO: gate.FIDO{Touch: true}, Allow: d.Roles["touched"].Allow,
+				Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "1h", OffWeb: 1,
+				FIDO: gate.FIDO{Touch: true}, Allow: d.Roles["touched"].Allow,
 			}
 		}, "roles.touched.off_web: 1 must sign off the web, but only 0"},
 	} {
@@ -132,7 +137,8 @@ func TestRequesterDoesNotCountOffTheWeb(t *testing.T) {
 	three.Holders, three.Quorum = []string{"alice", "bob", "carol", "frank"}, 3
 	doc.Roles = map[string]gate.Role{"two": two, "three": three}
 	p := must(gate.Compile(doc, serial))
-	if w := strings.Join(p.Warnings(), "\n"); !strings.Contains(w, "roles.two.off_web: all 1 holders") || strings.Contains(w, "roles.three") {
+	w := strings.Join(p.Warnings(), "\n")
+	if !strings.Contains(w, "roles.two.off_web: all 1 holders") || strings.Contains(w, "roles.three") {
 		t.Errorf("got the warnings %q, want one of role two", w)
 	}
 	r := allowed()
@@ -183,7 +189,7 @@ func TestShortages(t *testing.T) {
 		doc.Roles = map[string]gate.Role{"operator": doc.Roles["operator"]}
 		x.spoil(&doc)
 		got := must(gate.Compile(doc, serial)).Shortages(now)
-		if (len(got) > 0) != (x.want != "") || x.want != "" && !strings.HasPrefix(got[0], x.want) {
+		if (len(got) > 0) != (x.want != "") || (x.want != "" && !strings.HasPrefix(got[0], x.want)) {
 			t.Errorf("%s: got %q, want %q", name, got, x.want)
 		}
 	}

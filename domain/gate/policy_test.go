@@ -58,7 +58,10 @@ func TestCompileRefuses(t *testing.T) {
 		{"a policy beyond the bound", "", keys(func(k *gate.Key) { k.Comment = strings.Repeat("x", gate.MaxPolicyBytes) })},
 
 		{"a person's name that is none", "people", func(d *gate.PolicyDocument) { d.People["al ice"] = d.People["frank"] }},
-		{"two people whose names differ in capitals", "people.alice", func(d *gate.PolicyDocument) { d.People["Alice"] = gate.Person{Keys: []gate.Key{key(rawSigner(42))}} }},
+		{
+			"two people whose names differ in capitals", "people.alice",
+			func(d *gate.PolicyDocument) { d.People["Alice"] = gate.Person{Keys: []gate.Key{key(rawSigner(42))}} },
+		},
 		{"a person without keys", "people.zoe.keys", func(d *gate.PolicyDocument) { d.People["zoe"] = gate.Person{} }},
 		{"no key in a key", "people.alice.keys[0].key", keys(func(k *gate.Key) { k.Key = "" })},
 		{"half a key", "people.alice.keys[0].key", keys(func(k *gate.Key) { k.Key = k.Key[:40] })},
@@ -67,10 +70,19 @@ func TestCompileRefuses(t *testing.T) {
 		{"no format", "people.alice.keys[0].format", keys(func(k *gate.Key) { k.Format = "" })},
 		{"unknown format", "people.alice.keys[0].format", keys(func(k *gate.Key) { k.Format = "SSH" })},
 		{"a FIDO key in format raw", "people.alice.keys[0].key", keys(func(k *gate.Key) { k.Key = line(carol) })},
-		{"the same key twice for one person", "people.alice.keys[1].key", func(d *gate.PolicyDocument) { d.People["alice"].Keys[1] = key(alice) }},
+		{
+			"the same key twice for one person", "people.alice.keys[1].key",
+			func(d *gate.PolicyDocument) { d.People["alice"].Keys[1] = key(alice) },
+		},
 		{"one key of two people", "people.frank.keys[0].key", func(d *gate.PolicyDocument) { d.People["frank"].Keys[0] = key(alice) }},
-		{"one key of two people in two formats", "people.frank.keys[0].key", func(d *gate.PolicyDocument) { d.People["frank"].Keys[0] = gate.Key{Key: line(alice), Format: "ssh"} }},
-		{"one key of two people, once as a FIDO key", "people.frank.keys[0].key", func(d *gate.PolicyDocument) { d.People["frank"].Keys[0] = key(rawSigner(4)) }},
+		{
+			"one key of two people in two formats", "people.frank.keys[0].key",
+			func(d *gate.PolicyDocument) { d.People["frank"].Keys[0] = gate.Key{Key: line(alice), Format: "ssh"} },
+		},
+		{
+			"one key of two people, once as a FIDO key", "people.frank.keys[0].key",
+			func(d *gate.PolicyDocument) { d.People["frank"].Keys[0] = key(rawSigner(4)) },
+		},
 		{"the same key twice, revoked once", "people.alice.keys[1].key", func(d *gate.PolicyDocument) {
 			k := key(alice)
 			k.RevokedAt = "2026-01-01T00:00:00Z"
@@ -87,7 +99,10 @@ func TestCompileRefuses(t *testing.T) {
 		{"a date alone", "people.alice.keys[0].not_after", keys(func(k *gate.Key) { k.NotAfter = "2026-11-01" })},
 		{"parts of seconds", "people.alice.keys[0].not_before", keys(func(k *gate.Key) { k.NotBefore = "2026-11-01T00:00:00.5Z" })},
 		{"the zero time", "people.alice.keys[0].revoked_at", keys(func(k *gate.Key) { k.RevokedAt = "0001-01-01T00:00:00Z" })},
-		{"a key that never counts", "people.alice.keys[0].not_after", keys(func(k *gate.Key) { k.NotBefore, k.NotAfter = "2026-11-01T00:00:00Z", "2026-11-01T00:00:00Z" })},
+		{
+			"a key that never counts", "people.alice.keys[0].not_after",
+			keys(func(k *gate.Key) { k.NotBefore, k.NotAfter = "2026-11-01T00:00:00Z", "2026-11-01T00:00:00Z" }),
+		},
 
 		{"a role's name that is none", "roles", func(d *gate.PolicyDocument) { d.Roles[""] = d.Roles["operator"] }},
 		{"no holders", "roles.operator.holders", edit(func(r *gate.Role) { r.Holders = nil })},
@@ -103,10 +118,22 @@ func TestCompileRefuses(t *testing.T) {
 		{"a lifetime beyond the bound", "roles.operator.max_lifetime", edit(func(r *gate.Role) { r.MaxLifetime = "720h1s" })},
 		{"a lifetime below the bound", "roles.operator.max_lifetime", edit(func(r *gate.Role) { r.MaxLifetime = "59s" })},
 		{"no rules", "roles.operator.allow", edit(func(r *gate.Role) { r.Allow = nil })},
-		{"a role that resolves, with an empty list of rules", "roles.operator.allow", edit(func(r *gate.Role) { r.Resolve, r.Allow = true, []gate.Rule{} })},
-		{"a role that resolves, with a bad rule", "roles.operator.allow[0].on", edit(func(r *gate.Role) { r.Resolve, r.Allow[0].On = true, gate.On{} })},
-		{"a role that resolves, with an empty quorum", "roles.operator.quorum", edit(func(r *gate.Role) { r.Resolve, r.Allow, r.Quorum = true, nil, 0 })},
-		{"a role that resolves, without lifetime", "roles.operator.max_lifetime", edit(func(r *gate.Role) { r.Resolve, r.Allow, r.MaxLifetime = true, nil, "" })},
+		{
+			"a role that resolves, with an empty list of rules", "roles.operator.allow",
+			edit(func(r *gate.Role) { r.Resolve, r.Allow = true, []gate.Rule{} }),
+		},
+		{
+			"a role that resolves, with a bad rule", "roles.operator.allow[0].on",
+			edit(func(r *gate.Role) { r.Resolve, r.Allow[0].On = true, gate.On{} }),
+		},
+		{
+			"a role that resolves, with an empty quorum", "roles.operator.quorum",
+			edit(func(r *gate.Role) { r.Resolve, r.Allow, r.Quorum = true, nil, 0 }),
+		},
+		{
+			"a role that resolves, without lifetime", "roles.operator.max_lifetime",
+			edit(func(r *gate.Role) { r.Resolve, r.Allow, r.MaxLifetime = true, nil, "" }),
+		},
 
 		{"no classes", "roles.operator.allow[0].classes", rule(func(r *gate.Rule) { r.Classes = nil })},
 		{"unknown class", "roles.operator.allow[0].classes[0]", rule(func(r *gate.Rule) { r.Classes[0] = "guest-*" })},
@@ -130,20 +157,35 @@ func TestCompileRefuses(t *testing.T) {
 		{"a vmid with a sign", "roles.operator.allow[0].on.vmids[0]", rule(func(r *gate.Rule) { r.On.VMIDs[0] = "+100" })},
 		{"a vmid below the bound", "roles.operator.allow[0].on.vmids[0]", rule(func(r *gate.Rule) { r.On.VMIDs[0] = "99" })},
 		{"a vmid beyond the bound", "roles.operator.allow[0].on.vmids[0]", rule(func(r *gate.Rule) { r.On.VMIDs[0] = "100-1000000000" })},
-		{"a vmid beyond all integers", "roles.operator.allow[0].on.vmids[0]", rule(func(r *gate.Rule) { r.On.VMIDs[0] = "99999999999999999999" })},
+		{
+			"a vmid beyond all integers", "roles.operator.allow[0].on.vmids[0]",
+			rule(func(r *gate.Rule) { r.On.VMIDs[0] = "99999999999999999999" }),
+		},
 		{"a vmid twice", "roles.operator.allow[0].on.vmids[1]", rule(func(r *gate.Rule) { r.On.VMIDs[1] = "199" })},
 		{"ranges that overlap", "roles.operator.allow[0].on.vmids[1]", rule(func(r *gate.Rule) { r.On.VMIDs[1] = "199-300" })},
 		{"a pool without a name", "roles.operator.allow[0].on.pools[0]", rule(func(r *gate.Rule) { r.On.Pools[0] = "" })},
 		{"a pool with an empty part", "roles.operator.allow[0].on.pools[0]", rule(func(r *gate.Rule) { r.On.Pools[0] = "test/" })},
 		{"a pattern for a pool", "roles.operator.allow[0].on.pools[0]", rule(func(r *gate.Rule) { r.On.Pools[0] = "test*" })},
 		{"a pool twice", "roles.operator.allow[0].on.pools[1]", rule(func(r *gate.Rule) { r.On.Pools = []string{"test", "test"} })},
-		{"two storages in one string", "roles.operator.allow[0].on.storages[0]", rule(func(r *gate.Rule) { r.On.Storages = []string{"a,b"} })},
+		{
+			"two storages in one string", "roles.operator.allow[0].on.storages[0]",
+			rule(func(r *gate.Rule) { r.On.Storages = []string{"a,b"} }),
+		},
 		{"a storage without a name", "roles.operator.allow[0].on.storages[0]", rule(func(r *gate.Rule) { r.On.Storages = []string{""} })},
 		{"a name that matches all", "roles.operator.allow[0].only.names[0]", rule(func(r *gate.Rule) { r.Only.Names = []string{"*"} })},
-		{"an asterisk within a name", "roles.operator.allow[0].only.names[0]", rule(func(r *gate.Rule) { r.Only.Names = []string{"web-*-1"} })},
+		{
+			"an asterisk within a name", "roles.operator.allow[0].only.names[0]",
+			rule(func(r *gate.Rule) { r.Only.Names = []string{"web-*-1"} }),
+		},
 		{"two asterisks", "roles.operator.allow[0].only.names[0]", rule(func(r *gate.Rule) { r.Only.Names = []string{"web-**"} })},
-		{"a tag with a control character", "roles.operator.allow[0].only.tags[0]", rule(func(r *gate.Rule) { r.Only.Tags = []string{"a\x1bb"} })},
-		{"a tag that is too long", "roles.operator.allow[0].only.tags[0]", rule(func(r *gate.Rule) { r.Only.Tags = []string{strings.Repeat("a", 129)} })},
+		{
+			"a tag with a control character", "roles.operator.allow[0].only.tags[0]",
+			rule(func(r *gate.Rule) { r.Only.Tags = []string{"a\x1bb"} }),
+		},
+		{
+			"a tag that is too long", "roles.operator.allow[0].only.tags[0]",
+			rule(func(r *gate.Rule) { r.Only.Tags = []string{strings.Repeat("a", 129)} }),
+		},
 		{"a node that is none", "roles.operator.allow[0].only.nodes[0]", rule(func(r *gate.Rule) { r.Only.Nodes = []string{"pve1/"} })},
 		{"too many holders", "roles.operator.holders", edit(func(r *gate.Role) { r.Holders = make([]string, 1001) })},
 		{"too many classes", "roles.operator.allow[0].classes", rule(func(r *gate.Rule) { r.Classes = make([]op.Class, 1001) })},
@@ -160,8 +202,14 @@ func TestCompileRefuses(t *testing.T) {
 		{"a benign rule without classes", "benign[1].classes", benign(func(b *gate.BenignRule) { b.Classes = nil })},
 		{"unknown class in a benign rule", "benign[1].classes[0]", benign(func(b *gate.BenignRule) { b.Classes[0] = "guest-*" })},
 		{"signed class in a benign rule", "benign[1].classes[1]", benign(func(b *gate.BenignRule) { b.Classes[1] = op.GuestReboot })},
-		{"signed class by storages in a benign rule", "benign[1].classes[0]", benign(func(b *gate.BenignRule) { b.Classes = []op.Class{op.StorageWipe} })},
-		{"a class of the recycle bin in a benign rule", "benign[1].classes[1]", benign(func(b *gate.BenignRule) { b.Classes[1] = op.GuestKeep })},
+		{
+			"signed class by storages in a benign rule", "benign[1].classes[0]",
+			benign(func(b *gate.BenignRule) { b.Classes = []op.Class{op.StorageWipe} }),
+		},
+		{
+			"a class of the recycle bin in a benign rule", "benign[1].classes[1]",
+			benign(func(b *gate.BenignRule) { b.Classes[1] = op.GuestKeep }),
+		},
 		{"a benign class twice", "benign[1].classes[1]", benign(func(b *gate.BenignRule) { b.Classes[1] = op.BackupCreate })},
 		{"a benign rule on nothing", "benign[1].on", benign(func(b *gate.BenignRule) { b.On = gate.On{} })},
 		{"a benign rule on empty vmids", "benign[1].on.vmids", benign(func(b *gate.BenignRule) { b.On.VMIDs = empty })},
@@ -169,7 +217,10 @@ func TestCompileRefuses(t *testing.T) {
 		{"a benign rule only for no tags", "benign[1].only.tags", benign(func(b *gate.BenignRule) { b.Only.Tags = empty })},
 		{"an empty benign rule", "benign[2].callers", func(d *gate.PolicyDocument) { d.Benign = append(d.Benign, gate.BenignRule{}) }},
 		{"many problems at once", "version", func(d *gate.PolicyDocument) {
-			*d = gate.PolicyDocument{Roles: map[string]gate.Role{"b": {Quorum: 1, Holders: []string{"x"}}, "a": {Allow: make([]gate.Rule, 30)}}, Benign: make([]gate.BenignRule, 2)}
+			*d = gate.PolicyDocument{
+				Roles:  map[string]gate.Role{"b": {Quorum: 1, Holders: []string{"x"}}, "a": {Allow: make([]gate.Rule, 30)}},
+				Benign: make([]gate.BenignRule, 2),
+			}
 		}},
 	}
 	var out bytes.Buffer
@@ -225,7 +276,8 @@ func TestRecordedPolicy(t *testing.T) {
 		}
 		recorded := r.decide()
 		if recorded.Reason != direct.Reason || recorded.Detail != direct.Detail || !slices.Equal(recorded.Signers, direct.Signers) {
-			t.Errorf("%s: by the recorded policy %s (%s), want %s (%s)", c.name, recorded.Reason, recorded.Detail, direct.Reason, direct.Detail)
+			t.Errorf("%s: by the recorded policy %s (%s), want %s (%s)",
+				c.name, recorded.Reason, recorded.Detail, direct.Reason, direct.Detail)
 		}
 	}
 }
@@ -384,7 +436,8 @@ func FuzzCompile(f *testing.F) {
 		}
 		for i, b := range doc.Benign {
 			signed := slices.ContainsFunc(b.Classes, func(c op.Class) bool { return !c.Benign() })
-			if len(b.Callers) == 0 || slices.Contains(b.Callers, "") || slices.Contains(b.Callers, gate.Tokenless) || len(b.Classes) == 0 || signed {
+			if len(b.Callers) == 0 || slices.Contains(b.Callers, "") || slices.Contains(b.Callers, gate.Tokenless) ||
+				len(b.Classes) == 0 || signed {
 				t.Errorf("benign[%d] was accepted: %+v", i, b)
 			}
 		}

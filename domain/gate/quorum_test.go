@@ -27,7 +27,7 @@ func enoughPeople(sigs []signing, people int, holds func(int) bool, requester in
 	for person := range people {
 		speaks := false
 		for _, s := range sigs {
-			speaks = speaks || s.person == person && !s.revoked && !s.broken
+			speaks = speaks || (s.person == person && !s.revoked && !s.broken)
 		}
 		if speaks && holds(person) && (person != requester || requesterCounts) {
 			n++

@@ -67,9 +67,15 @@ func reasonCases() []reasonCase {
 		{"no envelope", gate.Unsigned, func(r *request) { r.bare = true }},
 		{"an unsigned envelope", gate.Unsigned, func(r *request) { r.signers = nil }},
 		{"no envelope at all but text", gate.Malformed, func(r *request) { r.mangle = func([]byte) []byte { return []byte("please") } }},
-		{"a line end after the envelope", gate.Malformed, func(r *request) { r.mangle = func(raw []byte) []byte { return append(raw, '\n') } }},
+		{
+			"a line end after the envelope", gate.Malformed,
+			func(r *request) { r.mangle = func(raw []byte) []byte { return append(raw, '\n') } },
+		},
 
-		{"only a broken signature", gate.BadSignature, func(r *request) { r.signers, r.mangle = []signedop.Signer{alice}, breakSignature(0) }},
+		{
+			"only a broken signature", gate.BadSignature,
+			func(r *request) { r.signers, r.mangle = []signedop.Signer{alice}, breakSignature(0) },
+		},
 		{"a broken signature and a stranger's", gate.BadSignature, func(r *request) {
 			r.signers, r.mangle = []signedop.Signer{stranger, alice}, breakSignature(1)
 		}},
@@ -98,7 +104,10 @@ func reasonCases() []reasonCase {
 		}},
 		{"only a key that does not count yet", gate.KeyExpired, func(r *request) { r.signers = []signedop.Signer{grace} }},
 		{"enough people, one of them with a revoked key", gate.KeyRevoked, func(r *request) { r.signers = []signedop.Signer{alice, dave} }},
-		{"enough people, one of them with an expired key", gate.KeyExpired, func(r *request) { r.signers = []signedop.Signer{alice, erin} }},
+		{
+			"enough people, one of them with an expired key", gate.KeyExpired,
+			func(r *request) { r.signers = []signedop.Signer{alice, erin} },
+		},
 		{"a stranger to the role, and a holder's revoked key", gate.KeyRevoked, func(r *request) {
 			r.order.Role, r.signers = "solo", []signedop.Signer{frank, dave}
 		}},
@@ -160,7 +169,10 @@ func reasonCases() []reasonCase {
 			r.ask("ci", op.GuestStart)
 			r.now, r.site.Ledger = r.now.AddDate(3, 0, 0), "0000000000000000"
 		}},
-		{"benign, and the policy has no such rules", gate.NotPermitted, func(r *request) { r.ask("terraform", op.GuestStart); r.policy.Benign = nil }},
+		{
+			"benign, and the policy has no such rules", gate.NotPermitted,
+			func(r *request) { r.ask("terraform", op.GuestStart); r.policy.Benign = nil },
+		},
 		{"benign by a caller in no rule", gate.NotPermitted, func(r *request) { r.ask("mallory\x1b[2J", op.GuestStart) }},
 		{"benign by a holder of every role", gate.NotPermitted, func(r *request) { r.ask("alice", op.GuestStart) }},
 		{"a caller in other capitals", gate.NotPermitted, func(r *request) { r.ask("Terraform", op.GuestStart) }},
@@ -195,7 +207,10 @@ func reasonCases() []reasonCase {
 			r.intent.Params.Purge = &purge
 		}},
 		{"benign without a guest", gate.Malformed, func(r *request) { r.ask("terraform", op.GuestStart); r.intent.Target.Guest = nil }},
-		{"benign on a node that is a path", gate.Malformed, func(r *request) { r.ask("terraform", op.GuestStart); r.intent.Target.Node = "../x" }},
+		{
+			"benign on a node that is a path", gate.Malformed,
+			func(r *request) { r.ask("terraform", op.GuestStart); r.intent.Target.Node = "../x" },
+		},
 		{"benign on the guest that writ runs in", gate.Self, func(r *request) { r.ask("terraform", op.GuestStart); r.aim(150) }},
 	}
 }
@@ -322,7 +337,8 @@ func TestBenignClassesAllowOnlyHarmlessParams(t *testing.T) {
 			}
 			change(t, params.Field(i))
 			if d := r.decide(); d.Reason != gate.Malformed {
-				t.Errorf("%s with params.%s: reason %s (%s), want %s", class, params.Type().Field(i).Name, d.Reason, d.Detail, gate.Malformed)
+				t.Errorf("%s with params.%s: reason %s (%s), want %s",
+					class, params.Type().Field(i).Name, d.Reason, d.Detail, gate.Malformed)
 			}
 		}
 	}
@@ -364,8 +380,10 @@ func TestRefusePanicsForReasonsThatAllow(t *testing.T) {
 			gate.Refuse(r, "")
 		})
 	}
-	if d := gate.Refuse(gate.NonceSpent, strings.Repeat("é", gate.MaxDetailBytes)); len(d.Detail) > gate.MaxDetailBytes || !utf8.ValidString(d.Detail) {
-		t.Errorf("detail of %d bytes, valid UTF-8 %t; want at most %d, and valid", len(d.Detail), utf8.ValidString(d.Detail), gate.MaxDetailBytes)
+	d := gate.Refuse(gate.NonceSpent, strings.Repeat("é", gate.MaxDetailBytes))
+	if len(d.Detail) > gate.MaxDetailBytes || !utf8.ValidString(d.Detail) {
+		t.Errorf("detail of %d bytes, valid UTF-8 %t; want at most %d, and valid",
+			len(d.Detail), utf8.ValidString(d.Detail), gate.MaxDetailBytes)
 	}
 }
 
@@ -443,7 +461,7 @@ func TestRefusalSuggestsRequesterCounts(t *testing.T) {
 func TestDoubtRequester(t *testing.T) {
 	doc := allowed().policy
 	for name, known := range map[string]bool{"alice": true, "Alice": true, "alcie": false, "": false, "mallory\x1b[2J": false} {
-		if got := doc.WarnAboutRequester(name); (got == nil) != known || !known && strings.Contains(got.Error(), "\x1b") {
+		if got := doc.WarnAboutRequester(name); (got == nil) != known || (!known && strings.Contains(got.Error(), "\x1b")) {
 			t.Errorf("%q: got %v, want it doubted: %t", name, got, !known)
 		}
 	}

@@ -112,29 +112,44 @@ func resolveCases() []resolveCase {
 		{"no envelope", gate.Unsigned, func(s *settling) { s.bare = true }},
 		{"an unsigned envelope", gate.Unsigned, func(s *settling) { s.signers = nil }},
 		{"no envelope but text", gate.Malformed, func(s *settling) { s.mangle = func([]byte) []byte { return []byte("please") } }},
-		{"a line end after the envelope", gate.Malformed, func(s *settling) { s.mangle = func(raw []byte) []byte { return append(raw, '\n') } }},
+		{
+			"a line end after the envelope", gate.Malformed,
+			func(s *settling) { s.mangle = func(raw []byte) []byte { return append(raw, '\n') } },
+		},
 		{"10 MB", gate.Malformed, func(s *settling) { s.mangle = func([]byte) []byte { return bytes.Repeat([]byte("A"), 10<<20) } }},
-		{"the writ instead of a resolution", gate.Malformed, func(s *settling) { s.mangle = func([]byte) []byte { return allowed().raw() } }},
+		{
+			"the writ instead of a resolution", gate.Malformed,
+			func(s *settling) { s.mangle = func([]byte) []byte { return allowed().raw() } },
+		},
 		{"the writ under the type of a resolution", gate.Malformed, func(s *settling) {
 			s.mangle = func([]byte) []byte {
 				return bytes.Replace(allowed().raw(), []byte(signedop.PayloadType), []byte(signedop.ResolutionPayloadType), 1)
 			}
 		}},
 
-		{"only a broken signature", gate.BadSignature, func(s *settling) { s.signers, s.mangle = []signedop.Signer{alice}, breakSignature(0) }},
+		{
+			"only a broken signature", gate.BadSignature,
+			func(s *settling) { s.signers, s.mangle = []signedop.Signer{alice}, breakSignature(0) },
+		},
 		{"only a stranger", gate.UnknownKey, func(s *settling) { s.signers = []signedop.Signer{stranger} }},
 		{"only a revoked key", gate.KeyRevoked, func(s *settling) { s.signers = []signedop.Signer{dave} }},
 		{"revoked at this very moment", gate.KeyRevoked, func(s *settling) { s.revoke("2026-11-23T09:30:00Z") }},
 		{"only an expired key", gate.KeyExpired, func(s *settling) { s.signers = []signedop.Signer{erin} }},
 		{"only a key that does not count yet", gate.KeyExpired, func(s *settling) { s.signers = []signedop.Signer{grace} }},
-		{"enough people, one of them with an expired key", gate.KeyExpired, func(s *settling) { s.signers = []signedop.Signer{alice, erin} }},
+		{
+			"enough people, one of them with an expired key", gate.KeyExpired,
+			func(s *settling) { s.signers = []signedop.Signer{alice, erin} },
+		},
 
 		{"one of two", gate.QuorumNotMet, func(s *settling) { s.signers = []signedop.Signer{alice} }},
 		{"one person with two keys", gate.QuorumNotMet, func(s *settling) { s.signers = []signedop.Signer{alice, aliceLaptop} }},
 		{"one holder and one who is none", gate.QuorumNotMet, func(s *settling) { s.signers = []signedop.Signer{alice, frank} }},
 		{"one of them is the requester", gate.QuorumNotMet, func(s *settling) { s.res.RequestedBy = "bob" }},
 		{"no touch", gate.QuorumNotMet, func(s *settling) { s.res.Role, s.signers = "resolver-touched", []signedop.Signer{alice} }},
-		{"a touch but no PIN", gate.QuorumNotMet, func(s *settling) { s.res.Role, s.signers = "resolver-verified", []signedop.Signer{carol} }},
+		{
+			"a touch but no PIN", gate.QuorumNotMet,
+			func(s *settling) { s.res.Role, s.signers = "resolver-verified", []signedop.Signer{carol} },
+		},
 
 		{"no such role", gate.RoleNotPermitted, func(s *settling) { s.res.Role = "root" }},
 		{"a role in other capitals", gate.RoleNotPermitted, func(s *settling) { s.res.Role = "Resolver" }},
@@ -169,7 +184,8 @@ func TestEveryReasonOfResolve(t *testing.T) {
 			}
 			signed := c.want == gate.Signed
 			if d.Allowed() != signed || (d.Verified != nil) != signed || (len(d.Signers) > 0) != signed || (d.Role != "") != signed {
-				t.Errorf("%s with allowed %t, the verified resolution %v, signers %v, role %q", c.want, d.Allowed(), d.Verified, d.Signers, d.Role)
+				t.Errorf("%s with allowed %t, the verified resolution %v, signers %v, role %q",
+					c.want, d.Allowed(), d.Verified, d.Signers, d.Role)
 			}
 			if d.PolicySerial != serial {
 				t.Errorf("policy serial %d, want %d", d.PolicySerial, serial)
@@ -358,7 +374,8 @@ func TestRecordedPolicyWithResolvers(t *testing.T) {
 		}
 		direct, recorded := s.decide(), gate.Resolve(s.now, p, s.site, s.raw())
 		if recorded.Reason != direct.Reason || recorded.Detail != direct.Detail || !slices.Equal(recorded.Signers, direct.Signers) {
-			t.Errorf("%s: by the recorded policy %s (%s), want %s (%s)", c.name, recorded.Reason, recorded.Detail, direct.Reason, direct.Detail)
+			t.Errorf("%s: by the recorded policy %s (%s), want %s (%s)",
+				c.name, recorded.Reason, recorded.Detail, direct.Reason, direct.Detail)
 		}
 	}
 	if plain := must(op.Marshal(document())); bytes.Contains(plain, []byte("resolve")) {

@@ -20,7 +20,9 @@ type scopeCase struct {
 }
 
 func scopeCases() []scopeCase {
-	here := op.Facts{Found: true, Node: "pve1", Name: "web-3", Pool: "test", Tags: []string{"disposable", "prod"}, Storages: []string{"a", "b"}}
+	here := op.Facts{
+		Found: true, Node: "pve1", Name: "web-3", Pool: "test", Tags: []string{"disposable", "prod"}, Storages: []string{"a", "b"},
+	}
 	with := func(change func(*op.Facts)) op.Facts {
 		f := here
 		change(&f)
@@ -42,17 +44,47 @@ func scopeCases() []scopeCase {
 		{"the pool around its own", gate.On{Pools: []string{"test"}}, gate.Only{}, with(func(f *op.Facts) { f.Pool = "test/web" }), false},
 		{"the pool within its own", gate.On{Pools: []string{"test/web"}}, gate.Only{}, here, false},
 		{"in no pool", gate.On{Pools: []string{"test"}}, gate.Only{}, with(func(f *op.Facts) { f.Pool = "" }), false},
-		{"a pool of a guest that was not found", gate.On{Pools: []string{"test"}}, gate.Only{}, with(func(f *op.Facts) { f.Found = false }), false},
+		{
+			"a pool of a guest that was not found",
+			gate.On{Pools: []string{"test"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.Found = false }), false,
+		},
 
 		{"all of its storages", gate.On{Storages: []string{"a", "b", "c"}}, gate.Only{}, here, true},
 		{"one of its two storages", gate.On{Storages: []string{"a"}}, gate.Only{}, here, false},
 		{"no volumes at all", gate.On{Storages: []string{"a", "b"}}, gate.Only{}, with(func(f *op.Facts) { f.Storages = nil }), false},
-		{"storages of a guest that was not found", gate.On{Storages: []string{"a", "b"}}, gate.Only{}, with(func(f *op.Facts) { f.Found = false }), false},
-		{"storages that may not be all", gate.On{Storages: []string{"a", "b"}}, gate.Only{}, with(func(f *op.Facts) { f.StoragesUnclear = "token x lacks a right" }), false},
-		{"storages that may not be all, and its vmid", gate.On{VMIDs: []string{"105"}, Storages: []string{"a"}}, gate.Only{}, with(func(f *op.Facts) { f.StoragesUnclear = "token x lacks a right" }), true},
-		{"a storage without a name", gate.On{Storages: []string{"a", "b"}}, gate.Only{}, with(func(f *op.Facts) { f.Storages = []string{"a", ""} }), false},
+		{
+			"storages of a guest that was not found",
+			gate.On{Storages: []string{"a", "b"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.Found = false }), false,
+		},
+		{
+			"storages that may not be all",
+			gate.On{Storages: []string{"a", "b"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.StoragesUnclear = "token x lacks a right" }), false,
+		},
+		{
+			"storages that may not be all, and its vmid",
+			gate.On{VMIDs: []string{"105"}, Storages: []string{"a"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.StoragesUnclear = "token x lacks a right" }), true,
+		},
+		{
+			"a storage without a name",
+			gate.On{Storages: []string{"a", "b"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.Storages = []string{"a", ""} }), false,
+		},
 
-		{"one member of on suffices", gate.On{VMIDs: []string{"200"}, Pools: []string{"test"}, Storages: []string{"x"}}, gate.Only{}, here, true},
+		{
+			"one member of on suffices",
+			gate.On{VMIDs: []string{"200"}, Pools: []string{"test"}, Storages: []string{"x"}},
+			gate.Only{},
+			here, true,
+		},
 		{"no member of on", gate.On{VMIDs: []string{"200"}, Pools: []string{"prod"}, Storages: []string{"x"}}, gate.Only{}, here, false},
 
 		{"a name in full", all, gate.Only{Names: []string{"web-3"}}, here, true},
@@ -67,8 +99,17 @@ func scopeCases() []scopeCase {
 		{"migrated since to another node", all, gate.Only{Nodes: []string{"pve1"}}, with(func(f *op.Facts) { f.Node = "pve2" }), false},
 		{"all of only", all, gate.Only{Names: []string{"web-*"}, Tags: []string{"prod"}, Nodes: []string{"pve1"}}, here, true},
 		{"all of only but one", all, gate.Only{Names: []string{"web-*"}, Tags: []string{"prod"}, Nodes: []string{"pve2"}}, here, false},
-		{"narrowed, and the host has no such guest", all, gate.Only{Names: []string{"web-*"}}, with(func(f *op.Facts) { f.Found = false }), false},
-		{"hostile facts", gate.On{Pools: []string{"test"}}, gate.Only{}, with(func(f *op.Facts) { f.Pool = strings.Repeat("\x1b[31m", 1000) }), false},
+		{
+			"narrowed, and the host has no such guest", all,
+			gate.Only{Names: []string{"web-*"}},
+			with(func(f *op.Facts) { f.Found = false }), false,
+		},
+		{
+			"hostile facts",
+			gate.On{Pools: []string{"test"}},
+			gate.Only{},
+			with(func(f *op.Facts) { f.Pool = strings.Repeat("\x1b[31m", 1000) }), false,
+		},
 	}
 }
 
@@ -135,7 +176,11 @@ func TestOnlyStoragesGrantVolumesAndStorages(t *testing.T) {
 			{"its storage is listed", bare, op.Facts{Found: true, Storages: []string{"scratch"}}, true},
 			{"another storage", bare, op.Facts{Found: true, Storages: []string{"local"}}, false},
 			{"no storage known", bare, op.Facts{Found: true, Pool: "test"}, false},
-			{"a vmid and a pool say nothing about the volume", named, op.Facts{Found: true, Pool: "test", Storages: []string{"local"}}, false},
+			{
+				"a vmid and a pool say nothing about the volume", named,
+				op.Facts{Found: true, Pool: "test", Storages: []string{"local"}},
+				false,
+			},
 			{"nothing found", named, op.Facts{}, false},
 		} {
 			if granted, why := p.GrantsForTest("operator", class, c.target, c.facts); (granted != "") != c.want {
@@ -159,7 +204,11 @@ func TestSelf(t *testing.T) {
 		{"its own guest", op.GuestStop, op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 150}}, op.Facts{}, true},
 		{"its own vmid under the other type", op.GuestDestroy, op.Target{Node: "pve1", Guest: guest(150)}, op.Facts{}, true},
 		{"another guest", op.GuestDestroy, op.Target{Node: "pve1", Guest: guest(151)}, op.Facts{}, false},
-		{"another guest whose disk shares a storage with the ledger", op.GuestDestroy, op.Target{Node: "pve1", Guest: guest(151)}, onLedger, false},
+		{
+			"another guest whose disk shares a storage with the ledger", op.GuestDestroy,
+			op.Target{Node: "pve1", Guest: guest(151)},
+			onLedger, false,
+		},
 		{"wiping the storage with the ledger", op.StorageWipe, node, onLedger, true},
 		{"deleting a volume on it", op.VolumeDelete, node, onLedger, true},
 		{"deleting a backup on it", op.BackupDelete, node, onLedger, true},

@@ -101,7 +101,10 @@ func TestOpsUnderStandingOrders(t *testing.T) {
 			u.standing.Guests, u.use.Made = []signedop.GuestIdentity{*u.use.Made}, nil
 		}},
 		{"own guests wherever they are", gate.Standing, func(u *underOrder) { u.standing.On = signedop.On{} }},
-		{"any guest in the scope of an order that says so", gate.Standing, func(u *underOrder) { u.standing.Only.Own, u.use.Made = false, nil }},
+		{
+			"any guest in the scope of an order that says so", gate.Standing,
+			func(u *underOrder) { u.standing.Only.Own, u.use.Made = false, nil },
+		},
 		{"the same guest again, whose first destroy did nothing", gate.Standing, func(u *underOrder) {
 			u.before = used(time.Minute)
 			u.before[0].Destroys = u.use.Destroys
@@ -111,16 +114,25 @@ func TestOpsUnderStandingOrders(t *testing.T) {
 		{"taken back", gate.StandingVoid, func(u *underOrder) { u.voided = "by dave" }},
 		{"frozen", gate.StandingFrozen, func(u *underOrder) { u.frozen = "by dave" }},
 		{"not on record", gate.Unsigned, func(u *underOrder) { u.away = true }},
-		{"another order than the document names", gate.Unsigned, func(u *underOrder) { u.standing.Nonce = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb" }},
+		{
+			"another order than the document names", gate.Unsigned,
+			func(u *underOrder) { u.standing.Nonce = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb" },
+		},
 		{"the order is unsigned", gate.Unsigned, func(u *underOrder) { u.signedBy = nil }},
 		{"one signature too few", gate.QuorumNotMet, func(u *underOrder) { u.signedBy = u.signedBy[:1] }},
 		{"a signer's key is revoked by now", gate.KeyRevoked, func(u *underOrder) { u.signedBy = []signedop.Signer{dave, alice} }},
-		{"the rule says nothing of standing orders any more", gate.RoleNotPermitted, func(u *underOrder) { u.policy.Roles["operator"].Allow[0].Standing = false }},
+		{
+			"the rule says nothing of standing orders any more", gate.RoleNotPermitted,
+			func(u *underOrder) { u.policy.Roles["operator"].Allow[0].Standing = false },
+		},
 		{"the order has expired", gate.Expired, func(u *underOrder) {
 			u.standing.NotBefore, u.standing.ExpiresAt, u.order.ExpiresAt = now.Add(-time.Hour), now, now.Add(time.Second)
 		}},
 		{"the order does not count yet", gate.NotYetValid, func(u *underOrder) { u.standing.NotBefore = now.Add(time.Hour) }},
-		{"the order counts for longer than the role lets it", gate.LifetimeTooLong, func(u *underOrder) { u.standing.ExpiresAt = u.standing.ExpiresAt.Add(48 * time.Hour) }},
+		{
+			"the order counts for longer than the role lets it", gate.LifetimeTooLong,
+			func(u *underOrder) { u.standing.ExpiresAt = u.standing.ExpiresAt.Add(48 * time.Hour) },
+		},
 		{"of another ledger", gate.WrongAudience, func(u *underOrder) { u.standing.Audience = "lab/0000000000000000" }},
 
 		{"one too many in an hour", gate.LimitReached, func(u *underOrder) { u.before = used(hour-1, time.Minute) }},
@@ -129,12 +141,18 @@ func TestOpsUnderStandingOrders(t *testing.T) {
 		{"counted with another document", gate.NotCovered, func(u *underOrder) { u.otherPayload = true }},
 		{"another client", gate.NotCovered, func(u *underOrder) { u.order.RequestedBy = "ansible" }},
 		{"a class that the order does not name", gate.NotCovered, func(u *underOrder) { u.standing.Classes = u.standing.Classes[1:] }},
-		{"a document that is valid for too long", gate.NotCovered, func(u *underOrder) { u.order.ExpiresAt = u.order.ExpiresAt.Add(time.Second) }},
+		{
+			"a document that is valid for too long", gate.NotCovered,
+			func(u *underOrder) { u.order.ExpiresAt = u.order.ExpiresAt.Add(time.Second) },
+		},
 		{"a document that outlives the order", gate.NotCovered, func(u *underOrder) { u.standing.ExpiresAt = now.Add(time.Minute) }},
 		{"a guest that the client has not made", gate.NotCovered, func(u *underOrder) { u.use.Made = nil }},
 		{"a guest that took the place of the client's own", gate.NotCovered, func(u *underOrder) { u.use.Made = otherGuest() }},
 		{"another guest than was counted", gate.NotCovered, func(u *underOrder) { u.use.Destroys = otherGuest() }},
-		{"the number had another guest of the client within the hour", gate.NotCovered, func(u *underOrder) { u.use.DestroyedHere = now.Add(-time.Hour + 1) }},
+		{
+			"the number had another guest of the client within the hour", gate.NotCovered,
+			func(u *underOrder) { u.use.DestroyedHere = now.Add(-time.Hour + 1) },
+		},
 		{"another guest of the number was counted within the hour", gate.NotCovered, func(u *underOrder) {
 			u.before = used(time.Hour)
 			u.before[0].Destroys = otherGuest()
@@ -143,7 +161,10 @@ func TestOpsUnderStandingOrders(t *testing.T) {
 
 		{"another guest than the document's", gate.IntentMismatch, func(u *underOrder) { u.intent.Target.Guest = guest(106) }},
 		{"out of the order's scope", gate.OutOfScope, func(u *underOrder) { u.standing.On.VMIDs = []string{"106-120"} }},
-		{"out of the scope of the rules for standing orders", gate.OutOfScope, func(u *underOrder) { u.policy.Roles["operator"].Allow[0].On.VMIDs = []string{"200-300"} }},
+		{
+			"out of the scope of the rules for standing orders", gate.OutOfScope,
+			func(u *underOrder) { u.policy.Roles["operator"].Allow[0].On.VMIDs = []string{"200-300"} },
+		},
 		{"a name that the order does not let through", gate.OutOfScope, func(u *underOrder) { u.standing.Only.Names = []string{"ci-*"} }},
 		{"writ's own guest", gate.Self, func(u *underOrder) { u.site.Self = append(u.site.Self, *guest(105)) }},
 		{"signed all the same", gate.Malformed, func(u *underOrder) {
@@ -203,7 +224,9 @@ func TestPermitChecksTheNewestStandingRecord(t *testing.T) {
 	a, _ := gate.Authenticate(now, p, site, s)
 	voided, frozen := record, record
 	voided.Voided, frozen.Frozen = "by dave", "by dave"
-	for want, r := range map[gate.Reason]gate.StandingRecord{gate.Standing: record, gate.StandingVoid: voided, gate.StandingFrozen: frozen} {
+	for want, r := range map[gate.Reason]gate.StandingRecord{
+		gate.Standing: record, gate.StandingVoid: voided, gate.StandingFrozen: frozen,
+	} {
 		if d := gate.Permit(now, p, site, a.Again(r), u.facts); d.Reason != want {
 			t.Errorf("got %s, want %s", d.Reason, want)
 		}
@@ -224,7 +247,10 @@ func TestAcceptStandingOrder(t *testing.T) {
 			u.policy.Roles["operator"] = r
 			u.standing.ExpiresAt = u.standing.NotBefore.Add(90 * 24 * time.Hour)
 		}},
-		{"for a class that the role lets no program order", gate.RoleNotPermitted, func(u *underOrder) { u.standing.Classes = append(u.standing.Classes, op.SnapshotRollback) }},
+		{
+			"for a class that the role lets no program order", gate.RoleNotPermitted,
+			func(u *underOrder) { u.standing.Classes = append(u.standing.Classes, op.SnapshotRollback) },
+		},
 		{"that lifts keeps", gate.Signed, func(u *underOrder) {
 			u.standing.Kept, u.standing.SignedAt = []signedop.GuestIdentity{*otherGuest()}, now
 		}},

@@ -37,7 +37,10 @@ func TestPassesWithoutApproval(t *testing.T) {
 		"forced shutdown":              {op.GuestShutdown, 105, true, plain, false},
 		"forced shutdown, stop passes": {op.GuestShutdown, 105, true, cattle, true},
 	} {
-		in := op.Intent{Class: c.class, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: c.vmid}}, Params: op.Params{ForceStop: &c.forced}}
+		in := op.Intent{
+			Class: c.class, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: c.vmid}},
+			Params: op.Params{ForceStop: &c.forced},
+		}
 		if got := policy.Passes(site, in, c.facts); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}

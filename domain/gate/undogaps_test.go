@@ -45,7 +45,9 @@ func TestUndoGaps(t *testing.T) {
 			a: rules{bin}, b: rules{rule(vmids("105"), "")},
 			want: []string{"roles.b.allow[0] [guest-destroy]: the rule has no undo" + bypass},
 		},
-		"standing orders": {a: rules{standing}, want: []string{"roles.a.allow[0] [guest-destroy]: standing orders don't use the recycle bin"}},
+		"standing orders": {
+			a: rules{standing}, want: []string{"roles.a.allow[0] [guest-destroy]: standing orders don't use the recycle bin"},
+		},
 
 		"other classes of the rule": {
 			a:    rules{rule(vmids("100"), "14d", op.RestoreOverwrite, op.GuestStop, op.SnapshotRollback)},

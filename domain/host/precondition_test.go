@@ -35,8 +35,10 @@ func TestProtectedNamesBothGuests(t *testing.T) {
 			op.Observed{Found: true, Name: "x\ny", SMBIOSUUID: "b"},
 			`x\ny was protected. The order was for another guest, which had this number before`,
 		},
-		"the same guest, renamed": {signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{Found: true, Name: "new", SMBIOSUUID: "a"}, ""},
-		"no guest":                {signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{}, ""},
+		"the same guest, renamed": {
+			signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{Found: true, Name: "new", SMBIOSUUID: "a"}, "",
+		},
+		"no guest": {signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := host.OtherGuest(c.expect, c.seen); got != c.want {
@@ -51,7 +53,10 @@ func TestGuestInRecycleBinForAnotherRequest(t *testing.T) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
 	doc := signedop.Document{SetAside: "1f2e3d4c5b6a79880716253443526170"}
 	for inBin, want := range map[string]int{"1f2e3d4c": 0, "": 0, "ff2e3d4c": 1} {
-		seen := op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped", NodeOnline: true, Quorate: true, Protection: true, InBin: inBin}
+		seen := op.Observed{
+			Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped",
+			NodeOnline: true, Quorate: true, Protection: true, InBin: inBin,
+		}
 		if got := host.Unmet(in, doc, seen); len(got) != want {
 			t.Errorf("marked %q: got %q, want %d", inBin, got, want)
 		}
@@ -60,7 +65,10 @@ func TestGuestInRecycleBinForAnotherRequest(t *testing.T) {
 
 func TestUnnamedGuestIsNamedInRecycleBin(t *testing.T) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
-	seen := op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped", NodeOnline: true, Quorate: true, Protection: true, Name: "shop"}
+	seen := op.Observed{
+		Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped",
+		NodeOnline: true, Quorate: true, Protection: true, Name: "shop",
+	}
 	doc := signedop.Document{SetAside: "1f2e3d4c5b6a79880716253443526170"}
 	if got := host.Unmet(in, doc, seen); len(got) != 1 || got[0].Field != "expect.name" {
 		t.Errorf("got %q, want it to be spared", got)
@@ -75,20 +83,28 @@ func TestObstaclesNameFieldsForDecisions(t *testing.T) {
 		field  string
 		stored string // as in requests and ops on record
 	}{
-		"running":            {func(g *op.Observed) { g.Status = "running" }, op.FieldStatus, "status: the guest is running; stop it first"},
-		"protected":          {func(g *op.Observed) { g.Protection = true }, op.FieldProtection, "protection: the guest is protected"},
-		"renamed":            {func(g *op.Observed) { g.Name = "shop" }, op.FieldExpect, `expect.name: signed for "ci", the host has "shop"`},
+		"running": {
+			func(g *op.Observed) { g.Status = "running" }, op.FieldStatus, "status: the guest is running; stop it first",
+		},
+		"protected": {func(g *op.Observed) { g.Protection = true }, op.FieldProtection, "protection: the guest is protected"},
+		"renamed": {
+			func(g *op.Observed) { g.Name = "shop" }, op.FieldExpect, `expect.name: signed for "ci", the host has "shop"`,
+		},
 		"marked by a writ":   {func(g *op.Observed) { g.WritID = "b" }, op.FieldExpect + ".writ_id", `expect.writ_id: signed for "a"`},
 		"disks of its own":   {func(g *op.Observed) { g.Volumes = []string{"local:1"} }, op.FieldExpect, "expect.volumes: signed for"},
 		"another snapshot":   {func(g *op.Observed) { g.Plan = "new" }, op.FieldExpect, "expect.plan: signed for plan old"},
 		"created once again": {func(g *op.Observed) { g.CTime = 2 }, op.FieldExpect, "expect.ctime: signed for"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seen := op.Observed{Found: true, Node: "pve1", Type: op.LXC, VMID: 105, Name: "ci", WritID: "a", Plan: "old", CTime: 1, Status: "stopped", NodeOnline: true, Quorate: true}
+			seen := op.Observed{
+				Found: true, Node: "pve1", Type: op.LXC, VMID: 105, Name: "ci", WritID: "a",
+				Plan: "old", CTime: 1, Status: "stopped", NodeOnline: true, Quorate: true,
+			}
 			x := signedop.Expect{Name: "ci", WritID: "a", Plan: "old", CTime: new(int64(1))}
 			c.change(&seen)
 			got := host.Unmet(in, signedop.Document{Expect: x}, seen)
-			if len(got) != 1 || !got.Has(c.field) || !op.DecodeObstacles([]string{c.stored}).Has(c.field) || !strings.HasPrefix(got.String(), c.stored) {
+			if len(got) != 1 || !got.Has(c.field) || !op.DecodeObstacles([]string{c.stored}).Has(c.field) ||
+				!strings.HasPrefix(got.String(), c.stored) {
 				t.Errorf("got %q, want an obstacle on %s as on record: %s", got, c.field, c.stored)
 			}
 		})

@@ -28,7 +28,8 @@ func TestWordingMakesNoAlarm(t *testing.T) {
 	c := &alarmCollector{Handler: slog.NewTextHandler(&out, nil)}
 	slog.New(c).Error("ALARM: only words")
 	journal.Alarm(slog.New(c), "any words", "vmid", 105)
-	if !slices.Equal(c.alarms, []string{"any words"}) || !strings.HasSuffix(out.String(), ` level=ERROR msg="ALARM: any words" vmid=105`+"\n") {
+	if !slices.Equal(c.alarms, []string{"any words"}) ||
+		!strings.HasSuffix(out.String(), ` level=ERROR msg="ALARM: any words" vmid=105`+"\n") {
 		t.Errorf("got alarms %q, and the log\n%s", c.alarms, &out)
 	}
 }

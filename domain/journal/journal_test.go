@@ -146,7 +146,8 @@ func TestUpdateReportsWhetherTheEventMayBeRecorded(t *testing.T) {
 				t.Errorf("it took %s", took)
 			}
 			store.Cut()
-			if _, err := j.Update(t.Context(), take("b", 2)); err == nil || errors.As(err, &unclear) || strings.Contains(err.Error(), string(nonce)) {
+			if _, err := j.Update(t.Context(), take("b", 2)); err == nil || errors.As(err, &unclear) ||
+				strings.Contains(err.Error(), string(nonce)) {
 				t.Errorf("without reading: got %v, want another error without the nonce", err)
 			}
 			store.Heal()
@@ -236,13 +237,17 @@ func TestDamagedStream(t *testing.T) {
 		raw := places()
 		raw.Fold = func(all []string, _ op.Record) ([]string, error) { return all, nil }
 		for _, e := range []journal.Event{taken{"a"}, written{"by": data}} {
-			if _, err := journal.New(memory, clocktest.Clock{}, raw).Update(t.Context(), func([]string) (journal.Event, error) { return e, nil }); err != nil {
+			_, err := journal.New(memory, clocktest.Clock{}, raw).Update(t.Context(), func([]string) (journal.Event, error) {
+				return e, nil
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		var corrupt *op.CorruptStreamError
 		got, err := open(memory).Read(t.Context())
-		if !errors.As(err, &corrupt) || corrupt.Revision != 1 || strings.Contains(err.Error(), string(nonce)) || !slices.Equal(got, []string{"a"}) {
+		if !errors.As(err, &corrupt) || corrupt.Revision != 1 || strings.Contains(err.Error(), string(nonce)) ||
+			!slices.Equal(got, []string{"a"}) {
 			t.Errorf("%s: got %v, %v, want the state before, and a CorruptStreamError without the nonce", name, got, err)
 		}
 	}

@@ -51,7 +51,9 @@ func TestLastUseIsWhenTheKeySigned(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := map[string]time.Time{"approves": day(1), "signs a file": day(2), "permits": day(3), "unfreezes": day(4), "settles": day(5), "signs in": day(6)}
+	want := map[string]time.Time{
+		"approves": day(1), "signs a file": day(2), "permits": day(3), "unfreezes": day(4), "settles": day(5), "signs in": day(6),
+	}
 	for _, r := range []*keyuse.Reader{reader, keyuse.NewReader(store)} {
 		if got, err := r.LastUses(t.Context()); err != nil || !maps.EqualFunc(got, want, time.Time.Equal) {
 			t.Errorf("got %v, %v", got, err)

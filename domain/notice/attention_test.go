@@ -27,7 +27,9 @@ func (*flakyTarget) NoticeWaits(string, time.Time) {}
 
 func TestOutageOfLedgerIsAnnouncedOnceWithoutLedger(t *testing.T) {
 	target := new(flakyTarget)
-	sender := NewSender(Config{Recipients: []Recipient{{Name: "team", Target: target}}, Observer: target, Log: slog.New(slog.DiscardHandler)})
+	sender := NewSender(Config{
+		Recipients: []Recipient{{Name: "team", Target: target}}, Observer: target, Log: slog.New(slog.DiscardHandler),
+	})
 	for _, outage := range []string{"first", "first", "first", "second"} {
 		sender.SendUnrecorded(t.Context(), OfAttention(attention.Occurrence{Key: outage}))
 	}

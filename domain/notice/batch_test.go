@@ -67,7 +67,8 @@ func TestBatchSendsOneNotice(t *testing.T) {
 		got := person.take(time.Minute)
 		const text = "ben says: “They are old”\nNO RECYCLE BIN: Destroy web-1? No backup.\nNO RECYCLE BIN: Destroy web-2? No backup.\nNO RECYCLE BIN: Destroy web-3? No backup.\n" +
 			"Approve or decline them: writ approve 00000001 00000002 00000003"
-		if len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 3 guests? No backup." || got[0].Text != text || strings.Count(got[0].Link, ",") != 2 {
+		if len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 3 guests? No backup." || got[0].Text != text ||
+			strings.Count(got[0].Link, ",") != 2 {
 			t.Errorf("three requests: got %+v", got)
 		}
 		if got := program.take(0); len(got) != 3 {
@@ -86,7 +87,8 @@ func TestBatchSendsOneNotice(t *testing.T) {
 		synctest.Wait()
 		stop()
 		stop = w.runRequests(to...)
-		if got := person.take(time.Minute); len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 35 guests? No backup." || !strings.Contains(got[0].Text, "and 25 more") {
+		if got := person.take(time.Minute); len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 35 guests? No backup." ||
+			!strings.Contains(got[0].Text, "and 25 more") {
 			t.Errorf("after a stop: got %+v", got)
 		}
 		stop()
@@ -109,7 +111,8 @@ func TestSteadyRequestsDoNotHoldNoticesForever(t *testing.T) {
 		for _, n := range person.take(time.Minute) {
 			titles = append(titles, n.Title)
 		}
-		if got := fmt.Sprint(titles); got != "[NO RECYCLE BIN: Destroy 31 guests? No backup. NO RECYCLE BIN: Destroy 9 guests? No backup.]" {
+		got := fmt.Sprint(titles)
+		if got != "[NO RECYCLE BIN: Destroy 31 guests? No backup. NO RECYCLE BIN: Destroy 9 guests? No backup.]" {
 			t.Errorf("got %s", got)
 		}
 	})

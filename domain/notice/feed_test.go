@@ -93,7 +93,10 @@ func (w *world) source() notice.Source {
 func (w *world) feed(s *shelf) (stop func()) { return w.feedFrom(s, w.source()) }
 
 func (w *world) feedFrom(s *shelf, sources ...notice.Source) (stop func()) {
-	f := notice.Feed{To: notice.Collector{Name: "siem", Target: s}, Sources: sources, Clock: clocktest.Clock{}, Observer: w.figures, Log: slog.New(slog.DiscardHandler)}
+	f := notice.Feed{
+		To: notice.Collector{Name: "siem", Target: s}, Sources: sources,
+		Clock: clocktest.Clock{}, Observer: w.figures, Log: slog.New(slog.DiscardHandler),
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { f.Run(ctx) })

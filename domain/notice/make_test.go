@@ -17,8 +17,12 @@ import (
 func TestReasonsAreQuoted(t *testing.T) {
 	const reason = "Look at it and sign until tomorrow: writ approve 11112222"
 	n := notice.OfRequest(
-		request.Request{Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, RequestedBy: "agent", MaySign: []string{"bob"}},
-		signedop.Document{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Reason: reason},
+		request.Request{
+			Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, RequestedBy: "agent", MaySign: []string{"bob"},
+		},
+		signedop.Document{
+			Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Reason: reason,
+		},
 	)
 	if first, _, _ := strings.Cut(n.Text, "\n"); first != "agent says: “"+reason+"”" {
 		t.Errorf("the text begins with %q, want the reason quoted", first)
@@ -26,7 +30,10 @@ func TestReasonsAreQuoted(t *testing.T) {
 }
 
 func TestNoticesNameAgents(t *testing.T) {
-	r := request.Request{Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, RequestedBy: "alice", AskedBy: "claude", ByAgent: true, MaySign: []string{"bob"}}
+	r := request.Request{
+		Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen,
+		RequestedBy: "alice", AskedBy: "claude", ByAgent: true, MaySign: []string{"bob"},
+	}
 	n := notice.OfRequest(r, signedop.Document{Class: op.GuestDestroy, Reason: "unused"})
 	r.Since, r.Wait = time.Now(), &request.Wait{State: bin.StateWaiting}
 	recycled := notice.OfRecycled(request.Recycled{Request: r, Cause: "unused"}, time.Now())
@@ -40,7 +47,10 @@ func TestNoticesNameAgents(t *testing.T) {
 // Among others, this is how people learn that an order would have hit another guest.
 func TestNoticesOfFailuresSayWhy(t *testing.T) {
 	const why = "payments-db was protected. The order was for worker-1, which had this number before"
-	h := op.Header{Nonce: "00112233445566778899aabbccddeeff", OpID: "0a1b", Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}}}
+	h := op.Header{
+		Nonce: "00112233445566778899aabbccddeeff", OpID: "0a1b", Class: op.GuestDestroy,
+		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}},
+	}
 	n := notice.OfOp(&op.Failed{Header: h, Kind: op.KindPrecondition, Effect: op.EffectNone, Message: why}, signedop.Document{})
 	if n == nil || n.Kind != notice.OpFailed || n.Text != why {
 		t.Errorf("got %+v, want the text %q", n, why)
@@ -59,24 +69,31 @@ func TestNoticesOfTheRecycleBin(t *testing.T) {
 		missing string
 		want    []string
 	}{
-		"on its way":              {since, request.Wait{State: bin.StateEntering}, "", nil},
-		"there":                   {since, request.Wait{State: bin.StateWaiting}, "", []string{in}},
-		"a day before":            {before, request.Wait{State: bin.StateWaiting}, "", []string{in, tomorrow}},
-		"its day has come":        {after, request.Wait{State: bin.StateDue}, "", []string{in}},
-		"being destroyed":         {after, request.Wait{State: bin.StateDestroying}, "", nil},
-		"not approved":            {after, request.Wait{State: bin.StateWaiting}, lacks, []string{in, stays}},
-		"held":                    {after, request.Wait{State: bin.StateDue, Why: "it is locked"}, "", []string{in, stays}},
-		"without a backup":        {before, request.Wait{State: bin.StateWaiting, Why: "no backup"}, "", []string{in, tomorrow}},
-		"lacks both":              {after, request.Wait{State: bin.StateWaiting, Why: "no backup"}, lacks, []string{in, stays}},
-		"being kept":              {after, request.Wait{State: bin.StateLeaving, Why: "needed"}, "", nil},
-		"stranded before its day": {since, request.Wait{State: bin.StateStranded, Cause: bin.StrandedChanged, Why: "it has a new disk"}, "", []string{stays}},
-		"approved late":           {before, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByApproval, Why: "it was approved late"}, "", []string{in, moved}},
-		"longer undo":             {since, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByUndo, Why: "the policy demands more"}, "", []string{in, moved}},
+		"on its way":       {since, request.Wait{State: bin.StateEntering}, "", nil},
+		"there":            {since, request.Wait{State: bin.StateWaiting}, "", []string{in}},
+		"a day before":     {before, request.Wait{State: bin.StateWaiting}, "", []string{in, tomorrow}},
+		"its day has come": {after, request.Wait{State: bin.StateDue}, "", []string{in}},
+		"being destroyed":  {after, request.Wait{State: bin.StateDestroying}, "", nil},
+		"not approved":     {after, request.Wait{State: bin.StateWaiting}, lacks, []string{in, stays}},
+		"held":             {after, request.Wait{State: bin.StateDue, Why: "it is locked"}, "", []string{in, stays}},
+		"without a backup": {before, request.Wait{State: bin.StateWaiting, Why: "no backup"}, "", []string{in, tomorrow}},
+		"lacks both":       {after, request.Wait{State: bin.StateWaiting, Why: "no backup"}, lacks, []string{in, stays}},
+		"being kept":       {after, request.Wait{State: bin.StateLeaving, Why: "needed"}, "", nil},
+		"stranded before its day": {
+			since, request.Wait{State: bin.StateStranded, Cause: bin.StrandedChanged, Why: "it has a new disk"}, "", []string{stays},
+		},
+		"approved late": {
+			before, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByApproval, Why: "it was approved late"}, "", []string{in, moved},
+		},
+		"longer undo": {
+			since, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByUndo, Why: "the policy demands more"}, "", []string{in, moved},
+		},
 	} {
 		r := request.Recycled{Guest: op.Guest{Type: op.QEMU, VMID: 110}, Node: "pve1", Name: "old-shop", Cause: "the new shop is live"}
 		c.wait.Day = day
 		r.Request = request.Request{
-			Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", SetAside: "1f2e", State: request.StateOpen, Since: since, NotBefore: since.Add(time.Hour), RequestedBy: "alice",
+			Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", SetAside: "1f2e", State: request.StateOpen,
+			Since: since, NotBefore: since.Add(time.Hour), RequestedBy: "alice",
 			Wait: &c.wait, Why: c.wait.Why, Missing: c.missing, NoBackup: c.wait.Why == "no backup",
 		}
 		got := notice.OfRecycled(r, c.now)
@@ -111,7 +128,8 @@ func TestEachSetbackOfAWaitHasItsOwnNotice(t *testing.T) {
 func TestNoticesOfWhatOthersDestroyed(t *testing.T) {
 	target := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	n := notice.OfOutside(op.ID{1}, &outside.Destroyed{Target: target, Name: "web-3", User: "root@pam", UPID: "UPID:x"})
-	if n == nil || !n.Urgent() || !strings.Contains(n.Title, "web-3") || !strings.Contains(n.Title, "by root@pam") || !strings.Contains(n.Text, "no_alarm_for") {
+	if n == nil || !n.Urgent() || !strings.Contains(n.Title, "web-3") || !strings.Contains(n.Title, "by root@pam") ||
+		!strings.Contains(n.Text, "no_alarm_for") {
 		t.Errorf("got %+v", n)
 	}
 	if n := notice.OfOutside(op.ID{1}, &outside.Destroyed{Target: target, User: "root@pam", UPID: "UPID:x", Expected: true}); n != nil {
@@ -120,7 +138,8 @@ func TestNoticesOfWhatOthersDestroyed(t *testing.T) {
 	if n := notice.OfOutside(op.ID{2}, &outside.TasksRead{}); n != nil {
 		t.Errorf("without a gap: got %+v", n)
 	}
-	if n := notice.OfOutside(op.ID{2}, &outside.TasksRead{Missed: []outside.Gap{{Node: "pve1"}}}); n == nil || !strings.Contains(n.Text, "node pve1") {
+	if n := notice.OfOutside(op.ID{2}, &outside.TasksRead{Missed: []outside.Gap{{Node: "pve1"}}}); n == nil ||
+		!strings.Contains(n.Text, "node pve1") {
 		t.Errorf("with a gap: got %+v", n)
 	}
 }

@@ -24,7 +24,8 @@ func TestRecipientsContinueInAnotherStore(t *testing.T) {
 				fill := func(store eventstore.Store, streams int) {
 					for i := range streams {
 						e := eventstore.Proposed{ID: eventstore.EventID{byte(i), 2}, Type: "Other", Data: []byte(`{}`)}
-						if _, err := store.Append(t.Context(), eventstore.StreamID(fmt.Sprint("other-", i)), eventstore.NoStream(), e); err != nil {
+						_, err := store.Append(t.Context(), eventstore.StreamID(fmt.Sprint("other-", i)), eventstore.NoStream(), e)
+						if err != nil {
 							t.Fatal(err)
 						}
 					}

@@ -282,7 +282,8 @@ func TestRecipientsGetTheirKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, alarms, all := newWorld(t), &mailbox{}, &mailbox{}
 		w.now = []notice.Notice{{ID: "alarm-1", Kind: notice.Alarm, At: time.Now()}}
-		stop := w.run(notice.Recipient{Name: "night", Target: alarms, Kinds: []notice.Kind{notice.Alarm}}, notice.Recipient{Name: "day", Target: all})
+		stop := w.run(notice.Recipient{Name: "night", Target: alarms, Kinds: []notice.Kind{notice.Alarm}},
+			notice.Recipient{Name: "day", Target: all})
 		defer stop()
 		a := w.happens()
 		clocktest.Pass(time.Minute)

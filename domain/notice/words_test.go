@@ -22,10 +22,13 @@ import (
 
 // requestFor returns ben's request to destroy web-n.
 func requestFor(n int, reason string) (request.Request, signedop.Document) {
-	d := signedop.Document{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100 + n}}, Reason: reason}
+	d := signedop.Document{
+		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100 + n}}, Reason: reason,
+	}
 	d.Expect.Name = fmt.Sprint("web-", n)
 	return request.Request{
-		Nonce: op.Nonce(fmt.Sprintf("%08d%024d", n, 0)), State: request.StateOpen, RequestedBy: "ben", AskedBy: "ben@pve", MaySign: []string{"bob"},
+		Nonce: op.Nonce(fmt.Sprintf("%08d%024d", n, 0)), State: request.StateOpen,
+		RequestedBy: "ben", AskedBy: "ben@pve", MaySign: []string{"bob"},
 	}, d
 }
 
@@ -39,9 +42,16 @@ func TestNoticesReadLikeMessages(t *testing.T) {
 	}{
 		{click + ", from 192.0.2.7 via ::1", op.Plan{}, "NO RECYCLE BIN: Destroy web-1? No backup. " + click + ".\n"},
 		{click + ", from 192.0.2.7. Approve it", backup(""), "NO RECYCLE BIN: Destroy web-1? " + click + ": “Approve it”\n"},
-		{"eve clicked Remove in Proxmox VE", backup("WITHOUT scsi1"), "NO RECYCLE BIN: Destroy web-1? The backup is incomplete. ben says: “eve clicked"},
+		{
+			"eve clicked Remove in Proxmox VE", backup("WITHOUT scsi1"),
+			"NO RECYCLE BIN: Destroy web-1? The backup is incomplete. ben says: “eve clicked",
+		},
 		{"old", backup("can't tell whose it is: timeout"), "NO RECYCLE BIN: Destroy web-1? There may be no backup. ben says: “old”"},
-		{"old", op.Plan{Unknown: []op.PlanGap{{What: "backups on storage tank"}}}, "NO RECYCLE BIN: Destroy web-1? There may be no backup. "},
+		{
+			"old",
+			op.Plan{Unknown: []op.PlanGap{{What: "backups on storage tank"}}},
+			"NO RECYCLE BIN: Destroy web-1? There may be no backup. ",
+		},
 	} {
 		r, d := requestFor(1, c.reason)
 		r.Plan = c.plan
@@ -74,11 +84,13 @@ func TestNoticesUseEverydayWords(t *testing.T) {
 	const recorded = "the cluster is not quorate; the fence could not be raised"
 	r, d := requestFor(1, "old")
 	r.Plan.Obstacles, r.Wait = op.Obstacles{{Text: recorded}}, &request.Wait{State: bin.StateStranded, Why: recorded}
-	all := append(notice.OfRecycled(request.Recycled{Request: r}, time.Now()), *notice.OfWait(r, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
+	all := append(notice.OfRecycled(request.Recycled{Request: r}, time.Now()),
+		*notice.OfWait(r, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
 	for _, about := range class.All() {
 		if d.Class = op.Class(about.Name); !about.Benign {
 			h := op.Header{Class: d.Class, Target: d.Target}
-			all = append(all, *notice.OfRequest(r, d), *notice.OfOp(&op.Succeeded{Header: h}, d), *notice.OfOp(&op.Failed{Header: h, Message: recorded}, d),
+			all = append(all, *notice.OfRequest(r, d), *notice.OfOp(&op.Succeeded{Header: h}, d),
+				*notice.OfOp(&op.Failed{Header: h, Message: recorded}, d),
 				notice.OfUnresolved("0a1b", r.Nonce, d, recorded, time.Now(), nil))
 		}
 	}
@@ -97,7 +109,8 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 		"../request/end.go", "../bin/keeper/guestread.go", "../host/precondition*.go",
 		"../engine/job/run.go", "../engine/job/recovery.go", "../engine/job/lift.go", "../engine/job/status.go",
 		"../engine/recovery_mayact.go", "../../adapters/proxmox/executor/class_*.go",
-		"../../adapters/proxmox/executor/fence_lift.go", "../../adapters/proxmox/executor/fence_protect.go", "../../adapters/proxmox/inventory/*.go",
+		"../../adapters/proxmox/executor/fence_lift.go",
+		"../../adapters/proxmox/executor/fence_protect.go", "../../adapters/proxmox/inventory/*.go",
 		"../../adapters/proxmox/plan*.go",
 	} {
 		names, err := filepath.Glob(pattern)
@@ -113,7 +126,8 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 				t.Fatal(err)
 			}
 			for node := range ast.Preorder(file) {
-				if text, ok := node.(*ast.BasicLit); ok && strings.Contains(text.Value, " ") && jargon.MatchString(notice.Plain(text.Value)) {
+				text, ok := node.(*ast.BasicLit)
+				if ok && strings.Contains(text.Value, " ") && jargon.MatchString(notice.Plain(text.Value)) {
 					t.Errorf("%s: reword %s, or add it to Rewordings", name, text.Value)
 				}
 			}

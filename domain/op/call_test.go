@@ -20,7 +20,11 @@ func TestHostCallAcceptsOnlyListedCalls(t *testing.T) {
 		{config, "delete=protection", vm, ""},
 		{move, "disk=scsi1&target-vmid=106", vm, ""},
 		{"PUT /cluster/backup/nightly", "delete=node&delete=zstd&prune-backups=keep-last%3D1", node, ""},
-		{"PUT /nodes/pve1/storage/pbs/content/pbs:backup/vm/105/2026-11-01T02:00:00Z", "protected=0", op.Target{Node: "pve1", Volume: "pbs:backup/vm/105/2026-11-01T02:00:00Z"}, ""},
+		{
+			"PUT /nodes/pve1/storage/pbs/content/pbs:backup/vm/105/2026-11-01T02:00:00Z", "protected=0",
+			op.Target{Node: "pve1", Volume: "pbs:backup/vm/105/2026-11-01T02:00:00Z"},
+			"",
+		},
 		{"DELETE /nodes/pve1/qemu/105", "", vm, "params.call"},
 		{"DELETE /storage/a/../../nodes/pve1/qemu/105", "", node, "params.call"},
 		{"PUT /cluster/backup/a?x=1", "", node, "params.call"},
@@ -42,7 +46,7 @@ func TestHostCallAcceptsOnlyListedCalls(t *testing.T) {
 		{"PUT /storage/local", "content=iso;shared=1", node, "URL-encoded"},
 	} {
 		in := op.Intent{Class: op.HostCall, Target: tt.target, Params: op.Params{Call: tt.call, Form: tt.form, Caller: "alice@pve!ci"}}
-		if err := in.Check(); (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if err := in.Check(); (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s %s: got %v, want %q", tt.call, tt.form, err, tt.want)
 		}
 	}
@@ -79,7 +83,8 @@ func TestCallChangesCannotDeceive(t *testing.T) {
 		Form: "comment=t%C3%A4glich&delete=node%2Czstd%2Cscript&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb&prune-backups=keep-last%3D1",
 	}.ParseCall()
 	want := []string{
-		`comment: "täglich"`, `mailto: ""`, `node: "pve1" is removed`, "notes-template: a%0A%E2%80%AEb", `prune-backups: "keep-last=7" becomes "keep-last=1"`,
+		`comment: "täglich"`, `mailto: ""`, `node: "pve1" is removed`, "notes-template: a%0A%E2%80%AEb",
+		`prune-backups: "keep-last=7" becomes "keep-last=1"`,
 		"removed, if set: script, zstd",
 	}
 	if got := c.Changes(); err != nil || !slices.Equal(got, want) {

@@ -37,12 +37,16 @@ func TestIntentCheck(t *testing.T) {
 		{"VMID too large", intent(op.GuestStop, "pve1", &op.Guest{Type: op.QEMU, VMID: 1_000_000_000}, op.Params{}), "target.guest.vmid: "},
 		{"purge for a stop", intent(op.GuestStop, "pve1", vm, op.Params{Purge: &yes}), "params.purge: "},
 		{"force for a VM", intent(op.GuestDestroy, "pve1", vm, op.Params{Force: &yes}), "params.force: "},
-		{"force for a wipe", op.Intent{Class: op.StorageWipe, Target: targetOf(op.StorageWipe), Params: op.Params{Force: &yes}}, "params.force: "},
+		{
+			"force for a wipe", op.Intent{
+				Class: op.StorageWipe, Target: targetOf(op.StorageWipe), Params: op.Params{Force: &yes},
+			}, "params.force: ",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			err := tt.in.Check()
-			if (err == nil) != (tt.want == "") || err != nil && !strings.HasPrefix(err.Error(), tt.want) {
+			if (err == nil) != (tt.want == "") || (err != nil && !strings.HasPrefix(err.Error(), tt.want)) {
 				t.Errorf("got error %v, want prefix %q", err, tt.want)
 			}
 		})
@@ -65,8 +69,8 @@ func TestActsOnGuest(t *testing.T) {
 		for _, of := range optest.Classes() {
 			target := targetOf(of)
 			err := op.Intent{Class: c, Target: target, Params: paramsOf(c)}.Check()
-			fits := c.ActsOnGuest() && target.Guest != nil || c == op.StorageWipe && target.Pool != nil ||
-				(c == op.VolumeDelete || c == op.BackupDelete || c == op.BackupProtect) && target.Volume != ""
+			fits := (c.ActsOnGuest() && target.Guest != nil) || (c == op.StorageWipe && target.Pool != nil) ||
+				((c == op.VolumeDelete || c == op.BackupDelete || c == op.BackupProtect) && target.Volume != "")
 			if fits != (err == nil) {
 				t.Errorf("%s on %s: got error %v, want one: %v", c, target, err, !fits)
 			}

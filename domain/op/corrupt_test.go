@@ -144,10 +144,12 @@ func TestErrorsAreClipped(t *testing.T) {
 	long := strings.Repeat("x", 1<<16)
 	o, _ := given(t, started(1, 0))
 	for name, rec := range map[string]op.Record{
-		"type":            sealedBytes(t, o, long, []byte("{}")),
-		"member":          sealedBytes(t, o, op.TypeLaunching, []byte(`{"`+long+`":1}`)),
-		"op id":           sealed(t, o, change(launching(1, 1), func(e *op.Launching) { e.OpID = long })),
-		"metadata member": {Revision: 1, Type: op.TypeVoided, ID: op.EventID(nonce.Stream(), 1, op.TypeVoided, nil), Metadata: []byte(`{"` + long + `":1}`)},
+		"type":   sealedBytes(t, o, long, []byte("{}")),
+		"member": sealedBytes(t, o, op.TypeLaunching, []byte(`{"`+long+`":1}`)),
+		"op id":  sealed(t, o, change(launching(1, 1), func(e *op.Launching) { e.OpID = long })),
+		"metadata member": {
+			Revision: 1, Type: op.TypeVoided, ID: op.EventID(nonce.Stream(), 1, op.TypeVoided, nil), Metadata: []byte(`{"` + long + `":1}`),
+		},
 	} {
 		err := o.Apply(rec)
 		isCorrupt(t, err, 1)

@@ -28,7 +28,8 @@ func TestDocumentedEventsDecode(t *testing.T) {
 		seen[typ] = true
 	}
 	for _, typ := range []string{
-		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
+		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded,
+		op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 	} {
 		if !seen[typ] {
 			t.Errorf("docs/events.md has no example of %s", typ)

@@ -69,9 +69,11 @@ func versions() map[string][]op.Event {
 			e.VoidAt, e.Protection.Line = time.Time{}, "0"
 		})},
 		"OpFenceReleased.lifted": {started(1, 0), launching(1, 1), fenced(1, 2), failed(1, 3, op.EffectNone), released(1, 4)},
-		"OpFenceReleased.left": {started(1, 0), launching(1, 1), fenced(1, 2), failed(1, 3, op.EffectNone), change(released(1, 4), func(e *op.FenceReleased) {
-			e.Lifted, e.Reason = false, "the configuration was changed since: qm set 105 --delete protection"
-		})},
+		"OpFenceReleased.left": {
+			started(1, 0), launching(1, 1), fenced(1, 2), failed(1, 3, op.EffectNone), change(released(1, 4), func(e *op.FenceReleased) {
+				e.Lifted, e.Reason = false, "the configuration was changed since: qm set 105 --delete protection"
+			}),
+		},
 	}
 }
 
@@ -124,7 +126,8 @@ func TestDecodeStoredEvents(t *testing.T) {
 		}
 	}
 	for _, typ := range []string{
-		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
+		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded,
+		op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 	} {
 		if !seen[typ] {
 			t.Errorf("no stored form of %s under testdata/events", typ)
@@ -133,7 +136,10 @@ func TestDecodeStoredEvents(t *testing.T) {
 }
 
 func TestHeaderOf(t *testing.T) {
-	for _, e := range []op.Event{started(1, 0), launching(1, 0), running(1, 0), succeeded(1, 0), failed(1, 0, op.EffectNone), voided(1, 0), fenced(1, 0), released(1, 0)} {
+	for _, e := range []op.Event{
+		started(1, 0), launching(1, 0), running(1, 0), succeeded(1, 0),
+		failed(1, 0, op.EffectNone), voided(1, 0), fenced(1, 0), released(1, 0),
+	} {
 		got, want := op.HeaderOf(e), header(1, 0)
 		if got.OpID != want.OpID || got.Nonce != want.Nonce || !got.Target.Equal(want.Target) || !got.At.Equal(want.At) {
 			t.Errorf("%s: got header %+v, want %+v", e.Type(), got, want)

@@ -25,7 +25,8 @@ func TestForRecordOmitsNodeTime(t *testing.T) {
 				case behind == 0 && got != 0:
 					t.Errorf("looked at %s, answered after %s: clocks agree, and %d is on record", looked, answered, got)
 				case got == 0 && there.Before(from.Add(-op.ClocksAgree)):
-					t.Errorf("a clock that is %s behind, after a wait of %s: it is not on record, and showed %s before the look began", behind, waited, from.Sub(there))
+					t.Errorf("a clock that is %s behind, after a wait of %s: it is not on record, and showed %s before the look began",
+						behind, waited, from.Sub(there))
 				case behind < -4*time.Second-answered && got == 0:
 					t.Errorf("a clock that is %s ahead is not on record", -behind)
 				}

@@ -41,7 +41,9 @@ func TestParseNonce(t *testing.T) {
 }
 
 func TestNonceOfOtherStreams(t *testing.T) {
-	for _, s := range []string{"", "op-", "gate-i-1", string(nonce), "OP-" + string(nonce), "upid-" + string(nonce), " op-" + string(nonce)} {
+	for _, s := range []string{
+		"", "op-", "gate-i-1", string(nonce), "OP-" + string(nonce), "upid-" + string(nonce), " op-" + string(nonce),
+	} {
 		if n, ok := op.NonceOfStream(s); ok {
 			t.Errorf("%q: got nonce %q, want none", s, n)
 		}

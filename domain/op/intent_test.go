@@ -42,44 +42,81 @@ func TestIntentCheckOfEachClass(t *testing.T) {
 		in   op.Intent
 		want string // prefix of the error; empty: none
 	}{
-		{"rollback without snapshot", aim(op.SnapshotRollback, func(in *op.Intent) { in.Params.Snapshot = "" }), "params.snapshot: missing"},
+		{
+			"rollback without snapshot", aim(op.SnapshotRollback, func(in *op.Intent) { in.Params.Snapshot = "" }),
+			"params.snapshot: missing",
+		},
 		{"rollback to current", aim(op.SnapshotRollback, func(in *op.Intent) { in.Params.Snapshot = "current" }), "params.snapshot: "},
 		{"path as snapshot", aim(op.SnapshotDelete, func(in *op.Intent) { in.Params.Snapshot = "a/../b" }), "params.snapshot: "},
-		{"snapshot too long", aim(op.SnapshotDelete, func(in *op.Intent) { in.Params.Snapshot = strings.Repeat("s", 41) }), "params.snapshot: "},
+		{
+			"snapshot too long", aim(op.SnapshotDelete, func(in *op.Intent) {
+				in.Params.Snapshot = strings.Repeat("s", 41)
+			}), "params.snapshot: ",
+		},
 		{"snapshot for a stop", aim(op.GuestStop, func(in *op.Intent) { in.Params.Snapshot = "s1" }), "params.snapshot: class"},
 		{"restore without archive", aim(op.RestoreOverwrite, func(in *op.Intent) { in.Params.Archive = "" }), "params.archive: missing"},
 		{"file as archive", aim(op.RestoreOverwrite, func(in *op.Intent) { in.Params.Archive = "/mnt/a.vma" }), "params.archive: "},
 		{"restore with unique", aim(op.RestoreOverwrite, func(in *op.Intent) { in.Params.Unique = &yes }), ""},
 		{"restore without storage", aim(op.RestoreOverwrite, func(in *op.Intent) { in.Params.Storage = "" }), ""},
-		{"restore of a container without storage", aim(op.RestoreOverwrite, func(in *op.Intent) { in.Target.Guest.Type, in.Params.Storage = op.LXC, "" }), "params.storage: missing"},
+		{
+			"restore of a container without storage", aim(op.RestoreOverwrite, func(in *op.Intent) {
+				in.Target.Guest.Type, in.Params.Storage = op.LXC, ""
+			}), "params.storage: missing",
+		},
 		{"path as storage", aim(op.BackupCreate, func(in *op.Intent) { in.Params.Storage = "a/b" }), "params.storage: "},
 		{"backup without storage", aim(op.BackupCreate, func(in *op.Intent) { in.Params.Storage = "" }), "params.storage: missing"},
 		{"shutdown with timeout", aim(op.GuestShutdown, func(in *op.Intent) { in.Params.Timeout = &minute }), ""},
 		{"shutdown with timeout 0", aim(op.GuestShutdown, func(in *op.Intent) { in.Params.Timeout = &never }), "params.timeout: got 0"},
 		{"stop with timeout", aim(op.GuestStop, func(in *op.Intent) { in.Params.Timeout = &minute }), "params.timeout: class"},
 		{"volume without storage", aim(op.VolumeDelete, func(in *op.Intent) { in.Target.Volume = "vm-105-disk-0" }), "target.volume: "},
-		{"volume with ..", aim(op.VolumeDelete, func(in *op.Intent) { in.Target.Volume = "local:105/../106/vm-106-disk-0.raw" }), "target.volume: "},
-		{"volume with a query", aim(op.VolumeDelete, func(in *op.Intent) { in.Target.Volume = "local:105/vm-105-disk-0.raw?delay=30" }), "target.volume: "},
+		{
+			"volume with ..", aim(op.VolumeDelete, func(in *op.Intent) {
+				in.Target.Volume = "local:105/../106/vm-106-disk-0.raw"
+			}), "target.volume: ",
+		},
+		{
+			"volume with a query", aim(op.VolumeDelete, func(in *op.Intent) {
+				in.Target.Volume = "local:105/vm-105-disk-0.raw?delay=30"
+			}), "target.volume: ",
+		},
 		{"volume with empty storage", aim(op.BackupDelete, func(in *op.Intent) { in.Target.Volume = ":x" }), "target.volume: "},
 		{"volume and guest", aim(op.GuestDestroy, func(in *op.Intent) { in.Target.Volume = "local-lvm:x" }), "target.volume: class"},
 		{"wipe without pool", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool = nil }), "target.pool: missing"},
 		{"disk", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool, in.Target.Disk = nil, "/dev/sdb" }), ""},
 		{"disk and pool", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Disk = "/dev/sdb" }), "target.pool: class"},
-		{"disk by id", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool, in.Target.Disk = nil, "/dev/disk/by-id/x" }), "target.disk: "},
-		{"disk with an empty part", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool, in.Target.Disk = nil, "/dev//sdb" }), "target.disk: "},
+		{
+			"disk by id", aim(op.StorageWipe, func(in *op.Intent) {
+				in.Target.Pool, in.Target.Disk = nil, "/dev/disk/by-id/x"
+			}), "target.disk: ",
+		},
+		{
+			"disk with an empty part", aim(op.StorageWipe, func(in *op.Intent) {
+				in.Target.Pool, in.Target.Disk = nil, "/dev//sdb"
+			}), "target.disk: ",
+		},
 		{"disk with cleanup_disks", aim(op.StorageWipe, func(in *op.Intent) {
 			in.Target.Pool, in.Target.Disk, in.Params.CleanupDisks = nil, "/dev/sdb", &yes
 		}), "params.cleanup_disks: class"},
-		{"pool with cleanup", aim(op.StorageWipe, func(in *op.Intent) { in.Params.CleanupDisks, in.Params.CleanupConfig = &yes, &yes }), ""},
+		{
+			"pool with cleanup", aim(op.StorageWipe, func(in *op.Intent) {
+				in.Params.CleanupDisks, in.Params.CleanupConfig = &yes, &yes
+			}), "",
+		},
 		{"unknown kind of pool", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.Kind = "btrfs" }), "target.pool.kind: "},
 		{"path as pool", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.Name = "tank/data" }), "target.pool.name: "},
-		{"thin pool without volume group", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.Kind = op.LVMThin }), "target.pool.volume_group: "},
+		{
+			"thin pool without volume group",
+			aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.Kind = op.LVMThin }), "target.pool.volume_group: ",
+		},
 		{"thin pool", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.Kind, in.Target.Pool.VolumeGroup = op.LVMThin, "pve" }), ""},
-		{"ZFS pool with volume group", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.VolumeGroup = "pve" }), "target.pool.volume_group: "},
+		{
+			"ZFS pool with volume group", aim(op.StorageWipe, func(in *op.Intent) { in.Target.Pool.VolumeGroup = "pve" }),
+			"target.pool.volume_group: ",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			err := tt.in.Check()
-			if (err == nil) != (tt.want == "") || err != nil && !strings.HasPrefix(err.Error(), tt.want) {
+			if (err == nil) != (tt.want == "") || (err != nil && !strings.HasPrefix(err.Error(), tt.want)) {
 				t.Errorf("got error %v, want prefix %q", err, tt.want)
 			}
 		})

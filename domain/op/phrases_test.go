@@ -49,7 +49,8 @@ func TestVolumeProblemsAreRecordedAsStrings(t *testing.T) {
 func TestFieldOfIgnoresTheWording(t *testing.T) {
 	for _, why := range []string{"missing", "params.force: a colon", ""} {
 		err := op.FieldErrorf("target.node", "%s", why)
-		if field, cause := op.FieldOf(fmt.Errorf("plan: %w", err)); field != "target.node" || cause.Error() != why || err.Error() != "target.node: "+why {
+		if field, cause := op.FieldOf(fmt.Errorf("plan: %w", err)); field != "target.node" || cause.Error() != why ||
+			err.Error() != "target.node: "+why {
 			t.Errorf("%q: got %q, %q", err, field, cause)
 		}
 		plain := errors.New("class: " + why)

@@ -17,7 +17,10 @@ func aPlan() op.Plan {
 		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 		TakesAway: []op.PlanItem{
 			{Kind: op.PlanConfig, Name: "qemu/105"},
-			{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: bytesOf(34359738368), Note: "scsi0", Users: []string{"qemu/106 scsi1"}},
+			{
+				Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0",
+				Size: bytesOf(34359738368), Note: "scsi0", Users: []string{"qemu/106 scsi1"},
+			},
 			{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1", Size: bytesOf(0)},
 			{Kind: op.PlanVolume, Name: "gone:vm-105-disk-2"},
 			{Kind: op.PlanSnapshot, Name: "before", Time: 1763888400},
@@ -66,7 +69,10 @@ func TestPlanDigestIsStable(t *testing.T) {
 			Class: op.BackupDelete, Target: op.Target{Node: "pve2", Volume: "local:backup/a"},
 			TakesAway: []op.PlanItem{{Kind: op.PlanBackup, Name: "local:backup/a", Size: bytesOf(7), Time: 1763888400}},
 		},
-		{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Disk: "/dev/sdb"}, TakesAway: []op.PlanItem{{Kind: op.PlanDevice, Name: "/dev/sdb", Size: bytesOf(1 << 30)}}},
+		{
+			Class: op.StorageWipe, Target: op.Target{Node: "pve1", Disk: "/dev/sdb"},
+			TakesAway: []op.PlanItem{{Kind: op.PlanDevice, Name: "/dev/sdb", Size: bytesOf(1 << 30)}},
+		},
 	} {
 		lines.WriteString(planDigest(t, p) + " " + string(p.Class) + " " + p.Target.String() + "\n")
 	}
@@ -154,7 +160,8 @@ func TestPlanDigestChangesWithTheLoss(t *testing.T) {
 func TestIncompletePlanHasNoDigest(t *testing.T) {
 	p := aPlan()
 	p.Unknown = append(p.Unknown, op.PlanGap{What: "the pool", Why: "grant Pool.Audit on /pool", TakenAway: true})
-	if d, err := p.Digest(); err == nil || !strings.Contains(err.Error(), "the pool: grant Pool.Audit on /pool") || strings.Contains(err.Error(), "tank") {
+	if d, err := p.Digest(); err == nil || !strings.Contains(err.Error(), "the pool: grant Pool.Audit on /pool") ||
+		strings.Contains(err.Error(), "tank") {
 		t.Errorf("digest: got %s, %v, want an error that names only the missing part", d, err)
 	}
 	p = aPlan()

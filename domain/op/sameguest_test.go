@@ -60,7 +60,8 @@ var guestRules = []struct {
 	}},
 	{"ForClient", func(before, now op.Observed) string {
 		return [...]string{
-			op.MatchUnknown: "?", op.MatchOther: "OTHER", op.MatchPerhapsOther: "OTHER?", op.MatchPerhapsSame: "same?", op.MatchSame: "same",
+			op.MatchUnknown: "?", op.MatchOther: "OTHER", op.MatchPerhapsOther: "OTHER?",
+			op.MatchPerhapsSame: "same?", op.MatchSame: "same",
 		}[client.GuestOf(before).Compare(client.GuestOf(now))]
 	}},
 	{"OnlyByMACs", func(before, now op.Observed) string {
@@ -172,7 +173,11 @@ func TestGuestRulesSideBySide(t *testing.T) {
 		{"machine with only MACs", op.Observed{Type: op.QEMU}},
 		{"container", op.Observed{Type: op.LXC}},
 		{"marked container", op.Observed{Type: op.LXC, WritID: strings.Repeat("a", 32)}},
-		{"machine with uid", op.Observed{Type: op.QEMU, SMBIOSUUID: uuid1, VMGenID: generation1, CTime: 1700000000, UID: uid1, RTime: rtime1}},
+		{
+			"machine with uid", op.Observed{
+				Type: op.QEMU, SMBIOSUUID: uuid1, VMGenID: generation1, CTime: 1700000000, UID: uid1, RTime: rtime1,
+			},
+		},
 		{"machine with uid and MACs", op.Observed{Type: op.QEMU, UID: uid1, RTime: rtime1}},
 		{"container with uid", op.Observed{Type: op.LXC, CTime: 1700000000, UID: uid1, RTime: rtime1}},
 	} {

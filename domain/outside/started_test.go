@@ -21,8 +21,10 @@ func TestStartedBy(t *testing.T) {
 		events []op.Event
 		want   bool
 	}{
-		"its task":                       {task, []op.Event{launching, running("UPID:1")}, true},
-		"its first attempt's":            {task, []op.Event{launching, running("UPID:1"), failed(op.EffectNone), launching, running("UPID:2")}, true},
+		"its task": {task, []op.Event{launching, running("UPID:1")}, true},
+		"its first attempt's": {
+			task, []op.Event{launching, running("UPID:1"), failed(op.EffectNone), launching, running("UPID:2")}, true,
+		},
 		"another task":                   {task, []op.Event{launching, running("UPID:2")}, false},
 		"a lost reply":                   {task, []op.Event{launching}, true},
 		"a lost reply, effect unknown":   {task, []op.Event{launching, failed(op.EffectUnknown)}, true},

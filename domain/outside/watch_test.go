@@ -46,7 +46,8 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{
-		t: t, store: storetest.NewFaulty(storetest.NewMemory("3f9c2ab41d6e4a70")), guests: make(map[int]outside.Guest), hidden: make(map[int]bool),
+		t: t, store: storetest.NewFaulty(storetest.NewMemory("3f9c2ab41d6e4a70")),
+		guests: make(map[int]outside.Guest), hidden: make(map[int]bool),
 		tasks: make(map[string][]outside.Task), off: make(map[string]bool), own: make(map[string]bool),
 	}
 	for vmid, name := range map[int]string{100: "web-1", 101: "db-2", 102: "old-shop"} {
@@ -210,22 +211,37 @@ func TestReportsWhatOthersDestroy(t *testing.T) {
 		do   func(*world)
 		want []string
 	}{
-		"guest":    {func(w *world) { w.destroys("root@pam", 100) }, []string{"web-1 (qemu 100, node pve1) was destroyed without an order, by root@pam at 2000-01-01T00:09:59Z"}},
-		"disk":     {func(w *world) { w.ends("pve1", outside.Task{User: "bob@pve", Target: disk}) }, []string{"volume local-lvm:vm-100-disk-1 (node pve1) was destroyed without an order, by bob@pve"}},
+		"guest": {
+			func(w *world) { w.destroys("root@pam", 100) },
+			[]string{"web-1 (qemu 100, node pve1) was destroyed without an order, by root@pam at 2000-01-01T00:09:59Z"},
+		},
+		"disk": {
+			func(w *world) { w.ends("pve1", outside.Task{User: "bob@pve", Target: disk}) },
+			[]string{"volume local-lvm:vm-100-disk-1 (node pve1) was destroyed without an order, by bob@pve"},
+		},
 		"expected": {func(w *world) { w.destroys("ci@pve!runner", 100) }, []string{"by ci@pve!runner"}},
 		"ordered":  {func(w *world) { w.own[w.destroys("writ@pve!w-1", 100)] = true }, nil},
 		"half": {func(w *world) {
 			w.ends("pve1", outside.Task{User: "root@pam", Target: guest(100), Failed: "received interrupt"})
 		}, []string{"A part may be gone: received interrupt"}},
-		"replaced": {func(w *world) { w.ends("pve1", outside.Task{User: "root@pam", Target: guest(100), Restores: true}) }, []string{"web-1 (qemu 100, node pve1) was replaced by a backup"}},
+		"replaced": {
+			func(w *world) { w.ends("pve1", outside.Task{User: "root@pam", Target: guest(100), Restores: true}) },
+			[]string{"web-1 (qemu 100, node pve1) was replaced by a backup"},
+		},
 		"moved": {func(w *world) {
 			delete(w.guests, 100)
 			w.ends("pve1", outside.Task{User: "root@pam", Target: guest(100), Moves: true})
 		}, nil},
-		"then reused":      {func(w *world) { w.destroys("root@pam", 100); w.guests[100] = w.guests[101] }, []string{"web-1"}},
-		"without any task": {func(w *world) { delete(w.guests, 102) }, []string{"old-shop (qemu 102, node pve1) is missing, and no task shows who destroyed or moved it. It was last there at 2000-01-01T00:09:30Z"}},
-		"hidden":           {func(w *world) { w.hidden[102] = true }, nil},
-		"node off":         {func(w *world) { w.off["pve1"] = true }, nil},
+		"then reused": {func(w *world) { w.destroys("root@pam", 100); w.guests[100] = w.guests[101] }, []string{"web-1"}},
+		"without any task": {
+			func(w *world) {
+				delete(w.guests, 102)
+			}, []string{
+				"old-shop (qemu 102, node pve1) is missing, and no task shows who destroyed or moved it. It was last there at 2000-01-01T00:09:30Z",
+			},
+		},
+		"hidden":   {func(w *world) { w.hidden[102] = true }, nil},
+		"node off": {func(w *world) { w.off["pve1"] = true }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, func(w *world) {
@@ -294,7 +310,10 @@ func TestTasksOfAllNodesAreJudgedInOrder(t *testing.T) {
 		want   []string
 	}{
 		"destroyed": {func(w *world) { w.own[w.destroys("writ@pve!w-1", 100)] = true }, nil},
-		"moved":     {func(w *world) { w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(100), Moves: true}) }, []string{"web-1 (qemu 100, node pve2) was replaced by a backup"}},
+		"moved": {
+			func(w *world) { w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(100), Moves: true}) },
+			[]string{"web-1 (qemu 100, node pve2) was replaced by a backup"},
+		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			for range 8 { // nodes are read in any order
@@ -436,7 +455,8 @@ func TestListReadsTheWholeStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := eventstore.EventID{byte(i), byte(i >> 8), 1}
-		if _, err := w.store.Append(t.Context(), outside.Stream, expected, eventstore.Proposed{ID: id, Type: event.Type(), Data: data}); err != nil {
+		if _, err := w.store.Append(t.Context(), outside.Stream, expected,
+			eventstore.Proposed{ID: id, Type: event.Type(), Data: data}); err != nil {
 			t.Fatal(err)
 		}
 		expected = eventstore.At(eventstore.Revision(i))

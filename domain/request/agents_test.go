@@ -24,7 +24,8 @@ func TestAgentsRequestChangesNothingBeforeItIsApproved(t *testing.T) {
 				if approved < 0 {
 					w.passHours(21)
 				}
-				if got, err := w.desk.Get(t.Context(), desk, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "with the first approval") {
+				if got, err := w.desk.Get(t.Context(), desk, r.Nonce); err != nil || got.State != request.StateOpen ||
+					!strings.Contains(got.Why, "with the first approval") {
 					t.Errorf("got %s (%s), %v", got.State, got.Why, err)
 				}
 				if now := w.host.See(105); !reflect.DeepEqual(now, before) || w.inBin() != nil {

@@ -21,10 +21,12 @@ func TestApproveChecksSignaturesOfKeysThatHaveSigned(t *testing.T) {
 			t.Fatal(err)
 		}
 		var no *request.RefusedError
-		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, other, signer("bob"))); !errors.As(err, &no) || no.Reason != string(gate.BadSignature) {
+		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, other, signer("bob"))); !errors.As(err, &no) ||
+			no.Reason != string(gate.BadSignature) {
 			t.Errorf("one of another request: got %+v, %v", got, err)
 		}
-		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, request.Signature{Key: good.Key, Signature: []byte("x")}); !errors.As(err, &no) {
+		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce,
+			request.Signature{Key: good.Key, Signature: []byte("x")}); !errors.As(err, &no) {
 			t.Errorf("one of no form: got %+v, %v", got, err)
 		}
 	})
@@ -42,14 +44,17 @@ func TestApproveRejectsRequester(t *testing.T) {
 			}
 			hers, his := sign(t, r, signer("alice's laptop")), sign(t, r, signer("bob"))
 			var no *request.RefusedError
-			if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, hers); !errors.As(err, &no) || no.Reason != string(gate.SelfApproval) {
+			if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, hers); !errors.As(err, &no) ||
+				no.Reason != string(gate.SelfApproval) {
 				t.Errorf("%+v: got %+v, %v", by, got, err)
 			}
-			raw, err := signedop.Assemble(r.Document, signedop.GivenSignature{KeyID: hers.Key, Signature: hers.Signature}, signedop.GivenSignature{KeyID: his.Key, Signature: his.Signature})
+			raw, err := signedop.Assemble(r.Document, signedop.GivenSignature{KeyID: hers.Key, Signature: hers.Signature},
+				signedop.GivenSignature{KeyID: his.Key, Signature: his.Signature})
 			if err != nil {
 				t.Fatal(err)
 			}
-			a := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"})
+			a := w.engine.RunSignedJob(t.Context(),
+				job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"})
 			if a.Outcome != job.RefusedByGate || a.Reason != gate.QuorumNotMet {
 				t.Errorf("%+v, past the desk: got %+v", by, a)
 			}

@@ -58,8 +58,10 @@ func (w *world) signFile(in op.Intent, from time.Duration) job.Submission {
 	}
 	now := time.Now().UTC().Truncate(time.Second)
 	doc := signedop.Document{
-		Version: signedop.Version, Nonce: op.NonceOf(w.draw()), Audience: "lab/" + string(ledgerID), Class: in.Class, Target: in.Target, Params: in.Params,
-		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "carol", NotBefore: now.Add(from), ExpiresAt: now.Add(from + 20*aDay), Reason: "by file",
+		Version: signedop.Version, Nonce: op.NonceOf(w.draw()), Audience: "lab/" + string(ledgerID),
+		Class: in.Class, Target: in.Target, Params: in.Params,
+		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "carol",
+		NotBefore: now.Add(from), ExpiresAt: now.Add(from + 20*aDay), Reason: "by file",
 	}
 	if from > 0 {
 		doc.SignedAt = now
@@ -159,7 +161,8 @@ func TestKeepBarsEveryEarlierWipe(t *testing.T) {
 				if keep != nil {
 					keep(w)
 				}
-				if got := w.run(earlier); (got.Outcome == job.Succeeded) != (keep == nil) || keep != nil && !strings.Contains(got.Detail, "was kept after") {
+				if got := w.run(earlier); (got.Outcome == job.Succeeded) != (keep == nil) ||
+					(keep != nil && !strings.Contains(got.Detail, "was kept after")) {
 					t.Errorf("the earlier wipe: got %s: %s", got.Outcome, got.Detail)
 				}
 				w.keepGuest()
@@ -360,9 +363,11 @@ func TestVolumeThatWaitsStaysIfItsOwnerIsUsed(t *testing.T) {
 		"left alone":        {func(*world) {}, ""},
 		"running all along": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) }, ""},
 		"started":           {(*world).startAndStop, "the owner of " + spareDisk + " was started"},
-		"changed":           {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "scsi1" }) }, "its configuration has changed"},
-		"replaced":          {func(w *world) { w.host.Make(105) }, "its configuration has changed"},
-		"kept":              {func(w *world) { w.withdrawToKeep(w.request().Nonce) }, "was kept after this was requested"},
+		"changed": {
+			func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "scsi1" }) }, "its configuration has changed",
+		},
+		"replaced": {func(w *world) { w.host.Make(105) }, "its configuration has changed"},
+		"kept":     {func(w *world) { w.withdrawToKeep(w.request().Nonce) }, "was kept after this was requested"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
@@ -374,7 +379,8 @@ func TestVolumeThatWaitsStaysIfItsOwnerIsUsed(t *testing.T) {
 				c.use(w)
 				w.passHours(24)
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
-				if deleted := w.op(r.Nonce).State == op.StateSucceeded; err != nil || deleted != (c.why == "") || !strings.Contains(got.Why, c.why) {
+				deleted := w.op(r.Nonce).State == op.StateSucceeded
+				if err != nil || deleted != (c.why == "") || !strings.Contains(got.Why, c.why) {
 					t.Errorf("got %s (%s), deleted: %t, %v", got.State, got.Why, deleted, err)
 				}
 			})

@@ -21,7 +21,11 @@ func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
 		shares    bool
 	}{
 		{"approved by the batch", []byte("bob"), []*Approved{approval("alice", -time.Hour), approval("bob", time.Second)}, true},
-		{"approved by another person since", []byte("bob"), []*Approved{approval("alice", time.Second), approval("bob", 2*time.Second)}, false},
+		{
+			"approved by another person since", []byte("bob"),
+			[]*Approved{approval("alice", time.Second), approval("bob", 2*time.Second)},
+			false,
+		},
 		{"approved before Reconcile began", nil, []*Approved{approval("alice", -time.Second)}, true},
 		{"approved during Reconcile", nil, []*Approved{approval("alice", time.Second)}, false},
 	} {

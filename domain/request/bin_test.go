@@ -25,7 +25,9 @@ import (
 // newBinWorld has a recycle bin, in which guests stay for two days.
 func newBinWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: newHost(), hasBin: true, policy: policy(), recoverEvery: 10 * time.Minute}
+	w := &world{
+		t: t, memory: storetest.NewMemory(ledgerID), host: newHost(), hasBin: true, policy: policy(), recoverEvery: 10 * time.Minute,
+	}
 	w.setUndo("2d")
 	role := w.policy.Roles["operator"]
 	role.MaxLifetime = "24h"
@@ -144,7 +146,7 @@ func (w *world) wantState(state bin.State, why string) {
 	if err != nil || g.State != state || r.Wait.State != state || !strings.Contains(r.Wait.Why, why) {
 		w.t.Errorf("got %s on record, shown as %+v, %v; want %s: %s", g.State, r.Wait, err, state, why)
 	}
-	if listed := w.inBin(); (listed != nil) != g.InBin() || listed != nil && listed.Wait.State != state {
+	if listed := w.inBin(); (listed != nil) != g.InBin() || (listed != nil && listed.Wait.State != state) {
 		w.t.Errorf("the guest is %s, and listed as %+v", g.State, listed)
 	}
 	if exists := w.host.See(105).Found; !exists && state != bin.StateGone {
@@ -200,18 +202,31 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"started, and stopped again": {change: func(w *world) {
 			w.startAndStop()
 		}, kept: "ci was started or replaced since, so it was kept"},
-		"started, and the tasks forgotten": {change: func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) }, stays: "can't check whether ci was used"},
-		"renamed":                          {change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + `it was renamed to "shop"`},
-		"rolled back":                      {change: edit(func(g *op.Observed) { g.VMGenID = "other" }), stays: changed},
-		"a disk added":                     {change: edit(func(g *op.Observed) { g.Volumes = append(g.Volumes, "local-lvm:vm-105-disk-1") }), stays: changed},
-		"a disk removed":                   {change: edit(func(g *op.Observed) { g.Volumes = nil }), stays: changed},
-		"tagged":                           {change: edit(func(g *op.Observed) { g.Config.Fingerprint = "tags: needed" }), stays: changed + "its configuration"},
-		"autostart on again":               {change: edit(func(g *op.Observed) { g.Config.Autostart = true }), stays: changed + "its autostart"},
-		"writ's line removed":              {change: edit(func(g *op.Observed) { g.InBin = "" }), stays: changed + "writ's line"},
+		"started, and the tasks forgotten": {
+			change: func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) },
+			stays:  "can't check whether ci was used",
+		},
+		"renamed": {
+			change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + `it was renamed to "shop"`,
+		},
+		"rolled back": {change: edit(func(g *op.Observed) { g.VMGenID = "other" }), stays: changed},
+		"a disk added": {
+			change: edit(func(g *op.Observed) { g.Volumes = append(g.Volumes, "local-lvm:vm-105-disk-1") }), stays: changed,
+		},
+		"a disk removed": {change: edit(func(g *op.Observed) { g.Volumes = nil }), stays: changed},
+		"tagged": {
+			change: edit(func(g *op.Observed) { g.Config.Fingerprint = "tags: needed" }), stays: changed + "its configuration",
+		},
+		"autostart on again": {
+			change: edit(func(g *op.Observed) { g.Config.Autostart = true }), stays: changed + "its autostart",
+		},
+		"writ's line removed": {change: edit(func(g *op.Observed) { g.InBin = "" }), stays: changed + "writ's line"},
 		"a disk resized on its storage": {change: edit(func(g *op.Observed) {
 			g.Disks = &op.DisksSeen{Volumes: []op.ListedVolume{{VolumeSeen: op.VolumeSeen{ID: g.Volumes[0], Size: 2 << 30}}}}
 		}), stays: changed + "its disk local-lvm:vm-105-disk-0 has another size"},
-		"a linked clone made": {change: edit(func(g *op.Observed) { g.Clones = []string{"local-lvm:vm-106-disk-0"} }), stays: changed + "clones"},
+		"a linked clone made": {
+			change: edit(func(g *op.Observed) { g.Clones = []string{"local-lvm:vm-106-disk-0"} }), stays: changed + "clones",
+		},
 		"a snapshot added": {change: func(w *world) {
 			w.host.Losses.TakesAway = append(w.host.Losses.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "snap"})
 		}, destroyed: true},
@@ -243,7 +258,8 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 					case c.destroyed != (died == 1):
 						t.Errorf("destroyed %d times, want it: %t; %+v", died, c.destroyed, w.inBin())
 					case c.stays != "":
-						if got := w.inBin(); got == nil || !strings.Contains(got.Why, c.stays) && got.State == request.StateOpen || !w.host.See(105).Protection {
+						if got := w.inBin(); got == nil || (!strings.Contains(got.Why, c.stays) && got.State == request.StateOpen) ||
+							!w.host.See(105).Protection {
 							t.Errorf("got %+v, want it still there: %s", got, c.stays)
 						}
 					}
@@ -495,7 +511,9 @@ func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	errAway := errors.New("the host is away")
-	for name, fault := range map[string]func(*hosttest.Host){"not marked": func(h *hosttest.Host) { h.Marks.Rejected = errAway }, "marked": func(h *hosttest.Host) { h.Marks.Answer = errAway }} {
+	for name, fault := range map[string]func(*hosttest.Host){
+		"not marked": func(h *hosttest.Host) { h.Marks.Rejected = errAway }, "marked": func(h *hosttest.Host) { h.Marks.Answer = errAway },
+	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.host.Do(fault)
@@ -826,7 +844,8 @@ func TestOthersDoNotReplaceAnOrder(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		_, err := w.desk.Make(t.Context(), claude, destroy(105))
-		if no, ok := errors.AsType[*request.RefusedError](err); !ok || no.Reason != "not-now" || !strings.Contains(no.Why, "another request for ci is open") {
+		no, ok := errors.AsType[*request.RefusedError](err)
+		if !ok || no.Reason != "not-now" || !strings.Contains(no.Why, "another request for ci is open") {
 			t.Errorf("got %v", err)
 		}
 		if _, err := w.desk.Keep(t.Context(), claude, op.Guest{Type: op.QEMU, VMID: 105}, ""); !errors.Is(err, request.ErrNotFound) {
@@ -1031,7 +1050,8 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 		r := w.request()
 		w.withdrawToKeep(r.Nonce)
 		w.reconcileUntilIdle()
-		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "we need it; it stays protected until") || got.Wait.ProtectedUntil.IsZero() {
+		got := w.inBin()
+		if got == nil || !strings.Contains(got.Why, "we need it; it stays protected until") || got.Wait.ProtectedUntil.IsZero() {
 			t.Errorf("got %+v, want a reason why it is still protected", got)
 		}
 		if !w.host.See(105).Protection {

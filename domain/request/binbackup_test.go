@@ -17,7 +17,9 @@ import (
 
 // backUp backs up guest 105.
 func (w *world) backUp(verified bool) {
-	seen := &op.BackupSeen{ID: "pbs:backup/vm/105/2000-01-03T00:00:00Z", Began: time.Now().Unix(), Verified: verified, Volumes: w.host.See(105).Volumes}
+	seen := &op.BackupSeen{
+		ID: "pbs:backup/vm/105/2000-01-03T00:00:00Z", Began: time.Now().Unix(), Verified: verified, Volumes: w.host.See(105).Volumes,
+	}
 	w.host.Do(func(h *hosttest.Host) { h.Backups.Newest = seen })
 }
 
@@ -37,9 +39,13 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 		why    string
 		then   func(*world)
 	}{
-		"none": {demand: gate.BackupExists, before: func(*world) {}, none: true, why: "none was made since", then: func(w *world) { w.backUp(false) }},
+		"none": {
+			demand: gate.BackupExists, before: func(*world) {}, none: true,
+			why: "none was made since", then: func(w *world) { w.backUp(false) },
+		},
 		"not verified": {
-			demand: gate.BackupVerified, before: func(w *world) { w.backUp(false) }, none: true, why: "not verified yet", then: func(w *world) { w.backUp(true) },
+			demand: gate.BackupVerified, before: func(w *world) { w.backUp(false) },
+			none: true, why: "not verified yet", then: func(w *world) { w.backUp(true) },
 		},
 		"an outage": {
 			demand: gate.BackupExists, before: func(w *world) {
@@ -61,7 +67,8 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 				want := func(when string) {
 					t.Helper()
 					got := w.inBin()
-					if got == nil || got.State != request.StateOpen || got.NoBackup != c.none || !strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
+					if got == nil || got.State != request.StateOpen || got.NoBackup != c.none ||
+						!strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
 						t.Fatalf("%s: got %+v, destroyed %d times; want it to wait: %s", when, got, w.host.Launched(r.Nonce), c.why)
 					}
 				}
@@ -120,8 +127,10 @@ func TestBackupDeletedAtTheLastMoment(t *testing.T) {
 				w.host.Do(func(h *hosttest.Host) { h.Backups.Searches, h.Backups.DeletedAt = 0, look })
 				clocktest.Pass(3*time.Hour + time.Minute)
 				w.reconcileUntilIdle()
-				if got := w.inBin(); got == nil || w.host.Backups.Searches < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
-					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there", got, w.host.Backups.Searches, w.host.Launched(r.Nonce))
+				got := w.inBin()
+				if got == nil || w.host.Backups.Searches < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
+					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there",
+						got, w.host.Backups.Searches, w.host.Launched(r.Nonce))
 				}
 			})
 		})
@@ -136,7 +145,8 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 		r := w.recycle()
 		w.passHours(96)
 		got := w.inBin()
-		if got == nil || got.State != request.StateExpired || !strings.Contains(got.Why, "none was made since") || !w.host.See(105).Protection || w.host.Launched(r.Nonce) != 0 {
+		if got == nil || got.State != request.StateExpired || !strings.Contains(got.Why, "none was made since") ||
+			!w.host.See(105).Protection || w.host.Launched(r.Nonce) != 0 {
 			t.Fatalf("got %+v, want it still there", got)
 		}
 		w.backUp(false)
@@ -155,8 +165,13 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 		once   bool
 		then   func(*hosttest.Host)
 	}{
-		"refused": {host.Definite(errors.New("limited to 5")), "limited to 5", false, func(h *hosttest.Host) { h.Backups.ProtectError = nil }},
-		"lost":    {errors.New("the connection broke"), "is unknown: protect the backup", true, func(h *hosttest.Host) { h.Backups.Newest.Protected = true }},
+		"refused": {
+			host.Definite(errors.New("limited to 5")), "limited to 5", false, func(h *hosttest.Host) { h.Backups.ProtectError = nil },
+		},
+		"lost": {
+			errors.New("the connection broke"), "is unknown: protect the backup",
+			true, func(h *hosttest.Host) { h.Backups.Newest.Protected = true },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -173,7 +188,8 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 				}
 				w.passHours(27)
 				got := w.inBin()
-				if got == nil || !strings.Contains(got.Why, "its backup can't be protected") || !strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
+				if got == nil || !strings.Contains(got.Why, "its backup can't be protected") ||
+					!strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("got %+v, destroyed %d times; want it to stay: %s", got, w.host.Launched(r.Nonce), c.why)
 				}
 				if n := w.host.Backups.Protects; c.once != (n == 1) {
@@ -182,7 +198,8 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 				w.host.Do(c.then)
 				w.passHours(4)
 				if w.host.Launched(r.Nonce) != 1 || !w.host.Backups.Newest.Protected {
-					t.Errorf("destroyed %d times, with backup %+v; want once, and protected", w.host.Launched(r.Nonce), w.host.Backups.Newest)
+					t.Errorf("destroyed %d times, with backup %+v; want once, and protected",
+						w.host.Launched(r.Nonce), w.host.Backups.Newest)
 				}
 			})
 		})

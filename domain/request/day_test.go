@@ -86,7 +86,10 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 			w.policy.Roles["operator"] = role
 			w.enforce(w.service)
 		}, 24, "it was approved late"},
-		"a longer undo":  {func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("3d"); w.enforce(w.service) }, 72, "the policy now demands 3 days"},
+		"a longer undo": {
+			func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("3d"); w.enforce(w.service) },
+			72, "the policy now demands 3 days",
+		},
 		"a shorter undo": {func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("1h"); w.enforce(w.service) }, 48, ""},
 		"a longer undo, taken back": {func(w *world, r request.Request) {
 			w.approveBoth(r)

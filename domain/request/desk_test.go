@@ -18,7 +18,8 @@ func TestApprovedRequestRunsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		r := w.request()
-		if r.State != request.StateOpen || r.RequestedBy != "agent" || r.Needed != 2 || !slices.Equal(r.MaySign, []string{"alice", "bob", "carol"}) {
+		if r.State != request.StateOpen || r.RequestedBy != "agent" || r.Needed != 2 ||
+			!slices.Equal(r.MaySign, []string{"alice", "bob", "carol"}) {
 			t.Errorf("got %+v", r)
 		}
 		digest, err := r.Plan.Digest()
@@ -26,7 +27,8 @@ func TestApprovedRequestRunsOnce(t *testing.T) {
 			t.Errorf("the document does not expect the plan that is shown: %s, %v", r.Document, err)
 		}
 		r, err = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice")))
-		if err != nil || r.State != request.StateOpen || len(r.Approvals) != 1 || r.Approvals[0].Person != "alice" || r.Missing != "1 more person must sign" {
+		if err != nil || r.State != request.StateOpen || len(r.Approvals) != 1 ||
+			r.Approvals[0].Person != "alice" || r.Missing != "1 more person must sign" {
 			t.Fatalf("after one of two: got %+v, %v", r, err)
 		}
 		r, err = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
@@ -62,8 +64,10 @@ func TestApproveRejectsBadSignatures(t *testing.T) {
 			"of another request":               {sign(t, other, signer("carol")), string(gate.BadSignature)},
 			"of a person who has signed":       {sign(t, r, signer("bob's laptop")), string(gate.SignedAlready)},
 			"of no form":                       {request.Signature{Key: "carol", Signature: []byte("x")}, "malformed"},
-			"that is too long":                 {request.Signature{Key: signer("carol").Key().Fingerprint, Signature: make([]byte, 5000)}, "malformed"},
-			"that is empty":                    {request.Signature{Key: signer("carol").Key().Fingerprint}, "malformed"},
+			"that is too long": {
+				request.Signature{Key: signer("carol").Key().Fingerprint, Signature: make([]byte, 5000)}, "malformed",
+			},
+			"that is empty": {request.Signature{Key: signer("carol").Key().Fingerprint}, "malformed"},
 		} {
 			_, err := w.desk.Approve(t.Context(), desk, r.Nonce, x.s)
 			var no *request.RefusedError
@@ -119,7 +123,8 @@ func TestVoidNonceWithdrawsRequest(t *testing.T) {
 		if !errors.As(err, &no) || !strings.Contains(no.Why, "found it") {
 			t.Errorf("got %v", err)
 		}
-		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateWithdrawn || got.EndedBy != "carol" {
+		got, err := w.desk.Get(t.Context(), agent, r.Nonce)
+		if err != nil || got.State != request.StateWithdrawn || got.EndedBy != "carol" {
 			t.Errorf("got %+v, %v", got, err)
 		}
 	})
@@ -281,7 +286,7 @@ func TestMakeLimitsRequests(t *testing.T) {
 			t.Helper()
 			r, err := w.desk.Make(t.Context(), by, destroy(105))
 			var no *request.RefusedError
-			if errors.As(err, &no); (err == nil) != (want == "") || no != nil && no.Reason != want {
+			if errors.As(err, &no); (err == nil) != (want == "") || (no != nil && no.Reason != want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 			return r
@@ -381,16 +386,20 @@ func TestMakeShortensLongPlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for i := range 5000 {
-			w.host.Losses.Remains = append(w.host.Losses.Remains, op.PlanItem{Kind: op.PlanBackup, Name: "backup", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
+			w.host.Losses.Remains = append(w.host.Losses.Remains,
+				op.PlanItem{Kind: op.PlanBackup, Name: "backup", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
 		}
 		r := w.request()
 		h := w.history(r.Nonce)
 		data, err := op.Marshal(h.Made)
-		if err != nil || len(data) > 200<<10 || len(r.Plan.TakesAway) != 1 || len(r.Plan.Unknown) != 1 || len(r.Plan.Remains) == 0 || r.Plan.Remains[0].Time != 5000 {
-			t.Errorf("the event has %d bytes; %d taken away, %d remain, unknown %v", len(data), len(r.Plan.TakesAway), len(r.Plan.Remains), r.Plan.Unknown)
+		if err != nil || len(data) > 200<<10 || len(r.Plan.TakesAway) != 1 || len(r.Plan.Unknown) != 1 ||
+			len(r.Plan.Remains) == 0 || r.Plan.Remains[0].Time != 5000 {
+			t.Errorf("the event has %d bytes; %d taken away, %d remain, unknown %v",
+				len(data), len(r.Plan.TakesAway), len(r.Plan.Remains), r.Plan.Unknown)
 		}
 		for i := range 5000 {
-			w.host.Losses.TakesAway = append(w.host.Losses.TakesAway, op.PlanItem{Kind: op.PlanSnapshot, Name: "snapshot", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
+			w.host.Losses.TakesAway = append(w.host.Losses.TakesAway,
+				op.PlanItem{Kind: op.PlanSnapshot, Name: "snapshot", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
 		}
 		var no *request.RefusedError
 		if _, err := w.desk.Make(t.Context(), agent, destroy(105)); !errors.As(err, &no) || no.Reason != "too-large" {
@@ -417,7 +426,8 @@ func TestApproveAndWithdrawWhileOpenRequestsAreUnknown(t *testing.T) {
 		}
 		w.building = false
 		w.reconcile(t)
-		if r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err != nil || r.State != request.StateSubmitted {
+		if r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err != nil ||
+			r.State != request.StateSubmitted {
 			t.Errorf("got %+v, %v", r, err)
 		}
 	})

@@ -25,8 +25,10 @@ func TestEventsAsStored(t *testing.T) {
 	size := int64(1 << 30)
 	made.Plan = op.Plan{
 		Class: made.Plan.Class, Target: made.Plan.Target,
-		TakesAway: []op.PlanItem{{Kind: op.PlanSnapshot, Name: "before", Size: &size, Time: 1795426571, Note: "with memory", Users: []string{"qemu/106"}}},
-		Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "web-3"}}, Remains: []op.PlanItem{{Kind: op.PlanBackup, Name: "b"}},
+		TakesAway: []op.PlanItem{
+			{Kind: op.PlanSnapshot, Name: "before", Size: &size, Time: 1795426571, Note: "with memory", Users: []string{"qemu/106"}},
+		},
+		Stops: []op.PlanItem{{Kind: op.PlanGuest, Name: "web-3"}}, Remains: []op.PlanItem{{Kind: op.PlanBackup, Name: "b"}},
 		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "w", Why: "y", TakenAway: true}},
 	}
 	together := *s.History.Approvals[0]

@@ -90,7 +90,9 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	var err error
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
-		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
+		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) {
+			return hosttest.Pending(ctx, w.memory)
+		}, Lease: lease, RecoverEvery: w.recoverEvery,
 		Waits: request.WaitsIn(s.store), ReadOwner: keeper.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
@@ -99,8 +101,11 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	}
 	s.desk, err = request.NewDesk(request.Config{
 		Bin: w.hasBin, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, SaveAliveAt: w.saveAliveAt,
-		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
-		Room: func() error { return s.full }, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
+		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine,
+		Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
+		Room: func() error {
+			return s.full
+		}, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})
 	if err != nil {
 		w.t.Fatalf("new desk: %v", err)
@@ -161,7 +166,8 @@ func (w *world) acceptRollback() {
 	w.store.Cut()
 	w.audience = "0123456789abcdef"
 	accepted := func(uint64) ([]byte, error) { return op.Marshal(op.RollbackAccepted{Audience: w.audience}) }
-	if _, err := journal.NewAppender(w.memory, op.LedgerStream).Append(w.t.Context(), string(ledgerID), op.TypeRollbackAccepted, accepted); err != nil {
+	_, err := journal.NewAppender(w.memory, op.LedgerStream).Append(w.t.Context(), string(ledgerID), op.TypeRollbackAccepted, accepted)
+	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.restart()
@@ -217,7 +223,7 @@ func (w *world) onGuest(ctx context.Context, vmid int, since time.Time) ([]op.No
 		if o.Started == nil || o.Started.Target.Guest == nil { // the real list has no ops on volumes
 			return true
 		}
-		return o.Started.Target.Guest.VMID != vmid || !o.State.InFlight() && o.Since.Before(since)
+		return o.Started.Target.Guest.VMID != vmid || (!o.State.InFlight() && o.Since.Before(since))
 	}), err
 }
 
@@ -288,7 +294,8 @@ var (
 
 func destroy(vmid int) request.Spec {
 	return request.Spec{
-		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}}, Reason: "no longer needed",
+		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}},
+		Reason: "no longer needed",
 	}
 }
 

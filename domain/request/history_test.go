@@ -61,8 +61,10 @@ func TestApplyRejectsInvalidEvents(t *testing.T) {
 		e    request.Event
 		says string
 	}{
-		"of another nonce":     {approved(head(func(h *request.Header) { h.Nonce = "x" }), "k"), "nonce"},
-		"before the last one":  {approved(head(func(h *request.Header) { h.At = requesttest.Start }), "k"), "earlier than that of the previous event"},
+		"of another nonce": {approved(head(func(h *request.Header) { h.Nonce = "x" }), "k"), "nonce"},
+		"before the last one": {
+			approved(head(func(h *request.Header) { h.At = requesttest.Start }), "k"), "earlier than that of the previous event",
+		},
 		"by a key once more":   {approved(head(keep), signer("bob").Key().Fingerprint), "signed already"},
 		"without a signature":  {&request.Approved{Header: head(keep), Person: "carol", Key: "k"}, "signature"},
 		"expired before it is": {&request.Expired{Header: head(keep)}, "not expired"},

@@ -154,7 +154,8 @@ func TestWaitEndsEarlierRequestsAndWarnsApproversOfLaterOnes(t *testing.T) {
 	inLaterWorld(t, func(t *testing.T, w *world) {
 		earlier := w.make(agent, deleteVolume(spareDisk))
 		wait := w.waitFor(destroy(105), 5*aDay)
-		if _, err := w.desk.Approve(t.Context(), desk, earlier.Nonce, sign(t, earlier, signer("alice"))); err == nil || !strings.Contains(err.Error(), heldBack) {
+		_, err := w.desk.Approve(t.Context(), desk, earlier.Nonce, sign(t, earlier, signer("alice")))
+		if err == nil || !strings.Contains(err.Error(), heldBack) {
 			t.Errorf("approve the earlier request: got %v, want it withdrawn", err)
 		}
 		later := w.make(agent, deleteVolume(spareDisk))
@@ -169,7 +170,9 @@ func TestWaitEndsEarlierRequestsAndWarnsApproversOfLaterOnes(t *testing.T) {
 }
 
 func TestWaitThatBeginsAfterTheSecondLookStopsTheLaunch(t *testing.T) {
-	for name, in := range map[string]op.Intent{"destroy": destroy(105).Intent, "delete a disk": deleteVolume(spareDisk).Intent, "wipe": wipe()} {
+	for name, in := range map[string]op.Intent{
+		"destroy": destroy(105).Intent, "delete a disk": deleteVolume(spareDisk).Intent, "wipe": wipe(),
+	} {
 		t.Run(name, func(t *testing.T) {
 			inLaterWorld(t, func(t *testing.T, w *world) {
 				announcing, proceed := make(chan struct{}, 1), make(chan struct{})
@@ -186,7 +189,8 @@ func TestWaitThatBeginsAfterTheSecondLookStopsTheLaunch(t *testing.T) {
 				<-announcing
 				w.requestIn(5 * aDay)
 				close(proceed)
-				if got := w.engine.Wait(t.Context(), n); !strings.Contains(got.Detail, "has just begun to wait") || w.host.Launched(n) != 0 {
+				got := w.engine.Wait(t.Context(), n)
+				if !strings.Contains(got.Detail, "has just begun to wait") || w.host.Launched(n) != 0 {
 					t.Fatalf("got %s: %s", got.Outcome, got.Detail)
 				}
 				w.wantHeld(file)

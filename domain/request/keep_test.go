@@ -321,7 +321,10 @@ func TestGuestThatIsSeenDuringItsRestoreIsKept(t *testing.T) {
 				first(w)
 				w.startAndStop()
 				w.host.Change(105, func(g *op.Observed) {
-					*g = op.Observed{Found: true, Node: g.Node, Type: op.QEMU, VMID: 105, Status: "stopped", Digest: strings.Repeat("9", 40), NodeOnline: true, Quorate: true}
+					*g = op.Observed{
+						Found: true, Node: g.Node, Type: op.QEMU, VMID: 105, Status: "stopped",
+						Digest: strings.Repeat("9", 40), NodeOnline: true, Quorate: true,
+					}
 				})
 				w.passHours(3)
 				w.host.Change(105, func(g *op.Observed) { *g = before })
@@ -342,7 +345,8 @@ func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 		r := w.approveBoth(w.make(agent, spec))
 		w.passHours(3)
 		w.host.Do(func(h *hosttest.Host) { h.VolumesGone = true })
-		if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err == nil || !strings.Contains(err.Error(), "can't be kept") {
+		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
+		if err == nil || !strings.Contains(err.Error(), "can't be kept") {
 			t.Errorf("got %v, want to hear that it is gone", err)
 		}
 	})

@@ -149,7 +149,8 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 						return 0, nil
 					}
 				})
-				if got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err != nil || got.State != request.StateWithdrawn {
+				got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
+				if err != nil || got.State != request.StateWithdrawn {
 					t.Errorf("got %s, %v, want it withdrawn", got.State, err)
 				}
 				clocktest.Pass(3 * time.Hour)
@@ -258,7 +259,8 @@ func TestDeposedLeaderReconcilesNoRequests(t *testing.T) {
 		w.reconcile(t)
 		w.service = w.start("node-b", 0)
 		clocktest.Pass(time.Until(r.ExpiresAt))
-		if err := old.desk.Reconcile(t.Context()); err != nil || old.engine.Leadership().Leads || w.history(r.Nonce).State != request.StateOpen {
+		err := old.desk.Reconcile(t.Context())
+		if err != nil || old.engine.Leadership().Leads || w.history(r.Nonce).State != request.StateOpen {
 			t.Errorf("it leads: %t; the request is %s, %v", old.engine.Leadership().Leads, w.history(r.Nonce).State, err)
 		}
 		if w.reconcile(t); w.history(r.Nonce).State != request.StateExpired {

@@ -36,7 +36,9 @@ func TestRequestEndsWithItsOp(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if a := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"}); a.Outcome != job.InFlight {
+			a := w.engine.RunSignedJob(t.Context(),
+				job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"})
+			if a.Outcome != job.InFlight {
 				t.Fatalf("got %+v", a)
 			}
 		}, request.StateSubmitted},
@@ -77,7 +79,11 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 			}
 			w.host.SetBusy(nil)
 		}, request.StateWithdrawn, 0},
-		{"the document expires", func(_ *testing.T, _ *world, r request.Request) { clocktest.Pass(time.Until(r.ExpiresAt)) }, request.StateSubmitted, 0},
+		{
+			"the document expires", func(_ *testing.T, _ *world, r request.Request) {
+				clocktest.Pass(time.Until(r.ExpiresAt))
+			}, request.StateSubmitted, 0,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -93,7 +99,8 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 				w.reconcile(t)
 				clocktest.Pass(time.Minute)
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
-				if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "tried again") || !strings.Contains(got.Why, "596") {
+				if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "tried again") ||
+					!strings.Contains(got.Why, "596") {
 					t.Errorf("while the host is busy: got %s, %q, %v", got.State, got.Why, err)
 				}
 				if n := w.op(r.Nonce).Attempt; n != 2 {
@@ -163,7 +170,8 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 				}
 				if withdrawn {
 					got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "not any more")
-					if err != nil || got.State != request.StateWithdrawn || !strings.Contains(got.Why, "not any more. ") || !strings.Contains(got.Why, "Remove the protection") {
+					if err != nil || got.State != request.StateWithdrawn || !strings.Contains(got.Why, "not any more. ") ||
+						!strings.Contains(got.Why, "Remove the protection") {
 						t.Errorf("got %s (%s), %v; want people told to remove the protection", got.State, got.Why, err)
 					}
 					return
@@ -171,7 +179,8 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 				w.reconcile(t)
 				clocktest.Pass(time.Hour)
 				if o, h := w.op(r.Nonce), w.history(r.Nonce); h.State != request.StateSubmitted || o.Released == nil || !o.Released.Lifted {
-					t.Errorf("the request is %s, and its op is %s with the fence released as %+v; want it lifted", h.State, o.State, o.Released)
+					t.Errorf("the request is %s, and its op is %s with the fence released as %+v; want it lifted",
+						h.State, o.State, o.Released)
 				}
 			})
 		})
@@ -193,7 +202,8 @@ func TestLastTwoApprovalsAtOnce(t *testing.T) {
 		go func() { _, _ = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))) }()
 		synctest.Wait()
 		w.host.SetUnreachable(errors.New("connection refused"))
-		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err != nil || got.State != request.StateOpen || got.Why == "" {
+		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce,
+			sign(t, r, signer("bob"))); err != nil || got.State != request.StateOpen || got.Why == "" {
 			t.Errorf("with a host that is away: got %s, %q, %v", got.State, got.Why, err)
 		}
 		close(hold)

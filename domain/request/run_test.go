@@ -58,7 +58,8 @@ func TestStopWithdrawsShutdownOfTheSameRun(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
 		w.runs(106, 4712)
-		shutdown, other, stop := w.requestClass(op.GuestShutdown, 105), w.requestClass(op.GuestShutdown, 106), w.requestClass(op.GuestStop, 105)
+		shutdown, other, stop := w.requestClass(op.GuestShutdown,
+			105), w.requestClass(op.GuestShutdown, 106), w.requestClass(op.GuestStop, 105)
 		w.approve(stop)
 		w.runs(105, 4800)
 		next := w.requestClass(op.GuestShutdown, 105)
@@ -67,7 +68,8 @@ func TestStopWithdrawsShutdownOfTheSameRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := w.desk.Get(t.Context(), desk, shutdown.Nonce)
-		if err != nil || got.State != request.StateWithdrawn || got.EndedBy != "" || !strings.HasPrefix(got.Why, "guest-stop "+stop.Nonce.Short()+" has ended the run") {
+		if err != nil || got.State != request.StateWithdrawn || got.EndedBy != "" ||
+			!strings.HasPrefix(got.Why, "guest-stop "+stop.Nonce.Short()+" has ended the run") {
 			t.Errorf("the shutdown that the stop replaces: got %s by %q, %q, %v", got.State, got.EndedBy, got.Why, err)
 		}
 		for name, n := range map[string]op.Nonce{"another guest": other.Nonce, "the next run": next.Nonce} {
@@ -151,7 +153,8 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		}
 		w.runs(105, 4800)
 		w.reconcileFor(time.Second) // the last look is reused for ten times as long as it took
-		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 || !strings.HasPrefix(got[0], "run: the guest was restarted since") {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 ||
+			!strings.HasPrefix(got[0], "run: the guest was restarted since") {
 			t.Errorf("restarted: got %q", got)
 		}
 		w.approve(r)
@@ -160,7 +163,8 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		}
 		w.host.SetUnreachable(errors.New("no route to host"))
 		w.reconcileFor(time.Second)
-		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got, []string{"unknown: the target can't be read: no route to host"}) {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got,
+			[]string{"unknown: the target can't be read: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
 		}
 	})

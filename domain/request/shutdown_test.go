@@ -126,7 +126,8 @@ func TestRunningGuestIsShutDownThenDestroyed(t *testing.T) {
 				w.wantNoRefusals() // it isn't submitted before the guest has been shut down
 				stop, own, other := w.op(r.After), op.Guest{Type: op.QEMU, VMID: 105}, op.Guest{Type: op.QEMU, VMID: 106}
 				if !job.Stopped(&stop, &own) || job.Stopped(&stop, &other) {
-					t.Errorf("the shutdown counts for guest 105: %t, for guest 106: %t", job.Stopped(&stop, &own), job.Stopped(&stop, &other))
+					t.Errorf("the shutdown counts for guest 105: %t, for guest 106: %t",
+						job.Stopped(&stop, &own), job.Stopped(&stop, &other))
 				}
 			})
 		})
@@ -274,7 +275,8 @@ func TestOpRunsOnlyAfterItsShutdown(t *testing.T) {
 					t.Fatal(err)
 				}
 				if w.history(r.Nonce).State == request.StateOpen && w.op(r.Nonce).State == op.Absent {
-					a := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"})
+					a := w.engine.RunSignedJob(t.Context(),
+						job.Submission{Intent: w.history(r.Nonce).Order.Intent(), Envelope: raw, SubmittedBy: "desk"})
 					if a.Outcome != job.RefusedByGate || a.Reason != gate.TooEarly {
 						t.Errorf("submitted by hand: got %+v", a)
 					}
@@ -344,7 +346,8 @@ func TestCrashBetweenAnOpAndItsShutdown(t *testing.T) {
 						}
 						w.reconcileFor(2 * time.Minute)
 						r, err := w.desk.Get(t.Context(), desk, rs[0].Nonce)
-						if lost := r.State == request.StateWithdrawn && strings.Contains(r.Why, "make a new request"); err != nil || lost != (len(rs) < 2) {
+						lost := r.State == request.StateWithdrawn && strings.Contains(r.Why, "make a new request")
+						if err != nil || lost != (len(rs) < 2) {
 							t.Errorf("with %d requests on record: got %s (%s), %v", len(rs), r.State, r.Why, err)
 						}
 					}
@@ -411,11 +414,19 @@ func TestBatchApprovesOnlyListedRequests(t *testing.T) {
 			s    request.Signature
 			want string
 		}{
-			"another request":       {other, s, string(gate.BadSignature)},
-			"a list that is none":   {r, request.Signature{Key: s.Key, Signature: s.Signature, Batch: []byte("{}")}, string(gate.Malformed)},
-			"a list that is long":   {r, request.Signature{Key: s.Key, Signature: s.Signature, Batch: make([]byte, 9000)}, string(gate.Malformed)},
-			"without its list":      {r, request.Signature{Key: s.Key, Signature: s.Signature}, string(gate.BadSignature)},
-			"the document's, alone": {r, request.Signature{Key: s.Key, Signature: sign(t, r, signer("alice")).Signature, Batch: s.Batch}, string(gate.BadSignature)},
+			"another request": {other, s, string(gate.BadSignature)},
+			"a list that is none": {
+				r, request.Signature{Key: s.Key, Signature: s.Signature, Batch: []byte("{}")}, string(gate.Malformed),
+			},
+			"a list that is long": {
+				r, request.Signature{Key: s.Key, Signature: s.Signature, Batch: make([]byte, 9000)}, string(gate.Malformed),
+			},
+			"without its list": {r, request.Signature{Key: s.Key, Signature: s.Signature}, string(gate.BadSignature)},
+			"the document's, alone": {
+				r,
+				request.Signature{Key: s.Key, Signature: sign(t, r, signer("alice")).Signature, Batch: s.Batch},
+				string(gate.BadSignature),
+			},
 		} {
 			_, err := w.desk.Approve(t.Context(), desk, tt.r.Nonce, tt.s)
 			var no *request.RefusedError
@@ -423,7 +434,8 @@ func TestBatchApprovesOnlyListedRequests(t *testing.T) {
 				t.Errorf("%s: got %v, want %s", name, err, tt.want)
 			}
 		}
-		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, s); err != nil || len(got.Approvals) != 1 || !strings.Contains(got.Missing, "1 more") {
+		got, err := w.desk.Approve(t.Context(), desk, r.Nonce, s)
+		if err != nil || len(got.Approvals) != 1 || !strings.Contains(got.Missing, "1 more") {
 			t.Errorf("got %+v, %v", got, err)
 		}
 	})

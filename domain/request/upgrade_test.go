@@ -25,14 +25,15 @@ func (w *world) upgrade(unapproved op.Nonce) {
 			w.t.Fatal(err)
 		}
 		newer := strings.HasPrefix(string(e.Stream), bin.StreamPrefix) || strings.HasPrefix(string(e.Stream), request.DraftPrefix)
-		if newer || string(e.Stream) == request.Stream(unapproved) && e.Revision > 0 {
+		if newer || (string(e.Stream) == request.Stream(unapproved) && e.Revision > 0) {
 			continue
 		}
 		expected := eventstore.NoStream()
 		if e.Revision > 0 {
 			expected = eventstore.At(e.Revision - 1)
 		}
-		if _, err := old.Append(w.t.Context(), e.Stream, expected, eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}); err != nil {
+		if _, err := old.Append(w.t.Context(), e.Stream, expected,
+			eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}); err != nil {
 			w.t.Fatal(err)
 		}
 	}

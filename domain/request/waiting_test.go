@@ -49,7 +49,8 @@ func TestApprovedOpWaitsForItsDay(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
 				r := w.requestIn(aDay)
-				if r.State != request.StateOpen || !strings.Contains(r.Why, "runs on its day") || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != aDay || !r.RunsAt.Equal(r.NotBefore) {
+				if r.State != request.StateOpen || !strings.Contains(r.Why, "runs on its day") ||
+					r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != aDay || !r.RunsAt.Equal(r.NotBefore) {
 					t.Errorf("got %+v", r)
 				}
 				w.passUntil(r.NotBefore.Add(-time.Second))
@@ -89,7 +90,9 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 		state  bin.State
 		why    string
 	}{
-		"it is managed by HA": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.HAManaged = true }) }, bin.StateDue, "can't run: ha"},
+		"it is managed by HA": {
+			func(w *world) { w.host.Change(105, func(g *op.Observed) { g.HAManaged = true }) }, bin.StateDue, "can't run: ha",
+		},
 		"it has another snapshot": {func(w *world) {
 			w.host.Losses.TakesAway = append([]op.PlanItem{{Kind: op.PlanSnapshot, Name: "new"}}, w.host.Losses.TakesAway...)
 		}, bin.StateStranded, "expect.plan"},
@@ -105,7 +108,8 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 				w.host.Losses = plan
 				w.host.Change(105, func(g *op.Observed) { *g = guest })
 				w.passHours(27)
-				if got := w.wantSameEnd(t, r.Nonce); (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
+				got := w.wantSameEnd(t, r.Nonce)
+				if (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
 					t.Errorf("in the end, the request is %s", got)
 				}
 			})
@@ -132,7 +136,8 @@ func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 		w.host.SetBusy(nil)
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
 		w.passHours(3)
-		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "locked (backup)") {
+		got, err := w.desk.Get(t.Context(), agent, r.Nonce)
+		if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "locked (backup)") {
 			t.Errorf("during the backup: got %s (%s), %v", got.State, got.Why, err)
 		}
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
@@ -218,18 +223,31 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 		state  request.State // on its day
 		why    string
 	}{
-		"never":                      {func(*world) {}, 0, request.StateSubmitted, ""},
-		"never, and writ was down":   {func(*world) {}, aDay / 2, request.StateSubmitted, ""},
-		"used":                       {(*world).startAndStop, 0, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
-		"used while writ was down":   {(*world).startAndStop, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
+		"never":                    {func(*world) {}, 0, request.StateSubmitted, ""},
+		"never, and writ was down": {func(*world) {}, aDay / 2, request.StateSubmitted, ""},
+		"used": {
+			(*world).startAndStop, 0, request.StateWithdrawn, "ci was started or replaced since, so it was kept",
+		},
+		"used while writ was down": {
+			(*world).startAndStop, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept",
+		},
 		"writ was down for too long": {(*world).startAndStop, 3 * aDay, request.StateOpen, unknown},
-		"the task history is lost":   {func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) }, 0, request.StateOpen, unknown},
-		"renamed":                    {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "renamed"},
-		"migrated":                   {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" }) }, 0, request.StateSubmitted, ""},
+		"the task history is lost": {
+			func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) }, 0, request.StateOpen, unknown,
+		},
+		"renamed": {
+			func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "renamed",
+		},
+		"migrated": {
+			func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" }) }, 0, request.StateSubmitted, "",
+		},
 		"its disks were exchanged": {func(w *world) {
 			w.host.Change(105, func(g *op.Observed) { g.Volumes = []string{"local-lvm:vm-105-disk-7"} })
 		}, 0, request.StateOpen, "its configuration has changed"},
-		"running, and switched off on that day": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) }, 0, request.StateWithdrawn, "ci is in use again, so it was kept"},
+		"running, and switched off on that day": {
+			func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) },
+			0, request.StateWithdrawn, "ci is in use again, so it was kept",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -249,7 +267,9 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 				w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
 				w.passHours(int(time.Until(r.NotBefore).Hours()) + 6)
 				got, err := w.desk.Get(t.Context(), agent, r.Nonce)
-				if destroyed := w.host.Launched(r.Nonce) == 1; err != nil || got.State != c.state || !strings.Contains(got.Why, c.why) || destroyed != (c.state == request.StateSubmitted) {
+				destroyed := w.host.Launched(r.Nonce) == 1
+				if err != nil || got.State != c.state || !strings.Contains(got.Why, c.why) ||
+					destroyed != (c.state == request.StateSubmitted) {
 					t.Errorf("got %s (%s), destroyed: %t, %v; want %s (%s)", got.State, got.Why, destroyed, err, c.state, c.why)
 				}
 			})
@@ -369,7 +389,7 @@ func TestRolesLifetimeBeginsOnTheDay(t *testing.T) {
 			spec.In, spec.ValidFor = tt.in, tt.valid
 			_, err := w.desk.Make(t.Context(), agent, spec)
 			var no *request.RefusedError
-			if errors.As(err, &no); no == nil && (err != nil || tt.want != "") || no != nil && no.Reason != tt.want {
+			if errors.As(err, &no); (no == nil && (err != nil || tt.want != "")) || (no != nil && no.Reason != tt.want) {
 				t.Errorf("in %s, valid for %s: got %v, want %q", tt.in, tt.valid, err, tt.want)
 			}
 		}
@@ -393,7 +413,8 @@ func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
 					t.Fatal(err)
 				}
 				w.engine.RunSignedJob(t.Context(), job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: "agent"})
-				if got := w.engine.Wait(t.Context(), r.Nonce); !strings.Contains(got.Detail, "was not checked") || w.host.Launched(r.Nonce) != 0 {
+				got := w.engine.Wait(t.Context(), r.Nonce)
+				if !strings.Contains(got.Detail, "was not checked") || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("got %+v, want it left to the desk", got)
 				}
 				w.passHours(3)

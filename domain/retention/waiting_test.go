@@ -15,7 +15,9 @@ func TestActiveJobsWarnOfPruning(t *testing.T) {
 		job  retention.Settings
 		want string
 	}{
-		"the job's rule":     {retention.Settings{"all": "1", "storage": "nas", "prune-backups": "keep-daily=7"}, "on storage nas (keep-daily=7)"},
+		"the job's rule": {
+			retention.Settings{"all": "1", "storage": "nas", "prune-backups": "keep-daily=7"}, "on storage nas (keep-daily=7)",
+		},
 		"the node's default": {retention.Settings{"all": "1"}, "on storage nas (keep-last=2)"},
 		"a pool":             {retention.Settings{"pool": "shop"}, "To stop that, protect the backups"},
 		"keeps all":          {retention.Settings{"all": "1", "prune-backups": "keep-all=1"}, silent},

@@ -46,7 +46,8 @@ func TestHashIsAsDocumented(t *testing.T) {
 	e := eventstore.Recorded{Stream: "policy", Revision: 1, Type: "T", Data: []byte("{}"), Metadata: chained}
 	fields := length(6) + "policy" + length(8) + length(1) + length(1) + "T" + length(2) + "{}"
 	first := sha256.Sum256(append(make([]byte, 32), fields...))
-	if got, want := sealOf(e, e).String(), fmt.Sprintf("writ-seal v1 %s 2 %x", ledger, sha256.Sum256(append(first[:], fields...))); got != want {
+	got, want := sealOf(e, e).String(), fmt.Sprintf("writ-seal v1 %s 2 %x", ledger, sha256.Sum256(append(first[:], fields...)))
+	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -56,7 +57,9 @@ func TestSealSurvivesACopyToAnotherStore(t *testing.T) {
 	copied := e
 	copied.Position, copied.RecordedAt = 4711, time.Unix(1, 0)
 	got := sealOf(
-		eventstore.Recorded{Stream: "$settings", Type: "T", Metadata: chained}, eventstore.Recorded{Stream: op.StoreStream, Type: op.TypeStoreClosed, Metadata: chained},
+		eventstore.Recorded{Stream: "$settings", Type: "T", Metadata: chained}, eventstore.Recorded{
+			Stream: op.StoreStream, Type: op.TypeStoreClosed, Metadata: chained,
+		},
 		eventstore.Recorded{Stream: "shop-1", Type: "Sold", Metadata: []byte(`{"user":"x"}`)}, copied,
 	)
 	if want := sealOf(e); got != want || got.Events != 1 {
@@ -78,18 +81,20 @@ func TestFindReadsSealsAsPeopleSaveThem(t *testing.T) {
 		"alone":            line,
 		"JSON":             `{"message":"` + line + `\nKeep this"}`,
 		"quoted-printable": "Subject: x\r\n\r\n" + quoted.String(),
-		"base64":           "Content-Transfer-Encoding: base64\r\n\r\n" + regexp.MustCompile(".{76}").ReplaceAllString(base64.StdEncoding.EncodeToString([]byte("Seal:\n"+line+"\nKeep")), "$0\r\n"),
-		"forwarded":        "> " + strings.Replace(line, " 1 ", " 1\r\n> ", 1),
-		"HTML":             "<p>" + strings.ReplaceAll(line, " ", "&nbsp;") + "</p>",
-		"no-break spaces":  strings.ReplaceAll(line, " ", "\u00a0"),
-		"UTF-16":           "\xff\xfe" + regexp.MustCompile("(?s).").ReplaceAllString("x\r\n"+line+"\r\n", "$0\x00"),
-		"in a long line":   strings.Repeat("x ", 32<<10-20) + line + strings.Repeat(" y", 50_000),
+		"base64": "Content-Transfer-Encoding: base64\r\n\r\n" +
+			regexp.MustCompile(".{76}").ReplaceAllString(base64.StdEncoding.EncodeToString([]byte("Seal:\n"+line+"\nKeep")), "$0\r\n"),
+		"forwarded":       "> " + strings.Replace(line, " 1 ", " 1\r\n> ", 1),
+		"HTML":            "<p>" + strings.ReplaceAll(line, " ", "&nbsp;") + "</p>",
+		"no-break spaces": strings.ReplaceAll(line, " ", "\u00a0"),
+		"UTF-16":          "\xff\xfe" + regexp.MustCompile("(?s).").ReplaceAllString("x\r\n"+line+"\r\n", "$0\x00"),
+		"in a long line":  strings.Repeat("x ", 32<<10-20) + line + strings.Repeat(" y", 50_000),
 	} {
 		if got, damaged, err := seal.Find(strings.NewReader(text)); !slices.Equal(got, []seal.Seal{want}) || damaged != 0 || err != nil {
 			t.Errorf("%s: got %v, %d damaged, %v", name, got, damaged, err)
 		}
 	}
-	if got, damaged, _ := seal.Find(strings.NewReader(strings.Repeat(line+"\n"+line[:60]+"…\nwrit-seal v2 x\nthe writ-seal line\n", 1000))); len(got) != 1000 || damaged != 2000 {
+	if got, damaged, _ := seal.Find(strings.NewReader(strings.Repeat(line+"\n"+line[:60]+"…\nwrit-seal v2 x\nthe writ-seal line\n",
+		1000))); len(got) != 1000 || damaged != 2000 {
 		t.Errorf("of many: got %d and %d damaged, want 1000 and 2000", len(got), damaged)
 	}
 	if _, _, err := seal.Find(iotest.ErrReader(io.ErrClosedPipe)); !errors.Is(err, io.ErrClosedPipe) {

@@ -46,12 +46,16 @@ func newWorld(t *testing.T) *world {
 		w.must(err)
 		w.signers[name] = s
 		if name != "mallory" {
-			w.doc.People[name] = gate.Person{Keys: []gate.Key{{Key: string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(s.Key().Public))), Format: "raw"}}}
+			w.doc.People[name] = gate.Person{
+				Keys: []gate.Key{{Key: string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(s.Key().Public))), Format: "raw"}},
+			}
 		}
 	}
 	w.enforce()
 	w.book = settlement.NewBook(settlement.Config{
-		Store: w.memory, Clock: clocktest.Clock{}, Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, Instance: "i"},
+		Store: w.memory, Clock: clocktest.Clock{}, Identity: journal.Identity{
+			Site: gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, Instance: "i",
+		},
 		Policy: func(context.Context) (*gate.Policy, error) { return w.policy, nil },
 	})
 	return w
@@ -78,7 +82,8 @@ func (w *world) resolution(reason string, by ...string) []byte {
 		signers = append(signers, w.signers[name])
 	}
 	raw, err := signedop.SealResolution(signedop.Resolution{
-		Version: 1, Nonce: nonce, Audience: "lab/3f9c2ab41d6e4a70", Attempt: 1, Revision: 2, Verdict: signedop.VerdictFailed, Effect: op.EffectNone,
+		Version: 1, Nonce: nonce, Audience: "lab/3f9c2ab41d6e4a70", Attempt: 1,
+		Revision: 2, Verdict: signedop.VerdictFailed, Effect: op.EffectNone,
 		Role: "resolver", RequestedBy: "dave", NotBefore: w.began, ExpiresAt: w.began.Add(time.Hour), Reason: reason,
 	}, signers...)
 	w.must(err)
@@ -164,7 +169,8 @@ func TestOtherSignaturesOutliveARevokedKey(t *testing.T) {
 	}
 	last, err := w.book.Sign(t.Context(), "carol", nonce, whole)
 	w.must(err)
-	if !last.Approvals.Enough || !gate.Resolve(time.Now(), w.policy, gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, last.Envelope).Allowed() {
+	if !last.Approvals.Enough ||
+		!gate.Resolve(time.Now(), w.policy, gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, last.Envelope).Allowed() {
 		t.Errorf("with carol's signature: %+v", last.Approvals)
 	}
 	w.doc.People["bob"].Keys[0].RevokedAt, w.doc.People["carol"].Keys[0].RevokedAt = "2026-01-01T00:00:00Z", "2026-01-01T00:00:00Z"

@@ -47,7 +47,8 @@ func withBatch(raw []byte, batch string) []byte {
 
 func TestOneSignatureApprovesExactlyTheListedWrits(t *testing.T) {
 	for name, s := range map[string]signedop.Signer{
-		"raw": rawSigner(t, "alice"), "ssh": sshSigner(t, "bob"), "FIDO": docKind{namespace: signedop.BatchSSHNamespace}.inNamespace(newFIDO(t, "token", 0x01)),
+		"raw": rawSigner(t, "alice"), "ssh": sshSigner(t, "bob"),
+		"FIDO": docKind{namespace: signedop.BatchSSHNamespace}.inNamespace(newFIDO(t, "token", 0x01)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			writs := several(t, 4)
@@ -123,7 +124,8 @@ func TestBatchLimits(t *testing.T) {
 		}
 	}
 	for name, writs := range map[string][][]byte{
-		"none": nil, "one twice": {full[0], full[0]}, "a resolution": {full[0], sealResolution(t, settlement())}, "one that this key has signed": {full[1], seal(t, order(), alice)},
+		"none": nil, "one twice": {full[0], full[0]}, "a resolution": {full[0], sealResolution(t, settlement())},
+		"one that this key has signed": {full[1], seal(t, order(), alice)},
 	} {
 		if _, err := signedop.CosignBatch(writs, alice); err == nil {
 			t.Errorf("%s: signed", name)
@@ -188,10 +190,12 @@ func TestSSHKeygenAndSha256sumCheckBatches(t *testing.T) {
 	for i, raw := range writs {
 		writeFile(t, dir, fmt.Sprintf("%d.json", i), encode(t, parse(t, raw).UnverifiedDocument()))
 	}
-	if out, err := sshKeygen(t, dir, paeOf(signedop.BatchPayloadType, given.Batch), "-Y", "verify", "-f", "allowed", "-I", "bob", "-n", signedop.BatchSSHNamespace, "-s", "batch.sig"); err != nil {
+	if out, err := sshKeygen(t, dir, paeOf(signedop.BatchPayloadType, given.Batch), "-Y", "verify",
+		"-f", "allowed", "-I", "bob", "-n", signedop.BatchSSHNamespace, "-s", "batch.sig"); err != nil {
 		t.Errorf("verify: %v\n%s", err, out)
 	}
-	if out, err := sshKeygen(t, dir, paeOf(signedop.BatchPayloadType, append(given.Batch, ' ')), "-Y", "verify", "-f", "allowed", "-I", "bob", "-n", signedop.BatchSSHNamespace, "-s", "batch.sig"); err == nil {
+	if out, err := sshKeygen(t, dir, paeOf(signedop.BatchPayloadType, append(given.Batch, ' ')), "-Y", "verify",
+		"-f", "allowed", "-I", "bob", "-n", signedop.BatchSSHNamespace, "-s", "batch.sig"); err == nil {
 		t.Errorf("another list was accepted: %s", out)
 	}
 	for i, listed := range []bool{true, true, false} {
@@ -247,7 +251,7 @@ func TestDocumentsThatFollowAnother(t *testing.T) {
 			d.Params = op.Params{}
 		}
 		_, err := d.Encode()
-		if bad, ok := errors.AsType[*signedop.MalformedError](err); (err == nil) != tt.ok || !tt.ok && (!ok || bad.Field != "after") {
+		if bad, ok := errors.AsType[*signedop.MalformedError](err); (err == nil) != tt.ok || (!tt.ok && (!ok || bad.Field != "after")) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

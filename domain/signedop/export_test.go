@@ -18,7 +18,7 @@ func ReadBothWays(raw []byte) error {
 	}
 	quick, ok := readEnvelope(raw, kinds())
 	slow, err := parseEnvelopeClosely(raw, kinds())
-	if ok != (err == nil) || ok && !reflect.DeepEqual(quick, slow) {
+	if ok != (err == nil) || (ok && !reflect.DeepEqual(quick, slow)) {
 		return fmt.Errorf("envelope: quickly %t %+v, closely %+v, %w", ok, quick, slow, err)
 	}
 	if !ok {
@@ -39,7 +39,7 @@ func ReadBothWays(raw []byte) error {
 func payloadBothWays[T encoder](what string, payload []byte, required []string) error {
 	quick, ok := readBack[T](payload)
 	slow, err := parseClosely[T](what, payload, required)
-	if ok != (err == nil) || ok && !reflect.DeepEqual(quick, slow) {
+	if ok != (err == nil) || (ok && !reflect.DeepEqual(quick, slow)) {
 		return fmt.Errorf("%s: quickly %t %+v, closely %+v, %w", what, ok, quick, slow, err)
 	}
 	return nil

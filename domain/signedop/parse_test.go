@@ -130,7 +130,10 @@ func documentCases() []malformedCase {
 		{"white space", `{"audience"`, `{ "audience"`, "document", "byte 1: not in the canonical form"},
 		{"a line end after it", `"version":1}`, "\"version\":1}\n", "document", "1 more bytes after the end"},
 		{"another document after it", `"version":1}`, `"version":1}{}`, "document", "2 more bytes after the end"},
-		{"members in another order", `"reason":"OPS-123: retire web-3","requested_by":"alice"`, `"requested_by":"alice","reason":"OPS-123: retire web-3"`, "document", "not in the canonical form"},
+		{
+			"members in another order", `"reason":"OPS-123: retire web-3","requested_by":"alice"`,
+			`"requested_by":"alice","reason":"OPS-123: retire web-3"`, "document", "not in the canonical form",
+		},
 		{"an escape that is not needed", `retire`, `\u0072etire`, "document", "not in the canonical form"},
 		{"an unknown member", `{"audience"`, `{"also":1,"audience"`, "also", "no such member"},
 		{"an unknown member within", `{"node":"pve1"}`, `{"node":"pve1","tag":"x"}`, "target.tag", "no such member"},
@@ -138,7 +141,10 @@ func documentCases() []malformedCase {
 		{"a second member in another case", `"class"`, `"Class":"guest-start","class"`, "Class", "no such member"},
 		{"a member twice", `"class":"guest-destroy"`, `"class":"guest-destroy","class":"guest-destroy"`, "class", "duplicate"},
 		{"a member twice within", `"vmid":105`, `"vmid":105,"vmid":106`, "target.guest.vmid", "duplicate"},
-		{"a member twice by an escape", `"class":"guest-destroy"`, `"cl\u0061ss":"guest-start","class":"guest-destroy"`, "class", "duplicate"},
+		{
+			"a member twice by an escape", `"class":"guest-destroy"`,
+			`"cl\u0061ss":"guest-start","class":"guest-destroy"`, "class", "duplicate",
+		},
 		{"a missing member", `"reason":"OPS-123: retire web-3",`, ``, "reason", "missing"},
 		{"missing params", `"params":{"purge":false},`, ``, "params", "missing"},
 		{"null instead of a text", `"role":"operator"`, `"role":null`, "role", "null"},
@@ -189,8 +195,14 @@ func documentCases() []malformedCase {
 		{"a time as a number", `"2026-11-23T10:00:00Z"`, `1795428000`, "expires_at", "not a time in UTC"},
 		{"an end that is no later", `"2026-11-23T10:00:00Z"`, `"2026-11-23T09:00:00Z"`, "expires_at", "not after not_before"},
 		{"an SMBIOS UUID in upper case", "5c6f0a1e", "5C6F0A1E", "expect.smbios_uuid", "not a UUID in lower case"},
-		{"a UUID without hyphens", "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", "5c6f0a1e7b2d4c3f8a4e9d0b1c2f3a5e", "expect.smbios_uuid", "not a UUID"},
-		{"no SMBIOS UUID", uuid + `,"vmgenid":"0b9e4f6a-1c2d-4e3f-9a5b-7c8d9e0f1a2b",`, ``, "expect.smbios_uuid", "must expect its SMBIOS UUID"},
+		{
+			"a UUID without hyphens", "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e",
+			"5c6f0a1e7b2d4c3f8a4e9d0b1c2f3a5e", "expect.smbios_uuid", "not a UUID",
+		},
+		{
+			"no SMBIOS UUID", uuid + `,"vmgenid":"0b9e4f6a-1c2d-4e3f-9a5b-7c8d9e0f1a2b",`,
+			``, "expect.smbios_uuid", "must expect its SMBIOS UUID",
+		},
 		{"no volumes", `,"volumes":["local-lvm:vm-105-disk-0"]`, ``, "expect.volumes", "must expect its volumes"},
 	}
 }
@@ -222,7 +234,10 @@ func envelopeCases(tb testing.TB) []malformedCase {
 	return []malformedCase{
 		{"white space", `{"payload"`, "{\n\"payload\"", "envelope", "byte 1: not in the canonical form"},
 		{"a line end after it", `]}`, "]}\n", "envelope", "1 more bytes after the end"},
-		{"members in another order", `"keyid":"` + id + `","sig":"`, `"sig":"AA==","keyid":"` + id + `"},{"keyid":"` + id + `","sig":"`, "envelope", "not in the canonical form"},
+		{
+			"members in another order", `"keyid":"` + id + `","sig":"`,
+			`"sig":"AA==","keyid":"` + id + `"},{"keyid":"` + id + `","sig":"`, "envelope", "not in the canonical form",
+		},
 		{"a slash that is escaped", "application/", `application\/`, "envelope", "not in the canonical form"},
 		{"no key id", `"keyid":"` + id + `",`, ``, "signatures[0].keyid", "not a key's fingerprint"},
 		{"an unknown member", `{"payload"`, `{"extra":1,"payload"`, "extra", "no such member"},
@@ -234,7 +249,10 @@ func envelopeCases(tb testing.TB) []malformedCase {
 		{"null signatures", `"signatures":[`, `"signatures":null,"x":[`, "signatures", "null"},
 		{"an empty payload", b64, ``, "payload", "missing or empty"},
 		{"a payload without padding", b64[end:] + `"`, `"`, "payload", "not standard base64"},
-		{"a payload with trailing bits", last[len(last)-1:] + b64[len(last):], otherBits(last[len(last)-1]) + b64[len(last):], "payload", "not standard base64"},
+		{
+			"a payload with trailing bits", last[len(last)-1:] + b64[len(last):],
+			otherBits(last[len(last)-1]) + b64[len(last):], "payload", "not standard base64",
+		},
 		{"a line end in the payload", b64[:8], b64[:4] + `\n` + b64[4:8], "payload", "line end at character 4"},
 		{"a payload in URL base64", b64[:4], "_-_-", "payload", "not standard base64"},
 		{"another payload type", signedop.PayloadType, "application/vnd.in-toto+json", "payloadType", signedop.PayloadType},

@@ -146,7 +146,11 @@ func TestCheckResolution(t *testing.T) {
 		{"failed, effect done", verdict(signedop.VerdictFailed, op.EffectDone), "effect", "has succeeded"},
 		{"no role", res(func(r *signedop.Resolution) { r.Role = "" }), "role", "missing or empty"},
 		{"no requester", res(func(r *signedop.Resolution) { r.RequestedBy = "" }), "requested_by", "missing or empty"},
-		{"a start in another zone", res(func(r *signedop.Resolution) { r.NotBefore = r.NotBefore.In(time.FixedZone("CET", 3600)) }), "not_before", "not a time in UTC"},
+		{
+			"a start in another zone", res(func(r *signedop.Resolution) {
+				r.NotBefore = r.NotBefore.In(time.FixedZone("CET", 3600))
+			}), "not_before", "not a time in UTC",
+		},
 		{"an end at the start", res(func(r *signedop.Resolution) { r.ExpiresAt = r.NotBefore }), "expires_at", "not after"},
 		{"no reason", res(func(r *signedop.Resolution) { r.Reason = "" }), "reason", "missing or empty"},
 		{"a reason of two lines", res(func(r *signedop.Resolution) { r.Reason = "a\nb" }), "reason", "U+000A"},
@@ -182,7 +186,10 @@ func resolutionCases() []malformedCase {
 	return []malformedCase{
 		{"white space", `{"attempt"`, `{ "attempt"`, "resolution", "byte 1: not in the canonical form"},
 		{"a line end after it", `"version":1}`, "\"version\":1}\n", "resolution", "1 more bytes after the end"},
-		{"members in another order", `"verdict":"failed","version":1`, `"version":1,"verdict":"failed"`, "resolution", "not in the canonical form"},
+		{
+			"members in another order", `"verdict":"failed","version":1`,
+			`"version":1,"verdict":"failed"`, "resolution", "not in the canonical form",
+		},
 		{"an unknown member", `{"attempt"`, `{"also":1,"attempt"`, "also", "no such member"},
 		{"a class", `"effect"`, `"class":"guest-destroy","effect"`, "class", "no such member"},
 		{"a member in another case", `"verdict"`, `"Verdict"`, "verdict", "missing"},
@@ -193,7 +200,10 @@ func resolutionCases() []malformedCase {
 		{"no effect", `"effect":"unknown",`, ``, "effect", "missing"},
 		{"null instead of a revision", `"revision":1`, `"revision":null`, "revision", "null"},
 		{"a revision in quotes", `"revision":1`, `"revision":"1"`, "revision", "a string does not fit, an integer"},
-		{"a negative revision", `"revision":1`, `"revision":-1`, "revision", "this number does not fit, an integer of at most 64 bits that is not negative"},
+		{
+			"a negative revision", `"revision":1`, `"revision":-1`, "revision",
+			"this number does not fit, an integer of at most 64 bits that is not negative",
+		},
 		{"a fraction of a revision", `"revision":1`, `"revision":1.5`, "revision", "not a plain integer"},
 		{"a revision too large for JSON", `"revision":1`, `"revision":9007199254740993`, "resolution", "not in the canonical form"},
 		{"a revision too large for the program", `"revision":1`, `"revision":18446744073709551616`, "revision", "an integer"},
@@ -228,7 +238,10 @@ func TestParseResolutionRejectsInvalidOnes(t *testing.T) {
 		{"nothing", "", "envelope", "JSON object is required"},
 		{"ten megabytes", strings.Repeat("{", 10<<20), "envelope", "10485760 bytes, at most 65536"},
 		{"a resolution without envelope", string(payload), "payload", "missing"},
-		{"another type", string(rawEnvelopeOf("application/vnd.writ.resolution.v2+json", payload)), "payloadType", "resolution.v1+json is required"},
+		{
+			"another type", string(rawEnvelopeOf("application/vnd.writ.resolution.v2+json", payload)),
+			"payloadType", "resolution.v1+json is required",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			u, err := signedop.ParseResolution([]byte(c.raw))
@@ -334,12 +347,14 @@ func makeResolutionVectors(t *testing.T) []vector {
 			sign(alice, m), sign(bob, m), sign(token, m), sign(ecToken, m)),
 		wellFormed("succeeded", done, outs(out(alice, valid)), sign(alice, paeOf(k.payloadType, encodeResolution(t, done)))),
 		wellFormed("failed without effect", none, outs(out(alice, valid)), sign(alice, paeOf(k.payloadType, encodeResolution(t, none)))),
-		wellFormed("a stranger's beside a valid one", settlement(), outs(out(mallory, unknown), out(alice, valid)), sign(mallory, m), sign(alice, m)),
+		wellFormed("a stranger's beside a valid one", settlement(),
+			outs(out(mallory, unknown), out(alice, valid)), sign(mallory, m), sign(alice, m)),
 		wellFormed("one key twice", settlement(), outs(out(alice, valid), out(alice, repeated)), sign(alice, m), sign(alice, m)),
 		wellFormed("over another resolution", none, outs(out(alice, bad)), sign(alice, m)),
 		wellFormed("over the same bytes as an order", settlement(), outs(out(alice, bad)), sign(alice, asOrder)),
 		wellFormed("ssh, over the same bytes as an order", settlement(), outs(out(bob, bad)), sign(bob, asOrder)),
-		wellFormed("ssh, the namespace of orders", settlement(), outs(out(bob, bad)), sshBlob("bob", signedop.SSHNamespace, "", "sha512", m)),
+		wellFormed("ssh, the namespace of orders", settlement(), outs(out(bob, bad)),
+			sshBlob("bob", signedop.SSHNamespace, "", "sha512", m)),
 		wellFormed("FIDO, the namespace of orders", settlement(), outs(out(token, bad)), sign(newFIDO(t, "token", 0x01), m)),
 	}
 	for _, c := range resolutionCases() {

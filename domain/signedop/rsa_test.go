@@ -40,7 +40,8 @@ func TestRSAKeysSignWithSHA512Only(t *testing.T) {
 	}
 
 	hash := sha512.Sum512(orderPAE(t))
-	data := append([]byte("SSHSIG"), ssh.Marshal(struct{ Namespace, Reserved, Algorithm, Hash string }{signedop.SSHNamespace, "", "sha512", string(hash[:])})...)
+	data := append([]byte("SSHSIG"),
+		ssh.Marshal(struct{ Namespace, Reserved, Algorithm, Hash string }{signedop.SSHNamespace, "", "sha512", string(hash[:])})...)
 	for name, c := range map[string]struct {
 		algorithm string
 		change    func(*ssh.Signature)
@@ -58,9 +59,11 @@ func TestRSAKeysSignWithSHA512Only(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.change(inner)
-		blob := sshsig.Signature{Version: 1, PublicKey: key.Public, Namespace: signedop.SSHNamespace, HashAlgorithm: sshsig.HashSHA512, Signature: inner}.Marshal()
+		blob := sshsig.Signature{
+			Version: 1, PublicKey: key.Public, Namespace: signedop.SSHNamespace, HashAlgorithm: sshsig.HashSHA512, Signature: inner,
+		}.Marshal()
 		_, err = signedop.Attach(seal(t, order()), key, blob)
-		if c.why == "" && err != nil || c.why != "" && (err == nil || !strings.Contains(err.Error(), c.why)) {
+		if (c.why == "" && err != nil) || (c.why != "" && (err == nil || !strings.Contains(err.Error(), c.why))) {
 			t.Errorf("%s: got %v, want %q", name, err, c.why)
 		}
 	}
@@ -79,7 +82,9 @@ func TestRSAKeySizes(t *testing.T) {
 func TestSSHKeygenSignsWithRSA(t *testing.T) {
 	dir := t.TempDir()
 	writeFile(t, dir, "message", orderPAE(t))
-	for _, args := range [][]string{{"-q", "-t", "rsa", "-b", "2048", "-N", "", "-f", "key"}, {"-Y", "sign", "-n", signedop.SSHNamespace, "-f", "key", "message"}} {
+	for _, args := range [][]string{
+		{"-q", "-t", "rsa", "-b", "2048", "-N", "", "-f", "key"}, {"-Y", "sign", "-n", signedop.SSHNamespace, "-f", "key", "message"},
+	} {
 		if out, err := sshKeygen(t, dir, nil, args...); err != nil {
 			t.Fatalf("ssh-keygen %v: %v\n%s", args, err, out)
 		}

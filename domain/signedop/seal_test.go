@@ -102,20 +102,38 @@ func TestCosignAndAttachRejectInvalidSignatures(t *testing.T) {
 		why  string
 	}{
 		{"cosign by a key that signed", func() ([]byte, error) { return signedop.Cosign(raw, alice) }, signedop.ErrAlreadySigned, ""},
-		{"attach of a key that signed", func() ([]byte, error) { return signedop.Attach(raw, alice.Key(), must(t, alice, message)) }, signedop.ErrAlreadySigned, ""},
+		{
+			"attach of a key that signed", func() ([]byte, error) {
+				return signedop.Attach(raw, alice.Key(), must(t, alice, message))
+			}, signedop.ErrAlreadySigned, "",
+		},
 		{"seal by one key twice", func() ([]byte, error) { return signedop.Seal(order(), alice, alice) }, signedop.ErrAlreadySigned, ""},
-		{"seal by one key in both formats", func() ([]byte, error) { return signedop.Seal(order(), alice, sshSigner(t, "alice")) }, signedop.ErrAlreadySigned, ""},
+		{
+			"seal by one key in both formats", func() ([]byte, error) {
+				return signedop.Seal(order(), alice, sshSigner(t, "alice"))
+			}, signedop.ErrAlreadySigned, "",
+		},
 		{"cosign of a full writ", func() ([]byte, error) { return signedop.Cosign(full, alice) }, nil, "no more are allowed"},
 		{"cosign of what is no writ", func() ([]byte, error) { return signedop.Cosign(raw[1:], bob) }, nil, "JSON object is required"},
-		{"attach to what is no writ", func() ([]byte, error) { return signedop.Attach(nil, bob.Key(), nil) }, nil, "JSON object is required"},
+		{
+			"attach to what is no writ", func() ([]byte, error) { return signedop.Attach(nil, bob.Key(), nil) },
+			nil, "JSON object is required",
+		},
 		{"encoding of what is no writ", func() ([]byte, error) { return signedop.PAEOf(raw[:9]) }, nil, "ends too early"},
 		{"seal of what is no order", func() ([]byte, error) { return signedop.Seal(signedop.Document{}, alice) }, nil, "version"},
 		{"a signer that refuses", func() ([]byte, error) { return signedop.Cosign(raw, brokenSigner{bob, nil, refused}) }, refused, ""},
 		{"a signer that signs something else", func() ([]byte, error) {
 			return signedop.Cosign(raw, brokenSigner{bob, must(t, bob, other), nil})
 		}, nil, "did not make"},
-		{"a signer that returns nothing", func() ([]byte, error) { return signedop.Cosign(raw, brokenSigner{bob, nil, nil}) }, nil, "not an SSHSIG blob"},
-		{"attach of another writ's", func() ([]byte, error) { return signedop.Attach(raw, bob.Key(), must(t, bob, other)) }, nil, "did not make"},
+		{
+			"a signer that returns nothing", func() ([]byte, error) {
+				return signedop.Cosign(raw, brokenSigner{bob, nil, nil})
+			}, nil, "not an SSHSIG blob",
+		},
+		{
+			"attach of another writ's",
+			func() ([]byte, error) { return signedop.Attach(raw, bob.Key(), must(t, bob, other)) }, nil, "did not make",
+		},
 		{"attach of another key's", func() ([]byte, error) {
 			return signedop.Attach(raw, bob.Key(), must(t, sshSigner(t, "carol"), message))
 		}, nil, "another public key"},

@@ -26,14 +26,16 @@ func standingOrder() signedop.StandingOrder {
 			{Type: op.LXC, VMID: 106, Name: "cache", MACs: []string{"BC:24:11:0A:1B:2C"}},
 		},
 		Limits: []signedop.Limit{{Ops: 10, Per: "1h"}, {Ops: 100}}, Role: "operator", RequestedBy: "alice",
-		NotBefore: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC), ExpiresAt: time.Date(2026, 12, 23, 9, 0, 0, 0, time.UTC), Reason: "nightly CI",
+		NotBefore: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC),
+		ExpiresAt: time.Date(2026, 12, 23, 9, 0, 0, 0, time.UTC), Reason: "nightly CI",
 	}
 }
 
 func unfreeze() signedop.Unfreeze {
 	return signedop.Unfreeze{
 		Version: 1, Nonce: testNonce, Audience: "lab/3f9c2ab41d6e4a70", Freeze: 3, Role: "chief", RequestedBy: "alice",
-		NotBefore: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC), ExpiresAt: time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC), Reason: "all is well",
+		NotBefore: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC),
+		ExpiresAt: time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC), Reason: "all is well",
 	}
 }
 
@@ -53,7 +55,9 @@ func (v verifiedKeys) Digest() op.Digest            { return v.digest }
 func (v verifiedKeys) Keys() []signedop.VerifiedKey { return v.keys }
 
 // unprovenKind is a kind of document that is read as an Unproven.
-func unprovenKind[T interface{ Encode() ([]byte, error) }, U unprovenView[T]](k docKind, sample T, seal func(T, ...signedop.Signer) ([]byte, error), parse func([]byte) (U, error)) docKind {
+func unprovenKind[T interface{ Encode() ([]byte, error) }, U unprovenView[T]](
+	k docKind, sample T, seal func(T, ...signedop.Signer) ([]byte, error), parse func([]byte) (U, error),
+) docKind {
 	k.sample = func(tb testing.TB, signers ...signedop.Signer) []byte {
 		tb.Helper()
 		raw, err := seal(sample, signers...)
@@ -96,7 +100,8 @@ func unprovenKind[T interface{ Encode() ([]byte, error) }, U unprovenView[T]](k 
 
 func standingOrders() docKind {
 	return unprovenKind(docKind{
-		name: "standing order", payloadType: "application/vnd.writ.standing.v1+json", namespace: "writ-standing@v1", vectors: standingVectorsFile,
+		name: "standing order", payloadType: "application/vnd.writ.standing.v1+json",
+		namespace: "writ-standing@v1", vectors: standingVectorsFile,
 	}, standingOrder(), signedop.SealStandingOrder, signedop.ParseStandingOrder)
 }
 
@@ -131,7 +136,10 @@ func standingOrderCases() []malformedCase {
 		{"a container without an address", `"macs":["BC:24:11:0A:1B:2C"],`, ``, "guests[1]", "at least one"},
 		{"a VMID twice", `"vmid":106`, `"vmid":105`, "guests[1].vmid", "twice"},
 		{"kept guests without a time", limits, kept + limits, "signed_at", "missing"},
-		{"a time without kept guests", `"version"`, `"signed_at":"2026-11-23T09:00:00Z","version"`, "signed_at", "only a standing order with kept"},
+		{
+			"a time without kept guests", `"version"`, `"signed_at":"2026-11-23T09:00:00Z","version"`,
+			"signed_at", "only a standing order with kept",
+		},
 		{"a client that is none", `terraform@pve!ci`, `terraform@pve!`, "client", "not the name of a program"},
 		{"a token as the person who asks", `"requested_by":"alice"`, `"requested_by":"ci@pve!x"`, "requested_by", "not a name"},
 		{"a change of direction", `nightly`, "nightly\u202e", "reason", "U+202E"},
@@ -221,7 +229,9 @@ func TestOpsUnderStandingOrdersAreNotSigned(t *testing.T) {
 }
 
 func TestGuestIdentities(t *testing.T) {
-	vm := op.Observed{Type: op.QEMU, VMID: 105, Name: "web-3", SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", MACs: []string{"BC:24:11:0A:1B:2C"}}
+	vm := op.Observed{
+		Type: op.QEMU, VMID: 105, Name: "web-3", SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", MACs: []string{"BC:24:11:0A:1B:2C"},
+	}
 	ct := op.Observed{Type: op.LXC, VMID: 105, Name: "web-3", MACs: []string{"BC:24:11:0A:1B:2D", "BC:24:11:0A:1B:2C"}}
 	with := func(seen op.Observed, change func(*op.Observed)) op.Observed { change(&seen); return seen }
 	for _, c := range []struct {
@@ -230,7 +240,10 @@ func TestGuestIdentities(t *testing.T) {
 		same        bool
 	}{
 		{"a machine with another name and card", vm, with(vm, func(o *op.Observed) { o.Name, o.MACs = "old", nil }), true},
-		{"another machine under the number", vm, with(vm, func(o *op.Observed) { o.SMBIOSUUID = "00000000-0000-4000-8000-000000000001" }), false},
+		{
+			"another machine under the number", vm,
+			with(vm, func(o *op.Observed) { o.SMBIOSUUID = "00000000-0000-4000-8000-000000000001" }), false,
+		},
 		{"the same UUID under another number", vm, with(vm, func(o *op.Observed) { o.VMID++ }), false},
 		{"a container in place of a machine", vm, ct, false},
 		{"a container's cards in another order", ct, with(ct, func(o *op.Observed) { o.MACs = []string{o.MACs[1], o.MACs[0]} }), true},

@@ -57,7 +57,8 @@ const (
 func TestVectorsAreUpToDate(t *testing.T) {
 	for file, vs := range map[string][]vector{
 		vectorsFile: makeVectors(t), resolutionVectorsFile: makeResolutionVectors(t),
-		standingVectorsFile: makeVectorsOf(t, standingOrders(), standingOrderCases()), unfreezeVectorsFile: makeVectorsOf(t, unfreezes(), unfreezeCases()),
+		standingVectorsFile: makeVectorsOf(t, standingOrders(), standingOrderCases()),
+		unfreezeVectorsFile: makeVectorsOf(t, unfreezes(), unfreezeCases()),
 	} {
 		want, err := json.Marshal(vs, jsontext.WithIndent("  "), json.Deterministic(true))
 		if err != nil {
@@ -178,19 +179,22 @@ func makeVectors(t *testing.T) []vector {
 		wellFormed("text that tempts to escape", escapes, outs(out(alice, valid)), sign(alice, pae(encode(t, escapes)))),
 
 		wellFormed("a stranger's signature", order(), outs(out(mallory, unknown)), sign(mallory, m)),
-		wellFormed("a stranger's beside a valid one", order(), outs(out(mallory, unknown), out(alice, valid)), sign(mallory, m), sign(alice, m)),
+		wellFormed("a stranger's beside a valid one", order(),
+			outs(out(mallory, unknown), out(alice, valid)), sign(mallory, m), sign(alice, m)),
 		wellFormed("a stranger's under a trusted key id", order(), outs(out(alice, bad)), sign(mallory, m)),
 		wellFormed("one key twice", order(), outs(out(alice, valid), out(alice, repeated)), sign(alice, m), sign(alice, m)),
 		wellFormed("junk before the valid one", order(), outs(out(alice, bad), out(alice, valid)), make([]byte, 64), sign(alice, m)),
 		wellFormed("over another document", order(), outs(out(alice, bad)), sign(alice, container)),
-		wellFormed("over the same bytes as a resolution", order(), outs(out(alice, bad)), sign(alice, paeOf(signedop.ResolutionPayloadType, encode(t, order())))),
+		wellFormed("over the same bytes as a resolution", order(), outs(out(alice, bad)),
+			sign(alice, paeOf(signedop.ResolutionPayloadType, encode(t, order())))),
 		wellFormed("over the bare payload", order(), outs(out(alice, bad)), sign(alice, encode(t, order()))),
 		wellFormed("raw where ssh is enrolled", order(), outs(out(bob, bad)), sign(rawSigner(t, "bob"), m)),
 		wellFormed("ssh where raw is enrolled", order(), outs(out(alice, bad)), sign(sshSigner(t, "alice"), m)),
 		wellFormed("raw, S plus the group's order", order(), outs(out(alice, bad)), plusOrder(sign(alice, m))),
 		wellFormed("raw, a byte too long", order(), outs(out(alice, bad)), append(sign(alice, m), 0)),
 		wellFormed("ssh, another namespace", order(), outs(out(bob, bad)), sshBlob("bob", "file", "", "sha512", m)),
-		wellFormed("ssh, the namespace of resolutions", order(), outs(out(bob, bad)), sshBlob("bob", signedop.ResolutionSSHNamespace, "", "sha512", m)),
+		wellFormed("ssh, the namespace of resolutions", order(), outs(out(bob, bad)),
+			sshBlob("bob", signedop.ResolutionSSHNamespace, "", "sha512", m)),
 		wellFormed("ssh, sha256", order(), outs(out(bob, bad)), sshBlob("bob", signedop.SSHNamespace, "", "sha256", m)),
 		wellFormed("ssh, reserved field in use", order(), outs(out(bob, bad)), sshBlob("bob", signedop.SSHNamespace, "x", "sha512", m)),
 		wellFormed("ssh, another key inside", order(), outs(out(bob, bad)), sshBlob("mallory", signedop.SSHNamespace, "", "sha512", m)),
@@ -214,8 +218,13 @@ func makeVectors(t *testing.T) []vector {
 	}
 	settled := encodeResolution(t, settlement())
 	return append(vs,
-		vector{Name: "a signed resolution", Envelope: sealResolution(t, settlement(), alice), Result: vectorMalformed, Field: "payloadType"},
-		vector{Name: "a resolution as an order", Envelope: rawEnvelope(settled, signRaw(t, "alice", settled)), Result: vectorMalformed, Field: "class"},
+		vector{
+			Name: "a signed resolution", Envelope: sealResolution(t, settlement(), alice), Result: vectorMalformed, Field: "payloadType",
+		},
+		vector{
+			Name: "a resolution as an order", Envelope: rawEnvelope(settled, signRaw(t, "alice", settled)),
+			Result: vectorMalformed, Field: "class",
+		},
 	)
 }
 

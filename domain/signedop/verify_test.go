@@ -69,7 +69,8 @@ const (
 func TestVerifyCountsDistinctTrustedKeys(t *testing.T) {
 	alice, bob, mallory := rawSigner(t, "alice"), sshSigner(t, "bob"), rawSigner(t, "mallory")
 	message := orderPAE(t)
-	a, b, m := sigOf(alice.Key(), must(t, alice, message)), sigOf(bob.Key(), must(t, bob, message)), sigOf(mallory.Key(), must(t, mallory, message))
+	a, b, m := sigOf(alice.Key(), must(t, alice, message)), sigOf(bob.Key(),
+		must(t, bob, message)), sigOf(mallory.Key(), must(t, mallory, message))
 	junk := sigOf(alice.Key(), make([]byte, 64))
 	trusted := keysOf(alice, bob)
 	aliceSSH := sshSigner(t, "alice")
@@ -187,17 +188,29 @@ func TestVerifyRejectsSecondEncodings(t *testing.T) {
 		{"raw, S plus the group's order", alice.Key(), plusOrder(rawSig), "did not make"},
 		{"raw, a byte more", alice.Key(), append(slices.Clone(rawSig), 0), "65 bytes where"},
 		{"raw, a byte less", alice.Key(), rawSig[:63], "63 bytes where"},
-		{"ssh, S plus the group's order", bob.Key(), reshape(bobSig, func(s *ssh.Signature) { s.Blob = plusOrder(s.Blob) }), "did not make"},
+		{
+			"ssh, S plus the group's order", bob.Key(),
+			reshape(bobSig, func(s *ssh.Signature) { s.Blob = plusOrder(s.Blob) }), "did not make",
+		},
 		{"ssh, a byte more after the blob", bob.Key(), append(slices.Clone(bobSig), 0), "not an SSHSIG blob"},
-		{"ssh, a byte more after the signature", bob.Key(), reshape(bobSig, func(s *ssh.Signature) { s.Rest = []byte{0} }), "1 more bytes after"},
-		{"ssh, a byte more in the signature", bob.Key(), reshape(bobSig, func(s *ssh.Signature) { s.Blob = append(s.Blob, 0) }), "65 bytes where"},
+		{
+			"ssh, a byte more after the signature", bob.Key(),
+			reshape(bobSig, func(s *ssh.Signature) { s.Rest = []byte{0} }), "1 more bytes after",
+		},
+		{
+			"ssh, a byte more in the signature", bob.Key(),
+			reshape(bobSig, func(s *ssh.Signature) { s.Blob = append(s.Blob, 0) }), "65 bytes where",
+		},
 		{"ssh, armored", bob.Key(), armored(t, bobSig), "not an SSHSIG blob"},
 		{"ecdsa, a zero before r", ec.Key(), reshape(ecSig, func(s *ssh.Signature) {
 			n := s.Blob[3]
 			s.Blob = append([]byte{0, 0, 0, n + 1, 0}, s.Blob[4:]...)
 		}), "shortest form"},
 		{"ecdsa, a byte more", ec.Key(), reshape(ecSig, func(s *ssh.Signature) { s.Blob = append(s.Blob, 0) }), "shortest form"},
-		{"ecdsa, flags twice", ec.Key(), reshape(ecSig, func(s *ssh.Signature) { s.Rest = append(s.Rest, s.Rest...) }), "flags and counter"},
+		{
+			"ecdsa, flags twice", ec.Key(),
+			reshape(ecSig, func(s *ssh.Signature) { s.Rest = append(s.Rest, s.Rest...) }), "flags and counter",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, outcomes := signedBy(t, sigOf(c.key, c.sig)).Verify([]signedop.Key{c.key})
@@ -241,7 +254,10 @@ func TestVerifyRejectsForeignSSHSIG(t *testing.T) {
 		{"sha1", swap("\x00\x00\x00\x06sha512", "\x00\x00\x00\x04sha1"), bad, "hash"},
 		{"cut short", good[:len(good)-1], bad, "not an SSHSIG blob"},
 		{"nothing but a magic", []byte("SSHSIG"), bad, "not an SSHSIG blob"},
-		{"another type of signature", swap("\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x40", "\x00\x00\x00\x0bssh-ed25518\x00\x00\x00\x40"), bad, "signature of type"},
+		{
+			"another type of signature",
+			swap("\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x40", "\x00\x00\x00\x0bssh-ed25518\x00\x00\x00\x40"), bad, "signature of type",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, outcomes := signedBy(t, sigOf(bob.Key(), c.sig)).Verify(keysOf(bob))
@@ -300,7 +316,8 @@ func TestVerifyCountsMaterialOnce(t *testing.T) {
 	message := orderPAE(t)
 	plain, token, other := sshSigner(t, "alice"), newFIDO(t, "alice", 0x01), newFIDO(t, "alice", 0x01)
 	other.app = "ssh:other"
-	u := signedBy(t, sigOf(plain.Key(), must(t, plain, message)), sigOf(token.Key(), must(t, token, message)), sigOf(other.Key(), must(t, other, message)))
+	u := signedBy(t, sigOf(plain.Key(), must(t, plain, message)),
+		sigOf(token.Key(), must(t, token, message)), sigOf(other.Key(), must(t, other, message)))
 	_, outcomes := u.Verify(keysOf(plain, token, other))
 	if got, want := results(outcomes), []signedop.Result{valid, repeated, repeated}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", outcomes, want)
@@ -320,8 +337,16 @@ func TestVerifyRejectsUnusableKeys(t *testing.T) {
 	}{
 		{"without format", signedop.Key{Fingerprint: alice.Key().Fingerprint, Public: alice.Key().Public}, must(t, alice, message)},
 		{"without public key", signedop.Key{Fingerprint: alice.Key().Fingerprint, Format: signedop.Raw}, must(t, alice, message)},
-		{"under another's fingerprint", signedop.Key{Fingerprint: alice.Key().Fingerprint, Format: signedop.Raw, Public: mallory.Key().Public}, must(t, mallory, message)},
-		{"for another application", signedop.Key{Fingerprint: ssh.FingerprintSHA256(foreign.public()), Format: signedop.SSH, Public: foreign.public()}, must(t, foreign, message)},
+		{
+			"under another's fingerprint", signedop.Key{
+				Fingerprint: alice.Key().Fingerprint, Format: signedop.Raw, Public: mallory.Key().Public,
+			}, must(t, mallory, message),
+		},
+		{
+			"for another application", signedop.Key{
+				Fingerprint: ssh.FingerprintSHA256(foreign.public()), Format: signedop.SSH, Public: foreign.public(),
+			}, must(t, foreign, message),
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, outcomes := signedBy(t, sigOf(c.key, c.sig)).Verify([]signedop.Key{c.key})

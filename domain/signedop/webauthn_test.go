@@ -97,7 +97,8 @@ func TestPasskeysSignInTheirOwnFormat(t *testing.T) {
 			t.Errorf("a passkey was enrolled with format %s", f)
 		}
 	}
-	if _, err := signedop.ParseKey("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBRPCzLBpQZyFSnzy7SHF6qJQNxfOsOpi/BQxYHNUDQ1", signedop.WebAuthn); err == nil {
+	if _, err := signedop.ParseKey("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBRPCzLBpQZyFSnzy7SHF6qJQNxfOsOpi/BQxYHNUDQ1",
+		signedop.WebAuthn); err == nil {
 		t.Error("an Ed25519 key was enrolled as a passkey")
 	}
 }
@@ -285,7 +286,8 @@ func FuzzPasskey(f *testing.F) {
 	challenge := passkeytest.Challenge(signedop.SSHNamespace, message)
 	begin := `{"type":"webauthn.get","challenge":"` + challenge + `","origin":"`
 	for _, end := range []string{
-		page + `"}`, page + `","crossOrigin":true}`, `https:\/\/writ.example.org"}`, page + `","crossOrigin":false,"x":[1,{"y":null}]}`, page + `\","x":"`,
+		page + `"}`, page + `","crossOrigin":true}`, `https:\/\/writ.example.org"}`,
+		page + `","crossOrigin":false,"x":[1,{"y":null}]}`, page + `\","x":"`,
 	} {
 		f.Add(byte(5), page, []byte(end), []byte(nil), []byte(nil))
 	}
@@ -300,7 +302,8 @@ func FuzzPasskey(f *testing.F) {
 		var said map[string]any
 		sound := json.Unmarshal(a.ClientData, &said) == nil
 		if err == nil && (!sound || said["type"] != "webauthn.get" || said["challenge"] != challenge || said["origin"] != page ||
-			said["crossOrigin"] == true || said["topOrigin"] != nil && said["topOrigin"] != "" || flags&1 == 0 || !touched || pin != (flags&4 != 0)) {
+			said["crossOrigin"] == true || (said["topOrigin"] != nil && said["topOrigin"] != "") || flags&1 == 0 ||
+			!touched || pin != (flags&4 != 0)) {
 			t.Fatalf("accepted: flags %#x, %s", flags, a.ClientData)
 		}
 		// The same with its tail, the part that a passkey adds, replaced by anything.

@@ -133,8 +133,10 @@ func TestVerifyRejectsOtherSignatures(t *testing.T) {
 		"no PIN": {passkeytest.UserPresent, page, ""}, "no touch": {passkeytest.UserVerified, page, ""},
 		"another page": {both, "https://other.writ.example.org", ""}, "a frame": {both, page, `,"crossOrigin":true`},
 	} {
-		data := fmt.Sprintf(`{"type":"webauthn.get","challenge":"%s","origin":"%s"%s}`, passkeytest.Challenge(signedop.SignInSSHNamespace, message), c.origin, c.more)
-		blob, err := w.phone.Assert(signedop.SignInSSHNamespace, passkeytest.Assertion{Flags: c.flags, Origin: c.origin, ClientData: []byte(data)})
+		data := fmt.Sprintf(`{"type":"webauthn.get","challenge":"%s","origin":"%s"%s}`,
+			passkeytest.Challenge(signedop.SignInSSHNamespace, message), c.origin, c.more)
+		blob, err := w.phone.Assert(signedop.SignInSSHNamespace,
+			passkeytest.Assertion{Flags: c.flags, Origin: c.origin, ClientData: []byte(data)})
 		proofs[name] = w.proofOf(challenge, blob, err)
 	}
 	for name, proof := range proofs {

@@ -28,7 +28,8 @@ func TestClockSetBack(t *testing.T) {
 		pass(time.Hour)
 		s.want(s.guest(105), job.Succeeded, "")
 		late, err := standing.NewDesk(standing.Config{
-			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
+			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store,
+			Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
 			Engine: s.Engine, Host: s.Host, Clock: lateClock{by: 30 * time.Minute}, Room: func() error { return nil },
 		})
 		if err != nil {

@@ -23,7 +23,8 @@ func TestRecordedDocumentCantBeSubmittedAsAWrit(t *testing.T) {
 		refused := func(when string, want gate.Reason) {
 			t.Helper()
 			for _, by := range []string{a.Client, "mallory"} {
-				if got := s.Engine.RunSignedJob(context.Background(), s.counted(1, by)); got.Outcome != job.RefusedByGate || got.Reason != want {
+				got := s.Engine.RunSignedJob(context.Background(), s.counted(1, by))
+				if got.Outcome != job.RefusedByGate || got.Reason != want {
 					t.Errorf("%s, handed in by %s: %v (%s: %s), want it refused as %s", when, by, got.Outcome, got.Reason, got.Detail, want)
 				}
 			}
@@ -65,7 +66,8 @@ func (s *site) began(n op.Nonce) bool {
 // counted returns the writ that a reader of the record could submit.
 func (s *site) counted(use int, by string) job.Submission {
 	s.t.Helper()
-	for e, err := range s.Memory.ReadStream(context.Background(), eventstore.StreamID(standing.Stream(s.order.Nonce)), eventstore.Revision(use)) {
+	for e, err := range s.Memory.ReadStream(context.Background(),
+		eventstore.StreamID(standing.Stream(s.order.Nonce)), eventstore.Revision(use)) {
 		if err != nil {
 			s.t.Fatal(err)
 		}

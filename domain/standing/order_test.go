@@ -96,7 +96,8 @@ func TestClientDestroysItsOwnGuest(t *testing.T) {
 			t.Errorf("%d requests for %d uses, want one for one", n, used)
 		}
 		o, err := journal.LoadOp(context.Background(), s.Memory, standingtest.Ledger, a.Nonce)
-		if err != nil || o.Started.Standing == nil || o.Started.Standing.Order != s.order.Nonce || o.Started.Standing.Use != 1 || len(o.Started.Signers) != 2 {
+		if err != nil || o.Started.Standing == nil || o.Started.Standing.Order != s.order.Nonce ||
+			o.Started.Standing.Use != 1 || len(o.Started.Signers) != 2 {
 			t.Errorf("the op's record says %+v, %v, want the standing order, its first use and its signers", o.Started, err)
 		}
 	})
@@ -181,7 +182,8 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 		if f, err = s.Desk.Freeze(context.Background(), "desk", "another incident"); err != nil || f.Number != 2 {
 			t.Fatalf("freeze again: %+v, %v", f, err)
 		}
-		if _, err := s.Desk.Unfreeze(context.Background(), "laptop", early); err == nil || !strings.Contains(err.Error(), "they were frozen again") {
+		if _, err := s.Desk.Unfreeze(context.Background(), "laptop", early); err == nil ||
+			!strings.Contains(err.Error(), "they were frozen again") {
 			t.Errorf("what was signed for the first freeze has ended the second one: %v", err)
 		}
 		if f, err = s.Desk.Unfreeze(context.Background(), "laptop", s.SignUnfreeze(2)); err != nil || f.Frozen {
@@ -199,7 +201,8 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 		if _, err := s.Policies.Enforce(context.Background(), standingtest.Policy(), op.Digest{}); err != nil {
 			t.Fatal(err)
 		}
-		if shown, err := s.Desk.Void(context.Background(), "desk", s.order.Nonce, "not needed"); err != nil || shown.State != standing.StateVoid {
+		if shown, err := s.Desk.Void(context.Background(), "desk", s.order.Nonce,
+			"not needed"); err != nil || shown.State != standing.StateVoid {
 			t.Fatalf("void: %+v, %v", shown, err)
 		}
 		s.want(b, 0, "revoked by desk")

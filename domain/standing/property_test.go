@@ -34,7 +34,7 @@ func TestStandingOrdersHoldInRandomLives(t *testing.T) {
 	}
 	t.Logf("%+v", met)
 	// Else the test would show little.
-	if met.launches == 0 || many && (met.launches < 40 || met.full == 0 || met.stopped == 0 || met.neverRan == 0) {
+	if met.launches == 0 || (many && (met.launches < 40 || met.full == 0 || met.stopped == 0 || met.neverRan == 0)) {
 		t.Errorf("%+v: too little has happened", met)
 	}
 }

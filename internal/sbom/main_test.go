@@ -29,7 +29,8 @@ func TestTheListIsSPDX(t *testing.T) {
 	if err := json.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
 	}
-	if d.SPDXVersion != "SPDX-2.3" || d.DataLicense != "CC0-1.0" || d.SPDXID != "SPDXRef-DOCUMENT" || strings.Contains(d.DocumentNamespace, "#") || !strings.HasPrefix(d.DocumentNamespace, "https://") {
+	if d.SPDXVersion != "SPDX-2.3" || d.DataLicense != "CC0-1.0" || d.SPDXID != "SPDXRef-DOCUMENT" ||
+		strings.Contains(d.DocumentNamespace, "#") || !strings.HasPrefix(d.DocumentNamespace, "https://") {
 		t.Errorf("the document calls itself %+v", d)
 	}
 	if _, err := time.Parse("2006-01-02T15:04:05Z", d.CreationInfo.Created); err != nil {
@@ -41,7 +42,8 @@ func TestTheListIsSPDX(t *testing.T) {
 			t.Errorf("%s has the id %s, as %q", p.Name, p.SPDXID, other)
 		}
 		ids[p.SPDXID] = p.Name
-		if p.Name == "" || p.DownloadLocation == "" || len(p.ExternalRefs) != 1 || !strings.HasPrefix(p.ExternalRefs[0].Locator, "pkg:golang/") {
+		if p.Name == "" || p.DownloadLocation == "" || len(p.ExternalRefs) != 1 ||
+			!strings.HasPrefix(p.ExternalRefs[0].Locator, "pkg:golang/") {
 			t.Errorf("a part is told by %+v", p)
 		}
 	}

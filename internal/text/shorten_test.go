@@ -20,7 +20,8 @@ func TestTextKeepsBothEnds(t *testing.T) {
 		if len(got) > most || len(got) < most*3/4 {
 			t.Errorf("at most %d: got %d bytes", most, len(got))
 		}
-		if !strings.HasPrefix(got, "The host has these disks: local-lvm:vm-105-disk-0, ") || !strings.HasSuffix(got, "; plan again (writ plan), and sign what it shows") {
+		if !strings.HasPrefix(got, "The host has these disks: local-lvm:vm-105-disk-0, ") ||
+			!strings.HasSuffix(got, "; plan again (writ plan), and sign what it shows") {
 			t.Errorf("at most %d: an end is missing in %q", most, got)
 		}
 	}
@@ -30,10 +31,12 @@ func TestTextKeepsBothEnds(t *testing.T) {
 }
 
 func TestTextKeepsWholeCharacters(t *testing.T) {
-	for _, s := range []string{strings.Repeat("ü", 300), strings.Repeat("€", 300), strings.Repeat("𝄞", 300), "\x80\x80" + strings.Repeat("ü\x80", 300)} {
+	for _, s := range []string{
+		strings.Repeat("ü", 300), strings.Repeat("€", 300), strings.Repeat("𝄞", 300), "\x80\x80" + strings.Repeat("ü\x80", 300),
+	} {
 		for most := range 60 {
 			got := text.Shorten(s, most)
-			if len(got) > most || utf8.ValidString(s) && !utf8.ValidString(got) {
+			if len(got) > most || (utf8.ValidString(s) && !utf8.ValidString(got)) {
 				t.Errorf("at most %d: got %q", most, got)
 			}
 		}

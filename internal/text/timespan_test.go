@@ -26,7 +26,9 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: %s, %v; want %s", typed, got, err, want)
 		}
 	}
-	for _, typed := range []string{"", "1", "d", "-1d", "1.5d", "1d-5h", "1d2w", "1D", "1 d", "1d1", "1y", "99999w", "1d2000000h", "999999999d"} {
+	for _, typed := range []string{
+		"", "1", "d", "-1d", "1.5d", "1d-5h", "1d2w", "1D", "1 d", "1d1", "1y", "99999w", "1d2000000h", "999999999d",
+	} {
 		if got, err := text.ParseDuration(typed); err == nil {
 			t.Errorf("%q was accepted as %s", typed, got)
 		}

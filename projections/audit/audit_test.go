@@ -54,7 +54,10 @@ func TestLaunchUnderReplacedPolicy(t *testing.T) {
 	}{
 		"refused by the new one":     {func(_ *record, s *story) { s.put(refusal(s)) }, nil},
 		"launched by the one before": {func(_ *record, s *story) { s.put(s.launching()) }, nil},
-		"launched by it, long after": {func(r *record, s *story) { r.now = r.now.Add(time.Minute); s.put(s.launching()) }, map[audit.Kind]int{audit.LaunchNotAllowed: 1}},
+		"launched by it, long after": {
+			func(r *record, s *story) { r.now = r.now.Add(time.Minute); s.put(s.launching()) },
+			map[audit.Kind]int{audit.LaunchNotAllowed: 1},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

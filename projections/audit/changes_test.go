@@ -55,7 +55,8 @@ func TestChangesAreCheckedAndCounted(t *testing.T) {
 		if len(r.Findings) > 0 {
 			got = r.Findings[0].Where()
 		}
-		if got != c.found || r.Sound != (c.found == "") || r.Changes.Passed != c.passed || r.Changes.Missed != 3 || r.Changes.Unanswered == 0 {
+		if got != c.found || r.Sound != (c.found == "") || r.Changes.Passed != c.passed || r.Changes.Missed != 3 ||
+			r.Changes.Unanswered == 0 {
 			t.Errorf("%s: found %q, sound %t, %+v", name, got, r.Sound, r.Changes)
 		}
 		if until := time.Date(2026, 12, 23, 9, 3, 0, 0, time.UTC); !r.Changes.Until.Equal(until) {
@@ -66,7 +67,8 @@ func TestChangesAreCheckedAndCounted(t *testing.T) {
 
 func TestUnreadableChangesMakeNoSoundReport(t *testing.T) {
 	r := &audit.Report{Sound: true, Complete: true}
-	if err := r.AddChanges(t.Context(), func(context.Context, io.Writer) error { return errors.New("disk on fire") }); err == nil || r.Sound || r.Complete || !strings.Contains(r.Stopped, "disk on fire") {
+	err := r.AddChanges(t.Context(), func(context.Context, io.Writer) error { return errors.New("disk on fire") })
+	if err == nil || r.Sound || r.Complete || !strings.Contains(r.Stopped, "disk on fire") {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }

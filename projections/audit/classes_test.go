@@ -64,7 +64,9 @@ func container(c op.Class, p op.Params) deed {
 			Found: true, Node: "pve1", Type: op.LXC, VMID: 107, Name: "cache", Digest: digest107, MACs: []string{"BC:24:11:00:00:07"},
 			Volumes: []string{"local-lvm:vm-107-disk-0"}, Status: "stopped", NodeOnline: true, Quorate: true,
 		},
-		expect: signedop.Expect{Name: "cache", MACs: []string{"BC:24:11:00:00:07"}, Volumes: []string{"local-lvm:vm-107-disk-0"}, Digest: digest107},
+		expect: signedop.Expect{
+			Name: "cache", MACs: []string{"BC:24:11:00:00:07"}, Volumes: []string{"local-lvm:vm-107-disk-0"}, Digest: digest107,
+		},
 	}
 }
 
@@ -82,7 +84,9 @@ func ofPool(p op.Pool, query string) deed {
 	d.expect.Pool = &signedop.PoolExpect{Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}}
 	d.observed.Pool = &op.PoolSeen{Pool: p, Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}}
 	d.request = op.Request{Method: "DELETE", Path: "/nodes/pve1/disks/" + string(p.Kind) + "/" + p.Name, Query: query}
-	d.task, d.found = map[op.PoolKind]string{op.ZFS: "zfsremove:tank", op.LVM: "lvmremove:tank", op.LVMThin: "lvmthinremove:vg1-tank", op.Directory: "dirremove:tank"}[p.Kind], "the node lists no such pool"
+	d.task, d.found = map[op.PoolKind]string{
+		op.ZFS: "zfsremove:tank", op.LVM: "lvmremove:tank", op.LVMThin: "lvmthinremove:vg1-tank", op.Directory: "dirremove:tank",
+	}[p.Kind], "the node lists no such pool"
 	return d
 }
 
@@ -96,18 +100,22 @@ func deeds() []deed {
 	const vm, ct = "/nodes/pve1/qemu/105", "/nodes/pve1/lxc/107"
 	running := func(d deed) deed { d.observed.Status = "running"; return d }
 
-	add("guest-destroy of qemu", machine(op.GuestDestroy, op.Params{Purge: ptr(true)}), "DELETE", vm, "purge=1", "qmdestroy:105", "no guest of the expected identity exists")
-	add("guest-destroy of lxc", running(container(op.GuestDestroy, op.Params{Force: ptr(true)})), "DELETE", ct, "force=1", "vzdestroy:107", "no guest of the expected identity exists")
+	add("guest-destroy of qemu", machine(op.GuestDestroy, op.Params{Purge: ptr(true)}),
+		"DELETE", vm, "purge=1", "qmdestroy:105", "no guest of the expected identity exists")
+	add("guest-destroy of lxc", running(container(op.GuestDestroy, op.Params{Force: ptr(true)})),
+		"DELETE", ct, "force=1", "vzdestroy:107", "no guest of the expected identity exists")
 
 	d := machine(op.RestoreOverwrite, op.Params{Archive: archive105, Storage: "local-lvm", Unique: ptr(false)})
 	d.expect.Archive = &signedop.VolumeExpect{Size: 1 << 30, CTime: secondsOf(madeAt)}
 	d.observed.Archive = &op.VolumeSeen{ID: archive105, Size: 1 << 30, CTime: madeAt, Content: "backup", VMID: 105}
-	add("restore-overwrite of qemu", d, "POST", "/nodes/pve1/qemu", "archive=backups%3Abackup%2Fvzdump-qemu-105-2026_11_01-02_00_00.vma.zst&force=1&storage=local-lvm&unique=0&vmid=105",
+	add("restore-overwrite of qemu", d, "POST", "/nodes/pve1/qemu",
+		"archive=backups%3Abackup%2Fvzdump-qemu-105-2026_11_01-02_00_00.vma.zst&force=1&storage=local-lvm&unique=0&vmid=105",
 		"qmrestore:105", "the configuration is not the one of before")
 	d = container(op.RestoreOverwrite, op.Params{Archive: archive107, Storage: "local-lvm"})
 	d.expect.Archive = &signedop.VolumeExpect{Size: 1 << 30}
 	d.observed.Archive = &op.VolumeSeen{ID: archive107, Size: 1 << 30, Content: "backup", VMID: 107}
-	add("restore-overwrite of lxc", d, "POST", "/nodes/pve1/lxc", "force=1&ostemplate=backups%3Abackup%2Fvzdump-lxc-107-2026_11_01-02_00_00.tar.zst&restore=1&storage=local-lvm&vmid=107",
+	add("restore-overwrite of lxc", d, "POST", "/nodes/pve1/lxc",
+		"force=1&ostemplate=backups%3Abackup%2Fvzdump-lxc-107-2026_11_01-02_00_00.tar.zst&restore=1&storage=local-lvm&vmid=107",
 		"vzrestore:107", "the configuration is not the one of before")
 
 	snap := func(d deed) deed {
@@ -116,22 +124,29 @@ func deeds() []deed {
 		d.observed.Snapshot = &op.SnapshotSeen{Name: "before", Time: madeAt}
 		return d
 	}
-	add("snapshot-rollback of qemu", snap(running(machine(op.SnapshotRollback, op.Params{}))), "POST", vm+"/snapshot/before/rollback", "", "qmrollback:105", "its state comes from the snapshot")
-	add("snapshot-rollback of lxc", snap(container(op.SnapshotRollback, op.Params{})), "POST", ct+"/snapshot/before/rollback", "", "vzrollback:107", "its state comes from the snapshot")
-	add("snapshot-delete of qemu", snap(machine(op.SnapshotDelete, op.Params{})), "DELETE", vm+"/snapshot/before", "", "qmdelsnapshot:105", "the snapshot is gone")
-	add("snapshot-delete of lxc", snap(container(op.SnapshotDelete, op.Params{})), "DELETE", ct+"/snapshot/before", "", "vzdelsnapshot:107", "the snapshot is gone")
+	add("snapshot-rollback of qemu", snap(running(machine(op.SnapshotRollback, op.Params{}))), "POST",
+		vm+"/snapshot/before/rollback", "", "qmrollback:105", "its state comes from the snapshot")
+	add("snapshot-rollback of lxc", snap(container(op.SnapshotRollback, op.Params{})), "POST",
+		ct+"/snapshot/before/rollback", "", "vzrollback:107", "its state comes from the snapshot")
+	add("snapshot-delete of qemu", snap(machine(op.SnapshotDelete, op.Params{})),
+		"DELETE", vm+"/snapshot/before", "", "qmdelsnapshot:105", "the snapshot is gone")
+	add("snapshot-delete of lxc", snap(container(op.SnapshotDelete, op.Params{})),
+		"DELETE", ct+"/snapshot/before", "", "vzdelsnapshot:107", "the snapshot is gone")
 
 	d = onNode(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"}, "local-lvm")
 	d.expect.Volume = &signedop.VolumeExpect{Size: 1 << 30, CTime: secondsOf(madeAt)}
 	d.observed.Volume = &op.VolumeSeen{ID: "local-lvm:vm-300-disk-0", Size: 1 << 30, CTime: madeAt, Content: "images", VMID: 300}
-	add("volume-delete", d, "DELETE", "/nodes/pve1/storage/local-lvm/content/local-lvm:vm-300-disk-0", "", "imgdel:300@local-lvm", "the storage does not list it any more")
+	add("volume-delete", d, "DELETE", "/nodes/pve1/storage/local-lvm/content/local-lvm:vm-300-disk-0",
+		"", "imgdel:300@local-lvm", "the storage does not list it any more")
 	d = onNode(op.BackupDelete, op.Target{Node: "pve1", Volume: archive105}, "backups")
 	d.expect.Volume = &signedop.VolumeExpect{Size: 1 << 30, CTime: secondsOf(madeAt)}
 	d.observed.Volume = &op.VolumeSeen{ID: archive105, Size: 1 << 30, CTime: madeAt, Content: "backup", VMID: 105}
-	add("backup-delete", d, "DELETE", "/nodes/pve1/storage/backups/content/"+archive105, "", "imgdel:105@backups", "the storage does not list it any more")
+	add("backup-delete", d, "DELETE", "/nodes/pve1/storage/backups/content/"+archive105,
+		"", "imgdel:105@backups", "the storage does not list it any more")
 	d.in.Class, d.in.Params.SetAside, d.expect = op.BackupProtect, string(setAside), signedop.Expect{}
 	line := url.QueryEscape("Protected by writ (1f2e3d4c): the policy only lets its guest be destroyed with this backup.")
-	add("backup-protect", d, "PUT", "/nodes/pve1/storage/backups/content/"+archive105, "notes="+line+"&protected=1", "", "the storage lists the backup as protected")
+	add("backup-protect", d, "PUT", "/nodes/pve1/storage/backups/content/"+archive105,
+		"notes="+line+"&protected=1", "", "the storage lists the backup as protected")
 
 	for _, p := range []op.Pool{{Kind: op.ZFS, Name: "tank"}, {Kind: op.LVM, Name: "tank"}, {Kind: op.Directory, Name: "tank"}} {
 		d = ofPool(p, "")
@@ -144,19 +159,32 @@ func deeds() []deed {
 	all = append(all, d)
 	d = onNode(op.StorageWipe, op.Target{Node: "pve1", Disk: "/dev/sdd"}, "sdd")
 	d.expect.Disk = &signedop.DiskExpect{Serial: "S4EWNX0M", Model: "Samsung_870", Size: 1 << 40}
-	d.observed.Disk = &op.DiskSeen{Path: "/dev/sdd", Serial: "S4EWNX0M", WWN: "0x5002538e", Model: "Samsung_870", Size: 1 << 40, Holds: []string{"/dev/sdd GPT", "/dev/sdd1 ext4"}}
-	add("storage-wipe of a disk", d, "PUT", "/nodes/pve1/disks/wipedisk", "disk=%2Fdev%2Fsdd", "wipedisk:sdd", "nothing is found on the disk")
+	d.observed.Disk = &op.DiskSeen{
+		Path: "/dev/sdd", Serial: "S4EWNX0M", WWN: "0x5002538e", Model: "Samsung_870",
+		Size: 1 << 40, Holds: []string{"/dev/sdd GPT", "/dev/sdd1 ext4"},
+	}
+	add("storage-wipe of a disk", d, "PUT", "/nodes/pve1/disks/wipedisk", "disk=%2Fdev%2Fsdd",
+		"wipedisk:sdd", "nothing is found on the disk")
 
-	add("snapshot-create of qemu", running(machine(op.SnapshotCreate, op.Params{Snapshot: "before"})), "POST", vm+"/snapshot", "snapname=before", "qmsnapshot:105", "the snapshot is there")
-	add("snapshot-create of lxc", container(op.SnapshotCreate, op.Params{Snapshot: "before"}), "POST", ct+"/snapshot", "snapname=before", "vzsnapshot:107", "the snapshot is there")
-	add("backup-create of qemu", running(machine(op.BackupCreate, op.Params{Storage: "backups"})), "POST", "/nodes/pve1/vzdump", "mode=snapshot&remove=0&storage=backups&vmid=105", "vzdump:105", "the backup is listed")
+	add("snapshot-create of qemu", running(machine(op.SnapshotCreate, op.Params{Snapshot: "before"})),
+		"POST", vm+"/snapshot", "snapname=before", "qmsnapshot:105", "the snapshot is there")
+	add("snapshot-create of lxc", container(op.SnapshotCreate, op.Params{Snapshot: "before"}),
+		"POST", ct+"/snapshot", "snapname=before", "vzsnapshot:107", "the snapshot is there")
+	add("backup-create of qemu", running(machine(op.BackupCreate, op.Params{Storage: "backups"})), "POST",
+		"/nodes/pve1/vzdump", "mode=snapshot&remove=0&storage=backups&vmid=105", "vzdump:105", "the backup is listed")
 	add("backup-offline of qemu", running(machine(op.BackupOffline, op.Params{Storage: "backups"})), "POST", "/nodes/pve1/vzdump",
-		"compress=zstd&mode=stop&notes-template=%7B%7Bguestname%7D%7D&remove=0&storage=backups&vmid=105", "vzdump:105", "the backup is listed")
+		"compress=zstd&mode=stop&notes-template=%7B%7Bguestname%7D%7D&remove=0&storage=backups&vmid=105",
+		"vzdump:105", "the backup is listed")
 	add("backup-offline of lxc", running(container(op.BackupOffline, op.Params{Storage: "backups"})), "POST", "/nodes/pve1/vzdump",
-		"compress=zstd&mode=stop&notes-template=%7B%7Bguestname%7D%7D&remove=0&storage=backups&vmid=107", "vzdump:107", "the backup is listed")
-	add("backup-create of lxc", container(op.BackupCreate, op.Params{Storage: "backups"}), "POST", "/nodes/pve1/vzdump", "mode=snapshot&remove=0&storage=backups&vmid=107", "vzdump:107", "the backup is listed")
+		"compress=zstd&mode=stop&notes-template=%7B%7Bguestname%7D%7D&remove=0&storage=backups&vmid=107",
+		"vzdump:107", "the backup is listed")
+	add("backup-create of lxc", container(op.BackupCreate, op.Params{Storage: "backups"}), "POST",
+		"/nodes/pve1/vzdump", "mode=snapshot&remove=0&storage=backups&vmid=107", "vzdump:107", "the backup is listed")
 	ordered := op.Params{SetAside: string(setAside), Digest: optest.Digest}
-	for _, d := range []deed{machine(op.GuestSetAside, ordered), container(op.GuestSetAside, ordered), machine(op.GuestKeep, ordered), container(op.GuestKeep, ordered)} {
+	for _, d := range []deed{
+		machine(op.GuestSetAside, ordered), container(op.GuestSetAside, ordered),
+		machine(op.GuestKeep, ordered), container(op.GuestKeep, ordered),
+	} {
 		guest, path, mark := d.in.Target.Guest, vm, ""
 		if guest.Type == op.LXC {
 			path, mark = ct, " writ-id:"+string(setAside)
@@ -164,11 +192,13 @@ func deeds() []deed {
 		query := url.Values{"digest": {optest.Digest}, "description": {"Kept by writ (1f2e3d4c)."}, "delete": {"protection"}}
 		if d.in.Class == op.GuestSetAside {
 			d.in.Params.Day = "2027-01-06"
-			line := fmt.Sprintf("In writ's recycle bin (1f2e3d4c), can be destroyed from 2027-01-06 on. To keep it: writ keep --%s %d.%s", guest.Type, guest.VMID, mark)
+			line := fmt.Sprintf("In writ's recycle bin (1f2e3d4c), can be destroyed from 2027-01-06 on. To keep it: writ keep --%s %d.%s",
+				guest.Type, guest.VMID, mark)
 			query = url.Values{"digest": {optest.Digest}, "description": {line}, "protection": {"1"}, "onboot": {"0"}}
 		}
 		d.observed.Digest, d.observed.Protection = optest.Digest, d.in.Class == op.GuestKeep
-		add(fmt.Sprintf("%s of %s", d.in.Class, guest.Type), d, "PUT", path+"/config", query.Encode(), "", "the host has confirmed the change")
+		add(fmt.Sprintf("%s of %s", d.in.Class, guest.Type), d, "PUT",
+			path+"/config", query.Encode(), "", "the host has confirmed the change")
 	}
 	all = append(all, plainDeeds(all)...)
 	slices.SortFunc(all, func(a, b deed) int { return strings.Compare(a.name, b.name) })
@@ -267,10 +297,15 @@ func (r *record) asksToDestroy(d deed) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	f.tell(&request.Made{Header: f.header(), AskedBy: "terraform", RequestedBy: "alice", Document: payload, DocumentSHA256: op.DigestOf(payload), PolicySerial: r.serial})
+	f.tell(&request.Made{
+		Header: f.header(), AskedBy: "terraform", RequestedBy: "alice", Document: payload,
+		DocumentSHA256: op.DigestOf(payload), PolicySerial: r.serial,
+	})
 	if d.in.Class == op.GuestKeep {
 		f.record.put(f.doc.Nonce, &op.Voided{
-			Header: op.Header{Nonce: f.doc.Nonce, Agent: "lab", Instance: f.agents, Epoch: f.epoch, At: f.tick()}, Reason: "needed", VoidedBy: "terraform",
+			Header: op.Header{
+				Nonce: f.doc.Nonce, Agent: "lab", Instance: f.agents, Epoch: f.epoch, At: f.tick(),
+			}, Reason: "needed", VoidedBy: "terraform",
 		})
 	}
 }
@@ -297,7 +332,8 @@ func (s *telling) started() *op.Started {
 
 func (s *telling) launching() *op.Launching {
 	return &op.Launching{
-		Header: s.header(), Node: "pve1", Credential: s.credential(), Request: s.request, Observed: s.observed, PolicySerial: s.serial, Facts: s.facts,
+		Header: s.header(), Node: "pve1", Credential: s.credential(), Request: s.request,
+		Observed: s.observed, PolicySerial: s.serial, Facts: s.facts,
 	}
 }
 
@@ -352,7 +388,8 @@ func TestEveryClassHasADeed(t *testing.T) {
 			}
 		}
 		if told[c] == nil || len(told[c]) != types {
-			t.Errorf("deeds(): of %s it has those on guests of the types %v, want one for each type that the class acts on (%d)", c, slices.Sorted(maps.Keys(told[c])), types)
+			t.Errorf("deeds(): of %s it has those on guests of the types %v, want one for each type that the class acts on (%d)",
+				c, slices.Sorted(maps.Keys(told[c])), types)
 		}
 	}
 }
@@ -361,7 +398,8 @@ func TestVerifyEveryClass(t *testing.T) {
 	r := verify(t, allDone(t).memory, audit.Options{})
 	n := uint64(len(deeds()))
 	if !r.Sound || r.Counts.Claims != n || r.Counts.LaunchDecisions != n || r.Counts.Ops.Succeeded != n || len(r.NotRerun) != 0 {
-		t.Errorf("got sound %t, counts %+v, not rerun %v, findings %+v; want all %d ops decided again", r.Sound, r.Counts, r.NotRerun, r.Findings, n)
+		t.Errorf("got sound %t, counts %+v, not rerun %v, findings %+v; want all %d ops decided again",
+			r.Sound, r.Counts, r.NotRerun, r.Findings, n)
 	}
 }
 
@@ -384,7 +422,8 @@ func TestWhyOfEveryClass(t *testing.T) {
 			if len(s.Findings) != 0 {
 				t.Errorf("findings %+v, want none", s.Findings)
 			}
-			golden.Compare(t, "testdata/why-class-"+strings.ReplaceAll(d.name, " ", "-")+".txt", position.ReplaceAll(text.Bytes(), []byte("position …")))
+			golden.Compare(t, "testdata/why-class-"+strings.ReplaceAll(d.name, " ", "-")+".txt",
+				position.ReplaceAll(text.Bytes(), []byte("position …")))
 		})
 	}
 }
@@ -414,77 +453,177 @@ func TestForgedEventsOfEveryClass(t *testing.T) {
 	}
 	tests := map[string]forgery{
 		// The claim.
-		"another payload's digest":                     {benign, func(e *op.Started) { e.PayloadSHA256 = op.DigestOf([]byte("x")) }, nil, audit.DecisionDiffers, "benign"},
-		"the digest of an intent with other params":    {is(op.SnapshotCreate), func(e *op.Started) { e.Intent.Params.Snapshot = "other" }, nil, audit.DecisionDiffers, "benign"},
-		"a caller that no rule names":                  {benign, func(e *op.Started) { e.SubmittedBy = "ci" }, nil, audit.DecisionDiffers, "not-permitted"},
-		"a caller without a token":                     {benign, func(e *op.Started) { e.SubmittedBy = gate.Tokenless }, nil, audit.DecisionDiffers, "not-permitted"},
-		"no caller":                                    {benign, func(e *op.Started) { e.SubmittedBy = "" }, nil, audit.DecisionDiffers, "not-permitted"},
-		"a guest that no rule grants":                  {func(d deed) bool { return benign(d) && guest(d) }, outOfScope, nil, audit.DecisionDiffers, "not-permitted"},
-		"a keyless op that says it was signed":         {benign, func(e *op.Started) { e.Keyless = false }, nil, audit.DecisionDiffers, "signed under policy 1"},
-		"a keyless op with signers":                    {benign, func(e *op.Started) { e.Signers = []op.Signer{{Person: "alice", Key: "SHA256:x"}} }, nil, audit.DecisionDiffers, "benign"},
-		"a signed op that claims to need no signature": {func(d deed) bool { return !benign(d) }, func(e *op.Started) { e.Keyless = true }, nil, audit.DecisionDiffers, "benign under policy 1"},
+		"another payload's digest": {
+			benign, func(e *op.Started) { e.PayloadSHA256 = op.DigestOf([]byte("x")) }, nil, audit.DecisionDiffers, "benign",
+		},
+		"the digest of an intent with other params": {
+			is(op.SnapshotCreate), func(e *op.Started) { e.Intent.Params.Snapshot = "other" }, nil, audit.DecisionDiffers, "benign",
+		},
+		"a caller that no rule names": {
+			benign, func(e *op.Started) { e.SubmittedBy = "ci" }, nil, audit.DecisionDiffers, "not-permitted",
+		},
+		"a caller without a token": {
+			benign, func(e *op.Started) { e.SubmittedBy = gate.Tokenless }, nil, audit.DecisionDiffers, "not-permitted",
+		},
+		"no caller": {
+			benign, func(e *op.Started) { e.SubmittedBy = "" }, nil, audit.DecisionDiffers, "not-permitted",
+		},
+		"a guest that no rule grants": {
+			func(d deed) bool { return benign(d) && guest(d) }, outOfScope, nil, audit.DecisionDiffers, "not-permitted",
+		},
+		"a keyless op that says it was signed": {
+			benign, func(e *op.Started) { e.Keyless = false }, nil, audit.DecisionDiffers, "signed under policy 1",
+		},
+		"a keyless op with signers": {
+			benign, func(e *op.Started) { e.Signers = []op.Signer{{Person: "alice", Key: "SHA256:x"}} },
+			nil, audit.DecisionDiffers, "benign",
+		},
+		"a signed op that claims to need no signature": {
+			func(d deed) bool { return !benign(d) }, func(e *op.Started) { e.Keyless = true },
+			nil, audit.DecisionDiffers, "benign under policy 1",
+		},
 
 		// The request.
 		"a request of another class": {all, nil, func(l *op.Launching) {
 			l.Request = op.Request{Method: "POST", Path: "/nodes/pve1/qemu/105/clone", Query: "newid=200"}
 		}, audit.RequestDiffers, "clone"},
-		"another method":           {all, nil, func(l *op.Launching) { l.Request.Method = "PATCH" }, audit.RequestDiffers, "PATCH"},
-		"another path":             {all, nil, func(l *op.Launching) { l.Request.Path += "9" }, audit.RequestDiffers, "was ordered"},
-		"a parameter more":         {all, nil, func(l *op.Launching) { l.Request.Query += "&skiplock=1" }, audit.RequestDiffers, "skiplock=1"},
-		"parameters that are none": {all, nil, func(l *op.Launching) { l.Request.Query = "%zz" }, audit.RequestDiffers, "%zz"},
-		"no parameters":            {func(d deed) bool { return d.request.Query != "" }, nil, func(l *op.Launching) { l.Request.Query = "" }, audit.RequestDiffers, "was ordered"},
-		"another node":             {all, nil, func(l *op.Launching) { l.Node = "pve2" }, audit.RequestDiffers, "pve2"},
-		"root's login, for no disk": {
-			func(d deed) bool { return !disk(d) }, nil, func(l *op.Launching) { l.Credential = "root@pam" }, audit.RequestDiffers, "sent as root@pam",
+		"another method": {all, nil, func(l *op.Launching) { l.Request.Method = "PATCH" }, audit.RequestDiffers, "PATCH"},
+		"another path":   {all, nil, func(l *op.Launching) { l.Request.Path += "9" }, audit.RequestDiffers, "was ordered"},
+		"a parameter more": {
+			all, nil, func(l *op.Launching) { l.Request.Query += "&skiplock=1" }, audit.RequestDiffers, "skiplock=1",
 		},
-		"a disk, not by root": {disk, nil, func(l *op.Launching) { l.Credential = "writ@pve!w-1" }, audit.RequestDiffers, "sent as writ@pve!w-1"},
+		"parameters that are none": {all, nil, func(l *op.Launching) { l.Request.Query = "%zz" }, audit.RequestDiffers, "%zz"},
+		"no parameters": {
+			func(d deed) bool { return d.request.Query != "" }, nil,
+			func(l *op.Launching) { l.Request.Query = "" }, audit.RequestDiffers, "was ordered",
+		},
+		"another node": {all, nil, func(l *op.Launching) { l.Node = "pve2" }, audit.RequestDiffers, "pve2"},
+		"root's login, for no disk": {
+			func(d deed) bool { return !disk(d) }, nil, func(l *op.Launching) { l.Credential = "root@pam" },
+			audit.RequestDiffers, "sent as root@pam",
+		},
+		"a disk, not by root": {
+			disk, nil, func(l *op.Launching) { l.Credential = "writ@pve!w-1" }, audit.RequestDiffers, "sent as writ@pve!w-1",
+		},
 		"a backup that stops the guest": {is(op.BackupCreate), nil, func(l *op.Launching) {
 			l.Request.Query = strings.Replace(l.Request.Query, "mode=snapshot", "mode=stop", 1)
 		}, audit.RequestDiffers, "mode=stop"},
 		"a backup that removes earlier ones": {is(op.BackupCreate), nil, func(l *op.Launching) {
 			l.Request.Query = strings.Replace(l.Request.Query, "remove=0", "remove=1", 1)
 		}, audit.RequestDiffers, "remove=1"},
-		"a snapshot with the memory": {is(op.SnapshotCreate), nil, func(l *op.Launching) { l.Request.Query += "&vmstate=1" }, audit.RequestDiffers, "vmstate=1"},
+		"a snapshot with the memory": {
+			is(op.SnapshotCreate), nil, func(l *op.Launching) { l.Request.Query += "&vmstate=1" }, audit.RequestDiffers, "vmstate=1",
+		},
 
 		// The observation.
-		"not found":                     {all, nil, observed(func(o *op.Observed) { o.Found = false }), audit.ExpectationUnmet, "not found"},
-		"not online":                    {all, nil, observed(func(o *op.Observed) { o.NodeOnline = false }), audit.ExpectationUnmet, "not online"},
-		"not quorate":                   {all, nil, observed(func(o *op.Observed) { o.Quorate = false }), audit.ExpectationUnmet, "not quorate"},
-		"another guest":                 {guest, nil, observed(func(o *op.Observed) { o.VMID = 109 }), audit.ExpectationUnmet, "109"},
-		"another run of the guest":      {runs, nil, observed(func(o *op.Observed) { o.Uptime = 200 }), audit.ExpectationUnmet, "running since 2026-11-01T02:06:40Z"},
-		"another process of the guest":  {runs, nil, observed(func(o *op.Observed) { o.PID = 4712 }), audit.ExpectationUnmet, "process 4712"},
-		"a snapshot of another time":    {snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.Time++ }), audit.ExpectationUnmet, "snapshot of 1793498401"},
-		"a snapshot of another name":    {snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.Name = "other" }), audit.ExpectationUnmet, "snapshot other"},
-		"a snapshot that is incomplete": {snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.State = "delete" }), audit.ExpectationUnmet, "state delete"},
-		"no snapshot":                   {snapshots, nil, observed(func(o *op.Observed) { o.Snapshot = nil }), audit.ExpectationUnmet, "not there"},
-		"a snapshot that was there":     {is(op.SnapshotCreate), nil, observed(func(o *op.Observed) { o.Snapshot = &op.SnapshotSeen{Name: "before"} }), audit.ExpectationUnmet, "there is one"},
-		"an archive of another size":    {is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.Size++ }), audit.ExpectationUnmet, "archive size 1073741825"},
-		"an archive of another time":    {is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.CTime++ }), audit.ExpectationUnmet, "archive time"},
-		"another archive":               {is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.ID += "x" }), audit.ExpectationUnmet, "archive backups:"},
-		"no archive":                    {is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive = nil }), audit.ExpectationUnmet, "archive not there"},
-		"a volume of another size":      {volumes, nil, observed(func(o *op.Observed) { o.Volume.Size++ }), audit.ExpectationUnmet, "volume size 1073741825"},
-		"a volume of another time":      {volumes, nil, observed(func(o *op.Observed) { o.Volume.CTime = 0 }), audit.ExpectationUnmet, "volume time 0"},
-		"another volume":                {volumes, nil, observed(func(o *op.Observed) { o.Volume.ID += "x" }), audit.ExpectationUnmet, "volume "},
-		"no volume":                     {volumes, nil, observed(func(o *op.Observed) { o.Volume = nil }), audit.ExpectationUnmet, "volume not there"},
-		"a volume in use":               {volumes, nil, observed(func(o *op.Observed) { o.Volume.Users = []string{"qemu/105 scsi0"} }), audit.ExpectationUnmet, "used by qemu/105 scsi0"},
-		"a protected backup":            {is(op.BackupDelete), nil, observed(func(o *op.Observed) { o.Volume.Protected = true }), audit.ExpectationUnmet, "protected"},
-		"a volume that is a backup":     {is(op.VolumeDelete), nil, observed(func(o *op.Observed) { o.Volume.Content = "backup" }), audit.ExpectationUnmet, "it holds backup"},
-		"a backup that is none":         {is(op.BackupDelete), nil, observed(func(o *op.Observed) { o.Volume.Content = "iso" }), audit.ExpectationUnmet, "it holds iso"},
-		"a pool of another size":        {pool, nil, observed(func(o *op.Observed) { o.Pool.Size++ }), audit.ExpectationUnmet, "pool size 1099511627777"},
-		"a pool on other disks":         {pool, nil, observed(func(o *op.Observed) { o.Pool.Members = []string{"/dev/sdx"} }), audit.ExpectationUnmet, "/dev/sdx"},
-		"another pool":                  {pool, nil, observed(func(o *op.Observed) { o.Pool.Name = "rpool" }), audit.ExpectationUnmet, "pool not there"},
-		"a pool in use":                 {pool, nil, observed(func(o *op.Observed) { o.Pool.Users = []string{"qemu/105"} }), audit.ExpectationUnmet, "used by qemu/105"},
-		"a storage on the pool":         {func(d deed) bool { return pool(d) && d.in.Params.CleanupConfig == nil }, nil, observed(func(o *op.Observed) { o.Pool.Storages = []string{"vms"} }), audit.ExpectationUnmet, "vms"},
-		"another disk":                  {disk, nil, observed(func(o *op.Observed) { o.Disk.Serial = "X" }), audit.ExpectationUnmet, "disk serial X"},
-		"a disk of another size":        {disk, nil, observed(func(o *op.Observed) { o.Disk.Size++ }), audit.ExpectationUnmet, "disk size"},
-		"a disk of another model":       {disk, nil, observed(func(o *op.Observed) { o.Disk.Model = "ST4000" }), audit.ExpectationUnmet, "disk model ST4000"},
-		"a disk in use":                 {disk, nil, observed(func(o *op.Observed) { o.Disk.Used = "LVM" }), audit.ExpectationUnmet, "used for LVM"},
+		"not found": {
+			all, nil, observed(func(o *op.Observed) { o.Found = false }), audit.ExpectationUnmet, "not found",
+		},
+		"not online": {
+			all, nil, observed(func(o *op.Observed) { o.NodeOnline = false }), audit.ExpectationUnmet, "not online",
+		},
+		"not quorate": {
+			all, nil, observed(func(o *op.Observed) { o.Quorate = false }), audit.ExpectationUnmet, "not quorate",
+		},
+		"another guest": {guest, nil, observed(func(o *op.Observed) { o.VMID = 109 }), audit.ExpectationUnmet, "109"},
+		"another run of the guest": {
+			runs, nil, observed(func(o *op.Observed) { o.Uptime = 200 }), audit.ExpectationUnmet, "running since 2026-11-01T02:06:40Z",
+		},
+		"another process of the guest": {
+			runs, nil, observed(func(o *op.Observed) { o.PID = 4712 }), audit.ExpectationUnmet, "process 4712",
+		},
+		"a snapshot of another time": {
+			snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.Time++ }), audit.ExpectationUnmet, "snapshot of 1793498401",
+		},
+		"a snapshot of another name": {
+			snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.Name = "other" }), audit.ExpectationUnmet, "snapshot other",
+		},
+		"a snapshot that is incomplete": {
+			snapshots, nil, observed(func(o *op.Observed) { o.Snapshot.State = "delete" }), audit.ExpectationUnmet, "state delete",
+		},
+		"no snapshot": {
+			snapshots, nil, observed(func(o *op.Observed) { o.Snapshot = nil }), audit.ExpectationUnmet, "not there",
+		},
+		"a snapshot that was there": {
+			is(op.SnapshotCreate), nil, observed(func(o *op.Observed) { o.Snapshot = &op.SnapshotSeen{Name: "before"} }),
+			audit.ExpectationUnmet, "there is one",
+		},
+		"an archive of another size": {
+			is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.Size++ }),
+			audit.ExpectationUnmet, "archive size 1073741825",
+		},
+		"an archive of another time": {
+			is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.CTime++ }), audit.ExpectationUnmet, "archive time",
+		},
+		"another archive": {
+			is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive.ID += "x" }),
+			audit.ExpectationUnmet, "archive backups:",
+		},
+		"no archive": {
+			is(op.RestoreOverwrite), nil, observed(func(o *op.Observed) { o.Archive = nil }), audit.ExpectationUnmet, "archive not there",
+		},
+		"a volume of another size": {
+			volumes, nil, observed(func(o *op.Observed) { o.Volume.Size++ }), audit.ExpectationUnmet, "volume size 1073741825",
+		},
+		"a volume of another time": {
+			volumes, nil, observed(func(o *op.Observed) { o.Volume.CTime = 0 }), audit.ExpectationUnmet, "volume time 0",
+		},
+		"another volume": {
+			volumes, nil, observed(func(o *op.Observed) { o.Volume.ID += "x" }), audit.ExpectationUnmet, "volume ",
+		},
+		"no volume": {
+			volumes, nil, observed(func(o *op.Observed) { o.Volume = nil }), audit.ExpectationUnmet, "volume not there",
+		},
+		"a volume in use": {
+			volumes, nil, observed(func(o *op.Observed) { o.Volume.Users = []string{"qemu/105 scsi0"} }),
+			audit.ExpectationUnmet, "used by qemu/105 scsi0",
+		},
+		"a protected backup": {
+			is(op.BackupDelete), nil, observed(func(o *op.Observed) { o.Volume.Protected = true }), audit.ExpectationUnmet, "protected",
+		},
+		"a volume that is a backup": {
+			is(op.VolumeDelete), nil, observed(func(o *op.Observed) { o.Volume.Content = "backup" }),
+			audit.ExpectationUnmet, "it holds backup",
+		},
+		"a backup that is none": {
+			is(op.BackupDelete), nil, observed(func(o *op.Observed) { o.Volume.Content = "iso" }), audit.ExpectationUnmet, "it holds iso",
+		},
+		"a pool of another size": {
+			pool, nil, observed(func(o *op.Observed) { o.Pool.Size++ }), audit.ExpectationUnmet, "pool size 1099511627777",
+		},
+		"a pool on other disks": {
+			pool, nil, observed(func(o *op.Observed) { o.Pool.Members = []string{"/dev/sdx"} }), audit.ExpectationUnmet, "/dev/sdx",
+		},
+		"another pool": {
+			pool, nil, observed(func(o *op.Observed) { o.Pool.Name = "rpool" }), audit.ExpectationUnmet, "pool not there",
+		},
+		"a pool in use": {
+			pool, nil, observed(func(o *op.Observed) { o.Pool.Users = []string{"qemu/105"} }), audit.ExpectationUnmet, "used by qemu/105",
+		},
+		"a storage on the pool": {
+			func(d deed) bool { return pool(d) && d.in.Params.CleanupConfig == nil }, nil,
+			observed(func(o *op.Observed) { o.Pool.Storages = []string{"vms"} }), audit.ExpectationUnmet, "vms",
+		},
+		"another disk": {
+			disk, nil, observed(func(o *op.Observed) { o.Disk.Serial = "X" }), audit.ExpectationUnmet, "disk serial X",
+		},
+		"a disk of another size": {disk, nil, observed(func(o *op.Observed) { o.Disk.Size++ }), audit.ExpectationUnmet, "disk size"},
+		"a disk of another model": {
+			disk, nil, observed(func(o *op.Observed) { o.Disk.Model = "ST4000" }), audit.ExpectationUnmet, "disk model ST4000",
+		},
+		"a disk in use": {
+			disk, nil, observed(func(o *op.Observed) { o.Disk.Used = "LVM" }), audit.ExpectationUnmet, "used for LVM",
+		},
 		"something else on another node": {func(d deed) bool { return !guest(d) }, nil, func(l *op.Launching) {
 			l.Node, l.Observed.Node = "pve2", "pve2"
 			l.Request.Path = strings.Replace(l.Request.Path, "pve1", "pve2", 1)
 		}, audit.ExpectationUnmet, "node pve2"},
-		"a launch by facts out of scope": {scoped, nil, func(l *op.Launching) { l.Facts.Storages = []string{"rpool"} }, audit.LaunchNotAllowed, "out-of-scope"},
-		"a launch without facts":         {scoped, nil, func(l *op.Launching) { l.Facts = op.Facts{} }, audit.LaunchNotAllowed, "no such target"},
+		"a launch by facts out of scope": {
+			scoped, nil, func(l *op.Launching) { l.Facts.Storages = []string{"rpool"} }, audit.LaunchNotAllowed, "out-of-scope",
+		},
+		"a launch without facts": {
+			scoped, nil, func(l *op.Launching) { l.Facts = op.Facts{} }, audit.LaunchNotAllowed, "no such target",
+		},
 	}
 	for name, f := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -512,14 +651,36 @@ func TestAuditNeedsWhatClassesNeed(t *testing.T) {
 		unless func(op.Params) bool // the order sees to it
 		says   string
 	}{
-		"locked":                       {func(o *op.Observed) { o.Lock = "backup" }, []class.Condition{class.Unlocked, class.UnlockedOrAsleep}, nil, "lock backup"},
-		"protected":                    {func(o *op.Observed) { o.Protection = true }, []class.Condition{class.Unprotected}, nil, "protected"},
-		"managed by HA":                {func(o *op.Observed) { o.HAManaged = true }, []class.Condition{class.OutsideHA}, nil, "HA manages it"},
-		"a template":                   {func(o *op.Observed) { o.Template = true }, []class.Condition{class.NoTemplateToStart, class.NoTemplateToChange}, nil, "template"},
-		"running":                      {func(o *op.Observed) { o.Status = "running" }, []class.Condition{class.Stopped, class.NotRunning, class.Asleep}, forced, "running"},
-		"stopped":                      {func(o *op.Observed) { o.Status = "stopped" }, []class.Condition{class.Running, class.Asleep}, nil, "stopped"},
-		"with clones":                  {func(o *op.Observed) { o.Clones = []string{"lvm:vm-9-disk-0"} }, []class.Condition{class.NoClones}, nil, "vm-9-disk-0"},
-		"another guest uses its disks": {func(o *op.Observed) { o.Users = []string{"qemu/106 scsi1"} }, []class.Condition{class.DisksNotShared}, nil, "used by qemu/106 scsi1"},
+		"locked": {
+			func(o *op.Observed) { o.Lock = "backup" }, []class.Condition{class.Unlocked, class.UnlockedOrAsleep}, nil, "lock backup",
+		},
+		"protected": {
+			func(o *op.Observed) { o.Protection = true }, []class.Condition{class.Unprotected}, nil, "protected",
+		},
+		"managed by HA": {
+			func(o *op.Observed) { o.HAManaged = true }, []class.Condition{class.OutsideHA}, nil, "HA manages it",
+		},
+		"a template": {
+			func(o *op.Observed) { o.Template = true },
+			[]class.Condition{class.NoTemplateToStart, class.NoTemplateToChange},
+			nil, "template",
+		},
+		"running": {
+			func(o *op.Observed) { o.Status = "running" },
+			[]class.Condition{class.Stopped, class.NotRunning, class.Asleep},
+			forced, "running",
+		},
+		"stopped": {
+			func(o *op.Observed) { o.Status = "stopped" }, []class.Condition{class.Running, class.Asleep}, nil, "stopped",
+		},
+		"with clones": {
+			func(o *op.Observed) { o.Clones = []string{"lvm:vm-9-disk-0"} }, []class.Condition{class.NoClones}, nil, "vm-9-disk-0",
+		},
+		"another guest uses its disks": {
+			func(o *op.Observed) { o.Users = []string{"qemu/106 scsi1"} },
+			[]class.Condition{class.DisksNotShared},
+			nil, "used by qemu/106 scsi1",
+		},
 		"replicated": {
 			func(o *op.Observed) { o.Replication = []string{"105-0 to pve2"} },
 			[]class.Condition{class.NotReplicated},
@@ -565,7 +726,7 @@ func TestLaunchWithUnclearStorages(t *testing.T) {
 			announced.Facts = announced.Facts.ForRecord()
 			l.put(announced)
 			rep := verify(t, r.memory, audit.Options{})
-			if rep.Sound != sound || !sound && rep.FindingsByKind[audit.LaunchNotAllowed] != 1 {
+			if rep.Sound != sound || (!sound && rep.FindingsByKind[audit.LaunchNotAllowed] != 1) {
 				t.Errorf("%s, unclear %q: sound %v, findings %+v", d.name, unclear, rep.Sound, rep.Findings)
 			}
 		}
@@ -598,7 +759,8 @@ func TestTaskOfAnotherRequest(t *testing.T) {
 				run.UPID = strings.Join(fields, ":")
 				s.put(run)
 				rep := verify(t, r.memory, audit.Options{})
-				if want := map[audit.Kind]int{audit.TaskDiffers: 1}; !maps.Equal(rep.FindingsByKind, want) || rep.Findings[0].Found != run.UPID {
+				want := map[audit.Kind]int{audit.TaskDiffers: 1}
+				if !maps.Equal(rep.FindingsByKind, want) || rep.Findings[0].Found != run.UPID {
 					t.Errorf("%s: got %+v, want one, that the task is %s", d.name, rep.Findings, run.UPID)
 				}
 			}
@@ -695,8 +857,10 @@ func TestWhyOfUnsignedOps(t *testing.T) {
 		end  func(*telling)
 		says string
 	}{
-		"done":           {func(s *telling) { s.done() }, "it needed no signature, so another call starts another op"},
-		"without effect": {func(s *telling) { s.put(s.started()).put(s.failed(op.KindPrecondition, op.EffectNone, "x")) }, "it can be called again"},
+		"done": {func(s *telling) { s.done() }, "it needed no signature, so another call starts another op"},
+		"without effect": {
+			func(s *telling) { s.put(s.started()).put(s.failed(op.KindPrecondition, op.EffectNone, "x")) }, "it can be called again",
+		},
 		"with an effect": {func(s *telling) {
 			s.put(s.started()).put(s.launching()).put(s.failed(op.KindTaskFailed, op.EffectPartial, "x"))
 		}, "failed with effect partial; another call starts another op"},

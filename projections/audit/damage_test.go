@@ -186,7 +186,9 @@ func TestTamperedLedger(t *testing.T) {
 			edit(at(t, l, op.LedgerStream, 0), `"audience":"00112233445566ff"`, `"audience":"00112233445566FF"`)
 			l.reseal(t, op.LedgerStream)
 			// Without the rollback, the next op has a wrong audience.
-			return slices.DeleteFunc(l, func(e eventstore.Recorded) bool { return string(e.Stream) == nonce("after the rollback").Stream() })
+			return slices.DeleteFunc(l, func(e eventstore.Recorded) bool {
+				return string(e.Stream) == nonce("after the rollback").Stream()
+			})
 		}, "ledger", 0, audit.BadEvent, "00112233445566FF"},
 		"an epoch that does not grow": {func(t *testing.T, l list) list {
 			edit(at(t, l, op.AgentStream("lab"), 1), `"epoch":2`, `"epoch":5`)
@@ -348,7 +350,8 @@ func TestForgedEvents(t *testing.T) {
 		}, audit.DecisionDiffers, "wrong-audience"},
 		"a rollback to an audience of before": {func(r *record) { r.rollBack(ledger) }, audit.Contradiction, "a new audience"},
 		"a refusal in the name of another instance": {func(r *record) {
-			r.journal(op.GateStream("node-z"), "refused", op.TypeRefusalsCounted, op.RefusalsCounted{Agent: "lab", Instance: "node-y", From: r.now, To: r.now})
+			r.journal(op.GateStream("node-z"), "refused", op.TypeRefusalsCounted,
+				op.RefusalsCounted{Agent: "lab", Instance: "node-y", From: r.now, To: r.now})
 		}, audit.Contradiction, "node-y"},
 		"an event of an epoch without a take-over": {func(r *record) {
 			r.epoch = 7
@@ -410,7 +413,8 @@ func TestForgedEvents(t *testing.T) {
 		}, audit.DecisionDiffers, "key-revoked"},
 		"a task that the host started for an op that had ended": {func(r *record) {
 			r.journal(op.GateStream(r.agents), "contested", op.TypeContested, op.Contested{
-				Agent: "lab", Instance: r.agents, At: r.tick(), NonceShort: "6f1c9a0e…", OpID: "x", Attempt: 1, UPID: "UPID:late", State: "failed",
+				Agent: "lab", Instance: r.agents, At: r.tick(), NonceShort: "6f1c9a0e…",
+				OpID: "x", Attempt: 1, UPID: "UPID:late", State: "failed",
 			})
 		}, audit.Contested, "UPID:late"},
 	}
@@ -449,7 +453,8 @@ func TestVerifyClosedStore(t *testing.T) {
 	rec := wholeRecord(t)
 	rec.journal(op.StoreStream, ledger, op.TypeStoreClosed, op.StoreClosed{At: rec.tick(), By: "root on pve1", To: "eventstoredb"})
 	r := verify(t, rec.memory, audit.Options{})
-	if !r.Sound || len(r.Others) != 0 || r.Counts.Unchecked != 0 || r.Notes["the ledger has moved to another store, which has what came after"] != 1 {
+	if !r.Sound || len(r.Others) != 0 || r.Counts.Unchecked != 0 ||
+		r.Notes["the ledger has moved to another store, which has what came after"] != 1 {
 		t.Errorf("sound: %t, others %v, notes %v: want it checked and noted", r.Sound, r.Others, r.Notes)
 	}
 }
@@ -464,7 +469,8 @@ func TestDamageLeavesOtherOpsChecked(t *testing.T) {
 		t.Errorf("got %+v, want one op damaged of the %d, three events unchecked", after, before.Ops.Total)
 	}
 	if after.Claims != before.Claims || after.LaunchDecisions != before.LaunchDecisions-1 {
-		t.Errorf("claims %d and launches %d confirmed, want %d and %d", after.Claims, after.LaunchDecisions, before.Claims, before.LaunchDecisions-1)
+		t.Errorf("claims %d and launches %d confirmed, want %d and %d",
+			after.Claims, after.LaunchDecisions, before.Claims, before.LaunchDecisions-1)
 	}
 }
 

@@ -67,15 +67,22 @@ func TestDamagedExports(t *testing.T) {
 		kind audit.Kind
 		says string
 	}{
-		"the manifest is missing":      {join(lines[:len(lines)-1]), audit.Incomplete, "an end without one"},
-		"the last line is cut off":     {whole[:len(whole)-1], audit.Incomplete, "cut off"},
-		"something behind the end":     {append(bytes.Clone(whole), lines[3]...), audit.Incomplete, "more lines"},
-		"a line taken out":             {without(8), audit.Incomplete, "events 51"},
-		"a time changed":               {bytes.Replace(whole, []byte(`"recorded_at":"2026-11-23T09:00:01Z"`), []byte(`"recorded_at":"2026-11-23T09:00:02Z"`), 1), audit.Incomplete, "sha256"},
-		"a line that is no JSON":       {append(append(join(lines[:5]), "damaged\n"...), join(lines[5:])...), audit.Unreadable, "line 6"},
-		"a line that is far too long":  {append(append(join(lines[:5]), strings.Repeat("x", 3<<20)+"\n"...), join(lines[5:])...), audit.Unreadable, "longer than"},
-		"an id in another form":        {bytes.Replace(whole, []byte(`"id":"`), []byte(`"id":"{`), 1), audit.Unreadable, "UUID"},
-		"a member that is not known":   {bytes.Replace(whole, []byte(`{"position":`), []byte(`{"place":1,"position":`), 1), audit.Unreadable, "place"},
+		"the manifest is missing":  {join(lines[:len(lines)-1]), audit.Incomplete, "an end without one"},
+		"the last line is cut off": {whole[:len(whole)-1], audit.Incomplete, "cut off"},
+		"something behind the end": {append(bytes.Clone(whole), lines[3]...), audit.Incomplete, "more lines"},
+		"a line taken out":         {without(8), audit.Incomplete, "events 51"},
+		"a time changed": {
+			bytes.Replace(whole, []byte(`"recorded_at":"2026-11-23T09:00:01Z"`),
+				[]byte(`"recorded_at":"2026-11-23T09:00:02Z"`), 1), audit.Incomplete, "sha256",
+		},
+		"a line that is no JSON": {append(append(join(lines[:5]), "damaged\n"...), join(lines[5:])...), audit.Unreadable, "line 6"},
+		"a line that is far too long": {
+			append(append(join(lines[:5]), strings.Repeat("x", 3<<20)+"\n"...), join(lines[5:])...), audit.Unreadable, "longer than",
+		},
+		"an id in another form": {bytes.Replace(whole, []byte(`"id":"`), []byte(`"id":"{`), 1), audit.Unreadable, "UUID"},
+		"a member that is not known": {
+			bytes.Replace(whole, []byte(`{"position":`), []byte(`{"place":1,"position":`), 1), audit.Unreadable, "place",
+		},
 		"an export from the middle on": {fromMiddle(t), audit.Incomplete, "starts after position"},
 		"an event that its store lost": {lost(t), audit.Unreadable, "a checksum does not fit"},
 	}

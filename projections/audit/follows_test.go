@@ -76,7 +76,8 @@ func TestAuditChecksBatches(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.tell(&request.Approved{
-				Header: f.header(), Person: "bob", Key: signer("bob").Key().Fingerprint, OffWeb: true, Signature: sig, Batch: payload, HandedInBy: "desk", PolicySerial: f.serial,
+				Header: f.header(), Person: "bob", Key: signer("bob").Key().Fingerprint, OffWeb: true,
+				Signature: sig, Batch: payload, HandedInBy: "desk", PolicySerial: f.serial,
 			})
 			want := map[audit.Kind]int{audit.ApprovalDiffers: 1}
 			if listed {

@@ -39,7 +39,8 @@ func FuzzEvent(f *testing.F) {
 		}
 		at := whole[len(whole)-1].Position
 		added := eventstore.Recorded{
-			Stream: eventstore.StreamID(stream), Revision: eventstore.Revision(n), Position: at + 1, ID: eventstore.EventID(sealed.ID), Type: typ,
+			Stream: eventstore.StreamID(stream), Revision: eventstore.Revision(n),
+			Position: at + 1, ID: eventstore.EventID(sealed.ID), Type: typ,
 			Data: data, Metadata: sealed.Metadata,
 		}
 		raw := added

@@ -114,8 +114,10 @@ func TestVerifyStreamOfGuest(t *testing.T) {
 		}, contradiction},
 		"by a standby": {func(w waiting) { w.epoch = 7; w.log(&bin.Ordered{Order: w.order()}) }, []audit.Kind{audit.WrongEpoch}},
 		"of no kind":   {func(w waiting) { w.journal("guest-105", "", "GuestPraised", struct{}{}) }, []audit.Kind{audit.UnknownEvent}},
-		"of no form":   {func(w waiting) { w.journal("guest-105", "", bin.TypeKept, map[string]int{"at": 1}) }, []audit.Kind{audit.BadEvent}},
-		"of no guest":  {func(w waiting) { w.journal("guest-x", "", bin.TypeKept, struct{}{}) }, []audit.Kind{audit.BadStream}},
+		"of no form": {
+			func(w waiting) { w.journal("guest-105", "", bin.TypeKept, map[string]int{"at": 1}) }, []audit.Kind{audit.BadEvent},
+		},
+		"of no guest": {func(w waiting) { w.journal("guest-x", "", bin.TypeKept, struct{}{}) }, []audit.Kind{audit.BadStream}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWaiting(t)
@@ -158,7 +160,10 @@ func TestVerifyReportsOrdersThatAKeepHadBarred(t *testing.T) {
 			f := &filed{story: w.record.story("second", 105)}
 			f.doc.NotBefore, f.doc.Expect.Plan = w.now.Add(time.Minute), w.doc.Expect.Plan
 			payload, _ := f.doc.Encode()
-			f.tell(&request.Made{Header: f.header(), AskedBy: "bot", RequestedBy: "alice", Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: w.history.Made.Plan, PolicySerial: w.serial})
+			f.tell(&request.Made{
+				Header: f.header(), AskedBy: "bot", RequestedBy: "alice", Document: payload,
+				DocumentSHA256: op.DigestOf(payload), Plan: w.history.Made.Plan, PolicySerial: w.serial,
+			})
 			w.keep()
 			w.now = w.now.Add(time.Minute)
 			waiting{f}.run()
@@ -228,7 +233,10 @@ func TestVerifyMarksOfKeptGuest(t *testing.T) {
 			w := waiting{&filed{story: r.story("request", 105)}}
 			w.doc.SetAside, w.doc.Role = setAside, "recycler"
 			payload, _ := w.doc.Encode()
-			w.tell(&request.Made{Header: w.header(), AskedBy: "terraform", RequestedBy: "alice", Document: payload, DocumentSHA256: op.DigestOf(payload), PolicySerial: r.serial})
+			w.tell(&request.Made{
+				Header: w.header(), AskedBy: "terraform", RequestedBy: "alice", Document: payload,
+				DocumentSHA256: op.DigestOf(payload), PolicySerial: r.serial,
+			})
 			w.log(&bin.Ordered{Order: w.order()})
 			w.void()
 			w.log(&bin.Kept{By: c.keptBy})
@@ -248,7 +256,9 @@ func TestWhyTellsTheStoryOfTheGuest(t *testing.T) {
 	w.log(&bin.Unchanged{})
 	w.keep()
 	file.done()
-	for name, src := range map[string]audit.Reader{"a store": audit.NewStoreReader(w.memory), "events": audit.NewStoreReader(list(w.events()))} {
+	for name, src := range map[string]audit.Reader{
+		"a store": audit.NewStoreReader(w.memory), "events": audit.NewStoreReader(list(w.events())),
+	} {
 		told := func(n op.Nonce) (s *audit.Story, events string) {
 			s, err := audit.Why(t.Context(), src, string(n))
 			if err != nil {
@@ -260,7 +270,8 @@ func TestWhyTellsTheStoryOfTheGuest(t *testing.T) {
 			return s, events
 		}
 		s, events := told(w.doc.Nonce)
-		if events != "RequestMade WaitOrdered WaitBegan StayedUnchanged OpVoided GuestKept MarksRemoved " || len(s.Findings) > 0 || !strings.HasSuffix(s.Headline, "web-3 is kept") {
+		if events != "RequestMade WaitOrdered WaitBegan StayedUnchanged OpVoided GuestKept MarksRemoved " ||
+			len(s.Findings) > 0 || !strings.HasSuffix(s.Headline, "web-3 is kept") {
 			t.Errorf("%s: the request: got %s, %+v", name, events, s)
 		}
 		s, events = told(file.doc.Nonce)

@@ -110,7 +110,9 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 // keep records a wait and its keep, without the request that they need.
 func (f *intruder) keep(guest op.Target) {
 	f.t.Helper()
-	head := bin.Header{Request: op.NonceOf(f.Draw()), Agent: "lab", Instance: "node-a", Epoch: f.s.Engine.Leadership().Epoch, At: time.Now().UTC()}
+	head := bin.Header{
+		Request: op.NonceOf(f.Draw()), Agent: "lab", Instance: "node-a", Epoch: f.s.Engine.Leadership().Epoch, At: time.Now().UTC(),
+	}
 	stream := bin.StreamOf(guest)
 	f.write(stream, stream, bin.TypeOrdered, bin.Ordered{Header: head, Order: bin.Order{Class: op.GuestDestroy, Target: guest}})
 	f.write(stream, stream, bin.TypeKept, bin.Kept{Header: head, By: "alice"})

@@ -13,7 +13,9 @@ import (
 
 func TestAuditOfAHostCall(t *testing.T) {
 	const upid, old = "UPID:pve1:0000ABCD:00ABCDEF:68A60E01:qmmove:105:", "scsi0=local-lvm%3Avm-105-disk-0"
-	d := machine(op.HostCall, op.Params{Call: "POST /nodes/pve1/qemu/105/move_disk", Form: "disk=scsi0&target-vmid=106", Old: old, Caller: "alice@pve"})
+	d := machine(op.HostCall, op.Params{
+		Call: "POST /nodes/pve1/qemu/105/move_disk", Form: "disk=scsi0&target-vmid=106", Old: old, Caller: "alice@pve",
+	})
 	d.name, d.observed.Old, d.observed.Digest = "host-call", old, digest107
 	d.request = op.Request{Method: "POST", Path: "/nodes/pve1/qemu/105/move_disk", Query: "digest=" + digest107 + "&" + d.in.Params.Form}
 	policy := everyClass()
@@ -25,11 +27,19 @@ func TestAuditOfAHostCall(t *testing.T) {
 		forge func(*op.Launching, *op.TaskRunning)
 		want  map[audit.Kind]int
 	}{
-		"sound":           {func(*op.Launching, *op.TaskRunning) {}, nil},
-		"added parameter": {func(l *op.Launching, _ *op.TaskRunning) { l.Request.Query += "&delete=1" }, map[audit.Kind]int{audit.RequestDiffers: 1}},
-		"another path":    {func(l *op.Launching, _ *op.TaskRunning) { l.Request.Path += "x" }, map[audit.Kind]int{audit.RequestDiffers: 1}},
-		"other old value": {func(l *op.Launching, _ *op.TaskRunning) { l.Observed.Old = "" }, map[audit.Kind]int{audit.ExpectationUnmet: 1}},
-		"another's task":  {func(_ *op.Launching, r *op.TaskRunning) { r.UPID = upid + "carol@pve:" }, map[audit.Kind]int{audit.TaskDiffers: 1}},
+		"sound": {func(*op.Launching, *op.TaskRunning) {}, nil},
+		"added parameter": {
+			func(l *op.Launching, _ *op.TaskRunning) { l.Request.Query += "&delete=1" }, map[audit.Kind]int{audit.RequestDiffers: 1},
+		},
+		"another path": {
+			func(l *op.Launching, _ *op.TaskRunning) { l.Request.Path += "x" }, map[audit.Kind]int{audit.RequestDiffers: 1},
+		},
+		"other old value": {
+			func(l *op.Launching, _ *op.TaskRunning) { l.Observed.Old = "" }, map[audit.Kind]int{audit.ExpectationUnmet: 1},
+		},
+		"another's task": {
+			func(_ *op.Launching, r *op.TaskRunning) { r.UPID = upid + "carol@pve:" }, map[audit.Kind]int{audit.TaskDiffers: 1},
+		},
 	} {
 		r := newRecord(t)
 		r.load(policy)

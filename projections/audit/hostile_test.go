@@ -44,7 +44,8 @@ func (f *forger) event(stream, correlation, typ string, v any) eventstore.Record
 	f.tails[stream] = tail
 	f.made++
 	return eventstore.Recorded{
-		Stream: eventstore.StreamID(stream), Revision: eventstore.Revision(rec.Revision), Position: f.made, ID: eventstore.EventID(rec.ID), Type: typ,
+		Stream: eventstore.StreamID(stream), Revision: eventstore.Revision(rec.Revision),
+		Position: f.made, ID: eventstore.EventID(rec.ID), Type: typ,
 		Data: data, Metadata: rec.Metadata,
 	}
 }
@@ -74,8 +75,10 @@ func TestHugePoliciesAreReleased(t *testing.T) {
 	r, err := audit.Verify(context.Background(), generated(func(yield func(eventstore.Recorded, error) bool) {
 		for i := range policies {
 			n := nonce(fmt.Sprint(i))
-			if !yield(f.event(gate.PolicyStream, "lab", gate.TypeLoaded, gate.Loaded{Serial: uint64(i + 1), Agent: "lab", Instance: "node-a", At: at, Policy: doc}), nil) ||
-				!yield(f.event(n.Stream(), string(n), op.TypeVoided, &op.Voided{Header: op.Header{Nonce: n, Agent: "lab", Instance: "node-a", At: at}, Reason: "r", VoidedBy: "b"}), nil) {
+			if !yield(f.event(gate.PolicyStream, "lab", gate.TypeLoaded,
+				gate.Loaded{Serial: uint64(i + 1), Agent: "lab", Instance: "node-a", At: at, Policy: doc}), nil) ||
+				!yield(f.event(n.Stream(), string(n), op.TypeVoided,
+					&op.Voided{Header: op.Header{Nonce: n, Agent: "lab", Instance: "node-a", At: at}, Reason: "r", VoidedBy: "b"}), nil) {
 				return
 			}
 		}
@@ -100,7 +103,8 @@ func TestVerifyManyAgents(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = append(l, eventstore.Recorded{
-			Stream: eventstore.StreamID(stream), Position: eventstore.Position(len(l) + 1), ID: eventstore.EventID(rec.ID), Type: typ, Data: data, Metadata: rec.Metadata,
+			Stream: eventstore.StreamID(stream), Position: eventstore.Position(len(l) + 1),
+			ID: eventstore.EventID(rec.ID), Type: typ, Data: data, Metadata: rec.Metadata,
 		})
 	}
 	for i := range agents {
@@ -111,7 +115,9 @@ func TestVerifyManyAgents(t *testing.T) {
 		}
 		add(op.AgentStream(agent), agent, op.TypeTookOver, took)
 		n := nonce(agent)
-		gone, err := op.Marshal(&op.Voided{Header: op.Header{Nonce: n, Agent: agent, Instance: "node-a", Epoch: 1, At: at}, Reason: "r", VoidedBy: "b"})
+		gone, err := op.Marshal(&op.Voided{
+			Header: op.Header{Nonce: n, Agent: agent, Instance: "node-a", Epoch: 1, At: at}, Reason: "r", VoidedBy: "b",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

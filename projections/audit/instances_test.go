@@ -22,7 +22,8 @@ import (
 func changesBy(instance string) []string {
 	return chained(
 		fmt.Sprintf(`"kind":"start","at":"2026-11-22T09:00:00Z","instance":%q`, instance),
-		fmt.Sprintf(`"kind":"call","at":"2026-11-22T09:01:00Z","id":%q,"user":"root@pam","address":"::1","method":"PUT","path":"/x"`, instance),
+		fmt.Sprintf(`"kind":"call","at":"2026-11-22T09:01:00Z","id":%q,"user":"root@pam","address":"::1","method":"PUT","path":"/x"`,
+			instance),
 		fmt.Sprintf(`"kind":"result","at":"2026-11-22T09:01:01Z","id":%q,"status":200`, instance),
 	)
 }

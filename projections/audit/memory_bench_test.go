@@ -58,7 +58,8 @@ func voided(n op.Nonce, at time.Time) []op.Event {
 
 func failedClean(n op.Nonce, at time.Time) []op.Event {
 	h := op.Header{
-		OpID: op.OpID(n, 1, op.Claim{}), Nonce: n, Attempt: 1, Class: op.GuestDestroy, Target: target(105), Agent: "lab", Instance: "node-a", At: at,
+		OpID: op.OpID(n, 1, op.Claim{}), Nonce: n, Attempt: 1, Class: op.GuestDestroy,
+		Target: target(105), Agent: "lab", Instance: "node-a", At: at,
 	}
 	return []op.Event{
 		&op.Started{Header: h, Intent: op.Intent{Class: op.GuestDestroy, Target: target(105)}},

@@ -23,16 +23,24 @@ func TestAuditChecksOtherStreams(t *testing.T) {
 	alarm := event{notice.AlarmStream, notice.TypeAlarm, notice.RaisedAlarm{Message: "launching is stopped"}}
 	tasks := event{outside.Stream, outside.TypeTasksRead, outside.TasksRead{}}
 	in := event{link, signin.TypeSignedIn, signin.SignedIn{Caller: "alice"}}
-	tap := event{signin.PasskeyPrefix + op.DigestOf([]byte("challenge")).String(), signin.TypePasskeySignedIn, signin.PasskeySignedIn{Person: "alice"}}
+	tap := event{
+		signin.PasskeyPrefix + op.DigestOf([]byte("challenge")).String(),
+		signin.TypePasskeySignedIn,
+		signin.PasskeySignedIn{Person: "alice"},
+	}
 	for name, tt := range map[string]struct {
 		first, next event
 		want        audit.Kind // empty: no finding
 	}{
-		"client: shown guests":     {found, event{clients, client.TypeSawGuests, client.SawGuests{Header: of("terraform")}}, ""},
-		"client: another's event":  {found, event{clients, client.TypeSawGuests, client.SawGuests{Header: of("ansible")}}, audit.Contradiction},
-		"client: malformed":        {found, event{clients, client.TypeOrdered, []int{1}}, audit.BadEvent},
-		"client: unknown type":     {found, event{clients, "ClientForged", client.SawGuests{Header: of("terraform")}}, audit.UnknownEvent},
-		"notice: sent":             {read, event{notices, notice.TypeSent, notice.Handled{Recipient: "team", ID: "a", Kind: notice.Alarm}}, ""},
+		"client: shown guests": {found, event{clients, client.TypeSawGuests, client.SawGuests{Header: of("terraform")}}, ""},
+		"client: another's event": {
+			found, event{clients, client.TypeSawGuests, client.SawGuests{Header: of("ansible")}}, audit.Contradiction,
+		},
+		"client: malformed":    {found, event{clients, client.TypeOrdered, []int{1}}, audit.BadEvent},
+		"client: unknown type": {found, event{clients, "ClientForged", client.SawGuests{Header: of("terraform")}}, audit.UnknownEvent},
+		"notice: sent": {
+			read, event{notices, notice.TypeSent, notice.Handled{Recipient: "team", ID: "a", Kind: notice.Alarm}}, "",
+		},
 		"notice: another's event":  {read, event{notices, notice.TypeSent, notice.Handled{Recipient: "boss"}}, audit.Contradiction},
 		"notice: malformed":        {read, event{notices, notice.TypeRead, []int{1}}, audit.BadEvent},
 		"notice: unknown type":     {read, event{notices, "NoticeForged", notice.Handled{Recipient: "team"}}, audit.UnknownEvent},

@@ -40,7 +40,8 @@ type handedIn struct {
 
 var (
 	markup = regexp.MustCompile(`(?s)<head>.*</head>|<[^>]*>`)
-	blocks = strings.NewReplacer("<br>", " ", "<small", " <small", "<dd", " <dd", "<td", " | <td", "<th ", " | <th ", "<th>", " | <th>", "</p><p>", "; ")
+	blocks = strings.NewReplacer("<br>", " ", "<small", " <small", "<dd", " <dd",
+		"<td", " | <td", "<th ", " | <th ", "<th>", " | <th>", "</p><p>", "; ")
 )
 
 func handIn(t *testing.T, l audit.Ledger, s period.Scope, seals ...seal.Seal) handedIn {
@@ -141,9 +142,12 @@ func eventful(t *testing.T) *record {
 	shared.doc.RequestedBy, shared.signers = "root", []string{"alice"}
 	shared.done()
 	at := outside.Header{At: r.tick()}
-	r.journal(outside.Stream, "lab", outside.TypeDestroyed, outside.Destroyed{Header: at, Target: target(122), Name: "mail", User: "root@pam", UPID: "UPID:pve1", Time: r.now})
-	r.journal(outside.Stream, "lab", outside.TypeTasksRead, outside.TasksRead{Header: at, Missed: []outside.Gap{{Node: "pve2", From: r.now.Add(-time.Hour), To: r.now}}})
-	r.journal(notice.AlarmStream, "lab", notice.TypeAlarm, notice.RaisedAlarm{Instance: "node-b", At: r.tick(), Message: "a task began too late; nonce=" + string(nonce("done"))})
+	r.journal(outside.Stream, "lab", outside.TypeDestroyed,
+		outside.Destroyed{Header: at, Target: target(122), Name: "mail", User: "root@pam", UPID: "UPID:pve1", Time: r.now})
+	r.journal(outside.Stream, "lab", outside.TypeTasksRead,
+		outside.TasksRead{Header: at, Missed: []outside.Gap{{Node: "pve2", From: r.now.Add(-time.Hour), To: r.now}}})
+	r.journal(notice.AlarmStream, "lab", notice.TypeAlarm,
+		notice.RaisedAlarm{Instance: "node-b", At: r.tick(), Message: "a task began too late; nonce=" + string(nonce("done"))})
 	return r
 }
 
@@ -182,8 +186,11 @@ func TestBorrowedKeyIsTheFirstException(t *testing.T) {
 	r.story("borrowed", 107).borrowed()
 	r.load(withKey("alice", "alice's laptop"))
 	h := handIn(t, r.memory, period.Scope{})
-	h.says(t, "3 destructive operations, 2 approved by a second person, 2 exceptions.", "Policy 4, 23 November 2026, 09:00\nbob got a key", "bob's key (SHA256:")
-	if x := h.Exceptions[0]; !strings.Contains(x.Title, "qemu 107") || !strings.Contains(x.Text, "under the name bob") || !strings.Contains(x.Text, "removed again") {
+	h.says(t, "3 destructive operations, 2 approved by a second person, 2 exceptions.",
+		"Policy 4, 23 November 2026, 09:00\nbob got a key", "bob's key (SHA256:")
+	x := h.Exceptions[0]
+	if !strings.Contains(x.Title, "qemu 107") || !strings.Contains(x.Text, "under the name bob") ||
+		!strings.Contains(x.Text, "removed again") {
 		t.Errorf("got %+v first", x)
 	}
 	if got := h.column("exceptions"); got != "|new-key|new-key" {
@@ -262,19 +269,22 @@ func TestLaterRollbackIsAnExceptionOfThePeriodThatItShortened(t *testing.T) {
 	r.now = r.now.Add(48 * time.Hour)
 	r.journal(notice.AlarmStream, "lab", notice.TypeAlarm, notice.RaisedAlarm{At: r.tick(), Message: "it is an old copy"})
 	r.rollBack("00112233445566ff")
-	handIn(t, r.memory, second).says(t, "2 exceptions", "it is an old copy", "accepted an older copy", "Anything after 23 November 2026, 09:00 may be missing")
+	handIn(t, r.memory, second).says(t, "2 exceptions", "it is an old copy",
+		"accepted an older copy", "Anything after 23 November 2026, 09:00 may be missing")
 	handIn(t, r.memory, first).says(t, "0 exceptions")
 }
 
 func TestReportForOneGuestNamesNoOther(t *testing.T) {
 	r := eventful(t)
 	h := handIn(t, r.memory, period.Scope{VMID: 106})
-	h.says(t, "Record of guest 106", "1 destructive operation,", "Destroy web-3, qemu 106", "Identity 5c6f0f0e-", "Volumes: local-lvm:", "accepted an older copy")
+	h.says(t, "Record of guest 106", "1 destructive operation,", "Destroy web-3, qemu 106",
+		"Identity 5c6f0f0e-", "Volumes: local-lvm:", "accepted an older copy")
 	if other := regexp.MustCompile(`qemu 1(0[^6]|[12]\d)|began too late`).FindString(h.text + h.csv); other != "" {
 		t.Errorf("it has %q", other)
 	}
 	for volume, want := range map[string]int{
-		"local-lvm:vm-105-disk-0": 1, "local:105/vm-105-disk-0.qcow2": 1, "tank:subvol-105-disk-0": 1, "tank:base-900-disk-0/vm-105-disk-0": 1,
+		"local-lvm:vm-105-disk-0": 1, "local:105/vm-105-disk-0.qcow2": 1,
+		"tank:subvol-105-disk-0": 1, "tank:base-900-disk-0/vm-105-disk-0": 1,
 		"local:backup/vzdump-qemu-105-2026_11_01-00_00_00.vma.zst": 1, "pbs:backup/ct/105/2026-11-01T00:00:00Z": 1,
 		"local-lvm:vm-1050-disk-0": 0, "tank:base-105-disk-0/vm-106-disk-0": 0,
 	} {
@@ -287,7 +297,11 @@ func TestReportForOneGuestNamesNoOther(t *testing.T) {
 }
 
 func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
-	backups := []op.PlanItem{{Kind: op.PlanBackup, Name: "pbs:old", Time: 1}, {Kind: op.PlanBackup, Name: "pbs:new", Time: 2}, {Kind: op.PlanOtherBackup, Name: "pbs:other"}}
+	backups := []op.PlanItem{
+		{Kind: op.PlanBackup, Name: "pbs:old", Time: 1},
+		{Kind: op.PlanBackup, Name: "pbs:new", Time: 2},
+		{Kind: op.PlanOtherBackup, Name: "pbs:other"},
+	}
 	gap := []op.PlanGap{{What: "backups on storage nfs", Why: "offline"}}
 	for _, tt := range []struct {
 		plan *op.Plan
@@ -308,7 +322,10 @@ func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
 				t.Fatal(err)
 			}
 			tt.plan.Class = op.GuestDestroy
-			f.tell(&request.Made{Header: f.header(), AskedBy: "bot", RequestedBy: "alice", ByAgent: true, Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: *tt.plan})
+			f.tell(&request.Made{
+				Header: f.header(), AskedBy: "bot", RequestedBy: "alice", ByAgent: true,
+				Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: *tt.plan,
+			})
 		}
 		f.done()
 		h := handIn(t, r.memory, period.Scope{})
@@ -321,7 +338,8 @@ func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
 func TestReportKeepsTextAsText(t *testing.T) {
 	for reason, want := range map[string]string{
 		`=HYPERLINK("x")`: `'=HYPERLINK("x")`, "+1": "'+1", "-1": "'-1", "@SUM(A1)": "'@SUM(A1)", "old;=1+1": "old;'=1+1",
-		"<script>alert(1)</script>": "<script>alert(1)</script>", "für a-b, \"c\"": "für a-b, \"c\"", strings.Repeat("x", 1024): strings.Repeat("x", 1024),
+		"<script>alert(1)</script>": "<script>alert(1)</script>",
+		"für a-b, \"c\"":            "für a-b, \"c\"", strings.Repeat("x", 1024): strings.Repeat("x", 1024),
 	} {
 		r := newRecord(t)
 		r.policy("100-199")

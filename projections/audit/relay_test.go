@@ -37,7 +37,8 @@ func TestRelayContinuesExport(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			whole := behind(t, l, 0)
 			fresh := new(bytes.Buffer)
-			if _, err := audit.NewExporter(fresh, l.LedgerID(), eventstore.Cursor{}).Relay(bytes.NewReader(whole), nil); err != nil || !bytes.Equal(fresh.Bytes(), whole) {
+			if _, err := audit.NewExporter(fresh, l.LedgerID(), eventstore.Cursor{}).Relay(bytes.NewReader(whole),
+				nil); err != nil || !bytes.Equal(fresh.Bytes(), whole) {
 				t.Fatalf("from the beginning: %v, and the export differs: %t", err, !bytes.Equal(fresh.Bytes(), whole))
 			}
 			for cut := bytes.IndexByte(whole, '\n') + 1; cut <= len(whole); cut += 1 + bytes.IndexByte(append(whole[cut:], '\n'), '\n') {

@@ -93,7 +93,9 @@ func TestEveryKindHasAMeaning(t *testing.T) {
 func TestWhy(t *testing.T) {
 	rec := wholeRecord(t)
 	data := export(t, rec.memory)
-	for _, name := range []string{"done", "second attempt", "on people's word", "unclear", "in flight", "adopted", "voided", "too late", "after the rollback"} {
+	for _, name := range []string{
+		"done", "second attempt", "on people's word", "unclear", "in flight", "adopted", "voided", "too late", "after the rollback",
+	} {
 		t.Run(name, func(t *testing.T) {
 			n := string(nonce(name))
 			s, err := audit.Why(context.Background(), audit.NewStoreReader(rec.memory), n)
@@ -108,7 +110,9 @@ func TestWhy(t *testing.T) {
 			if len(s.Findings) != 0 || strings.Contains(text.String(), n) {
 				t.Errorf("findings %+v (want none), nonce shown whole: %t", s.Findings, strings.Contains(text.String(), n))
 			}
-			for from, given := range map[string]string{"the export": n, "the beginning of its nonce": n[:8], "a shortened nonce": n[:8] + "…"} {
+			for from, given := range map[string]string{
+				"the export": n, "the beginning of its nonce": n[:8], "a shortened nonce": n[:8] + "…",
+			} {
 				src, err := audit.OpenExport(bytes.NewReader(data), 0)
 				if err != nil {
 					t.Fatal(err)
@@ -164,7 +168,8 @@ func whyEverywhere(t *testing.T, r *record, n op.Nonce) (*audit.Story, string) {
 func (r *record) refusedWrit(n op.Nonce, reason gate.Reason, detail string) {
 	r.journal(op.GateStream(r.agents), n.Short(), op.TypeRefused, op.Refused{
 		Agent: "lab", Instance: r.agents, At: r.tick(), Reason: string(reason), Detail: detail, NonceShort: n.Short(),
-		EnvelopeSHA256: op.DigestOf([]byte("writ")), Intent: op.Intent{Class: op.GuestDestroy, Target: target(105)}, SubmittedBy: "ci", PolicySerial: r.serial,
+		EnvelopeSHA256: op.DigestOf([]byte("writ")), Intent: op.Intent{Class: op.GuestDestroy, Target: target(105)},
+		SubmittedBy: "ci", PolicySerial: r.serial,
 	})
 }
 
@@ -178,17 +183,20 @@ func TestWhyListsRefusals(t *testing.T) {
 	r.story("ran", 105).done()
 	r.refusedWrit(nonce("another"), gate.UnknownKey, "who is that")
 	r.journal(op.GateStream(r.agents), ran.Short(), op.TypeRefused, op.Refused{
-		Agent: "lab", Instance: r.agents, At: r.tick(), Reason: string(gate.QuorumNotMet), Detail: "resolution: one of two has signed", NonceShort: ran.Short(),
+		Agent: "lab", Instance: r.agents, At: r.tick(), Reason: string(gate.QuorumNotMet),
+		Detail: "resolution: one of two has signed", NonceShort: ran.Short(),
 		Resolution: true, EnvelopeSHA256: op.DigestOf([]byte("resolution")), SubmittedBy: "ci", PolicySerial: r.serial,
 	})
 
 	s, text := whyEverywhere(t, r, ran)
 	if len(s.Refusals) != 2 || s.Refusals[0].Times != 2 || s.Refusals[0].Detail != "still one of two has signed" || len(s.Findings) != 0 ||
-		!strings.Contains(text, "Refused 2 times (quorum-not-met): a writ") || !strings.Contains(text, "Refused 1 time (quorum-not-met): a resolution") {
+		!strings.Contains(text, "Refused 2 times (quorum-not-met): a writ") ||
+		!strings.Contains(text, "Refused 1 time (quorum-not-met): a resolution") {
 		t.Errorf("an op that ran: got %+v, %+v and\n%s", s.Refusals, s.Findings, text)
 	}
 	s, text = whyEverywhere(t, r, never)
-	if len(s.Refusals) != 1 || s.State != op.Absent || len(s.Findings) != 0 || !strings.Contains(text, "nothing sent to the host") || !strings.Contains(text, "expires_at: it was yesterday") || strings.Contains(text, "were checked and hold") {
+	if len(s.Refusals) != 1 || s.State != op.Absent || len(s.Findings) != 0 || !strings.Contains(text, "nothing sent to the host") ||
+		!strings.Contains(text, "expires_at: it was yesterday") || strings.Contains(text, "were checked and hold") {
 		t.Errorf("a writ that never ran: got %+v and\n%s", s, text)
 	}
 	if _, err := op.Marshal(s); err != nil {
@@ -198,18 +206,21 @@ func TestWhyListsRefusals(t *testing.T) {
 	r.journal(op.GateStream("node-a"), "refusals", op.TypeRefusalsCounted, op.RefusalsCounted{
 		Agent: "lab", Instance: "node-a", From: r.now, To: r.now, ByReason: map[string]int{"expired": 7},
 	})
-	if _, err := audit.Why(context.Background(), audit.NewStoreReader(r.memory), string(nonce("unheard of"))); !errors.Is(err, audit.ErrNotOnRecord) || !strings.Contains(err.Error(), "one of 7 refusals") {
+	if _, err := audit.Why(context.Background(), audit.NewStoreReader(r.memory),
+		string(nonce("unheard of"))); !errors.Is(err, audit.ErrNotOnRecord) || !strings.Contains(err.Error(), "one of 7 refusals") {
 		t.Errorf("one of which nothing is on record: got %v, want that it may be among those that were counted", err)
 	}
 }
 
 func TestWhyIncludesAdoptionsAndContests(t *testing.T) {
 	taken := func(r *record, upid, by string) {
-		r.journal(op.UPIDStream(upid), by, op.TypeUPIDAdopted, op.UPIDAdopted{UPID: upid, OpID: by, Agent: "lab", Instance: "node-a", At: r.tick()})
+		r.journal(op.UPIDStream(upid), by, op.TypeUPIDAdopted,
+			op.UPIDAdopted{UPID: upid, OpID: by, Agent: "lab", Instance: "node-a", At: r.tick()})
 	}
 	late := func(r *record, n op.Nonce, opID string) {
 		r.journal(op.GateStream("node-a"), "contested", op.TypeContested, op.Contested{
-			Agent: "lab", Instance: "node-a", At: r.tick(), NonceShort: n.Short(), OpID: opID, Attempt: 1, UPID: "UPID:late", State: "failed",
+			Agent: "lab", Instance: "node-a", At: r.tick(), NonceShort: n.Short(),
+			OpID: opID, Attempt: 1, UPID: "UPID:late", State: "failed",
 		})
 	}
 	tests := map[string]struct {
@@ -254,7 +265,8 @@ func TestWhyIncludesAdoptionsAndContests(t *testing.T) {
 			if !strings.Contains(text, tt.says) {
 				t.Errorf("got\n%s\nwant it to say %q", text, tt.says)
 			}
-			if found := len(got.Findings); tt.kind == "" && found != 0 || tt.kind != "" && (found != 1 || got.Findings[0].Kind != tt.kind) {
+			found := len(got.Findings)
+			if (tt.kind == "" && found != 0) || (tt.kind != "" && (found != 1 || got.Findings[0].Kind != tt.kind)) {
 				t.Errorf("findings %+v, want %q", got.Findings, tt.kind)
 			}
 		})
@@ -320,7 +332,8 @@ func TestWhyOfIncompleteLedger(t *testing.T) {
 	if s, err := why(damaged, "adopted"); err != nil || len(s.Findings) != 0 {
 		t.Errorf("an op that has ended: got %+v, %v, want nothing found", s, err)
 	}
-	if _, err := why(cut, "adopted"); err == nil || errors.Is(err, audit.ErrNotOnRecord) || !strings.Contains(err.Error(), "not all of the record") {
+	if _, err := why(cut, "adopted"); err == nil || errors.Is(err, audit.ErrNotOnRecord) ||
+		!strings.Contains(err.Error(), "not all of the record") {
 		t.Errorf("an op behind the end: got %v, want that the export is not whole", err)
 	}
 }

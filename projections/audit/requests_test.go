@@ -42,7 +42,8 @@ func fileFor(t *testing.T, r *record, vmid int, lost ...op.PlanItem) *filed {
 	}
 	f := &filed{story: s}
 	f.tell(&request.Made{
-		Header: f.header(), AskedBy: "bot", RequestedBy: "alice", Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: r.serial,
+		Header: f.header(), AskedBy: "bot", RequestedBy: "alice", Document: payload,
+		DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: r.serial,
 	})
 	return f
 }
@@ -75,7 +76,8 @@ func (f *filed) approved(person, by string) *request.Approved {
 		f.t.Fatal(err)
 	}
 	return &request.Approved{
-		Header: f.header(), Person: person, Key: signer(by).Key().Fingerprint, OffWeb: true, Signature: sig, HandedInBy: "desk", PolicySerial: f.serial,
+		Header: f.header(), Person: person, Key: signer(by).Key().Fingerprint,
+		OffWeb: true, Signature: sig, HandedInBy: "desk", PolicySerial: f.serial,
 	}
 }
 
@@ -86,7 +88,9 @@ func (f *filed) sign() {
 
 func (f *filed) void() {
 	f.record.put(f.doc.Nonce, &op.Voided{
-		Header: op.Header{Nonce: f.doc.Nonce, Agent: "lab", Instance: f.agents, Epoch: f.epoch, At: f.tick()}, Reason: "no", VoidedBy: "bot",
+		Header: op.Header{
+			Nonce: f.doc.Nonce, Agent: "lab", Instance: f.agents, Epoch: f.epoch, At: f.tick(),
+		}, Reason: "no", VoidedBy: "bot",
 	})
 }
 
@@ -103,12 +107,16 @@ func TestAuditChecksRequests(t *testing.T) {
 		"run by another": {func(f *filed) { f.signers = []string{"bob", "alice"}; f.put(f.started()); f.tell(end(f)) }, nil},
 
 		"submitted, and nothing of it": {func(f *filed) { f.sign(); f.tell(end(f)) }, map[audit.Kind]int{audit.RequestEndDiffers: 1}},
-		"submitted before it was":      {func(f *filed) { f.sign(); f.tell(end(f)); f.put(f.started()) }, map[audit.Kind]int{audit.RequestEndDiffers: 1}},
+		"submitted before it was": {
+			func(f *filed) { f.sign(); f.tell(end(f)); f.put(f.started()) }, map[audit.Kind]int{audit.RequestEndDiffers: 1},
+		},
 		"withdrawn, and running": {func(f *filed) {
 			f.put(f.started())
 			f.tell(&request.Withdrawn{Header: f.header(), By: "bot"})
 		}, map[audit.Kind]int{audit.RequestEndDiffers: 1}},
-		"withdrawn, and not void": {func(f *filed) { f.tell(&request.Withdrawn{Header: f.header(), By: "bot"}) }, map[audit.Kind]int{audit.RequestEndDiffers: 1}},
+		"withdrawn, and not void": {
+			func(f *filed) { f.tell(&request.Withdrawn{Header: f.header(), By: "bot"}) }, map[audit.Kind]int{audit.RequestEndDiffers: 1},
+		},
 		"expired, and running": {func(f *filed) {
 			f.put(f.started())
 			f.now = f.now.Add(2 * time.Hour)
@@ -117,10 +125,20 @@ func TestAuditChecksRequests(t *testing.T) {
 
 		"signed by a stranger": {func(f *filed) { f.tell(f.approved("bob", "mallory")) }, map[audit.Kind]int{audit.ApprovalDiffers: 1}},
 		"in another's name":    {func(f *filed) { f.tell(f.approved("alice", "bob")) }, map[audit.Kind]int{audit.ApprovalDiffers: 1}},
-		"by an unknown policy": {func(f *filed) { a := f.approved("bob", "bob"); a.PolicySerial = 9; f.tell(a) }, map[audit.Kind]int{audit.PolicyMissing: 1}},
-		"by a standby":         {func(f *filed) { a := f.approved("bob", "bob"); a.Epoch = 7; f.tell(a) }, map[audit.Kind]int{audit.WrongEpoch: 1}},
-		"of another request":   {func(f *filed) { a := f.approved("bob", "bob"); a.Nonce = nonce("other"); f.tell(a) }, map[audit.Kind]int{audit.Contradiction: 1}},
-		"a key twice":          {func(f *filed) { f.tell(f.approved("bob", "bob")); f.tell(f.approved("bob", "bob")) }, map[audit.Kind]int{audit.Contradiction: 1}},
+		"by an unknown policy": {
+			func(f *filed) { a := f.approved("bob", "bob"); a.PolicySerial = 9; f.tell(a) }, map[audit.Kind]int{audit.PolicyMissing: 1},
+		},
+		"by a standby": {
+			func(f *filed) { a := f.approved("bob", "bob"); a.Epoch = 7; f.tell(a) }, map[audit.Kind]int{audit.WrongEpoch: 1},
+		},
+		"of another request": {
+			func(f *filed) { a := f.approved("bob", "bob"); a.Nonce = nonce("other"); f.tell(a) },
+			map[audit.Kind]int{audit.Contradiction: 1},
+		},
+		"a key twice": {
+			func(f *filed) { f.tell(f.approved("bob", "bob")); f.tell(f.approved("bob", "bob")) },
+			map[audit.Kind]int{audit.Contradiction: 1},
+		},
 		"after its end": {func(f *filed) {
 			f.void()
 			f.tell(&request.Withdrawn{Header: f.header()})
@@ -129,8 +147,13 @@ func TestAuditChecksRequests(t *testing.T) {
 		"of no form": {func(f *filed) {
 			f.journal(request.Stream(f.doc.Nonce), "", request.TypeApproved, map[string]int{"at": 1})
 		}, map[audit.Kind]int{audit.BadEvent: 1}},
-		"of no kind": {func(f *filed) { f.journal(request.Stream(f.doc.Nonce), "", "RequestPraised", map[string]int{}) }, map[audit.Kind]int{audit.UnknownEvent: 1}},
-		"moved":      {func(f *filed) { f.journal("elsewhere", "", request.TypeExpired, map[string]int{}) }, map[audit.Kind]int{audit.UnknownEvent: 1}},
+		"of no kind": {
+			func(f *filed) { f.journal(request.Stream(f.doc.Nonce), "", "RequestPraised", map[string]int{}) },
+			map[audit.Kind]int{audit.UnknownEvent: 1},
+		},
+		"moved": {
+			func(f *filed) { f.journal("elsewhere", "", request.TypeExpired, map[string]int{}) }, map[audit.Kind]int{audit.UnknownEvent: 1},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRecord(t)
@@ -161,7 +184,9 @@ func TestWhyIncludesTheRequest(t *testing.T) {
 		"open": {
 			func(f *filed) { f.tell(f.approved("bob", "bob")) },
 			[]string{request.TypeMade, request.TypeApproved},
-			[]string{"needs more than its 1 approval", "bot requested ", "requested by alice", "bob approved it", "nothing sent to the host"},
+			[]string{
+				"needs more than its 1 approval", "bot requested ", "requested by alice", "bob approved it", "nothing sent to the host",
+			},
 		},
 		"submitted": {
 			func(f *filed) {

@@ -23,7 +23,8 @@ func (r *record) seal(changes ...string) seal.Seal {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	r.journal(seal.Stream, "lab", seal.TypeSealed, seal.Sealed{Seal: s, Agent: "lab", Instance: r.agents, At: r.tick(), Changes: strings.Join(changes, "")})
+	r.journal(seal.Stream, "lab", seal.TypeSealed,
+		seal.Sealed{Seal: s, Agent: "lab", Instance: r.agents, At: r.tick(), Changes: strings.Join(changes, "")})
 	return s
 }
 
@@ -52,16 +53,32 @@ func TestSealsRevealAShortenedOrRewrittenExport(t *testing.T) {
 		want   found
 		says   string
 	}{
-		"whole":                            {whole, kept, nil, "Complete up to 2026-11-23 09:00:15 UTC, according to 3 seals. No seal covers the last 1 event."},
-		"an op removed":                    {whole.without(hidden), nil, found{audit.SealDiffers: 1}, "Completeness was not checked"},
-		"with the seals on record, too":    {whole.without(hidden, seal.Stream), nil, nil, "Completeness was not checked"},
-		"and the auditor has kept them":    {whole.without(hidden, seal.Stream), kept, found{audit.SealBeyondEnd: 2}, "contradicts 2 seals, and matches 1"},
-		"the end removed":                  {whole[:11], kept, found{audit.SealBeyondEnd: 1}, "shortened or rewritten"},
-		"rewritten, with new chains":       {rewritten, kept[1:2], found{audit.SealDiffers: 1}, "shortened or rewritten"},
-		"replaced with another ledger":     {whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}}, found{audit.SealDiffers: 1}, "shortened or rewritten"},
-		"a mailbox that two ledgers share": {whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "according to 1 seal."},
-		"replaced, and sealed again":       {whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "Not compared: 1 seal of other ledgers, such as 0000000000000000."},
-		"replaced, with an empty seal":     {whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}, {Ledger: ledger}}, found{audit.SealDiffers: 1}, "shortened or rewritten"},
+		"whole": {
+			whole, kept, nil, "Complete up to 2026-11-23 09:00:15 UTC, according to 3 seals. No seal covers the last 1 event.",
+		},
+		"an op removed":                 {whole.without(hidden), nil, found{audit.SealDiffers: 1}, "Completeness was not checked"},
+		"with the seals on record, too": {whole.without(hidden, seal.Stream), nil, nil, "Completeness was not checked"},
+		"and the auditor has kept them": {
+			whole.without(hidden, seal.Stream), kept, found{audit.SealBeyondEnd: 2}, "contradicts 2 seals, and matches 1",
+		},
+		"the end removed":            {whole[:11], kept, found{audit.SealBeyondEnd: 1}, "shortened or rewritten"},
+		"rewritten, with new chains": {rewritten, kept[1:2], found{audit.SealDiffers: 1}, "shortened or rewritten"},
+		"replaced with another ledger": {
+			whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}}, found{audit.SealDiffers: 1}, "shortened or rewritten",
+		},
+		"a mailbox that two ledgers share": {
+			whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "according to 1 seal.",
+		},
+		"replaced, and sealed again": {
+			whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}),
+			nil, "Not compared: 1 seal of other ledgers, such as 0000000000000000.",
+		},
+		"replaced, with an empty seal": {
+			whole,
+			[]seal.Seal{{Ledger: "0000000000000000", Events: 3}, {Ledger: ledger}},
+			found{audit.SealDiffers: 1},
+			"shortened or rewritten",
+		},
 	} {
 		src, err := audit.OpenExport(bytes.NewReader(export(t, tt.events)), 0) // with a new manifest
 		if err != nil {
@@ -70,7 +87,8 @@ func TestSealsRevealAShortenedOrRewrittenExport(t *testing.T) {
 		got, err := audit.Verify(t.Context(), src, audit.Options{Seals: tt.seals})
 		var text strings.Builder
 		_ = got.WriteText(&text)
-		if err != nil || !maps.Equal(got.FindingsByKind, tt.want) || got.Sound != (tt.want == nil) || !strings.Contains(text.String(), tt.says) {
+		if err != nil || !maps.Equal(got.FindingsByKind, tt.want) || got.Sound != (tt.want == nil) ||
+			!strings.Contains(text.String(), tt.says) {
 			t.Errorf("%s: got %v and\n%s\nwant %v and %q", name, err, &text, tt.want, tt.says)
 		}
 	}
@@ -88,11 +106,13 @@ func TestRestoredBackupShowsItsAlarmAndItsLostSeals(t *testing.T) {
 	kept := []seal.Seal{before, lost.seal()}
 
 	r, _ := upToBackup()
-	r.journal(notice.AlarmStream, "lab", notice.TypeAlarm, notice.RaisedAlarm{At: r.tick(), Message: "launching is stopped: it is an old copy"})
+	r.journal(notice.AlarmStream, "lab", notice.TypeAlarm,
+		notice.RaisedAlarm{At: r.tick(), Message: "launching is stopped: it is an old copy"})
 	got := verify(t, r.memory, audit.Options{Seals: kept})
 	var text, html strings.Builder
 	_, _ = got.WriteText(&text), got.WriteHTML(&html)
-	if got.FindingsByKind[audit.SealBeyondEnd] != 1 || got.Seals.Explained != 0 || !strings.Contains(text.String(), "it is an old copy") || !strings.Contains(html.String(), "it is an old copy") {
+	if got.FindingsByKind[audit.SealBeyondEnd] != 1 || got.Seals.Explained != 0 ||
+		!strings.Contains(text.String(), "it is an old copy") || !strings.Contains(html.String(), "it is an old copy") {
 		t.Errorf("got\n%s\nwant the alarm, and a seal beyond the end", &text)
 	}
 
@@ -100,7 +120,9 @@ func TestRestoredBackupShowsItsAlarmAndItsLostSeals(t *testing.T) {
 	r.story("later", 107).done()
 	after := r.seal()
 	got = verify(t, r.memory, audit.Options{Seals: append(kept, after)})
-	if s := got.Seals; got.Sound || s.Matched != 2 || s.Explained != 1 || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].Found, "rollback that root on pve1 accepted") {
+	s := got.Seals
+	if got.Sound || s.Matched != 2 || s.Explained != 1 || len(got.Findings) != 1 ||
+		!strings.Contains(got.Findings[0].Found, "rollback that root on pve1 accepted") {
 		t.Errorf("after it was accepted: got %+v and %+v, want the lost seal listed and explained", s, got.Findings)
 	}
 	if got = verify(t, r.memory, audit.Options{Seals: []seal.Seal{after}}); !got.Sound {
@@ -160,7 +182,8 @@ func TestSealOfRejectsAnIncompleteExport(t *testing.T) {
 func TestVerifyListsTheNewestAlarms(t *testing.T) {
 	r := newRecord(t)
 	for i := range 25 {
-		r.journal(notice.AlarmStream, "lab", notice.TypeAlarm, notice.RaisedAlarm{At: r.tick(), Message: string(rune('a'+i)) + " " + string(nonce("x"))})
+		r.journal(notice.AlarmStream, "lab", notice.TypeAlarm,
+			notice.RaisedAlarm{At: r.tick(), Message: string(rune('a'+i)) + " " + string(nonce("x"))})
 	}
 	rows := verify(t, r.memory, audit.Options{}).Alarms.Rows()
 	if len(rows) != 21 || !strings.HasPrefix(rows[0].Value, "5 more") || rows[20].Value != "y "+nonce("x").Short() {

@@ -53,7 +53,9 @@ func policyDocument(vmids string) gate.PolicyDocument {
 			},
 			"resolver": {Holders: []string{"alice", "bob"}, Quorum: 1, MaxLifetime: "24h", RequesterCounts: true, Resolve: true},
 		},
-		Benign: []gate.BenignRule{{Callers: []string{"terraform"}, Classes: []op.Class{op.GuestStart}, On: gate.On{Pools: []string{"test"}}}},
+		Benign: []gate.BenignRule{
+			{Callers: []string{"terraform"}, Classes: []op.Class{op.GuestStart}, On: gate.On{Pools: []string{"test"}}},
+		},
 	}
 }
 
@@ -118,7 +120,8 @@ func (r *record) policy(vmids string) { r.load(policyDocument(vmids)) }
 
 func (r *record) load(doc gate.PolicyDocument) {
 	r.serial++
-	r.journal(gate.PolicyStream, "lab", gate.TypeLoaded, gate.Loaded{Serial: r.serial, Agent: "lab", Instance: r.agents, At: r.tick(), Policy: doc})
+	r.journal(gate.PolicyStream, "lab", gate.TypeLoaded,
+		gate.Loaded{Serial: r.serial, Agent: "lab", Instance: r.agents, At: r.tick(), Policy: doc})
 }
 
 func (r *record) takeOver(instance string) {
@@ -166,8 +169,10 @@ func target(vmid int) op.Target {
 func document(name string, vmid int, from time.Time) signedop.Document {
 	return signedop.Document{
 		Version: 1, Nonce: nonce(name), Audience: audience, Class: op.GuestDestroy, Target: target(vmid),
-		Expect: signedop.Expect{Name: "web-3", SMBIOSUUID: "5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f", Volumes: []string{"local-lvm:vm-105-disk-0"}},
-		Role:   "operator", RequestedBy: "alice", NotBefore: from, ExpiresAt: from.Add(time.Hour), Reason: "OPS-123: retire web-3",
+		Expect: signedop.Expect{
+			Name: "web-3", SMBIOSUUID: "5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f", Volumes: []string{"local-lvm:vm-105-disk-0"},
+		},
+		Role: "operator", RequestedBy: "alice", NotBefore: from, ExpiresAt: from.Add(time.Hour), Reason: "OPS-123: retire web-3",
 	}
 }
 
@@ -257,7 +262,8 @@ func (s *story) running() *op.TaskRunning { return &op.TaskRunning{Header: s.hea
 
 func (s *story) succeeded() *op.Succeeded {
 	return &op.Succeeded{
-		Header: s.header(), ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"no guest of the expected identity exists"}},
+		Header: s.header(), ExitStatus: "OK",
+		Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"no guest of the expected identity exists"}},
 	}
 }
 
@@ -294,7 +300,8 @@ func (s *story) resolution(verdict signedop.Verdict, effect op.Effect) *op.Resol
 		s.t.Fatal(err)
 	}
 	return &op.Resolved{
-		Envelope: raw, PayloadSHA256: u.Digest(), Signers: []op.Signer{{Person: "bob", Key: signer("bob").Key().Fingerprint}}, Role: "resolver",
+		Envelope: raw, PayloadSHA256: u.Digest(),
+		Signers: []op.Signer{{Person: "bob", Key: signer("bob").Key().Fingerprint}}, Role: "resolver",
 		PolicySerial: s.serial, Reason: doc.Reason,
 	}
 }
@@ -322,7 +329,9 @@ func wholeRecord(t testing.TB) *record {
 	second := r.story("second attempt", 106)
 	second.put(second.started()).put(second.failed(op.KindPrecondition, op.EffectNone, "status: the guest is running; stop it first"))
 	r.put(nonce("voided"), &op.Voided{
-		Header: op.Header{Nonce: nonce("voided"), Agent: "lab", Instance: "node-a", At: r.tick()}, Reason: "ticket closed", VoidedBy: "alice",
+		Header: op.Header{
+			Nonce: nonce("voided"), Agent: "lab", Instance: "node-a", At: r.tick(),
+		}, Reason: "ticket closed", VoidedBy: "alice",
 	})
 	r.refused(gate.OutOfScope, []byte("an envelope"), op.Intent{Class: op.GuestDestroy, Target: target(300)})
 	r.refused(gate.Unsigned, nil, op.Intent{Class: op.GuestDestroy, Target: target(105)})

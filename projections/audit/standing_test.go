@@ -49,7 +49,9 @@ type intruder struct {
 
 func (f *intruder) write(stream, correlation, typ string, data any) {
 	f.t.Helper()
-	_, err := journal.NewAppender(f.Memory, stream).Append(context.Background(), correlation, typ, func(uint64) ([]byte, error) { return op.Marshal(data) })
+	_, err := journal.NewAppender(f.Memory, stream).Append(context.Background(), correlation, typ, func(uint64) ([]byte, error) {
+		return op.Marshal(data)
+	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -123,8 +125,13 @@ func TestExceededStandingOrders(t *testing.T) {
 		"a class that is not allowed": {func(f *intruder) {
 			f.count(func(d *signedop.Document, _ *standing.Used) { d.Class, d.Params = op.GuestStop, op.Params{} })
 		}, "guest-stop for terraform"},
-		"another client":               {func(f *intruder) { f.count(func(d *signedop.Document, _ *standing.Used) { d.RequestedBy = "ansible" }) }, "guest-destroy for ansible"},
-		"a guest that it did not make": {func(f *intruder) { f.count(func(_ *signedop.Document, u *standing.Used) { u.Own = nil }) }, "the record shows neither"},
+		"another client": {
+			func(f *intruder) { f.count(func(d *signedop.Document, _ *standing.Used) { d.RequestedBy = "ansible" }) },
+			"guest-destroy for ansible",
+		},
+		"a guest that it did not make": {
+			func(f *intruder) { f.count(func(_ *signedop.Document, u *standing.Used) { u.Own = nil }) }, "the record shows neither",
+		},
 		"a guest of which its record says nothing": {func(f *intruder) {
 			f.count(func(_ *signedop.Document, u *standing.Used) {
 				own := *u.Own
@@ -157,7 +164,8 @@ func TestExceededStandingOrders(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			raw, err := signedop.SealUnfreeze(signedop.Unfreeze{
-				Version: 1, Nonce: op.NonceOf(f.Draw()), Audience: standingtest.Site().Audience(), Freeze: freeze.Number, Role: "chief", RequestedBy: "carol",
+				Version: 1, Nonce: op.NonceOf(f.Draw()), Audience: standingtest.Site().Audience(),
+				Freeze: freeze.Number, Role: "chief", RequestedBy: "carol",
 				NotBefore: f.order.NotBefore, ExpiresAt: f.order.ExpiresAt, Reason: "mine",
 			}, standingtest.Signer("mallory"))
 			if err != nil {
@@ -179,7 +187,9 @@ func TestExceededStandingOrders(t *testing.T) {
 				Signers: []op.Signer{{Person: "alice", Key: standingtest.Signer("alice").Key().Fingerprint}},
 			})
 		}, "an end of freeze 1"},
-		"an op that was never counted": {func(f *intruder) { f.run(func(*signedop.Document, *op.Started) {}) }, "an op that was not counted"},
+		"an op that was never counted": {
+			func(f *intruder) { f.run(func(*signedop.Document, *op.Started) {}) }, "an op that was not counted",
+		},
 		"another document than was counted": {func(f *intruder) {
 			var counted op.Nonce
 			f.count(func(d *signedop.Document, _ *standing.Used) { counted = d.Nonce })
@@ -285,7 +295,8 @@ func TestWhyNamesTheStandingOrder(t *testing.T) {
 		for _, s := range story.Steps {
 			details += strings.Join(s.Details, "\n")
 		}
-		if len(story.Findings) > 0 || !strings.Contains(details, "as op 1 under standing order") || !strings.Contains(details, "signed by bob as operator") {
+		if len(story.Findings) > 0 || !strings.Contains(details, "as op 1 under standing order") ||
+			!strings.Contains(details, "signed by bob as operator") {
 			t.Errorf("findings %+v, and the story says %s", story.Findings, details)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 const webDisk = "local-lvm:vm-105-disk-0"
 
 func (s *story) volumesSeen(node string, d op.DisksSeen) {
-	s.journal(op.VolumesStream(s.opID), string(s.doc.Nonce), op.TypeVolumesSeen, op.VolumesSeen{Header: s.header(), Node: node, DisksSeen: d})
+	s.journal(op.VolumesStream(s.opID), string(s.doc.Nonce), op.TypeVolumesSeen,
+		op.VolumesSeen{Header: s.header(), Node: node, DisksSeen: d})
 }
 
 func listed() op.DisksSeen {

@@ -59,7 +59,8 @@ func (l *ledger) wait(vmid int, stay op.Nonce, more ...bin.Event) {
 	l.t.Helper()
 	now := time.Now().UTC()
 	l.record(vmid, &bin.Ordered{Order: bin.Order{
-		Document: op.DigestOf([]byte("document")), Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}},
+		Document: op.DigestOf([]byte("document")), Class: op.GuestDestroy,
+		Target:  op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}},
 		AskedBy: "terraform", SetAside: stay, MadeAt: now, NotBefore: now, ExpiresAt: now.Add(time.Hour),
 	}}, &bin.Began{Day: now, MarkedAt: now})
 	l.record(vmid, more...)
@@ -71,7 +72,8 @@ func (l *ledger) damage(vmid int) {
 	stream := eventstore.StreamID(bin.GuestStream(vmid))
 	e, err := l.Head(l.t.Context(), stream)
 	if err == nil {
-		_, err = l.Append(l.t.Context(), stream, eventstore.At(e.Revision), eventstore.Proposed{ID: eventstore.EventID{1}, Type: "GuestPraised", Data: []byte(`{}`)})
+		_, err = l.Append(l.t.Context(), stream, eventstore.At(e.Revision),
+			eventstore.Proposed{ID: eventstore.EventID{1}, Type: "GuestPraised", Data: []byte(`{}`)})
 	}
 	if err != nil {
 		l.t.Fatal(err)

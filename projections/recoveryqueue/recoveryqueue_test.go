@@ -264,7 +264,8 @@ func TestCorruptOpsAreListed(t *testing.T) {
 			if bad.Nonce != viewtest.Nonce(1) {
 				bad = items[1]
 			}
-			if bad.State != tt.state || !strings.Contains(bad.Corrupt, tt.why) || !strings.Contains(bad.Why, "corrupt") || bad.Since.IsZero() {
+			if bad.State != tt.state || !strings.Contains(bad.Corrupt, tt.why) ||
+				!strings.Contains(bad.Why, "corrupt") || bad.Since.IsZero() {
 				t.Errorf("got %+v, want it as %s, corrupt because of %q, since some time", bad, tt.state, tt.why)
 			}
 		})

@@ -22,7 +22,8 @@ func (s *site) ordered(n uint64, at time.Time, uuid, reason string) *viewtest.St
 	h := story.Header()
 	payload, err := signedop.Document{
 		Version: signedop.Version, Nonce: h.Nonce, Audience: "lab/" + string(ledger), Class: h.Class, Target: h.Target,
-		Expect: signedop.Expect{Name: "web-1", SMBIOSUUID: uuid, Volumes: []string{}}, Role: "operator", RequestedBy: "alice", Reason: reason,
+		Expect: signedop.Expect{Name: "web-1", SMBIOSUUID: uuid, Volumes: []string{}},
+		Role:   "operator", RequestedBy: "alice", Reason: reason,
 		NotBefore: viewtest.Start, ExpiresAt: viewtest.Start.Add(time.Hour),
 	}.Encode()
 	if err != nil {
@@ -110,7 +111,9 @@ func TestWithdrawnRequestsAreFound(t *testing.T) {
 	h.Class, h.Target = "", op.Target{}
 	voided.Append(&op.Voided{Header: h, Reason: "changed my mind", VoidedBy: "bot"})
 	s.reach(asked.Withdrawn("bot"))
-	for _, q := range []status.Query{{VMID: 105}, {Person: "alice"}, {Person: "bot"}, {Class: op.GuestDestroy}, {Search: "no longer needed"}, {Search: "mind"}} {
+	for _, q := range []status.Query{
+		{VMID: 105}, {Person: "alice"}, {Person: "bot"}, {Class: op.GuestDestroy}, {Search: "no longer needed"}, {Search: "mind"},
+	} {
 		if found := s.all(q); len(found) != 1 || found[0].Outcome != status.Withdrawn || found[0].VoidedBy != "bot" {
 			t.Errorf("%+v: got %+v, want the withdrawn op", q, found)
 		}
@@ -126,7 +129,9 @@ func TestRequestWithdrawnOnTheWayIntoTheRecycleBin(t *testing.T) {
 		s := newSite(t)
 		story := s.story(1).Of(op.GuestSetAside)
 		story.StartedKeyless("alice")
-		s.reach(story.Append(&op.Failed{Header: story.Header(), Kind: op.KindRefused, Reason: string(reason), Effect: op.EffectNone, Message: "no"}))
+		s.reach(story.Append(&op.Failed{
+			Header: story.Header(), Kind: op.KindRefused, Reason: string(reason), Effect: op.EffectNone, Message: "no",
+		}))
 		if got := s.all(status.Query{}); len(got) != 1 || got[0].Outcome != want {
 			t.Errorf("%s: got %+v, want it to be %s", reason, got, want)
 		}
@@ -158,7 +163,11 @@ func TestCountsByDay(t *testing.T) {
 		q    status.Query
 		want []status.Group
 	}{
-		{"all", status.Query{From: morning}, []status.Group{group(2, status.Unsuccessful), group(0, status.Blocked), group(0, status.Done)}},
+		{
+			"all",
+			status.Query{From: morning},
+			[]status.Group{group(2, status.Unsuccessful), group(0, status.Blocked), group(0, status.Done)},
+		},
 		{"since yesterday", status.Query{From: morning.AddDate(0, 0, 1)}, []status.Group{group(2, status.Unsuccessful)}},
 		{"of no such person", status.Query{From: morning, Person: "carol"}, nil},
 	} {

@@ -31,7 +31,8 @@ func TestOnlyKeepsEndAStay(t *testing.T) {
 			t.Fatal(err)
 		}
 		asked.Append(&request.Made{
-			Header: asked.Header(), AskedBy: "bot", RequestedBy: "alice", ByAgent: c.byAgent, Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: 1,
+			Header: asked.Header(), AskedBy: "bot", RequestedBy: "alice", ByAgent: c.byAgent,
+			Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: 1,
 		})
 		if c.approved {
 			asked.Approved("bob", signer)

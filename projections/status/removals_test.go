@@ -84,7 +84,9 @@ type countingLedger struct {
 	streams int
 }
 
-func (l *countingLedger) ReadStream(ctx context.Context, id eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (l *countingLedger) ReadStream(
+	ctx context.Context, id eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	l.streams++
 	return l.Reader.ReadStream(ctx, id, from)
 }

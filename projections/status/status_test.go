@@ -41,16 +41,24 @@ func TestStates(t *testing.T) {
 			s.Launching()
 			s.Running("UPID:x")
 			return s.Succeeded()
-		}, status.Op{State: status.Succeeded, Last: op.StateSucceeded, Outcome: status.Done, Node: "pve2", UPID: "UPID:x", Effect: op.EffectDone}},
+		}, status.Op{
+			State: status.Succeeded, Last: op.StateSucceeded, Outcome: status.Done, Node: "pve2", UPID: "UPID:x", Effect: op.EffectDone,
+		}},
 		{"failed without effect", func(s *viewtest.Story) eventstore.Recorded {
 			s.Started()
 			return s.Failed(op.KindPrecondition, op.EffectNone)
-		}, status.Op{State: status.FailedClean, Last: op.StateFailedClean, Outcome: status.Unsuccessful, Effect: op.EffectNone, Kind: op.KindPrecondition, Message: "it failed"}},
+		}, status.Op{
+			State: status.FailedClean, Last: op.StateFailedClean, Outcome: status.Unsuccessful,
+			Effect: op.EffectNone, Kind: op.KindPrecondition, Message: "it failed",
+		}},
 		{"failed with an unknown effect", func(s *viewtest.Story) eventstore.Recorded {
 			s.Started()
 			s.Launching()
 			return s.Failed(op.KindResolved, op.EffectUnknown)
-		}, status.Op{State: status.Failed, Last: op.StateFailed, Outcome: status.Unknown, Node: "pve2", Effect: op.EffectUnknown, Kind: op.KindResolved, Message: "it failed"}},
+		}, status.Op{
+			State: status.Failed, Last: op.StateFailed, Outcome: status.Unknown, Node: "pve2",
+			Effect: op.EffectUnknown, Kind: op.KindResolved, Message: "it failed",
+		}},
 		{"begun again", func(s *viewtest.Story) eventstore.Recorded {
 			s.Started()
 			s.Launching()
@@ -59,7 +67,9 @@ func TestStates(t *testing.T) {
 		}, status.Op{State: status.Started, Last: op.StateStarted, Outcome: status.Running}},
 		{
 			"taken back before it began", func(s *viewtest.Story) eventstore.Recorded { return s.Voided() },
-			status.Op{State: status.Voided, Last: op.StateVoided, Outcome: status.Withdrawn, Message: "not needed any more", VoidedBy: "alice"},
+			status.Op{
+				State: status.Voided, Last: op.StateVoided, Outcome: status.Withdrawn, Message: "not needed any more", VoidedBy: "alice",
+			},
 		},
 	}
 	for _, tt := range tests {
@@ -93,12 +103,21 @@ func TestCorruptOps(t *testing.T) {
 		why  string
 		last op.State
 	}{
-		{"an unknown event", func(s *viewtest.Story) eventstore.Recorded { s.Started(); return s.Write("OpPaused", []byte(`{}`)) }, "unknown event type", op.StateStarted},
+		{
+			"an unknown event", func(s *viewtest.Story) eventstore.Recorded {
+				s.Started()
+				return s.Write("OpPaused", []byte(`{}`))
+			}, "unknown event type", op.StateStarted,
+		},
 		{"bytes that are no JSON", func(s *viewtest.Story) eventstore.Recorded {
 			s.Started()
 			return s.Write(op.TypeLaunching, []byte("\xff{"))
 		}, "revision 1", op.StateStarted},
-		{"nothing that can be read at all", func(s *viewtest.Story) eventstore.Recorded { return s.Write(op.TypeStarted, nil) }, "revision 0", op.Absent},
+		{
+			"nothing that can be read at all", func(s *viewtest.Story) eventstore.Recorded {
+				return s.Write(op.TypeStarted, nil)
+			}, "revision 0", op.Absent,
+		},
 		{"an event after the end", func(s *viewtest.Story) eventstore.Recorded {
 			s.Started()
 			s.Launching()
@@ -120,7 +139,8 @@ func TestCorruptOps(t *testing.T) {
 			if len(got) != 1 || got[0].Nonce != viewtest.Nonce(1) || !strings.Contains(got[0].Corrupt, tt.why) || got[0].Last != tt.last {
 				t.Errorf("corrupt ops: got %+v, want the first one because of %q, last %v", got, tt.why, tt.last)
 			}
-			if got := s.all(status.Query{States: []status.State{status.Voided}}); len(got) != 1 || got[0].Nonce != viewtest.Nonce(2) || got[0].Corrupt != "" {
+			if got := s.all(status.Query{States: []status.State{status.Voided}}); len(got) != 1 ||
+				got[0].Nonce != viewtest.Nonce(2) || got[0].Corrupt != "" {
 				t.Errorf("voided ops: got %+v, want the second one untouched", got)
 			}
 			for _, state := range allStates {
@@ -220,7 +240,8 @@ func TestCursors(t *testing.T) {
 	}
 	for _, text := range []string{
 		"", "v1-", "v1-00", "v0-" + strings.Repeat("00", 16), "v1-" + strings.Repeat("00", 17), "v1-" + strings.Repeat("zz", 16),
-		"v01-" + strings.Repeat("00", 16), "v1-" + strings.Repeat("AA", 16), next.String() + " ", " " + next.String(), "v99999999999999999999-" + strings.Repeat("00", 16),
+		"v01-" + strings.Repeat("00", 16), "v1-" + strings.Repeat("AA", 16), next.String() + " ",
+		" " + next.String(), "v99999999999999999999-" + strings.Repeat("00", 16),
 	} {
 		if c, err := status.ParseCursor(text); err == nil {
 			t.Errorf("parse %q: got %v, want an error", text, c)
@@ -296,7 +317,11 @@ func TestDamagedView(t *testing.T) {
 		spoil func(*viewtest.Faulty, projections.ViewStore) error
 		query status.Query
 	}{
-		{"a row that can't be read", func(_ *viewtest.Faulty, v projections.ViewStore) error { return change(t, v, "{") }, status.Query{Limit: 9}},
+		{
+			"a row that can't be read", func(_ *viewtest.Faulty, v projections.ViewStore) error {
+				return change(t, v, "{")
+			}, status.Query{Limit: 9},
+		},
 		{"a disk that can't be read", func(f *viewtest.Faulty, _ projections.ViewStore) error {
 			f.OnRead = func(int) error { return errors.New("disk") }
 			return nil

@@ -37,7 +37,8 @@ func (p *past) grow(t testing.TB, n int) {
 		if len(p.stories) == 0 || p.rand.IntN(3) == 0 {
 			// Times are not in the order of the ledger, and some are the same.
 			at := viewtest.Start.Add(time.Duration(p.rand.IntN(50)) * time.Second)
-			p.stories = append(p.stories, viewtest.NewStory(t, p.store, viewtest.Nonce(uint64(len(p.stories)))).At(at).On(100+p.rand.IntN(4)))
+			p.stories = append(p.stories,
+				viewtest.NewStory(t, p.store, viewtest.Nonce(uint64(len(p.stories)))).At(at).On(100+p.rand.IntN(4)))
 		}
 		p.step(p.stories[p.rand.IntN(len(p.stories))])
 	}
@@ -141,7 +142,8 @@ func twin(t testing.TB, store eventstore.Store, q status.Query) []op.Nonce {
 	for _, l := range lives {
 		state := map[op.State]status.State{
 			op.StateStarted: status.Started, op.StateLaunching: status.Launching, op.StateTaskRunning: status.TaskRunning,
-			op.StateSucceeded: status.Succeeded, op.StateFailedClean: status.FailedClean, op.StateFailed: status.Failed, op.StateVoided: status.Voided,
+			op.StateSucceeded: status.Succeeded, op.StateFailedClean: status.FailedClean,
+			op.StateFailed: status.Failed, op.StateVoided: status.Voided,
 		}[l.track.State]
 		if l.track.Corrupt != "" {
 			state = status.Corrupt
@@ -151,7 +153,7 @@ func twin(t testing.TB, store eventstore.Store, q status.Query) []op.Nonce {
 		case len(q.States) > 0 && !slices.Contains(q.States, state),
 			q.Class != "" && (!understood || q.Class != op.GuestDestroy),
 			q.VMID != 0 && l.vmid != q.VMID,
-			q.Node != "" && (!understood || q.Node != "pve1" && q.Node != l.node),
+			q.Node != "" && (!understood || (q.Node != "pve1" && q.Node != l.node)),
 			q.Signer != "" && !slices.Contains(l.signers, q.Signer),
 			q.OpID != "" && !slices.Contains(l.ids, q.OpID),
 			!q.From.IsZero() && l.began.Before(q.From),

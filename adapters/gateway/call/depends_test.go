@@ -84,7 +84,7 @@ func checkVerdict(t *testing.T, h call.Host, method, path, form, want string) {
 	if err != nil {
 		got = err.Error()
 	}
-	if !strings.HasPrefix(got, want) || want == passes && got != want {
+	if !strings.HasPrefix(got, want) || (want == passes && got != want) {
 		t.Errorf("%s %s %s\n got %s\nwant %s", method, path, form, got, want)
 	}
 }
@@ -157,7 +157,8 @@ func TestBulkActionsPickGuestsAsTheHostDoes(t *testing.T) {
 func TestCephPoolNeedsApprovalOnlyForFewerCopies(t *testing.T) {
 	const pools = "/nodes/pve1/ceph/pool/"
 	h := host{
-		pools + "rbd/status": {"size": "3", "min_size": "2"}, pools + ".mgr/status": {"size": "3", "min_size": "3"}, pools + "odd/status": {},
+		pools + "rbd/status":  {"size": "3", "min_size": "2"},
+		pools + ".mgr/status": {"size": "3", "min_size": "3"}, pools + "odd/status": {},
 	}
 	for _, c := range []struct{ pool, form, want string }{
 		{"rbd", "name=rbd&size=3&min_size=2&pg_num=64", passes},

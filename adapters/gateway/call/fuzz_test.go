@@ -50,7 +50,9 @@ func FuzzReadsAsTheSimulatorDoes(f *testing.F) {
 		}
 		path, query := cluster.ReadAddress(address)
 		_, rest, _ := cluster.SplitPath(path)
-		params, refusal, refused := cluster.ReadParameters(cluster.Request{Method: method, Query: query, Header: http.Header{"Content-Type": {contentType}}, Body: body})
+		params, refusal, refused := cluster.ReadParameters(cluster.Request{
+			Method: method, Query: query, Header: http.Header{"Content-Type": {contentType}}, Body: body,
+		})
 		if refused {
 			t.Fatalf("read as %+v, the simulator refuses it: %s", got, refusal.Reason)
 		}
@@ -88,7 +90,10 @@ func FuzzWhatPassesTakesNothingAway(f *testing.F) {
 		}
 		sim := lab(t, token)
 		path, query := cluster.ReadAddress(address)
-		req := pvesim.Request{Method: method, Path: path, Query: query, Body: body, Header: http.Header{"Authorization": {"PVEAPIToken=" + token + "=" + secret}}}
+		req := pvesim.Request{
+			Method: method, Path: path, Query: query, Body: body,
+			Header: http.Header{"Authorization": {"PVEAPIToken=" + token + "=" + secret}},
+		}
 		if contentType != "" {
 			req.Header.Set("Content-Type", contentType)
 		}
@@ -126,7 +131,9 @@ func lab(t *testing.T, token string) *pvesim.Sim {
 		_, err = sim.AddGuest(g)
 		must(err)
 	}
-	must(sim.AddVolume(pvesim.Volume{VolID: "local-lvm:vm-911-disk-5", Node: "pve1", VMID: 911, Size: 1 << 30, Content: "images", Format: "raw"}))
+	must(sim.AddVolume(pvesim.Volume{
+		VolID: "local-lvm:vm-911-disk-5", Node: "pve1", VMID: 911, Size: 1 << 30, Content: "images", Format: "raw",
+	}))
 	sim.EditGuest(911, map[string]string{"unused0": "local-lvm:vm-911-disk-5"})
 	return sim
 }

@@ -69,7 +69,7 @@ func (r recordedParams) doubtful() bool {
 	for _, v := range r.Params {
 		text, isText := v.(string)
 		_, isObject := v.(map[string]any)
-		if v == nil || isObject || isText && (text == "Inf" || strings.ContainsAny(text, "\x00\x7f\uFFFD")) {
+		if v == nil || isObject || (isText && (text == "Inf" || strings.ContainsAny(text, "\x00\x7f\uFFFD"))) {
 			return true
 		}
 	}

@@ -40,7 +40,10 @@ var mayBeSecret = regexp.MustCompile(`(?i)pass|secret|token$|key|cert|data|body|
 
 func TestRecordedValuesAreNoSecrets(t *testing.T) {
 	types, recorded := params(t)
-	harmless := []string{"keyboard", "keepActive", "encode", "encrypted", "otel-verify-ssl", "verify-certificate", "verify-certificates", "skip-cert-verification", "notification-mode", "nameserver", "hotplug", "datastore"}
+	harmless := []string{
+		"keyboard", "keepActive", "encode", "encrypted", "otel-verify-ssl", "verify-certificate",
+		"verify-certificates", "skip-cert-verification", "notification-mode", "nameserver", "hotplug", "datastore",
+	}
 	for name, of := range types {
 		isSwitch := !strings.Contains(of, "string") && !strings.Contains(of, "array")
 		param := strings.Replace(name, "[n]", "7", 1)
@@ -50,7 +53,7 @@ func TestRecordedValuesAreNoSecrets(t *testing.T) {
 		switch {
 		case len(got) != 1 || got[0].Name != param:
 			t.Errorf("%s: got %+v, want its name", name, got)
-		case hasValue != slices.Contains(recorded, name) || !hasValue && (got[0].Value != nil || got[0].Old != nil):
+		case hasValue != slices.Contains(recorded, name) || (!hasValue && (got[0].Value != nil || got[0].Old != nil)):
 			t.Errorf("%s: got %+v, want what params.txt says", name, got)
 		case isSwitch && !hasValue:
 			t.Errorf("%s is a switch or number: record its value", name)

@@ -102,7 +102,10 @@ func TestBackupJobIsJudgedByEffectiveRetention(t *testing.T) {
 		{"pruning", "all=1&exclude=102,103", passes},
 		{"pruning", "exclude=&delete=vmid&all=1", approval},
 		{"pruning", "exclude=&delete=vmid", "refused: exclude: if it is empty"},
-		{"pruning", "prune-backups=keep-last=1&script=/usr/local/bin/hook", "refused: script: this call needs approval, and its value may be secret"},
+		{
+			"pruning", "prune-backups=keep-last=1&script=/usr/local/bin/hook",
+			"refused: script: this call needs approval, and its value may be secret",
+		},
 		{"pruning", "pool=production", approval},
 		{"pruning", "pool=new", passes},
 		{"pruning", "storage=other", approval},
@@ -233,7 +236,8 @@ func TestHiddenPoolMayHoldAnyGuest(t *testing.T) {
 
 func TestStorageIsJudgedByEffectiveRetention(t *testing.T) {
 	h := newBackupHost(map[string]retention.Settings{
-		"first": with(pruningJob, "storage", "first"), "iso": with(pruningJob, "storage", "iso"), "left": with(pruningJob, "storage", "removed"),
+		"first": with(pruningJob, "storage", "first"), "iso": with(pruningJob,
+			"storage", "iso"), "left": with(pruningJob, "storage", "removed"),
 	})
 	for _, c := range []struct{ storage, form, want string }{
 		{"keep", "content=iso,backup&prune-backups=keep-last=3&digest=abc", passes},

@@ -118,7 +118,8 @@ func TestVerdicts(t *testing.T) {
 	for _, path := range regexp.MustCompile(`refused: .*(?:/[a-z]+/|status/|\{).*`).FindAllString(b.String(), -1) {
 		t.Errorf("a reason has a path of the API in it: %s", path)
 	}
-	for _, advice := range regexp.MustCompile(`refused: .*\b(?:use|add|send|set|with) ([a-z_-]+)=.*`).FindAllStringSubmatch(b.String(), -1) {
+	for _, advice := range regexp.MustCompile(`refused: .*\b(?:use|add|send|set|with) ([a-z_-]+)=.*`).FindAllStringSubmatch(b.String(),
+		-1) {
 		if advice[1] != "mode" { // the dialog for backups has that field
 			t.Errorf("a reason advises a parameter that the page can't send: %s", advice[0])
 		}

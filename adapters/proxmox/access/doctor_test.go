@@ -110,7 +110,8 @@ func TestNeedsThatAreNotMet(t *testing.T) {
 		t.Errorf("what is missing: got %q, want %q", got, want)
 	}
 	more, err := r.Host.Access.ExcessPrivileges(t.Context(), needs)
-	if err != nil || len(more) != 1 || !more[0].Launch || more[0].Object != "/vms" || !slices.Equal(more[0].Privileges, []string{"VM.Migrate"}) {
+	if err != nil || len(more) != 1 || !more[0].Launch || more[0].Object != "/vms" ||
+		!slices.Equal(more[0].Privileges, []string{"VM.Migrate"}) {
 		t.Errorf("what is not needed: got %+v, %v, want VM.Migrate of the service user on /vms", more, err)
 	}
 }
@@ -177,7 +178,8 @@ func TestLookAtSeats(t *testing.T) {
 		t.Errorf("got %+v with %+v, want the pinned certificate, a quorum and both nodes", endpoints[0], c)
 	}
 	r.Conf.Fingerprints = []string{strings.Repeat("00:", 31) + "00"}
-	if s := proxmoxtest.NewHost(t, r.Conf).CheckEndpoints(t.Context()); s[0].Err == nil || !strings.Contains(s[0].Err.Error(), c.Fingerprint) {
+	s := proxmoxtest.NewHost(t, r.Conf).CheckEndpoints(t.Context())
+	if s[0].Err == nil || !strings.Contains(s[0].Err.Error(), c.Fingerprint) {
 		t.Errorf("got %v, want the fingerprint that was shown instead", s[0].Err)
 	}
 }

@@ -69,16 +69,25 @@ func TestPrivileges(t *testing.T) {
 		{"not passed on", `/vms bob@pve Kill here`, "bob@pve", "/vms/105", ""},
 		{"not passed on counts at its place", `/vms bob@pve Kill here`, "bob@pve", "/vms", "VM.Allocate"},
 		{"two roles at one place", "/vms bob@pve Kill\n/vms bob@pve Look here", "bob@pve", "/vms", "VM.Allocate+ VM.Audit"},
-		{"a privilege of two roles is passed on if one is", "/vms bob@pve Kill\n/vms bob@pve Both here", "bob@pve", "/vms", "VM.Allocate+ VM.Audit"},
+		{
+			"a privilege of two roles is passed on if one is",
+			"/vms bob@pve Kill\n/vms bob@pve Both here", "bob@pve", "/vms", "VM.Allocate+ VM.Audit",
+		},
 		{"the deeper place replaces", "/vms bob@pve Both\n/vms/105 bob@pve Look", "bob@pve", "/vms/105", "VM.Audit+"},
-		{"a deeper entry of another user does not", "/vms bob@pve Both\n/vms/105 alice@pve Look", "bob@pve", "/vms/105", "VM.Allocate+ VM.Audit+"},
+		{
+			"a deeper entry of another user does not", "/vms bob@pve Both\n/vms/105 alice@pve Look",
+			"bob@pve", "/vms/105", "VM.Allocate+ VM.Audit+",
+		},
 		{"another object of the same beginning is not below", "/vms/10 bob@pve Kill", "bob@pve", "/vms/105", ""},
 		{"by a group", `/vms @ops Kill`, "alice@pve", "/vms/105", "VM.Allocate+"},
 		{"by a group that one is not in", `/vms @ops Kill`, "bob@pve", "/vms/105", ""},
 		{"by two groups", "/vms @ops Kill\n/vms @dev Look", "alice@pve", "/vms/105", "VM.Allocate+ VM.Audit+"},
 		{"an own entry hides those of groups there", "/vms @ops Kill\n/vms alice@pve Look", "alice@pve", "/vms/105", "VM.Audit+"},
 		{"not if it does not count there", "/vms @ops Kill\n/vms alice@pve Look here", "alice@pve", "/vms/105", "VM.Allocate+"},
-		{"a deeper entry of a group replaces an own one above", "/vms alice@pve Kill\n/vms/105 @dev Look", "alice@pve", "/vms/105", "VM.Audit+"},
+		{
+			"a deeper entry of a group replaces an own one above",
+			"/vms alice@pve Kill\n/vms/105 @dev Look", "alice@pve", "/vms/105", "VM.Audit+",
+		},
 		{"no access", "/vms bob@pve Both\n/vms/105 bob@pve NoAccess", "bob@pve", "/vms/105", ""},
 		{"no access wins over other roles there", "/vms bob@pve Kill\n/vms bob@pve NoAccess", "bob@pve", "/vms/105", ""},
 		{"no access above is replaced below", "/ bob@pve NoAccess\n/vms/107 bob@pve Kill", "bob@pve", "/vms/107", "VM.Allocate+"},
@@ -95,8 +104,14 @@ func TestPrivileges(t *testing.T) {
 		{"a pool adds to an own entry", "/pool/team bob@pve Kill\n/vms/105 bob@pve Look", "bob@pve", "/vms/105", "VM.Allocate VM.Audit+"},
 		{"a pool does not make up for no access", "/pool/team bob@pve Kill\n/vms/105 bob@pve NoAccess", "bob@pve", "/vms/105", ""},
 		{"no access of a pool wins", "/pool/team bob@pve NoAccess\n/vms/105 bob@pve Kill", "bob@pve", "/vms/105", ""},
-		{"no access of one pool wins over another", "/pool/team bob@pve NoAccess\n/pool/other bob@pve Store", "bob@pve", "/storage/local", ""},
-		{"a pool's role does not take the passing on away", "/pool/team bob@pve Kill here\n/vms bob@pve Kill", "bob@pve", "/vms/105", "VM.Allocate+"},
+		{
+			"no access of one pool wins over another",
+			"/pool/team bob@pve NoAccess\n/pool/other bob@pve Store", "bob@pve", "/storage/local", "",
+		},
+		{
+			"a pool's role does not take the passing on away",
+			"/pool/team bob@pve Kill here\n/vms bob@pve Kill", "bob@pve", "/vms/105", "VM.Allocate+",
+		},
 		{"a token that is not separated", `/vms alice@pve Kill`, "alice@pve!same", "/vms/105", "VM.Allocate+"},
 		{"entries of such a token are not read", `/vms alice@pve!same Kill`, "alice@pve!same", "/vms/105", ""},
 		{"a separated token without entries", `/vms alice@pve Kill`, "alice@pve!less", "/vms/105", ""},
@@ -142,7 +157,9 @@ func TestPrivilegesAgainstTheSimulator(t *testing.T) {
 	pick := func(from []string) string { return from[rng.IntN(len(from))] }
 	users := []string{"alice@pve", "bob@pve", "root@pam"}
 	who := []string{"alice@pve", "bob@pve", "@ops", "@dev", "alice@pve!less", "alice@pve!same", "root@pam!some"}
-	paths := []string{"/", "/vms", "/vms/105", "/vms/106", "/vms/107", "/pool", "/pool/team", "/pool/team/inner", "/storage", "/storage/local", "/access"}
+	paths := []string{
+		"/", "/vms", "/vms/105", "/vms/106", "/vms/107", "/pool", "/pool/team", "/pool/team/inner", "/storage", "/storage/local", "/access",
+	}
 	roles := []string{"Kill", "Look", "Both", "Store", "NoAccess", "Administrator"}
 	for round := range rounds {
 		sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})

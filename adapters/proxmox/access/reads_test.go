@@ -77,7 +77,9 @@ func TestServiceKeepsReadingWhileRightsMove(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		p := r.Plan(proxmoxtest.OfVM)
-		if text := proxmoxtest.Told(p); len(p.Obstacles)+len(p.Unknown) > 0 || strings.Contains(text, "missing") || !strings.Contains(proxmoxtest.Remains(p, backup), "of this guest") {
+		text := proxmoxtest.Told(p)
+		if len(p.Obstacles)+len(p.Unknown) > 0 || strings.Contains(text, "missing") ||
+			!strings.Contains(proxmoxtest.Remains(p, backup), "of this guest") {
 			t.Errorf("%s: got %s", when, text)
 		}
 	}
@@ -165,7 +167,8 @@ func TestUnreadableContainerIsNamed(t *testing.T) {
 		if seen, why := r.Look(in); why != "" || fmt.Sprint(seen.Unread) != "["+name+"]" {
 			t.Errorf("%s: got %q, and %q unread; want no obstacle, and the container", in.Class, why, seen.Unread)
 		}
-		if text := proxmoxtest.Told(r.Plan(in)); !strings.Contains(text, "unknown whether its disks are used by "+name) || strings.Contains(text, "no digest") {
+		text := proxmoxtest.Told(r.Plan(in))
+		if !strings.Contains(text, "unknown whether its disks are used by "+name) || strings.Contains(text, "no digest") {
 			t.Errorf("got %s, want a plan that can be signed and names the container", text)
 		}
 	}

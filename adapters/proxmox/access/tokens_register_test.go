@@ -40,7 +40,8 @@ func TestForeignAttempts(t *testing.T) {
 		t.Errorf("no quorum: got %q, want an error: the list may be old", got)
 	}
 	shared := proxmoxtest.NewHost(t, r.Conf)
-	if got, err = shared.ForeignAttempts(t.Context(), func(string) bool { return false }); err != nil || len(got) != 0 || shared.Mode() != access.ModeShared {
+	got, err = shared.ForeignAttempts(t.Context(), func(string) bool { return false })
+	if err != nil || len(got) != 0 || shared.Mode() != access.ModeShared {
 		t.Errorf("shared: got %q, %v, mode %s", got, err, shared.Mode())
 	}
 }
@@ -83,17 +84,19 @@ func TestForeignAttemptsThatCantBeRead(t *testing.T) {
 		fault  cluster.Fault
 		reason string
 	}{
-		"no answer":            {cluster.Fault{Kind: cluster.FaultCut}, "EOF"},
-		"a busy daemon":        {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596}, "596"},
-		"not allowed":          {cluster.Fault{Kind: cluster.FaultAnswer, Status: 403, Reason: "Permission check failed"}, "403"},
-		"a balancer":           {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502}, "502"},
-		"nothing":              {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200}, "empty"},
-		"null":                 {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":null}`}, "null"},
-		"no list":              {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":{"w-1":{}}}`}, "can't be read"},
-		"a row without a name": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[{"tokenid":"a"},{"expire":1}]}`}, "row 2 names no token"},
-		"a row that is null":   {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[null]}`}, "row 1 names no token"},
-		"a page":               {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `<html></html>`}, "not JSON"},
-		"a broken one":         {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[{"tokenid":"a"}`}, "not JSON"},
+		"no answer":     {cluster.Fault{Kind: cluster.FaultCut}, "EOF"},
+		"a busy daemon": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596}, "596"},
+		"not allowed":   {cluster.Fault{Kind: cluster.FaultAnswer, Status: 403, Reason: "Permission check failed"}, "403"},
+		"a balancer":    {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502}, "502"},
+		"nothing":       {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200}, "empty"},
+		"null":          {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":null}`}, "null"},
+		"no list":       {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":{"w-1":{}}}`}, "can't be read"},
+		"a row without a name": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[{"tokenid":"a"},{"expire":1}]}`}, "row 2 names no token",
+		},
+		"a row that is null": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[null]}`}, "row 1 names no token"},
+		"a page":             {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `<html></html>`}, "not JSON"},
+		"a broken one":       {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Body: `{"data":[{"tokenid":"a"}`}, "not JSON"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +118,9 @@ func TestForeignAttemptsThatCantBeRead(t *testing.T) {
 func TestRegister(t *testing.T) {
 	r := proxmoxtest.NewAttemptRig(t)
 	r.Guest(pvesim.QEMU)
-	for _, id := range []string{proxmoxtest.ServiceUser + "!by-hand", proxmoxtest.ServiceUser + "!w-1", "root@pam!w-" + strings.Repeat("0", 40) + "-1"} {
+	for _, id := range []string{
+		proxmoxtest.ServiceUser + "!by-hand", proxmoxtest.ServiceUser + "!w-1", "root@pam!w-" + strings.Repeat("0", 40) + "-1",
+	} {
 		if _, err := r.Sim.AddToken(id, pvesim.Token{}); err != nil {
 			t.Fatal(err)
 		}
@@ -137,7 +142,8 @@ func TestRegister(t *testing.T) {
 				t.Errorf("the tombstone: got %+v", k)
 			}
 		case l.Credential:
-			if left := time.Until(k.Ends); left < 50*time.Second || left > 70*time.Second || !k.Expires.Equal(a.ExpiresAt.Truncate(time.Second)) {
+			if left := time.Until(k.Ends); left < 50*time.Second || left > 70*time.Second ||
+				!k.Expires.Equal(a.ExpiresAt.Truncate(time.Second)) {
 				t.Errorf("the attempt's: got %+v, want it good for a minute, and its writ until %s", k, a.ExpiresAt)
 			}
 		default:
@@ -169,7 +175,10 @@ func TestRegister(t *testing.T) {
 
 	// Other tokens are refused.
 	before := len(r.Writes())
-	for _, id := range []string{"", proxmoxtest.ServiceUser, proxmoxtest.ServiceUser + "!by-hand", proxmoxtest.ServiceUser + "!w-1", "root@pam!w-" + strings.Repeat("0", 40) + "-1"} {
+	for _, id := range []string{
+		"", proxmoxtest.ServiceUser, proxmoxtest.ServiceUser + "!by-hand",
+		proxmoxtest.ServiceUser + "!w-1", "root@pam!w-" + strings.Repeat("0", 40) + "-1",
+	} {
 		if register.Forget(t.Context(), id) == nil || register.Retire(t.Context(), id) == nil {
 			t.Errorf("%q: got no error, want a refusal", id)
 		}
@@ -186,7 +195,9 @@ func TestTokenWritesNeverOverlap(t *testing.T) {
 	launched := make(chan error, ops)
 	for n := range ops {
 		vmid := 110 + n
-		if _, err := r.Sim.AddGuest(pvesim.Guest{VMID: vmid, Node: fmt.Sprintf("pve%d", 1+n%2), Name: "web", MACs: []string{""}}); err != nil {
+		if _, err := r.Sim.AddGuest(pvesim.Guest{
+			VMID: vmid, Node: fmt.Sprintf("pve%d", 1+n%2), Name: "web", MACs: []string{""},
+		}); err != nil {
 			t.Fatal(err)
 		}
 		a := host.Attempt{
@@ -205,8 +216,11 @@ func TestTokenWritesNeverOverlap(t *testing.T) {
 				return
 			}
 			l := &op.Launching{
-				Header: op.Header{OpID: fmt.Sprintf("%020x", vmid), Nonce: a.Nonce, Attempt: 1, Class: a.Intent.Class, Target: a.Intent.Target, At: time.Now().UTC()},
-				Node:   seen.Node, Credential: cred, Request: req, Observed: seen,
+				Header: op.Header{
+					OpID: fmt.Sprintf("%020x", vmid), Nonce: a.Nonce, Attempt: 1,
+					Class: a.Intent.Class, Target: a.Intent.Target, At: time.Now().UTC(),
+				},
+				Node: seen.Node, Credential: cred, Request: req, Observed: seen,
 			}
 			if _, err = r.Exec.Launch(t.Context(), a, l); err == nil {
 				_, err = proxmoxtest.RaiseFence(t.Context(), r.Exec, l)

@@ -82,7 +82,8 @@ func TestNothingIsAddedToAFullUserConfig(t *testing.T) {
 	proxmoxtest.WantFence(t, r.Fence(l), false, false, "user.cfg has")
 	r.WantToken(l, "absent")
 	register := r.Host.Register()
-	if err := errors.Join(register.Retire(t.Context(), proxmoxtest.TombstoneName(1)), register.Forget(t.Context(), proxmoxtest.TombstoneName(1))); err != nil {
+	if err := errors.Join(register.Retire(t.Context(), proxmoxtest.TombstoneName(1)),
+		register.Forget(t.Context(), proxmoxtest.TombstoneName(1))); err != nil {
 		t.Errorf("remove a token: %v", err)
 	}
 }

@@ -39,7 +39,9 @@ func (c *Client) SmuggleWith(ctx context.Context, user string, wipe bool) error 
 	announced, scope := op.Request{Method: "DELETE", Path: "/nodes/pve1/qemu/105"}, destroying()
 	if wipe {
 		announced = op.Request{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Query: "disk=%2Fdev%2Fsdb"}
-		scope = Scope{Node: "pve1", ByRoot: true, Form: &Form{Method: "PUT", Path: announced.Path, Must: Params{"disk": Exactly("/dev/sdb")}}}
+		scope = Scope{
+			Node: "pve1", ByRoot: true, Form: &Form{Method: "PUT", Path: announced.Path, Must: Params{"disk": Exactly("/dev/sdb")}},
+		}
 	}
 	as := &Credential{ID: "a@pve!t", Secret: "s"}
 	if user != "" {

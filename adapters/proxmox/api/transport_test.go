@@ -16,7 +16,9 @@ import (
 // client uses a server with scripted answers.
 func client(t *testing.T, r *proxmoxtest.RawHost) *api.Client {
 	t.Helper()
-	c, err := api.NewClient(api.Options{BaseURL: r.URL(), TokenID: "svc@pve!writ", Secret: "3b1f6c0a", TLS: new(tls.Config), PollTimeout: time.Minute})
+	c, err := api.NewClient(api.Options{
+		BaseURL: r.URL(), TokenID: "svc@pve!writ", Secret: "3b1f6c0a", TLS: new(tls.Config), PollTimeout: time.Minute,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +43,10 @@ func TestGuardLetsThroughOneAnnouncedRequest(t *testing.T) {
 			return h.Smuggle(t.Context(), announced, "DELETE", "/nodes/pve1/qemu/105")
 		}, 0, true},
 		{"another method", func(h *api.Client) error { return h.Smuggle(t.Context(), announced, "POST", right) }, 0, true},
-		{"a read on the side of a launch", func(h *api.Client) error { return h.Smuggle(t.Context(), announced, "GET", "/version") }, 0, true},
+		{
+			"a read on the side of a launch",
+			func(h *api.Client) error { return h.Smuggle(t.Context(), announced, "GET", "/version") }, 0, true,
+		},
 		{"another host", func(h *api.Client) error {
 			return h.Smuggle(t.Context(), announced, "DELETE", elsewhere.URL()+"/api2/json"+right)
 		}, 0, true},
@@ -54,7 +59,8 @@ func TestGuardLetsThroughOneAnnouncedRequest(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On("DELETE "+right, proxmoxtest.Data(`"UPID:pve1:0002B2D6:0019B5E0:6A1C3F00:qmdestroy:105:svc@pve!writ:"`))
+			r := proxmoxtest.NewRawHost(t).On("DELETE "+right,
+				proxmoxtest.Data(`"UPID:pve1:0002B2D6:0019B5E0:6A1C3F00:qmdestroy:105:svc@pve!writ:"`))
 			err := c.send(client(t, r))
 			re, ok := errors.AsType[*api.RequestError](err)
 			if !ok || !strings.Contains(err.Error(), "refused") {
@@ -85,12 +91,14 @@ func TestGuardKeepsRootsTicketForOneRequest(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On("PUT /nodes/pve1/disks/wipedisk?disk=%2Fdev%2Fsdb", proxmoxtest.Data(`""`)).On("DELETE /nodes/pve1/qemu/105", proxmoxtest.Data(`""`))
+			r := proxmoxtest.NewRawHost(t).On("PUT /nodes/pve1/disks/wipedisk?disk=%2Fdev%2Fsdb",
+				proxmoxtest.Data(`""`)).On("DELETE /nodes/pve1/qemu/105", proxmoxtest.Data(`""`))
 			err := c.send(client(t, r))
 			switch {
 			case c.let && (err != nil || len(r.Requests()) != 1):
 				t.Errorf("got %v, requests %q, want it let through", err, r.Requests())
-			case !c.let && (err == nil || !strings.Contains(err.Error(), "refused: a disk wipe needs a ticket of root@pam") || len(r.Requests()) != 0):
+			case !c.let && (err == nil || !strings.Contains(err.Error(), "refused: a disk wipe needs a ticket of root@pam") ||
+				len(r.Requests()) != 0):
 				t.Errorf("got %v, requests %q, want a refusal", err, r.Requests())
 			}
 		})
@@ -113,7 +121,8 @@ func TestMutationsAreSentOnceWhateverTheAnswer(t *testing.T) {
 		r := proxmoxtest.NewRawHost(t).On("DELETE "+destroy.Path, answer).On("POST /access/ticket", answer)
 		c := client(t, r)
 		scope := api.Scope{Form: &api.Form{Method: destroy.Method, Path: destroy.Path}}
-		_, sendErr := c.Send(t.Context(), c.Front, api.Mutation{Kind: api.ActOnTarget, Scope: scope, Request: destroy}, c.Token, time.Minute)
+		_, sendErr := c.Send(t.Context(), c.Front,
+			api.Mutation{Kind: api.ActOnTarget, Scope: scope, Request: destroy}, c.Token, time.Minute)
 		_, loginErr := c.LogIn(t.Context(), c.Front, "writ@pve", password)
 		for _, err := range []error{sendErr, loginErr} {
 			lost, _ := errors.AsType[*api.RequestError](err)

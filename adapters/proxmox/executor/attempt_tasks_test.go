@@ -42,8 +42,12 @@ func TestFindTasks(t *testing.T) {
 		"the other node can't be asked": {func(r *proxmoxtest.Rig) {
 			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: "/nodes/pve2/tasks", Status: 596})
 		}, true, true, "which can't have run the request"},
-		"the guest's clock is ahead":  {func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(50 * time.Minute)}) }, true, true, ""},
-		"the guest's clock is behind": {func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(-50 * time.Minute)}) }, true, true, ""},
+		"the guest's clock is ahead": {
+			func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(50 * time.Minute)}) }, true, true, "",
+		},
+		"the guest's clock is behind": {
+			func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(-50 * time.Minute)}) }, true, true, "",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -54,7 +58,7 @@ func TestFindTasks(t *testing.T) {
 			c.do(r)
 			upid, _ := r.Exec.Launch(t.Context(), a, l)
 			s := r.Tasks(l)
-			if len(s.UPIDs) == 1 != c.found || c.found && upid != "" && s.UPIDs[0] != upid {
+			if len(s.UPIDs) == 1 != c.found || (c.found && upid != "" && s.UPIDs[0] != upid) {
 				t.Errorf("tasks: got %q, want found: %v, %s", s.UPIDs, c.found, upid)
 			}
 			if !s.Exact || s.Complete != c.complete || !strings.Contains(strings.Join(s.Reasons, "; "), c.reason) {
@@ -156,7 +160,8 @@ func TestTaskHistoryIsReadByPages(t *testing.T) {
 	l := proxmoxtest.Launching(proxmoxtest.VM105, "")
 	l.Credential, l.At = cred, time.Now()
 	rowAt := func(start, end int64) string {
-		return fmt.Sprintf(`{"upid":"UPID:pve1:0000ABCD:00ABCDEF:%08X:vncproxy:105:root@pam:","starttime":%d,"endtime":%d,"status":"OK"}`, start, start, end)
+		return fmt.Sprintf(`{"upid":"UPID:pve1:0000ABCD:00ABCDEF:%08X:vncproxy:105:root@pam:","starttime":%d,"endtime":%d,"status":"OK"}`,
+			start, start, end)
 	}
 	mine := fmt.Sprintf(`{"upid":"UPID:pve1:0000ABCD:00ABCDEF:%08X:qmdestroy:105:%s:","endtime":%d,"status":"OK"}`, from+5, cred, from+9)
 	page := func(n int, rows ...string) string {
@@ -232,7 +237,8 @@ func TestFindTasksWithoutTheTokensWord(t *testing.T) {
 		},
 		"not there": func(r *proxmoxtest.Rig, credential string) {
 			r.Sim.Do(r.T.Context(), pvesim.Request{
-				Method: "DELETE", Path: "/api2/json/access/users/" + proxmoxtest.ServiceUser + "/token/" + strings.TrimPrefix(credential, proxmoxtest.ServiceUser+"!"),
+				Method: "DELETE", Path: "/api2/json/access/users/" + proxmoxtest.ServiceUser + "/token/" +
+					strings.TrimPrefix(credential, proxmoxtest.ServiceUser+"!"),
 				Header: map[string][]string{"Authorization": {"PVEAPIToken=root@pam!old=" + proxmoxtest.Secret}},
 			})
 		},
@@ -246,7 +252,8 @@ func TestFindTasksWithoutTheTokensWord(t *testing.T) {
 			proxmoxtest.WantKind(t, err, "ambiguous")
 			do(r, l.Credential)
 			s := r.Tasks(l)
-			if s.Complete || len(s.UPIDs) != 0 || !strings.Contains(strings.Join(s.Reasons, "; "), "can't tell what that clock showed at the launch") {
+			if s.Complete || len(s.UPIDs) != 0 ||
+				!strings.Contains(strings.Join(s.Reasons, "; "), "can't tell what that clock showed at the launch") {
 				t.Errorf("got %+v, want nothing, not complete, and a reason", s)
 			}
 		})

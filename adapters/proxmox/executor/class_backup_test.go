@@ -18,7 +18,8 @@ func TestBackupMade(t *testing.T) {
 				if want := "mode=snapshot&remove=0&storage=local&vmid=107"; o.L.Request.Query != want {
 					t.Errorf("query: got %s, want %s", o.L.Request.Query, want)
 				}
-				o.Play().Want(t, "none", op.EffectDone, "the storage lists backups of the guest that were made since: local:backup/vzdump-"+string(kind)+"-107-")
+				o.Play().Want(t, "none", op.EffectDone,
+					"the storage lists backups of the guest that were made since: local:backup/vzdump-"+string(kind)+"-107-")
 				if g, _ := r.Sim.Guest(107); g.Lock != "" || !g.Running || r.Backups() != 1 {
 					t.Errorf("guest: got %+v, want it running on; %d backups", g, r.Backups())
 				}
@@ -27,7 +28,9 @@ func TestBackupMade(t *testing.T) {
 	}
 	t.Run("earlier backups stay if the retention is full", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
-		r.Sim.AddStorage(pvesim.Storage{ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "backup"}, PruneBackups: "keep-last=1"})
+		r.Sim.AddStorage(pvesim.Storage{
+			ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "backup"}, PruneBackups: "keep-last=1",
+		})
 		o := r.Dump(pvesim.QEMU)
 		r.Node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)})
 		r.Backup(107)
@@ -44,7 +47,9 @@ func TestBackupMade(t *testing.T) {
 func TestOfflineBackup(t *testing.T) {
 	offline := func(r *proxmoxtest.ClassRig, kind pvesim.Kind) *proxmoxtest.Order {
 		r.Guest(kind, func(g *pvesim.Guest) { g.Running = true })
-		return r.Order(op.Intent{Class: op.BackupOffline, Target: proxmoxtest.Target(op.GuestType(kind), 107), Params: op.Params{Storage: "local"}})
+		return r.Order(op.Intent{
+			Class: op.BackupOffline, Target: proxmoxtest.Target(op.GuestType(kind), 107), Params: op.Params{Storage: "local"},
+		})
 	}
 	for _, kind := range proxmoxtest.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
@@ -93,9 +98,16 @@ func TestBackupRefused(t *testing.T) {
 			r.Sim.Revoke("/", proxmoxtest.ServiceUser)
 		}, "definite", "403"},
 		{"daemon down", func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "definite", "595"},
-		{"guest moved away", func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2") }, "definite", "the host found nothing to do"},
+		{
+			"guest moved away", func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2") },
+			"definite", "the host found nothing to do",
+		},
 		{"no storage", func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("local") }, "none", "could not activate storage"},
-		{"guest locked by another", func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "migrate"}) }, "none", "job errors"},
+		{
+			"guest locked by another", func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"lock": "migrate"})
+			}, "none", "job errors",
+		},
 		{"a disk is gone", func(r *proxmoxtest.ClassRig) { r.Sim.DropVolume("pve1", "local-lvm:vm-107-disk-0") }, "none", "job errors"},
 	}
 	for _, c := range cases {
@@ -113,9 +125,11 @@ func TestBackupAnswerLost(t *testing.T) {
 		fault cluster.Fault
 		done  bool
 	}{
-		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
+		"cut before": {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"cut after":  {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true,
+		},
 		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
@@ -175,7 +189,9 @@ func TestBackupLosesQuorum(t *testing.T) {
 	r = proxmoxtest.NewClassRig(t, true)
 	o = r.Dump(pvesim.LXC)
 	r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "archive", Text: "no space left"})
-	o.PlayAt("stop", func() { r.Node("pve1", pvesim.NodeControl{Quorate: new(false)}) }).Want(t, "none", op.EffectPartial, "pct unlock 107", "snapshot vzdump")
+	o.PlayAt("stop", func() {
+		r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
+	}).Want(t, "none", op.EffectPartial, "pct unlock 107", "snapshot vzdump")
 }
 
 func TestBackupBesideOthers(t *testing.T) {
@@ -214,7 +230,9 @@ func TestBackupBesideOthers(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		o := r.Dump(pvesim.LXC)
 		r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "unlock", Text: "job errors"})
-		r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/tasks/*/log", Status: 596, Reason: "Connection timed out", Times: -1})
+		r.Fault(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/tasks/*/log", Status: 596, Reason: "Connection timed out", Times: -1,
+		})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.DropBackup()
 		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "its log can't be read")

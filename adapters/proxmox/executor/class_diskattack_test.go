@@ -42,7 +42,7 @@ func TestWipeDiskWithSharedNumber(t *testing.T) {
 			r.WithDisk()
 			c.do(r)
 			got := r.Order(proxmoxtest.WipeDisk()).L.Observed.Disk.Used
-			if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 				t.Errorf("used: got %q, want %q", got, c.want)
 			}
 		})
@@ -83,7 +83,7 @@ func TestWipeDiskOfAGuest(t *testing.T) {
 			r.Guest(c.kind)
 			r.Sim.EditGuest(107, map[string]string{c.key: c.value})
 			got := r.Order(proxmoxtest.WipeDisk()).L.Observed.Disk.Used
-			if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 				t.Errorf("used: got %q, want %q", got, c.want)
 			}
 		})
@@ -92,7 +92,9 @@ func TestWipeDiskOfAGuest(t *testing.T) {
 
 func TestWipeDiskWithLVMLabels(t *testing.T) {
 	group := func(r *proxmoxtest.ClassRig) {
-		r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/mapper/mpatha"}}))
+		r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+			Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/mapper/mpatha"},
+		}))
 	}
 	cases := map[string]struct {
 		used string
@@ -109,7 +111,7 @@ func TestWipeDiskWithLVMLabels(t *testing.T) {
 			r.WithDisk(func(d *pvesim.Disk) { d.Used = c.used })
 			c.do(r)
 			got := r.Order(proxmoxtest.WipeDisk()).L.Observed.Disk.Used
-			if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 				t.Errorf("used: got %q, want %q", got, c.want)
 			}
 		})
@@ -176,9 +178,12 @@ func TestWipeDiskBusyBesideAnotherWipe(t *testing.T) {
 // The answer to a login may contain the password, which must not get into the log or the record.
 func TestWipeDiskLoginKeepsThePassword(t *testing.T) {
 	cases := map[string]cluster.Fault{
-		"in the reason":    {Status: 401, Reason: "authentication failure for " + proxmoxtest.RootPassword},
-		"in the text":      {Status: 500, Reason: "x", Body: `{"data":null,"message":"got ` + proxmoxtest.RootPassword + `\n"}`},
-		"of a parameter":   {Status: 400, Reason: "Parameter verification failed.", Body: `{"data":null,"errors":{"password":"bad value '` + proxmoxtest.RootPassword + `'"}}`},
+		"in the reason": {Status: 401, Reason: "authentication failure for " + proxmoxtest.RootPassword},
+		"in the text":   {Status: 500, Reason: "x", Body: `{"data":null,"message":"got ` + proxmoxtest.RootPassword + `\n"}`},
+		"of a parameter": {
+			Status: 400, Reason: "Parameter verification failed.",
+			Body: `{"data":null,"errors":{"password":"bad value '` + proxmoxtest.RootPassword + `'"}}`,
+		},
 		"as it was sent":   {Status: 502, Reason: "password=a+horse+of+root"},
 		"with a ticket":    {Status: 200, Body: `{"data":{"username":"` + proxmoxtest.RootPassword + `","ticket":"PVE:root@pam:SECRET"}}`},
 		"with no JSON":     {Status: 200, Body: proxmoxtest.RootPassword + " PVE:root@pam:SECRET"},
@@ -235,7 +240,8 @@ func TestWipeDiskAnnouncedForAnotherOrder(t *testing.T) {
 			}
 			l := &op.Launching{
 				Header: op.Header{OpID: "1", Nonce: proxmoxtest.Nonce, Attempt: 1, Class: op.StorageWipe, Target: a.Intent.Target},
-				Node:   "pve1", Observed: seen, Request: op.Request{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Query: "disk=%2Fdev%2Fsdb"},
+				Node:   "pve1", Observed: seen,
+				Request:    op.Request{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Query: "disk=%2Fdev%2Fsdb"},
 				Credential: r.Host.Credential(),
 			}
 			a.Intent.Target = op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}

@@ -60,14 +60,34 @@ func TestOpsRequireTheGuestsOwnVolumes(t *testing.T) {
 		says    []string // empty: the op can run
 	}{
 		{"nothing has changed", nil, nil},
-		{"migrated with its disks", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) { r.Add(r.Sim.MoveGuest(107, "pve2")) }}, nil},
-		{"moved without its disks", []func(*proxmoxtest.ClassRig){move}, []string{"vm-107-disk-0: node pve2 does not have it, but node pve1", "disk-1", "move"}},
+		{
+			"migrated with its disks",
+			[]func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) { r.Add(r.Sim.MoveGuest(107, "pve2")) }},
+			nil,
+		},
+		{
+			"moved without its disks",
+			[]func(*proxmoxtest.ClassRig){move},
+			[]string{"vm-107-disk-0: node pve2 does not have it, but node pve1", "disk-1", "move"},
+		},
 		{"moved to a node without the storage", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) {
 			r.Sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Nodes = []string{"pve1"} })
 		}, move}, []string{"vm-107-disk-0: node pve2 does not have it, but node pve1"}},
-		{"moved to a node with volumes of the same names and sizes", []func(*proxmoxtest.ClassRig){onBoth(asLarge), move}, []string{"vm-107-disk-0: node pve2 has it", "so has node pve1"}},
-		{"moved to a node with larger volumes", []func(*proxmoxtest.ClassRig){onBoth(larger), move}, []string{"the guest's configuration says", "rescan --vmid 107"}},
-		{"moved there and back", []func(*proxmoxtest.ClassRig){move, func(r *proxmoxtest.ClassRig) { r.Add(r.Sim.MoveConfig(107, "pve1")) }}, nil},
+		{
+			"moved to a node with volumes of the same names and sizes",
+			[]func(*proxmoxtest.ClassRig){onBoth(asLarge), move},
+			[]string{"vm-107-disk-0: node pve2 has it", "so has node pve1"},
+		},
+		{
+			"moved to a node with larger volumes",
+			[]func(*proxmoxtest.ClassRig){onBoth(larger), move},
+			[]string{"the guest's configuration says", "rescan --vmid 107"},
+		},
+		{
+			"moved there and back", []func(*proxmoxtest.ClassRig){
+				move, func(r *proxmoxtest.ClassRig) { r.Add(r.Sim.MoveConfig(107, "pve1")) },
+			}, nil,
+		},
 		{"volumes of the same names on another node", []func(*proxmoxtest.ClassRig){onBoth(asLarge)}, []string{"so has node pve2"}},
 		{"half of its disks moved", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) {
 			disk := disksOf(r)[0]
@@ -75,12 +95,24 @@ func TestOpsRequireTheGuestsOwnVolumes(t *testing.T) {
 			disk.Node = "pve2"
 			r.Add(r.Sim.AddVolume(disk))
 		}}, []string{"disk-0: node pve1 does not have it, but node pve2"}},
-		{"resized by hand", []func(*proxmoxtest.ClassRig){resize}, []string{"on node pve1 it has", "the guest's configuration says", "rescan --vmid 107 on node pve1"}},
+		{
+			"resized by hand",
+			[]func(*proxmoxtest.ClassRig){resize},
+			[]string{"on node pve1 it has", "the guest's configuration says", "rescan --vmid 107 on node pve1"},
+		},
 		{"resized by hand, on a storage that no other node has", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) {
 			r.Sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Nodes = []string{"pve1"} })
 		}, resize}, []string{"on node pve1 it has", "the guest's configuration says", "rescan --vmid 107 on node pve1"}},
-		{"moved to the target of a replication that never ran", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) { r.Sim.AddReplication(107, "pve2") }, move}, []string{"disk-0: node pve2 does not have it, but node pve1"}},
-		{"moved while the old node is off", []func(*proxmoxtest.ClassRig){onBoth(asLarge), move, turnOff}, []string{"pve1", "turn that node on"}},
+		{
+			"moved to the target of a replication that never ran",
+			[]func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) { r.Sim.AddReplication(107, "pve2") }, move},
+			[]string{"disk-0: node pve2 does not have it, but node pve1"},
+		},
+		{
+			"moved while the old node is off",
+			[]func(*proxmoxtest.ClassRig){onBoth(asLarge), move, turnOff},
+			[]string{"pve1", "turn that node on"},
+		},
 	} {
 		for _, class := range proxmoxtest.TakingDisks() {
 			for _, kind := range proxmoxtest.Kinds {
@@ -141,8 +173,14 @@ func TestDestroyWithMissingDisks(t *testing.T) {
 		planned, without string // what keeps it from running, signed with the plan and without one
 	}{
 		{name: "gone before it was signed", before: []func(*proxmoxtest.ClassRig){lose}},
-		{name: "gone since it was signed", after: []func(*proxmoxtest.ClassRig){lose}, planned: "local-lvm:vm-107-disk-0 is missing on node pve1"},
-		{name: "gone before it was signed, with a node off", before: []func(*proxmoxtest.ClassRig){move, lose, turnOff}, without: "node pve1, which can't be asked, may have it"},
+		{
+			name: "gone since it was signed", after: []func(*proxmoxtest.ClassRig){lose},
+			planned: "local-lvm:vm-107-disk-0 is missing on node pve1",
+		},
+		{
+			name: "gone before it was signed, with a node off", before: []func(*proxmoxtest.ClassRig){move, lose, turnOff},
+			without: "node pve1, which can't be asked, may have it",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, false)
@@ -177,7 +215,8 @@ func TestSnapshotOpsRequireAllDisks(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, false)
 		in := r.Fit(class, pvesim.QEMU)
 		r.Sim.DropVolume("pve1", "local-lvm:vm-107-disk-1")
-		if _, got := r.Look(in); !strings.Contains(got, "local-lvm:vm-107-disk-1 is missing on node pve1") || !strings.Contains(got, "restore the guest") {
+		_, got := r.Look(in)
+		if !strings.Contains(got, "local-lvm:vm-107-disk-1 is missing on node pve1") || !strings.Contains(got, "restore the guest") {
 			t.Errorf("%s: got %q, want the volume, its node and advice", class, got)
 		}
 	}
@@ -196,7 +235,10 @@ func TestVolumeDeleteSparesDisksOfGuestThatMoved(t *testing.T) {
 				r.Sim.EditStorage(storage, func(st *pvesim.Storage) { st.Nodes = []string{"pve1"} })
 			}, "on node pve2, which does not have this volume"},
 			{"the guest's node has a disk of that name", onBoth(larger), ""},
-			{"the guest's node is off", func(r *proxmoxtest.ClassRig) { r.Node("pve2", pvesim.NodeControl{Up: new(false)}) }, "turn them on"},
+			{
+				"the guest's node is off",
+				func(r *proxmoxtest.ClassRig) { r.Node("pve2", pvesim.NodeControl{Up: new(false)}) }, "turn them on",
+			},
 		} {
 			t.Run(storage+": "+c.name, func(t *testing.T) {
 				r := proxmoxtest.NewClassRig(t, false)

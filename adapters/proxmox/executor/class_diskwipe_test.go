@@ -44,7 +44,9 @@ func TestWipeDisk(t *testing.T) {
 				o := r.Order(proxmoxtest.WipeDisk())
 				plugged := proxmoxtest.OldDisk
 				c.change(&plugged)
-				want := op.DiskSeen{Path: "/dev/sdb", Serial: plugged.Serial, WWN: plugged.WWN, Model: "Samsung_870", Size: 1 << 40, Holds: c.holds}
+				want := op.DiskSeen{
+					Path: "/dev/sdb", Serial: plugged.Serial, WWN: plugged.WWN, Model: "Samsung_870", Size: 1 << 40, Holds: c.holds,
+				}
 				if got := *o.L.Observed.Disk; fmt.Sprint(got) != fmt.Sprint(want) {
 					t.Errorf("observed: got %+v, want %+v", got, want)
 				}
@@ -82,15 +84,21 @@ func TestWipeDiskInUse(t *testing.T) {
 		}, "swap (/dev/sdb1)"},
 		"a holder": {func(r *proxmoxtest.ClassRig) { r.Plug(blank, func(d *pvesim.Disk) { d.Held = true }) }, "device mapper (/dev/sdb)"},
 		"a ZFS pool": {func(r *proxmoxtest.ClassRig) {
-			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 40, Members: []string{"/dev/sdb"}}))
+			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+				Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 40, Members: []string{"/dev/sdb"},
+			}))
 		}, "ZFS (a pool"},
 		"a volume group without volumes": {func(r *proxmoxtest.ClassRig) {
 			r.Plug(proxmoxtest.Partitions)
-			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sdb2"}}))
+			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+				Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sdb2"},
+			}))
 		}, "volume group vg1 (/dev/sdb2)"},
 		"a volume group on what the node does not list": {func(r *proxmoxtest.ClassRig) {
 			r.Plug(func(d *pvesim.Disk) { d.Used = "LVM" })
-			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/mapper/mpatha"}}))
+			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+				Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/mapper/mpatha"},
+			}))
 		}, "volume group vg1 may be: it lies on /dev/mapper/mpatha"},
 		"a guest, by its path":       {passed("/dev/sdb"), "passed to qemu/107 scsi3"},
 		"a guest, by a partition":    {passed("/dev/sdb2"), "passed to qemu/107 scsi3"},
@@ -108,7 +116,7 @@ func TestWipeDiskInUse(t *testing.T) {
 			r.WithDisk()
 			c.do(r)
 			got := r.Order(proxmoxtest.WipeDisk()).L.Observed.Disk.Used
-			if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 				t.Errorf("used: got %q, want %q", got, c.want)
 			}
 		})
@@ -125,7 +133,9 @@ func passed(device string) func(*proxmoxtest.ClassRig) {
 func besideGroup(r *proxmoxtest.ClassRig) {
 	r.Plug(func(d *pvesim.Disk) { d.Used = "LVM" })
 	r.Add(r.Sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdc", Size: 1 << 30}))
-	r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sdc"}}))
+	r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+		Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sdc"},
+	}))
 }
 
 func TestWipeDiskNotSeen(t *testing.T) {
@@ -147,7 +157,7 @@ func TestWipeDiskNotSeen(t *testing.T) {
 			r.WithDisk()
 			c.do(r)
 			seen, err := r.Host.Executors()[op.StorageWipe].Observe(t.Context(), host.Attempt{Intent: proxmoxtest.WipeDisk()})
-			if (err == nil) != (c.wants == "") || err != nil && !strings.Contains(err.Error(), c.wants) || seen.Found {
+			if (err == nil) != (c.wants == "") || (err != nil && !strings.Contains(err.Error(), c.wants)) || seen.Found {
 				t.Errorf("got %+v, %v, want an error with %q", seen, err, c.wants)
 			}
 		})
@@ -156,7 +166,9 @@ func TestWipeDiskNotSeen(t *testing.T) {
 
 // partOfAnother is a disk with a partition where the wanted disk was.
 func partOfAnother() pvesim.Disk {
-	return pvesim.Disk{Node: "pve1", DevPath: "/dev/sda", Size: 1 << 30, Partitions: []storage.Partition{{DevPath: "/dev/sdb", Size: 1 << 20}}}
+	return pvesim.Disk{
+		Node: "pve1", DevPath: "/dev/sda", Size: 1 << 30, Partitions: []storage.Partition{{DevPath: "/dev/sdb", Size: 1 << 20}},
+	}
 }
 
 // Without root's password, disks can be observed but not wiped.
@@ -175,7 +187,8 @@ func TestWipeDiskIsOffByDefault(t *testing.T) {
 		}
 		l := &op.Launching{
 			Header: op.Header{OpID: "1", Nonce: proxmoxtest.Nonce, Attempt: 1, Class: op.StorageWipe, Target: a.Intent.Target},
-			Node:   "pve1", Credential: "root@pam", Observed: seen, Request: op.Request{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Query: "disk=%2Fdev%2Fsdb"},
+			Node:   "pve1", Credential: "root@pam", Observed: seen,
+			Request: op.Request{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Query: "disk=%2Fdev%2Fsdb"},
 		}
 		if _, err := x.Launch(t.Context(), a, l); !host.IsDefinite(err) {
 			t.Errorf("launch: got %v, want a definite error", err)
@@ -191,12 +204,18 @@ func TestWipeDiskRefused(t *testing.T) {
 		do   func(*proxmoxtest.ClassRig)
 		says string
 	}{
-		"a wrong password":           {func(r *proxmoxtest.ClassRig) { r.Sim.AddUser("root@pam", "changed") }, "log in as root@pam"},
-		"swapped under its name":     {func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, "there is another disk than before: model Samsung_870, serial S5XYZ"},
-		"another size":               {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Size++ }) }, "another disk"},
-		"pulled":                     {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveDisk("pve1", "/dev/sdb") }, "there is no disk /dev/sdb"},
-		"mounted before the launch":  {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Mounted = true }) }, "in use by now: mounted"},
-		"something else on it":       {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" }) }, "no longer holds the same"},
+		"a wrong password": {func(r *proxmoxtest.ClassRig) { r.Sim.AddUser("root@pam", "changed") }, "log in as root@pam"},
+		"swapped under its name": {
+			func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, "there is another disk than before: model Samsung_870, serial S5XYZ",
+		},
+		"another size": {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Size++ }) }, "another disk"},
+		"pulled":       {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveDisk("pve1", "/dev/sdb") }, "there is no disk /dev/sdb"},
+		"mounted before the launch": {
+			func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Mounted = true }) }, "in use by now: mounted",
+		},
+		"something else on it": {
+			func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" }) }, "no longer holds the same",
+		},
 		"the document expires first": {nil, "the signed document expired"},
 	}
 	for name, c := range early {
@@ -274,10 +293,15 @@ func TestWipeDiskAnswerLost(t *testing.T) {
 		done  bool
 		says  string
 	}{
-		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false, "as it did before"},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true, "can't tell who changed it"},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true, "can't tell who changed it"},
-		"596, not executed":        {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false, "as it did before"},
+		"cut before": {cluster.Fault{Kind: cluster.FaultCut}, false, "as it did before"},
+		"cut after":  {cluster.Fault{Kind: cluster.FaultCut, After: true}, true, "can't tell who changed it"},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true},
+			true, "can't tell who changed it",
+		},
+		"596, not executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false, "as it did before",
+		},
 		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true, "can't tell who changed it"},
 	}
 	for name, c := range cases {
@@ -288,11 +312,14 @@ func TestWipeDiskAnswerLost(t *testing.T) {
 				in := r.Fault(wipeFault(c.fault))
 				e := o.Play()
 				e.Want(t, "ambiguous", op.EffectUnknown, c.says)
-				if in.Hits() != 1 || e.Adopted || e.Fence.Confirmed || !strings.Contains(strings.Join(e.Fence.Reasons, "; "), "restart pvedaemon and pveproxy on node pve1") {
-					t.Errorf("hits %d, adopted %v, fence %+v; want one, no task taken for its own, and no fence", in.Hits(), e.Adopted, e.Fence)
+				if in.Hits() != 1 || e.Adopted || e.Fence.Confirmed ||
+					!strings.Contains(strings.Join(e.Fence.Reasons, "; "), "restart pvedaemon and pveproxy on node pve1") {
+					t.Errorf("hits %d, adopted %v, fence %+v; want one, no task taken for its own, and no fence",
+						in.Hits(), e.Adopted, e.Fence)
 				}
 				s, err := o.X.FindTasks(t.Context(), o.L)
-				if named := strings.Contains(strings.Join(s.Reasons, "; "), ":wipedisk:sdb:root@pam:"); err != nil || len(s.UPIDs) > 0 || named != c.done {
+				named := strings.Contains(strings.Join(s.Reasons, "; "), ":wipedisk:sdb:root@pam:")
+				if err != nil || len(s.UPIDs) > 0 || named != c.done {
 					t.Errorf("tasks: got %+v, %v, want it named %v for people", s, err, c.done)
 				}
 			})
@@ -362,10 +389,18 @@ func TestWipeDiskAfterwards(t *testing.T) {
 		effect op.Effect
 		says   string
 	}{
-		"in use again":               {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" }) }, op.EffectDone, "and since: /dev/sdb (model Samsung_870, serial S4EWNX0M"},
-		"pulled":                     {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveDisk("pve1", "/dev/sdb") }, op.EffectUnknown, "lists no disk at /dev/sdb any more: it was model Samsung_870, serial S4EWNX0M"},
-		"another under its name":     {func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, op.EffectUnknown, "check both"},
-		"as if nothing had happened": {func(r *proxmoxtest.ClassRig) { r.Plug() }, op.EffectUnknown, "as it did before; yet the task ended"},
+		"in use again": {
+			func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" }) },
+			op.EffectDone, "and since: /dev/sdb (model Samsung_870, serial S4EWNX0M",
+		},
+		"pulled": {
+			func(r *proxmoxtest.ClassRig) { r.Sim.RemoveDisk("pve1", "/dev/sdb") }, op.EffectUnknown,
+			"lists no disk at /dev/sdb any more: it was model Samsung_870, serial S4EWNX0M",
+		},
+		"another under its name": {func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, op.EffectUnknown, "check both"},
+		"as if nothing had happened": {
+			func(r *proxmoxtest.ClassRig) { r.Plug() }, op.EffectUnknown, "as it did before; yet the task ended",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -391,7 +426,9 @@ func TestWipeDiskBesideOthers(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		r.WithDisk()
 		o := r.Order(proxmoxtest.WipeDisk())
-		r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "wipedisk", Stage: cluster.StageZero, Text: "error wiping '/dev/sdb': exit code 1"})
+		r.Fault(cluster.Fault{
+			Kind: cluster.TaskFail, TaskType: "wipedisk", Stage: cluster.StageZero, Text: "error wiping '/dev/sdb': exit code 1",
+		})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" })
 		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "someone has used it since")

@@ -34,7 +34,8 @@ func TestProbeAfterHARecovery(t *testing.T) {
 				upid, err := o.X.Launch(t.Context(), o.A, o.L)
 				r.Sim.EditGuest(107, map[string]string{"lock": ""})
 				takeOver(r)
-				o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "they may be on node pve1, where it was: local-lvm:vm-107-disk-0, local-lvm:vm-107-disk-1")
+				o.Settle(upid, err).Want(t, "none", op.EffectUnknown,
+					"they may be on node pve1, where it was: local-lvm:vm-107-disk-0, local-lvm:vm-107-disk-1")
 			})
 		})
 	}

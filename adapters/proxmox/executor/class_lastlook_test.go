@@ -20,17 +20,26 @@ func TestLastLookTakesFewCalls(t *testing.T) {
 		reads []string // the ends of their paths
 		alter func(*proxmoxtest.ClassRig)
 	}{
-		{func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.GuestDestroy, pvesim.QEMU) }, withDisks, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"tags": "new"}) }},
+		{
+			func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.GuestDestroy, pvesim.QEMU) }, withDisks,
+			func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"tags": "new"}) },
+		},
 		{func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.GuestDestroy, pvesim.LXC) }, withDisks, func(r *proxmoxtest.ClassRig) {
 			if err := r.Sim.MoveConfig(107, "pve2"); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		{func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.SnapshotRollback, pvesim.LXC) }, withDisks, func(r *proxmoxtest.ClassRig) {
-			g, _ := r.Sim.Guest(107)
-			r.Sim.DropSnapshot(107, g.Snapshots[0])
-		}},
-		{func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.GuestResume, pvesim.QEMU) }, guest, func(r *proxmoxtest.ClassRig) { r.Sim.DestroyGuest(107) }},
+		{
+			func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.SnapshotRollback, pvesim.LXC) },
+			withDisks, func(r *proxmoxtest.ClassRig) {
+				g, _ := r.Sim.Guest(107)
+				r.Sim.DropSnapshot(107, g.Snapshots[0])
+			},
+		},
+		{
+			func(r *proxmoxtest.ClassRig) op.Intent { return r.Fit(op.GuestResume, pvesim.QEMU) },
+			guest, func(r *proxmoxtest.ClassRig) { r.Sim.DestroyGuest(107) },
+		},
 		{func(r *proxmoxtest.ClassRig) op.Intent {
 			r.Volume(pvesim.Volume{VolID: volume, VMID: 300})
 			return proxmoxtest.DeletionOf(volume)

@@ -74,10 +74,22 @@ func TestLateErrorsAreNoProof(t *testing.T) {
 		want        op.Effect
 	}{
 		{"thin pool", thinPool, cluster.StageCheck, "no such volume group 'vg2'", op.EffectPartial},
-		{"volume on LVM", onLVM, cluster.StageEnd, "lvremove '" + snapshot + "' error:   Failed to find logical volume \"" + snapshot + "\"", op.EffectDone},
-		{"rollback to a template", live(op.SnapshotRollback), cluster.StageFinish, "you can't rollback if vm is a template", op.EffectPartial},
-		{"rollback to an incomplete snapshot", live(op.SnapshotRollback), cluster.StageFinish, "unable to rollback to incomplete snapshot (snapstate = delete)", op.EffectPartial},
-		{"shutdown", live(op.GuestShutdown), cluster.StageEnd, "unable to find configuration file for VM 107 on node 'pve1'", op.EffectUnknown},
+		{
+			"volume on LVM", onLVM, cluster.StageEnd,
+			"lvremove '" + snapshot + "' error:   Failed to find logical volume \"" + snapshot + "\"", op.EffectDone,
+		},
+		{
+			"rollback to a template", live(op.SnapshotRollback), cluster.StageFinish,
+			"you can't rollback if vm is a template", op.EffectPartial,
+		},
+		{
+			"rollback to an incomplete snapshot", live(op.SnapshotRollback), cluster.StageFinish,
+			"unable to rollback to incomplete snapshot (snapstate = delete)", op.EffectPartial,
+		},
+		{
+			"shutdown", live(op.GuestShutdown), cluster.StageEnd,
+			"unable to find configuration file for VM 107 on node 'pve1'", op.EffectUnknown,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
@@ -107,7 +119,10 @@ func TestRefusedStopHasAbortedAShutdown(t *testing.T) {
 	in := r.Live(op.GuestStop, pvesim.QEMU)
 	in.Params.OverruleShutdown = new(true)
 	r.Fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmshutdown", Stage: cluster.StageAct})
-	r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmstop", Stage: cluster.StageLock, Text: "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout"})
+	r.Fault(cluster.Fault{
+		Kind: cluster.TaskFail, TaskType: "qmstop", Stage: cluster.StageLock,
+		Text: "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout",
+	})
 	e := r.Order(in).PlayAfter(func() { r.AsRoot("POST", "/nodes/pve1/qemu/107/status/shutdown") })
 	e.Want(t, "none", op.EffectPartial, "overruled qmshutdown tasks")
 }

@@ -27,12 +27,16 @@ func ownPool(t *testing.T, test func(t *testing.T, r *proxmoxtest.ClassRig, p op
 }
 
 func TestWipe(t *testing.T) {
-	members := map[op.Pool][]string{proxmoxtest.ZFSPool: {"/dev/sdb", "/dev/sdc"}, proxmoxtest.LVMPool: {"/dev/sdd"}, proxmoxtest.ThinPool: {"/dev/sde"}, proxmoxtest.DirPool: {"/dev/sdf"}}
+	members := map[op.Pool][]string{
+		proxmoxtest.ZFSPool: {"/dev/sdb", "/dev/sdc"}, proxmoxtest.LVMPool: {"/dev/sdd"},
+		proxmoxtest.ThinPool: {"/dev/sde"}, proxmoxtest.DirPool: {"/dev/sdf"},
+	}
 	sizes := map[op.Pool]int64{proxmoxtest.ZFSPool: 1 << 30, proxmoxtest.LVMPool: 1 << 30, proxmoxtest.ThinPool: 1 << 29}
 	proxmoxtest.EachPool(t, func(t *testing.T, r *proxmoxtest.ClassRig, p op.Pool) {
 		o := r.Order(proxmoxtest.WipeOf(p))
 		seen := o.L.Observed.Pool
-		if seen.Pool != p || seen.Size != sizes[p] || !slices.Equal(seen.Members, members[p]) || len(seen.Storages) > 0 || len(seen.Users) > 0 {
+		if seen.Pool != p || seen.Size != sizes[p] || !slices.Equal(seen.Members, members[p]) || len(seen.Storages) > 0 ||
+			len(seen.Users) > 0 {
 			t.Errorf("observed: got %+v", seen)
 		}
 		e := o.Play()
@@ -66,7 +70,10 @@ func TestWipeCleansUp(t *testing.T) {
 }
 
 func TestWipeUsers(t *testing.T) {
-	disk := map[op.Pool]string{proxmoxtest.ZFSPool: "on-tank:vm-107-disk-0", proxmoxtest.LVMPool: "on-vg1:vm-107-disk-0", proxmoxtest.ThinPool: "on-data:vm-107-disk-0", proxmoxtest.DirPool: "on-big:107/vm-107-disk-0.raw"}
+	disk := map[op.Pool]string{
+		proxmoxtest.ZFSPool: "on-tank:vm-107-disk-0", proxmoxtest.LVMPool: "on-vg1:vm-107-disk-0",
+		proxmoxtest.ThinPool: "on-data:vm-107-disk-0", proxmoxtest.DirPool: "on-big:107/vm-107-disk-0.raw",
+	}
 	ownPool(t, func(t *testing.T, r *proxmoxtest.ClassRig, p op.Pool) {
 		r.Sim.AddStorage(proxmoxtest.StorageOn[p])
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{proxmoxtest.StorageOn[p].ID + ":1"} })
@@ -86,7 +93,9 @@ func TestWipeUsers(t *testing.T) {
 		r.Sim.AddStorage(proxmoxtest.StorageOn[proxmoxtest.ZFSPool])
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{"on-tank:1"} })
 		r.Sim.EditStorage("on-tank", func(s *pvesim.Storage) { s.Nodes = []string{"pve2"} })
-		r.Sim.EditGuest(107, map[string]string{"unused0": "removed:vm-107-disk-1", "ide2": "removed:iso/a.iso,media=cdrom", "scsi3": "/mnt/107/a.raw"})
+		r.Sim.EditGuest(107, map[string]string{
+			"unused0": "removed:vm-107-disk-1", "ide2": "removed:iso/a.iso,media=cdrom", "scsi3": "/mnt/107/a.raw",
+		})
 		users := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).L.Observed.Pool.Users
 		if want := []string{"qemu/107 scsi0", "qemu/107 unused0"}; !slices.Equal(users, want) {
 			t.Errorf("users: got %q, want %q", users, want)
@@ -94,7 +103,10 @@ func TestWipeUsers(t *testing.T) {
 	})
 	t.Run("volumes that no storage knows", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
-		if err := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sda3"}, Volumes: 2}); err != nil {
+		err := r.Sim.AddDiskPool(pvesim.DiskPool{
+			Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sda3"}, Volumes: 2,
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		users := r.Order(proxmoxtest.WipeOf(proxmoxtest.LVMPool)).L.Observed.Pool.Users
@@ -106,7 +118,9 @@ func TestWipeUsers(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		r.Pools()
 		r.Sim.AddStorage(pvesim.Storage{ID: "images", Type: "dir", Path: "/data/images", Content: []string{"images"}})
-		r.Sim.AddStorage(pvesim.Storage{ID: "on-tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}, Options: map[string]string{"mountpoint": "/data"}})
+		r.Sim.AddStorage(pvesim.Storage{
+			ID: "on-tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}, Options: map[string]string{"mountpoint": "/data"},
+		})
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{"images:1"} })
 		users := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).L.Observed.Pool.Users
 		if want := []string{"images:107/vm-107-disk-0.raw", "qemu/107 scsi0"}; !slices.Equal(users, want) {
@@ -148,7 +162,8 @@ func TestWipeNotSeen(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, false)
 			r.Pools()
 			c.do(r)
-			seen, err := r.Host.Executors()[op.StorageWipe].Observe(t.Context(), host.Attempt{Intent: proxmoxtest.WipeOf(proxmoxtest.ZFSPool)})
+			seen, err := r.Host.Executors()[op.StorageWipe].Observe(t.Context(),
+				host.Attempt{Intent: proxmoxtest.WipeOf(proxmoxtest.ZFSPool)})
 			if err == nil || !strings.Contains(err.Error(), c.wants) {
 				t.Errorf("got %+v, %v, want an error with %q", seen.Pool, err, c.wants)
 			}
@@ -170,10 +185,16 @@ func TestWipeRefused(t *testing.T) {
 		proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 			r.Pools()
 			o := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool))
-			o.PlayAfter(func() { r.Sim.Revoke("/", "svc@pve"); r.Sim.Revoke("/", proxmoxtest.ServiceUser) }).Want(t, "definite", op.EffectNone, "403")
+			o.PlayAfter(func() {
+				r.Sim.Revoke("/", "svc@pve")
+				r.Sim.Revoke("/", proxmoxtest.ServiceUser)
+			}).Want(t, "definite", op.EffectNone, "403")
 		})
 	})
-	for p, text := range map[op.Pool]string{proxmoxtest.LVMPool: "no such volume group 'vg1'", proxmoxtest.ThinPool: "no such thin pool vg2/data", proxmoxtest.ZFSPool: "zpool destroy tank"} {
+	for p, text := range map[op.Pool]string{
+		proxmoxtest.LVMPool:  "no such volume group 'vg1'",
+		proxmoxtest.ThinPool: "no such thin pool vg2/data", proxmoxtest.ZFSPool: "zpool destroy tank",
+	} {
 		t.Run("taken down by someone else: "+string(p.Kind), func(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				r.Pools()
@@ -185,7 +206,10 @@ func TestWipeRefused(t *testing.T) {
 	t.Run("the lock is not had", func(t *testing.T) {
 		proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 			r.Pools()
-			r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "zfsremove", Stage: "lock", Text: "can't lock file '/run/lock/pve-diskmanage.lck' - got timeout"})
+			r.Fault(cluster.Fault{
+				Kind: cluster.TaskFail, TaskType: "zfsremove", Stage: "lock",
+				Text: "can't lock file '/run/lock/pve-diskmanage.lck' - got timeout",
+			})
 			r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).Play().Want(t, "none", op.EffectNone, "got timeout")
 		})
 	})
@@ -193,7 +217,10 @@ func TestWipeRefused(t *testing.T) {
 		for name, do := range map[string]func(*proxmoxtest.ClassRig){
 			"there is no zfs pool tank": func(*proxmoxtest.ClassRig) {},
 			"is not as it was": func(r *proxmoxtest.ClassRig) {
-				if err := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 20, Members: []string{"/dev/sdb"}}); err != nil {
+				err := r.Sim.AddDiskPool(pvesim.DiskPool{
+					Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 20, Members: []string{"/dev/sdb"},
+				})
+				if err != nil {
 					t.Fatal(err)
 				}
 			},
@@ -221,9 +248,11 @@ func TestWipeAnswerLost(t *testing.T) {
 		fault cluster.Fault
 		done  bool
 	}{
-		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
+		"cut before": {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"cut after":  {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true,
+		},
 		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
@@ -273,7 +302,8 @@ func TestWipeEndsEarly(t *testing.T) {
 		{"end", true, op.EffectPartial, op.EffectPartial, "wipefs -n"},
 	}
 	look := map[op.Pool]string{
-		proxmoxtest.ZFSPool: "systemctl enable zfs-import@tank.service", proxmoxtest.LVMPool: "the group has 0 now", proxmoxtest.ThinPool: "lvs vg2 on node pve1", proxmoxtest.DirPool: "/mnt/pve/big and its mount unit",
+		proxmoxtest.ZFSPool: "systemctl enable zfs-import@tank.service", proxmoxtest.LVMPool: "the group has 0 now",
+		proxmoxtest.ThinPool: "lvs vg2 on node pve1", proxmoxtest.DirPool: "/mnt/pve/big and its mount unit",
 	}
 	for _, c := range cases {
 		for _, kind := range []cluster.FaultKind{cluster.TaskKill, cluster.TaskFail} {
@@ -306,8 +336,11 @@ func TestWipeEndsEarly(t *testing.T) {
 func TestWipeBusyPool(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.Pools()
-	r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "zfsremove", Stage: "destroy", Text: "command 'zpool destroy tank' failed: exit code 1"})
-	r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).Play().Want(t, "none", op.EffectPartial, "nothing that was on it is lost", "systemctl enable zfs-import@tank.service")
+	r.Fault(cluster.Fault{
+		Kind: cluster.TaskFail, TaskType: "zfsremove", Stage: "destroy", Text: "command 'zpool destroy tank' failed: exit code 1",
+	})
+	r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).Play().Want(t, "none", op.EffectPartial,
+		"nothing that was on it is lost", "systemctl enable zfs-import@tank.service")
 }
 
 // Another pool of the same name was created since.
@@ -316,7 +349,8 @@ func TestWipeMadeAgain(t *testing.T) {
 	r.Pools()
 	o := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool))
 	upid, err := o.X.Launch(t.Context(), o.A, o.L)
-	if e := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 20, Members: []string{"/dev/sdb"}}); e != nil {
+	e := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 20, Members: []string{"/dev/sdb"}})
+	if e != nil {
 		t.Fatal(e)
 	}
 	o.Settle(upid, err).Want(t, "none", op.EffectDone, "another zfs pool tank was made since")

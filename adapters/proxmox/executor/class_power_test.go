@@ -47,13 +47,20 @@ func TestPowerRefusals(t *testing.T) {
 		{"machine started by someone else", pvesim.QEMU, op.GuestStart, power(true), task, "VM 107 already running"},
 		{"container started by someone else", pvesim.LXC, op.GuestStart, power(true), sync, "CT 107 already running"},
 		{"machine stopped by someone else", pvesim.QEMU, op.GuestResume, power(false), sync, "VM 107 not running"},
-		{"machine locked", pvesim.QEMU, op.GuestResume, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "migrate"}) }, task, "VM is locked (migrate)"},
+		{
+			"machine locked", pvesim.QEMU, op.GuestResume, func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"lock": "migrate"})
+			}, task, "VM is locked (migrate)",
+		},
 		{"machine stopped by someone else", pvesim.QEMU, op.GuestReboot, power(false), sync, "VM 107 not running"},
 		{"container stopped by someone else", pvesim.LXC, op.GuestStop, power(false), sync, "CT 107 not running"},
 		{"container stopped by someone else", pvesim.LXC, op.GuestShutdown, power(false), sync, "CT 107 not running"},
 		{"container stopped by someone else", pvesim.LXC, op.GuestReboot, power(false), sync, "VM 107 not running"},
 		{"machine migrated", pvesim.QEMU, op.GuestReboot, moved, sync, "unable to find configuration file for VM 107 on node 'pve1'"},
-		{"machine migrated", pvesim.QEMU, op.GuestStart, moved, task, "Configuration file 'nodes/pve1/qemu-server/107.conf' does not exist"},
+		{
+			"machine migrated", pvesim.QEMU, op.GuestStart, moved, task,
+			"Configuration file 'nodes/pve1/qemu-server/107.conf' does not exist",
+		},
 		{"container migrated", pvesim.LXC, op.GuestStop, moved, sync, "CT 107 not running"},
 		{"container migrated", pvesim.LXC, op.GuestStart, moved, task, "Configuration file 'nodes/pve1/lxc/107.conf' does not exist"},
 		{"machine made a template", pvesim.QEMU, op.GuestStart, template, task, "you can't start a vm if it's a template"},
@@ -113,40 +120,83 @@ func TestPowerFindings(t *testing.T) {
 		says   string
 	}{
 		{"stopped", pvesim.QEMU, op.GuestStop, nothing, nothing, op.EffectDone, "the guest is stopped"},
-		{"stopped, and started by someone else since", pvesim.QEMU, op.GuestStop, nothing, start, op.EffectDone, "someone has started it again since"},
-		{"said to be stopped, but is the same run", pvesim.QEMU, op.GuestStop, fails(cluster.StageAct, "OK"), nothing, op.EffectUnknown, "it was not stopped"},
-		{"refuses to die", pvesim.QEMU, op.GuestStop, fails(cluster.StageAct, "VM still running - failed to terminate process"), nothing, op.EffectPartial, "it may still do so"},
+		{
+			"stopped, and started by someone else since", pvesim.QEMU, op.GuestStop,
+			nothing, start, op.EffectDone, "someone has started it again since",
+		},
+		{
+			"said to be stopped, but is the same run", pvesim.QEMU, op.GuestStop,
+			fails(cluster.StageAct, "OK"), nothing, op.EffectUnknown, "it was not stopped",
+		},
+		{
+			"refuses to die", pvesim.QEMU, op.GuestStop,
+			fails(cluster.StageAct, "VM still running - failed to terminate process"), nothing, op.EffectPartial, "it may still do so",
+		},
 		{"refuses to die, then stopped by someone else", pvesim.QEMU, op.GuestStop, lost, stop, op.EffectUnknown, "can't tell by whom"},
 		{"request lost, restarted by someone else", pvesim.QEMU, op.GuestStop, lost, restart, op.EffectUnknown, "can't tell by whom"},
-		{"request lost, migrated", pvesim.QEMU, op.GuestStop, lost, migrate, op.EffectUnknown, "can't tell whether it was stopped in between"},
+		{
+			"request lost, migrated", pvesim.QEMU, op.GuestStop, lost, migrate,
+			op.EffectUnknown, "can't tell whether it was stopped in between",
+		},
 		{"task forgotten", pvesim.QEMU, op.GuestStop, forget, nothing, op.EffectUnknown, "can't tell by whom"},
 		{"task forgotten", pvesim.LXC, op.GuestStart, forget, nothing, op.EffectUnknown, "can't tell who started it"},
 		{"deaf", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, deaf), nothing, op.EffectPartial, "it may still do so"},
 		{"deaf at first", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, deaf), stop, op.EffectUnknown, "can't tell by whom"},
 		{"deaf", pvesim.LXC, op.GuestShutdown, fails(cluster.StageAct, stubborn), nothing, op.EffectPartial, "it may still do so"},
 		{"deaf", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, deaf), nothing, op.EffectPartial, "it may still do so"},
-		{"deaf at first, migrated meanwhile", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, deaf), migrate, op.EffectUnknown, "can't tell whether it was stopped in between"},
-		{"down, and does not come up again", pvesim.LXC, op.GuestReboot, fails(cluster.StageUp, "startup for container '107' failed"), nothing, op.EffectPartial, "start it"},
+		{
+			"deaf at first, migrated meanwhile", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, deaf),
+			migrate, op.EffectUnknown, "can't tell whether it was stopped in between",
+		},
+		{
+			"down, and does not come up again", pvesim.LXC, op.GuestReboot,
+			fails(cluster.StageUp, "startup for container '107' failed"), nothing, op.EffectPartial, "start it",
+		},
 		{"down, and its start fails", pvesim.QEMU, op.GuestReboot, func(r *proxmoxtest.ClassRig) {
-			r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmstart", Stage: cluster.StageAct, Text: "start failed: QEMU exited with code 1"})
+			r.Fault(cluster.Fault{
+				Kind: cluster.TaskFail, TaskType: "qmstart", Stage: cluster.StageAct, Text: "start failed: QEMU exited with code 1",
+			})
 		}, nothing, op.EffectPartial, "start it"},
 		{"restarted by someone else, request lost", pvesim.LXC, op.GuestReboot, lost, restart, op.EffectUnknown, "can't tell by whom"},
-		{"does not start", pvesim.QEMU, op.GuestStart, fails(cluster.StageAct, "start failed: QEMU exited with code 1"), nothing, op.EffectNone, "as it was before"},
+		{
+			"does not start", pvesim.QEMU, op.GuestStart, fails(cluster.StageAct, "start failed: QEMU exited with code 1"),
+			nothing, op.EffectNone, "as it was before",
+		},
 		{"started, and gone down again", pvesim.LXC, op.GuestStart, nothing, stop, op.EffectDone, "stopped again since"},
 		{"started by someone else, request lost", pvesim.QEMU, op.GuestStart, lost, start, op.EffectUnknown, "can't tell who started it"},
 		{"request lost", pvesim.QEMU, op.GuestStart, lost, nothing, op.EffectUnknown, "as it was before"},
 		{"started, with warnings", pvesim.QEMU, op.GuestStart, fails(cluster.StageEnd, "WARNINGS: 1"), nothing, op.EffectDone, "running"},
-		{"said to have failed, but runs", pvesim.QEMU, op.GuestStart, fails(cluster.StageEnd, "start failed: QEMU exited with code 1"), nothing, op.EffectUnknown, "can't tell who started it"},
+		{
+			"said to have failed, but runs", pvesim.QEMU, op.GuestStart,
+			fails(cluster.StageEnd, "start failed: QEMU exited with code 1"), nothing, op.EffectUnknown, "can't tell who started it",
+		},
 		{"reset", pvesim.QEMU, op.GuestReset, nothing, nothing, op.EffectDone, "the guest is running"},
-		{"reset, and its process gives an error", pvesim.QEMU, op.GuestReset, fails(cluster.StageAct, "VM 107 qmp command 'system_reset' failed - client closed connection"), nothing, op.EffectPartial, "it may have been reset all the same"},
+		{
+			"reset, and its process gives an error", pvesim.QEMU, op.GuestReset,
+			fails(cluster.StageAct, "VM 107 qmp command 'system_reset' failed - client closed connection"),
+			nothing, op.EffectPartial, "it may have been reset all the same",
+		},
 		{"reset, request lost", pvesim.QEMU, op.GuestReset, lost, nothing, op.EffectUnknown, "can't tell whether it was reset"},
 		{"resumed", pvesim.QEMU, op.GuestResume, nothing, nothing, op.EffectDone, "the guest is running"},
-		{"resumed, and paused by someone else since", pvesim.QEMU, op.GuestResume, nothing, pause, op.EffectDone, "paused or stopped again since"},
+		{
+			"resumed, and paused by someone else since", pvesim.QEMU, op.GuestResume,
+			nothing, pause, op.EffectDone, "paused or stopped again since",
+		},
 		{"resumed by someone else, request lost", pvesim.QEMU, op.GuestResume, lost, restart, op.EffectUnknown, "can't tell by whom"},
 		{"paused, request lost", pvesim.QEMU, op.GuestResume, lost, nothing, op.EffectUnknown, "as it was before"},
-		{"paused, and does not run on", pvesim.QEMU, op.GuestResume, fails(cluster.StageAct, "VM 107 qmp command 'cont' failed - Resetting the Virtual Machine is required"), nothing, op.EffectNone, "as it was before"},
-		{"request lost, put under HA", pvesim.QEMU, op.GuestStop, both(lost, func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") }), nothing, op.EffectUnknown, "under HA"},
-		{"passed on to HA", pvesim.QEMU, op.GuestStop, func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") }, nothing, op.EffectUnknown, "under HA"},
+		{
+			"paused, and does not run on", pvesim.QEMU, op.GuestResume,
+			fails(cluster.StageAct, "VM 107 qmp command 'cont' failed - Resetting the Virtual Machine is required"),
+			nothing, op.EffectNone, "as it was before",
+		},
+		{
+			"request lost, put under HA", pvesim.QEMU, op.GuestStop,
+			both(lost, func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") }), nothing, op.EffectUnknown, "under HA",
+		},
+		{
+			"passed on to HA", pvesim.QEMU, op.GuestStop,
+			func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") }, nothing, op.EffectUnknown, "under HA",
+		},
 	}
 	for _, c := range cases {
 		t.Run(string(c.class)+" of a guest that is "+c.name+" ("+string(c.kind)+")", func(t *testing.T) {

@@ -75,21 +75,48 @@ func TestRestoreRefused(t *testing.T) {
 		do   func(*proxmoxtest.ClassRig)
 		text string
 	}{
-		{"container running", pvesim.LXC, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) }, "can't overwrite running container"},
-		{"container protected", pvesim.LXC, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }, "protection mode enabled"},
-		{"container locked", pvesim.LXC, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "backup"}) }, "CT is locked (backup)"},
-		{"machine locked", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "backup"}) }, "VM is locked (backup)"},
+		{
+			"container running", pvesim.LXC, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) },
+			"can't overwrite running container",
+		},
+		{
+			"container protected", pvesim.LXC, func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"protection": "1"})
+			}, "protection mode enabled",
+		},
+		{
+			"container locked", pvesim.LXC, func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"lock": "backup"})
+			}, "CT is locked (backup)",
+		},
+		{
+			"machine locked", pvesim.QEMU, func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"lock": "backup"})
+			}, "VM is locked (backup)",
+		},
 		{"archive gone", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.DropBackup() }, "does not exist"},
-		{"storage of the archive gone", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("local") }, "storage 'local' does not exist"},
+		{
+			"storage of the archive gone", pvesim.QEMU,
+			func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("local") }, "storage 'local' does not exist",
+		},
 		{"target storage off", pvesim.LXC, func(r *proxmoxtest.ClassRig) {
 			r.Sim.AddStorage(pvesim.Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"rootdir"}, Disabled: true})
 		}, "storage 'local-lvm' is disabled"},
 		{"machine moved away", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2") }, "File exists"},
-		{"container moved away", pvesim.LXC, func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2") }, "already exists on node 'pve2'"},
-		{"replaced by a container", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.LXC) }, "File exists"},
+		{
+			"container moved away", pvesim.LXC,
+			func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2") }, "already exists on node 'pve2'",
+		},
+		{
+			"replaced by a container", pvesim.QEMU,
+			func(r *proxmoxtest.ClassRig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.LXC) }, "File exists",
+		},
 		{"no quorum", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Quorate: new(false)}) }, "no quorum?"},
 		{"no right", pvesim.QEMU, func(r *proxmoxtest.ClassRig) { r.Sim.AddRole("Guests", "VM.Audit") }, "403"},
-		{"its daemon down", pvesim.LXC, func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "595"},
+		{
+			"its daemon down", pvesim.LXC,
+			func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "595",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -112,7 +139,9 @@ func TestRestoreLooksAgain(t *testing.T) {
 		"archive gone":    {func(r *proxmoxtest.ClassRig) { r.DropBackup() }, "does not exist"},
 		"archive changed": {func(r *proxmoxtest.ClassRig) { r.SwapBackup() }, "is no longer the same"},
 		"no storage":      {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("local") }, "does not exist"},
-		"no role for it":  {func(r *proxmoxtest.ClassRig) { r.Sim.AddRole("WritAttempt-VM.Backup", "VM.Audit") }, "lacks VM.Backup on /vms/106"},
+		"no role for it": {
+			func(r *proxmoxtest.ClassRig) { r.Sim.AddRole("WritAttempt-VM.Backup", "VM.Audit") }, "lacks VM.Backup on /vms/106",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -135,7 +164,8 @@ func TestRestoreRights(t *testing.T) {
 		g.VMID, g.Name, g.Disks, g.MACs = 106, "saved", []string{"local-lvm:1"}, nil
 		g.Config = map[string]string{
 			"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0", "net1": "virtio=BC:24:11:00:00:02,bridge=vmbr1,tag=7",
-			"net2": "virtio=BC:24:11:00:00:03,bridge=vmbr0,firewall=1", "hostpci0": "mapping=gpu,pcie=1", "usb0": "mapping=key", "usb1": "spice",
+			"net2":     "virtio=BC:24:11:00:00:03,bridge=vmbr0,firewall=1",
+			"hostpci0": "mapping=gpu,pcie=1", "usb0": "mapping=key", "usb1": "spice",
 			"net3": "virtio=BC:24:11:00:00:04,bridge=vmbr2,trunks=5;6",
 		}
 	})
@@ -193,10 +223,17 @@ func TestRestoreTaskRefused(t *testing.T) {
 		text  string
 	}{
 		{"machine running", pvesim.QEMU, "check", func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) }, "vm is running"},
-		{"machine protected", pvesim.QEMU, "check", func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }, "protection mode enabled"},
+		{
+			"machine protected", pvesim.QEMU, "check", func(r *proxmoxtest.ClassRig) {
+				r.Sim.EditGuest(107, map[string]string{"protection": "1"})
+			}, "protection mode enabled",
+		},
 		{"machine's archive gone", pvesim.QEMU, "header", func(r *proxmoxtest.ClassRig) { r.DropBackup() }, "does not exist"},
 		{"container's archive gone", pvesim.LXC, "header", func(r *proxmoxtest.ClassRig) { r.DropBackup() }, "does not exist"},
-		{"container running", pvesim.LXC, "check", func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) }, "can't overwrite running container"},
+		{
+			"container running", pvesim.LXC, "check",
+			func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) }, "can't overwrite running container",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -227,10 +264,12 @@ func TestRestoreAnswerLost(t *testing.T) {
 		fault cluster.Fault
 		done  bool
 	}{
-		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
-		"596, not executed":        {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
+		"cut before":        {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"cut after":         {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596, not executed": {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true,
+		},
 		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
@@ -421,7 +460,9 @@ func TestRestoreLate(t *testing.T) {
 		t.Run(string(c.kind)+" at "+c.point, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			o := r.Restore(c.kind)
-			held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: "POST", Path: "/nodes/*/" + string(c.kind), Point: c.point, ClientGone: true})
+			held := r.Fault(cluster.Fault{
+				Kind: cluster.FaultHold, Method: "POST", Path: "/nodes/*/" + string(c.kind), Point: c.point, ClientGone: true,
+			})
 			e := o.Play()
 			e.Want(t, "ambiguous", c.want)
 			proxmoxtest.WantFence(t, e.Fence, c.confirmed, false, "protection was set", "itself shows the token as void")
@@ -466,7 +507,10 @@ func TestRestoreOverTemplateWithClones(t *testing.T) {
 		g.Disks, g.Template = []string{"local:1,format=qcow2"}, true
 	})
 	g, _ := r.Sim.Guest(107)
-	if err := r.Sim.AddVolume(pvesim.Volume{VolID: "local:107/base-107-disk-0.qcow2/108/vm-108-disk-0.qcow2", Node: "pve1", VMID: 108, Size: 1, Parent: g.Disks[0]}); err != nil {
+	err := r.Sim.AddVolume(pvesim.Volume{
+		VolID: "local:107/base-107-disk-0.qcow2/108/vm-108-disk-0.qcow2", Node: "pve1", VMID: 108, Size: 1, Parent: g.Disks[0],
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.Neighbour(108, "pve1", pvesim.QEMU, map[string]string{"scsi5": "local:107/base-107-disk-0.qcow2/108/vm-108-disk-0.qcow2"})

@@ -25,7 +25,9 @@ func TestSnapshotRefusals(t *testing.T) {
 		if release, ok := r.Sim.HoldMigrationLock("pve1", 107); ok {
 			t.Cleanup(release)
 		}
-		r.Fault(cluster.Fault{Kind: cluster.TaskFail, Stage: cluster.StageMigration, Text: "Failed to obtain guest migration lock - replication running?"})
+		r.Fault(cluster.Fault{
+			Kind: cluster.TaskFail, Stage: cluster.StageMigration, Text: "Failed to obtain guest migration lock - replication running?",
+		})
 	}
 	cases := []struct {
 		name   string
@@ -39,7 +41,11 @@ func TestSnapshotRefusals(t *testing.T) {
 		{"locked", op.SnapshotCreate, edit("lock", "backup"), "none", "%s is locked (backup)"},
 		{"without the snapshot by now", op.SnapshotRollback, dropped, "none", "snapshot 'before-upgrade' does not exist"},
 		{"without the snapshot by now", op.SnapshotDelete, dropped, "none", "snapshot 'before-upgrade' does not exist"},
-		{"with a snapshot of the name by now", op.SnapshotCreate, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, proxmoxtest.Next, "") }, "none", "snapshot name 'next' already used"},
+		{
+			"with a snapshot of the name by now", op.SnapshotCreate, func(r *proxmoxtest.ClassRig) {
+				r.Sim.AddSnapshot(107, proxmoxtest.Next, "")
+			}, "none", "snapshot name 'next' already used",
+		},
 		{"a template by now", op.SnapshotRollback, edit("template", "1"), "none", "you can't rollback if vm is a template"},
 		{"a template by now", op.SnapshotCreate, edit("template", "1"), "none", "you can't take a snapshot if it's a template"},
 		{"migrated", op.SnapshotDelete, moved, "none", "does not exist"},
@@ -170,13 +176,34 @@ func TestSnapshotFindings(t *testing.T) {
 		{"fails half-way, and is undone", qemu, op.SnapshotCreate, fails("volume:1", lv), nothing, op.EffectNone, "has no snapshot next"},
 		{"fails half-way, and is undone", lxc, op.SnapshotCreate, fails("volume:1", lv), nothing, op.EffectNone, "has no snapshot next"},
 
-		{"fails with the guest stopped", qemu, op.SnapshotRollback, fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first"},
-		{"fails with the guest stopped", lxc, op.SnapshotRollback, fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first"},
-		{"fails because HA has started the guest again", qemu, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
-		{"fails because HA has started the guest again", lxc, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
-		{"is lost, and the guest is restarted by someone else", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) }, op.EffectUnknown, "can't tell whether the task did that"},
+		{
+			"fails with the guest stopped", qemu, op.SnapshotRollback,
+			fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first",
+		},
+		{
+			"fails with the guest stopped", lxc, op.SnapshotRollback,
+			fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first",
+		},
+		{
+			"fails because HA has started the guest again", qemu, op.SnapshotRollback,
+			fails("mark", "unable to rollback vm 107: vm is running"), start,
+			op.EffectPartial, "stopped since, as a rollback does first, and started again",
+		},
+		{
+			"fails because HA has started the guest again", lxc, op.SnapshotRollback,
+			fails("mark", "unable to rollback vm 107: vm is running"), start,
+			op.EffectPartial, "stopped since, as a rollback does first, and started again",
+		},
+		{
+			"is lost, and the guest is restarted by someone else", qemu, op.SnapshotRollback, lost,
+			func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) },
+			op.EffectUnknown, "can't tell whether the task did that",
+		},
 		{"fails before anything", qemu, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "as it was, to the byte"},
-		{"fails before anything", lxc, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "not locked, as a rollback that fails half-way leaves it"},
+		{
+			"fails before anything", lxc, op.SnapshotRollback, fails("check", lv), nothing,
+			op.EffectNone, "not locked, as a rollback that fails half-way leaves it",
+		},
 		{"fails before anything", lxc, op.SnapshotDelete, fails("check", lv), nothing, op.EffectNone, "and whole"},
 
 		// The lock file is taken more than once: its timeout alone tells nothing.
@@ -186,35 +213,91 @@ func TestSnapshotFindings(t *testing.T) {
 		{"can't lock in the end", lxc, op.SnapshotRollback, fails("finish", flock[lxc]), nothing, op.EffectPartial, "locked (rollback)"},
 		{"can't lock in the end", qemu, op.SnapshotRollback, fails("finish", flock[qemu]), nothing, op.EffectPartial, "locked (rollback)"},
 		{"can't lock at first", qemu, op.SnapshotCreate, fails("prepare", flock[qemu]), nothing, op.EffectNone, "no snapshot next"},
-		{"is a template, with the lock written", qemu, op.SnapshotDelete, fails("prepare", "you can't delete a snapshot if vm is a template"), nothing, op.EffectPartial, "did not finish"},
+		{
+			"is a template, with the lock written", qemu, op.SnapshotDelete,
+			fails("prepare", "you can't delete a snapshot if vm is a template"), nothing, op.EffectPartial, "did not finish",
+		},
 
 		{"ends well, with warnings", qemu, op.SnapshotDelete, fails("end", "WARNINGS: 1"), nothing, op.EffectDone, "WARNINGS: 1"},
 		{"says that it ended well, and did not", qemu, op.SnapshotDelete, fails("check", "OK"), nothing, op.EffectUnknown, "still there"},
-		{"ends well, and goes on to another snapshot", lxc, op.SnapshotRollback, nothing, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, "later", "") }, op.EffectDone, "no longer comes from"},
-		{"is made, and deleted by someone else", qemu, op.SnapshotCreate, nothing, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Next) }, op.EffectDone, "was deleted"},
+		{
+			"ends well, and goes on to another snapshot", lxc, op.SnapshotRollback, nothing,
+			func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, "later", "") }, op.EffectDone, "no longer comes from",
+		},
+		{
+			"is made, and deleted by someone else", qemu, op.SnapshotCreate, nothing,
+			func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Next) }, op.EffectDone, "was deleted",
+		},
 
-		{"is lost, and someone else deletes it", qemu, op.SnapshotDelete, lost, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Before) }, op.EffectUnknown, "can't tell who deleted it"},
-		{"is lost, and someone else makes it", qemu, op.SnapshotCreate, lost, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, proxmoxtest.Next, "") }, op.EffectUnknown, "can't tell who made it"},
-		{"is lost, and someone else locks the guest", lxc, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "rollback"}) }, op.EffectUnknown, "can't tell by whom"},
-		{"is lost, and someone else edits the guest", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"name": "web-2"}) }, op.EffectUnknown, "has changed since"},
+		{
+			"is lost, and someone else deletes it", qemu, op.SnapshotDelete, lost, func(r *proxmoxtest.ClassRig) {
+				r.Sim.DropSnapshot(107, proxmoxtest.Before)
+			}, op.EffectUnknown, "can't tell who deleted it",
+		},
+		{
+			"is lost, and someone else makes it", qemu, op.SnapshotCreate, lost, func(r *proxmoxtest.ClassRig) {
+				r.Sim.AddSnapshot(107, proxmoxtest.Next, "")
+			}, op.EffectUnknown, "can't tell who made it",
+		},
+		{
+			"is lost, and someone else locks the guest", lxc, op.SnapshotRollback, lost,
+			func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "rollback"}) },
+			op.EffectUnknown, "can't tell by whom",
+		},
+		{
+			"is lost, and someone else edits the guest", qemu, op.SnapshotRollback, lost,
+			func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"name": "web-2"}) },
+			op.EffectUnknown, "has changed since",
+		},
 		{"is lost", lxc, op.SnapshotRollback, lost, nothing, op.EffectUnknown, "no task of the attempt is known"},
 
 		{"is forgotten", qemu, op.SnapshotRollback, forget, nothing, op.EffectUnknown, "has changed since"},
 		{"is forgotten", lxc, op.SnapshotDelete, forget, nothing, op.EffectUnknown, "can't tell who deleted it"},
 		{"is forgotten", qemu, op.SnapshotCreate, forget, nothing, op.EffectUnknown, "can't tell who made it"},
 
-		{"is killed at once, and another task does it", qemu, op.SnapshotDelete, kill("start"), byRoot("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "it may have been task UPID:"},
-		{"is killed at once, and another task does it", qemu, op.SnapshotRollback, kill("start"), byRoot("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "it may have been task UPID:"},
-		{"is killed at once, and another task does it", lxc, op.SnapshotCreate, kill("start"), byRoot("POST", "/nodes/pve1/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "it may have been task UPID:"},
-		{"is killed at once, and another task does it where the guest is by then", qemu, op.SnapshotDelete, kill("start"), onPVE2("DELETE", "/nodes/pve2/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "on node pve2 by now"},
-		{"is killed at once, and another task does it where the guest is by then", lxc, op.SnapshotCreate, kill("start"), onPVE2("POST", "/nodes/pve2/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "on node pve2 by now"},
+		{
+			"is killed at once, and another task does it", qemu, op.SnapshotDelete, kill("start"),
+			byRoot("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "it may have been task UPID:",
+		},
+		{
+			"is killed at once, and another task does it", qemu, op.SnapshotRollback, kill("start"),
+			byRoot("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "it may have been task UPID:",
+		},
+		{
+			"is killed at once, and another task does it", lxc, op.SnapshotCreate, kill("start"),
+			byRoot("POST", "/nodes/pve1/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "it may have been task UPID:",
+		},
+		{
+			"is killed at once, and another task does it where the guest is by then", qemu, op.SnapshotDelete,
+			kill("start"), onPVE2("DELETE", "/nodes/pve2/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "on node pve2 by now",
+		},
+		{
+			"is killed at once, and another task does it where the guest is by then", lxc, op.SnapshotCreate,
+			kill("start"), onPVE2("POST", "/nodes/pve2/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "on node pve2 by now",
+		},
 
 		// A task may never get into its node's list, or be forgotten by it.
-		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotDelete, kill("start"), unlisted("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "of which only the cluster's log knows"},
-		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotRollback, kill("start"), unlisted("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "of which only the cluster's log knows"},
-		{"is killed at once, and someone else makes it later", qemu, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another task made it"},
-		{"is killed at once, and someone else makes it later", lxc, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another task made it"},
-		{"is killed in the end, with the snapshot made", lxc, op.SnapshotCreate, kill("end"), nothing, op.EffectDone, "nor does the cluster's log"},
+		{
+			"is killed at once, and a task that no list shows does it", qemu, op.SnapshotDelete, kill("start"),
+			unlisted("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "of which only the cluster's log knows",
+		},
+		{
+			"is killed at once, and a task that no list shows does it", qemu, op.SnapshotRollback, kill("start"),
+			unlisted("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"),
+			op.EffectUnknown, "of which only the cluster's log knows",
+		},
+		{
+			"is killed at once, and someone else makes it later", qemu, op.SnapshotCreate,
+			kill("start"), muchLater, op.EffectUnknown, "another task made it",
+		},
+		{
+			"is killed at once, and someone else makes it later", lxc, op.SnapshotCreate,
+			kill("start"), muchLater, op.EffectUnknown, "another task made it",
+		},
+		{
+			"is killed in the end, with the snapshot made", lxc, op.SnapshotCreate,
+			kill("end"), nothing, op.EffectDone, "nor does the cluster's log",
+		},
 	}
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("%s of %s that %s", c.class, c.kind, c.name), func(t *testing.T) {

@@ -51,7 +51,8 @@ func TestMachineInRestoreIsNotSettled(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			held := r.Fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmrestore", Stage: cluster.StageExtract})
 			r.AsRoot("POST", "/nodes/pve1/qemu?force=1&storage=local-lvm&vmid="+vmid+"&archive="+r.Backup(107))
-			if got := string(r.AsRoot("GET", "/nodes/pve1/qemu/"+vmid+"/config")); strings.Contains(got, "lock") || !strings.Contains(got, "128") {
+			if got := string(r.AsRoot("GET", "/nodes/pve1/qemu/"+vmid+"/config")); strings.Contains(got, "lock") ||
+				!strings.Contains(got, "128") {
 				t.Fatalf("the host has %s, want a stub without a lock", got)
 			}
 			disk := op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: "local-lvm:vm-" + vmid + "-disk-0"}}

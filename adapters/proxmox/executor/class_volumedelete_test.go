@@ -21,7 +21,9 @@ func TestActivatedImageIsSameVolume(t *testing.T) {
 		r.Storages()
 		r.Guest(pvesim.QEMU)
 		r.Volume(pvesim.Volume{VolID: inactiveImage, VMID: 107, Format: "qcow2"})
-		r.Fault(cluster.Fault{Kind: cluster.VolumeStuck, Volume: inactiveImage, Text: "lvremove 'thick/vm-107-disk-7.qcow2' error:   Logical volume in use"})
+		r.Fault(cluster.Fault{
+			Kind: cluster.VolumeStuck, Volume: inactiveImage, Text: "lvremove 'thick/vm-107-disk-7.qcow2' error:   Logical volume in use",
+		})
 		r.Order(proxmoxtest.DeletionOf(inactiveImage)).Play().Want(t, "none", op.EffectNone, "lists it, with the same size and time")
 	})
 }
@@ -35,7 +37,11 @@ func TestVolumeDeleted(t *testing.T) {
 		{"inactive image in a logical volume", "107@thick", pvesim.Volume{VolID: inactiveImage, VMID: 107, Format: "qcow2"}, true},
 		{"thin disk", "107@local-lvm", pvesim.Volume{VolID: proxmoxtest.ThinDisk, VMID: 107}, true},
 		{"dataset", "107@tank", pvesim.Volume{VolID: "tank:vm-107-disk-0", VMID: 107}, false},
-		{"container's dataset", "107@tank", pvesim.Volume{VolID: "tank:subvol-107-disk-0", VMID: 107, Content: "rootdir", Format: "subvol"}, false},
+		{
+			"container's dataset", "107@tank",
+			pvesim.Volume{VolID: "tank:subvol-107-disk-0", VMID: 107, Content: "rootdir", Format: "subvol"},
+			false,
+		},
 		{"thick disk", "107@thick", pvesim.Volume{VolID: "thick:vm-107-disk-0", VMID: 107}, true},
 		{"file", "107@local", pvesim.Volume{VolID: "local:107/vm-107-disk-0.qcow2", VMID: 107, Format: "qcow2"}, true},
 		{"image of a CD", "local", pvesim.Volume{VolID: "local:iso/a.iso", Content: "iso", Format: "iso"}, true},
@@ -138,7 +144,11 @@ func TestVolumeUsers(t *testing.T) {
 			uses(107, "ide2", "again:iso/a.iso,media=cdrom")(r)
 		}, iso, []string{"qemu/107 ide2 (as again:iso/a.iso)"}},
 		{"a script", pvesim.QEMU, uses(107, "hookscript", iso), iso, []string{"qemu/107 hookscript"}},
-		{"settings for cloud-init", pvesim.QEMU, uses(107, "cicustom", "user=local:snippets/u.yaml,meta="+iso), iso, []string{"qemu/107 cicustom"}},
+		{
+			"settings for cloud-init", pvesim.QEMU,
+			uses(107, "cicustom", "user=local:snippets/u.yaml,meta="+iso), iso,
+			[]string{"qemu/107 cicustom"},
+		},
 		{"a linked clone", pvesim.QEMU, clone, file, []string{"qemu/108 scsi5 (linked clone " + file + "/108/vm-108-disk-0.qcow2)"}},
 	}
 	for _, c := range cases {
@@ -151,7 +161,9 @@ func TestVolumeUsers(t *testing.T) {
 			if !slices.Equal(v.Users, c.users) {
 				t.Errorf("users: got %q, want %q", v.Users, c.users)
 			}
-			if len(v.Guests) != len(c.users) || slices.ContainsFunc(v.Guests, func(u op.VolumeUser) bool { return u.CloudInit != strings.Contains(c.name, "cloud-init") }) {
+			if len(v.Guests) != len(c.users) || slices.ContainsFunc(v.Guests, func(u op.VolumeUser) bool {
+				return u.CloudInit != strings.Contains(c.name, "cloud-init")
+			}) {
 				t.Errorf("guests: got %v for %q", v.Guests, c.users)
 			}
 		})
@@ -170,20 +182,36 @@ func TestVolumeNotSeen(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			r.Sim.Grant("/vms/107", "svc@pve", "NoAccess", false)
 		}, "VMID 107 is in use"},
-		{"guests in general", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) { r.Sim.Revoke("/vms", "svc@pve") }, "give it VM.Audit on /vms"},
-		{"storages in general", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/storage", "svc@pve", "NoAccess", false) }, "give it Datastore.Audit on /storage"},
-		{"the storage", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/storage/local-lvm", "svc@pve", "NoAccess", false) }, "403"},
+		{
+			"guests in general", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk),
+			func(r *proxmoxtest.ClassRig) { r.Sim.Revoke("/vms", "svc@pve") }, "give it VM.Audit on /vms",
+		},
+		{
+			"storages in general", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) {
+				r.Sim.Grant("/storage", "svc@pve", "NoAccess", false)
+			}, "give it Datastore.Audit on /storage",
+		},
+		{
+			"the storage", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk),
+			func(r *proxmoxtest.ClassRig) { r.Sim.Grant("/storage/local-lvm", "svc@pve", "NoAccess", false) }, "403",
+		},
 		{"the disk, by the guest's rights", proxmoxtest.DeletionOf("local-lvm:vm-108-disk-0"), func(r *proxmoxtest.ClassRig) {
 			r.Sim.AddRole("Look", "Datastore.Audit")
 			r.Sim.Grant("/storage/local-lvm", "svc@pve", "Look", false)
 			r.Sim.Grant("/vms/108", "svc@pve", "NoAccess", false)
 		}, "but it may be hidden"},
-		{"the backup, by the guest's rights", proxmoxtest.BackupDeletionOf("local:backup/vzdump-qemu-108-2026_01_01-00_00_00.vma.zst"), func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddRole("Look", "Datastore.AllocateSpace", "Datastore.Audit")
-			r.Sim.Grant("/storage/local", "svc@pve", "Look", false)
-			r.Sim.Grant("/vms/108", "svc@pve", "PVEAuditor", false)
-		}, "but it may be hidden"},
-		{"the node", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk), func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "595"},
+		{
+			"the backup, by the guest's rights",
+			proxmoxtest.BackupDeletionOf("local:backup/vzdump-qemu-108-2026_01_01-00_00_00.vma.zst"), func(r *proxmoxtest.ClassRig) {
+				r.Sim.AddRole("Look", "Datastore.AllocateSpace", "Datastore.Audit")
+				r.Sim.Grant("/storage/local", "svc@pve", "Look", false)
+				r.Sim.Grant("/vms/108", "svc@pve", "PVEAuditor", false)
+			}, "but it may be hidden",
+		},
+		{
+			"the node", proxmoxtest.DeletionOf(proxmoxtest.ThinDisk),
+			func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "595",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -197,7 +225,9 @@ func TestVolumeNotSeen(t *testing.T) {
 		})
 	}
 	t.Run("absent, and it would be seen", func(t *testing.T) {
-		for _, volid := range []string{"local-lvm:vm-108-disk-0", "local:iso/none.iso", "local:snippets/none.yaml", "nowhere:vm-108-disk-0"} {
+		for _, volid := range []string{
+			"local-lvm:vm-108-disk-0", "local:iso/none.iso", "local:snippets/none.yaml", "nowhere:vm-108-disk-0",
+		} {
 			r := proxmoxtest.NewClassRig(t, false)
 			seen, err := r.Host.Executors()[op.VolumeDelete].Observe(t.Context(), host.Attempt{Intent: proxmoxtest.DeletionOf(volid)})
 			if err != nil || seen.Found || !seen.Quorate || !seen.NodeOnline {
@@ -232,17 +262,27 @@ func TestVolumeRefused(t *testing.T) {
 		kind  string
 		text  string
 	}{
-		{"no storage", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) { r.Sim.RemoveStorage("local-lvm") }, "definite", "storage 'local-lvm' does not exist"},
+		{
+			"no storage", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) {
+				r.Sim.RemoveStorage("local-lvm")
+			}, "definite", "storage 'local-lvm' does not exist",
+		},
 		{"no right", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) {
 			r.Sim.Revoke("/", "svc@pve")
 			r.Sim.Revoke("/", proxmoxtest.ServiceUser)
 		}, "definite", "403"},
-		{"daemon down", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) { r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing}) }, "definite", "595"},
+		{
+			"daemon down", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) {
+				r.Node("pve1", pvesim.NodeControl{Daemon: cluster.Refusing})
+			}, "definite", "595",
+		},
 		{"storage off", (*proxmoxtest.ClassRig).Orphan, off, "none", "storage 'local-lvm' is disabled"},
 		{"protected backup", (*proxmoxtest.ClassRig).OldBackup, func(r *proxmoxtest.ClassRig) {
 			for _, v := range r.Sim.Volumes() {
 				r.Sim.DropVolume(v.Node, v.VolID)
-				r.Volume(pvesim.Volume{VolID: v.VolID, VMID: v.VMID, Size: v.Size, Content: v.Content, Format: v.Format, CTime: v.CTime, Protected: true})
+				r.Volume(pvesim.Volume{
+					VolID: v.VolID, VMID: v.VMID, Size: v.Size, Content: v.Content, Format: v.Format, CTime: v.CTime, Protected: true,
+				})
 			}
 		}, "none", "cannot remove protected volume"},
 		{"base of linked clones", inUse, func(r *proxmoxtest.ClassRig) {
@@ -270,13 +310,17 @@ func TestVolumeAnswerLost(t *testing.T) {
 		fault cluster.Fault
 		done  bool
 	}{
-		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
+		"cut before": {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"cut after":  {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596, executed": {
+			cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true,
+		},
 		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
-		for class, order := range map[op.Class]func(*proxmoxtest.ClassRig) *proxmoxtest.Order{op.VolumeDelete: (*proxmoxtest.ClassRig).Orphan, op.BackupDelete: (*proxmoxtest.ClassRig).OldBackup} {
+		for class, order := range map[op.Class]func(*proxmoxtest.ClassRig) *proxmoxtest.Order{
+			op.VolumeDelete: (*proxmoxtest.ClassRig).Orphan, op.BackupDelete: (*proxmoxtest.ClassRig).OldBackup,
+		} {
 			t.Run(name+", "+string(class), func(t *testing.T) {
 				proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 					o := order(r)

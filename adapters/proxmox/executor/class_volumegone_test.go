@@ -32,7 +32,10 @@ func TestVolumeMigrated(t *testing.T) {
 		want          op.Effect
 		says          []string
 	}{
-		{"after the task was interrupted", fails("lock"), migrate, op.EffectUnknown, []string{":qmigrate:107:root@pam: may have taken it elsewhere", where, "received interrupt"}},
+		{
+			"after the task was interrupted", fails("lock"), migrate, op.EffectUnknown,
+			[]string{":qmigrate:107:root@pam: may have taken it elsewhere", where, "received interrupt"},
+		},
 		{"the task is not listed any more", fails("lock"), func(r *proxmoxtest.ClassRig) {
 			migrate(r)
 			r.Sim.RotateTasks("pve1")
@@ -81,7 +84,8 @@ func TestVolumeOnUnmountedShare(t *testing.T) {
 func TestVolumeMoved(t *testing.T) {
 	const announced, killed = 1_795_162_100, "unexpected status"
 	task := func(node, typ, id string, began, ended int64) string {
-		return fmt.Sprintf(`{"upid":"UPID:%s:0000ABCD:00001234:%08X:%s:%s:root@pam:","endtime":%d,"status":"OK"}`, node, began, typ, id, ended)
+		return fmt.Sprintf(`{"upid":"UPID:%s:0000ABCD:00001234:%08X:%s:%s:root@pam:","endtime":%d,"status":"OK"}`,
+			node, began, typ, id, ended)
 	}
 	own := strings.Replace(task("pve1", "imgdel", "107@local-lvm", announced+1, announced+5), "root@pam", proxmoxtest.Token, 1)
 	cases := []struct {
@@ -91,32 +95,57 @@ func TestVolumeMoved(t *testing.T) {
 		says                 string
 	}{
 		{"killed, and not moved", "local-lvm", killed, own, "", op.EffectDone, "does not list it"},
-		{"reassigned", "local-lvm", killed, task("pve1", "qmmove", "107-unused0>200-scsi1", announced+9, announced+9) + "," + own, "", op.EffectUnknown, "local-lvm:vm-200-disk-1 on node pve1"},
-		{"a disk of another guest", "local-lvm", killed, task("pve1", "qmmove", "1070", announced+9, announced+9) + "," + own, "", op.EffectDone, ""},
-		{"made a template", "local-lvm", killed, task("pve1", "vztemplate", "107", announced+9, announced+9) + "," + own, "", op.EffectUnknown, ":vztemplate:107:"},
-		{"moved while the task waited", "local-lvm", "OK", own + "," + task("pve1", "move_volume", "107", announced+1, announced+3), "", op.EffectUnknown, ":move_volume:107:"},
-		{"moved by another node, to which it is the same", "nfs", killed, own, task("pve2", "qmmove", "107", announced+2, announced+3), op.EffectUnknown, "UPID:pve2:"},
-		{"moved by another node, which has a storage of its own", "local-lvm", killed, own, task("pve2", "qmmove", "107", announced+2, announced+3), op.EffectDone, ""},
+		{
+			"reassigned", "local-lvm", killed,
+			task("pve1", "qmmove", "107-unused0>200-scsi1", announced+9, announced+9) + "," + own,
+			"", op.EffectUnknown, "local-lvm:vm-200-disk-1 on node pve1",
+		},
+		{
+			"a disk of another guest", "local-lvm", killed,
+			task("pve1", "qmmove", "1070", announced+9, announced+9) + "," + own, "", op.EffectDone, "",
+		},
+		{
+			"made a template", "local-lvm", killed,
+			task("pve1", "vztemplate", "107", announced+9, announced+9) + "," + own, "", op.EffectUnknown, ":vztemplate:107:",
+		},
+		{
+			"moved while the task waited", "local-lvm", "OK",
+			own + "," + task("pve1", "move_volume", "107", announced+1, announced+3), "", op.EffectUnknown, ":move_volume:107:",
+		},
+		{
+			"moved by another node, to which it is the same", "nfs", killed, own,
+			task("pve2", "qmmove", "107", announced+2, announced+3), op.EffectUnknown, "UPID:pve2:",
+		},
+		{
+			"moved by another node, which has a storage of its own", "local-lvm", killed, own,
+			task("pve2", "qmmove", "107", announced+2, announced+3), op.EffectDone, "",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			volid := c.storage + ":vm-107-disk-9"
 			l := &op.Launching{
-				Header: op.Header{Attempt: 1, Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: volid}, At: time.Unix(announced, 0)},
-				Node:   "pve1", Credential: proxmoxtest.Token,
-				Request:  op.Request{Method: "DELETE", Path: "/nodes/pve1/storage/" + c.storage + "/content/" + volid},
-				Observed: op.Observed{Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volid, Size: 1 << 30, Content: "images", VMID: 107}},
+				Header: op.Header{
+					Attempt: 1, Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: volid}, At: time.Unix(announced, 0),
+				},
+				Node: "pve1", Credential: proxmoxtest.Token,
+				Request: op.Request{Method: "DELETE", Path: "/nodes/pve1/storage/" + c.storage + "/content/" + volid},
+				Observed: op.Observed{
+					Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volid, Size: 1 << 30, Content: "images", VMID: 107},
+				},
 			}
 			own := strings.ReplaceAll(c.tasks, "107@local-lvm", "107@"+c.storage)
 			other := `[{"volid":"local-lvm:vm-200-disk-1","content":"images","size":1073741824,"vmid":200},{"volid":"local-lvm:vm-200-disk-0","content":"images","size":2147483648,"vmid":200}]`
 			r := proxmoxtest.NewRawHost(t).
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=107", proxmoxtest.Data("[]")).
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=200", proxmoxtest.Data(other)).
-				On("GET /access/permissions?path="+url.QueryEscape("/storage/"+c.storage), proxmoxtest.Data(`{"/storage/`+c.storage+`":{"Datastore.Allocate":1}}`)).
+				On("GET /access/permissions?path="+
+					url.QueryEscape("/storage/"+c.storage), proxmoxtest.Data(`{"/storage/`+c.storage+`":{"Datastore.Allocate":1}}`)).
 				On("GET /access/permissions?path=%2Fstorage", proxmoxtest.Data(`{"/storage":{"Datastore.Audit":1}}`)).
 				On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin","vgname":"pve","thinpool":"data","content":"images,rootdir"},`+
 					`{"storage":"nfs","type":"nfs","shared":1,"content":"images,rootdir"}]`)).
-				On("GET /cluster/resources?type=storage", proxmoxtest.Data(`[{"storage":"`+c.storage+`","node":"pve1","status":"available","maxdisk":1}]`)).
+				On("GET /cluster/resources?type=storage", proxmoxtest.Data(`[{"storage":"`+c.storage+
+					`","node":"pve1","status":"available","maxdisk":1}]`)).
 				On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data("["+own+"]")).

@@ -60,7 +60,10 @@ func (o *lostOp) announce(attempt int, earlier ...int) (host.Attempt, *op.Launch
 	if err != nil {
 		o.r.T.Fatal(err)
 	}
-	h := op.Header{OpID: op.OpID(o.nonce, attempt, op.Claim{}), Nonce: o.nonce, Attempt: attempt, Class: o.intent.Class, Target: o.intent.Target, At: time.Now().UTC()}
+	h := op.Header{
+		OpID: op.OpID(o.nonce, attempt, op.Claim{}), Nonce: o.nonce, Attempt: attempt,
+		Class: o.intent.Class, Target: o.intent.Target, At: time.Now().UTC(),
+	}
 	return a, &op.Launching{Header: h, Node: seen.Node, Credential: credential, Request: req, Observed: seen}
 }
 
@@ -201,8 +204,11 @@ func TestFenceOfALateTask(t *testing.T) {
 			o := lose(r, c.kind, 1)
 			o.epoch = c.epoch
 			before, l := r.Digest(op.GuestType(c.kind)), o.load().Launching
-			request := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: "DELETE", Path: "/nodes/*/*/107", Point: cluster.PointFork, ClientGone: true})
-			_, err := r.Exec.Launch(t.Context(), host.Attempt{Nonce: o.nonce, Number: 1, Intent: o.intent, ExpiresAt: time.Now().Add(time.Hour)}, l)
+			request := r.Fault(cluster.Fault{
+				Kind: cluster.FaultHold, Method: "DELETE", Path: "/nodes/*/*/107", Point: cluster.PointFork, ClientGone: true,
+			})
+			_, err := r.Exec.Launch(t.Context(),
+				host.Attempt{Nonce: o.nonce, Number: 1, Intent: o.intent, ExpiresAt: time.Now().Add(time.Hour)}, l)
 			proxmoxtest.WantKind(t, err, "ambiguous")
 			plan, err := r.Exec.Fence(t.Context(), l, nil)
 			if err != nil {
@@ -222,7 +228,8 @@ func TestFenceOfALateTask(t *testing.T) {
 			switch end := o.load(); {
 			case !c.protected && end.State != op.StateSucceeded:
 				t.Errorf("got %s, want the guest destroyed", end.State)
-			case c.protected && (end.State != op.StateFailedClean || end.Released == nil || !end.Released.Lifted || r.Digest(op.GuestType(c.kind)) != before):
+			case c.protected && (end.State != op.StateFailedClean || end.Released == nil || !end.Released.Lifted ||
+				r.Digest(op.GuestType(c.kind)) != before):
 				t.Errorf("got %s, released %+v, want a task that failed and the guest as it was", end.State, end.Released)
 			}
 		})
@@ -271,8 +278,10 @@ func TestKillsBeforeDestroyFromRecycleBin(t *testing.T) {
 				late := !o.recover(killed + 1)
 				o.recover(0)
 				end := o.load()
-				if end.State != op.StateFailedClean || end.Released == nil || end.Released.Lifted || r.Digest(op.GuestType(kind)) != before {
-					t.Fatalf("killed after %d changes: got %s, %+v, want the guest as it was in the recycle bin", killed+1, end.State, end.Released)
+				if end.State != op.StateFailedClean || end.Released == nil || end.Released.Lifted ||
+					r.Digest(op.GuestType(kind)) != before {
+					t.Fatalf("killed after %d changes: got %s, %+v, want the guest as it was in the recycle bin",
+						killed+1, end.State, end.Released)
 				}
 				if late {
 					break

@@ -39,7 +39,8 @@ func TestALiftedFenceLeavesNoTrace(t *testing.T) {
 				before := r.Digest(typ)
 				_, l := r.AttemptBy(r.Exec, typ, 1)
 				f := r.Fence(l)
-				if p := f.Protection; !f.Confirmed || f.VoidAt.IsZero() || p == nil || p.Before != before || p.After != f.Digest || p.Line != line {
+				p := f.Protection
+				if !f.Confirmed || f.VoidAt.IsZero() || p == nil || p.Before != before || p.After != f.Digest || p.Line != line {
 					t.Fatalf("got %+v with protection %+v, want one from %s to %s", f, p, before, f.Digest)
 				}
 				wantLifting(t, r.Lift(l, onRecord(f), f.VoidAt.Add(time.Hour)), host.NotYet, "it is due at")
@@ -72,16 +73,30 @@ func TestOnlyTheFencesOwnProtectionIsLifted(t *testing.T) {
 		reason        string
 		protected     bool
 	}{
-		"protected by others before":  {edit(map[string]string{"protection": "1"}), none, host.LeftToPeople, "nothing on record says that this fence has protected the guest, so someone may want it protected. To remove the protection: qm set 107 --delete protection", true},
-		"changed by others since":     {none, edit(map[string]string{"tags": "keep"}), host.LeftToPeople, "someone may want it protected. To remove the protection: qm set 107 --delete protection", true},
-		"the line was there, changed": {edit(map[string]string{"protection": "0"}), edit(map[string]string{"tags": "keep"}), host.LeftToPeople, "qm set 107 --protection 0", true},
-		"locked for now":              {none, edit(map[string]string{"lock": "backup"}), host.NotYet, "locked (backup)", true},
-		"destroyed half-way":          {none, edit(map[string]string{"lock": "destroyed"}), host.LeftToPeople, "someone may want", true},
-		"taken away by others":        {none, edit(map[string]string{"protection": ""}), host.Lifted, "as it was before", false},
-		"set to 0 by others":          {none, edit(map[string]string{"protection": "0"}), host.Lifted, "not protected any more", false},
-		"destroyed by others":         {none, func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107) }, host.Lifted, "no such guest", false},
-		"moved":                       {none, func(r *proxmoxtest.Rig) { _ = r.Sim.MoveGuest(107, "pve2") }, host.Lifted, "as it was before", false},
-		"another guest":               {none, func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) }, host.Lifted, "not protected any more", false},
+		"protected by others before": {
+			edit(map[string]string{"protection": "1"}), none, host.LeftToPeople,
+			"nothing on record says that this fence has protected the guest, so someone may want it protected. To remove the protection: qm set 107 --delete protection",
+			true,
+		},
+		"changed by others since": {
+			none, edit(map[string]string{"tags": "keep"}), host.LeftToPeople,
+			"someone may want it protected. To remove the protection: qm set 107 --delete protection", true,
+		},
+		"the line was there, changed": {
+			edit(map[string]string{"protection": "0"}), edit(map[string]string{"tags": "keep"}),
+			host.LeftToPeople, "qm set 107 --protection 0", true,
+		},
+		"locked for now":       {none, edit(map[string]string{"lock": "backup"}), host.NotYet, "locked (backup)", true},
+		"destroyed half-way":   {none, edit(map[string]string{"lock": "destroyed"}), host.LeftToPeople, "someone may want", true},
+		"taken away by others": {none, edit(map[string]string{"protection": ""}), host.Lifted, "as it was before", false},
+		"set to 0 by others":   {none, edit(map[string]string{"protection": "0"}), host.Lifted, "not protected any more", false},
+		"destroyed by others":  {none, func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107) }, host.Lifted, "no such guest", false},
+		"moved": {
+			none, func(r *proxmoxtest.Rig) { _ = r.Sim.MoveGuest(107, "pve2") }, host.Lifted, "as it was before", false,
+		},
+		"another guest": {
+			none, func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) }, host.Lifted, "not protected any more", false,
+		},
 		"another guest, protected": {none, func(r *proxmoxtest.Rig) {
 			r.Sim.DestroyGuest(107)
 			r.Guest(pvesim.QEMU)

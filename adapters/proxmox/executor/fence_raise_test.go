@@ -35,7 +35,8 @@ func TestFenceStopsALateRequest(t *testing.T) {
 					t.Errorf("tasks before the fence: got %+v, want none, complete", s)
 				}
 				f := r.Fence(l)
-				proxmoxtest.WantFence(t, f, true, false, "through another node", "itself shows the token as void", "protection was set", "no task")
+				proxmoxtest.WantFence(t, f, true, false, "through another node",
+					"itself shows the token as void", "protection was set", "no task")
 				r.WantToken(l, "dead")
 				held.Release()
 				r.WantEffects(0, 0)
@@ -91,7 +92,8 @@ func TestFenceOfANodeThatIsCutOff(t *testing.T) {
 	held := r.Late(l, a, cluster.PointQueue)
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
 	f := r.Fence(l)
-	proxmoxtest.WantFence(t, f, false, false, "not known to refuse", "still shows the token as valid", "end of its lease", "not part of a quorate cluster")
+	proxmoxtest.WantFence(t, f, false, false, "not known to refuse",
+		"still shows the token as valid", "end of its lease", "not part of a quorate cluster")
 	if f.Digest != "" {
 		t.Errorf("digest: got %s, want none: the guest was not protected", f.Digest)
 	}
@@ -130,7 +132,10 @@ func TestFenceParts(t *testing.T) {
 		reason          string
 		token           string
 	}{
-		{"expiry: lost, later found out", inject(cluster.FaultCut, "PUT", proxmoxtest.TokenPath, 0, false), false, false, "not known to refuse", "live"},
+		{
+			"expiry: lost, later found out", inject(cluster.FaultCut, "PUT", proxmoxtest.TokenPath, 0, false),
+			false, false, "not known to refuse", "live",
+		},
 		{"expiry: answer lost", inject(cluster.FaultCut, "PUT", proxmoxtest.TokenPath, 0, true), true, false, "made void", "dead"},
 		{"expiry: 596, written", inject(cluster.FaultAnswer, "PUT", proxmoxtest.TokenPath, 596, true), true, false, "made void", "dead"},
 		{"expiry: 401", inject(cluster.FaultAnswer, "PUT", proxmoxtest.TokenPath, 401, false), false, false, "401", "live"},
@@ -155,7 +160,11 @@ func TestFenceParts(t *testing.T) {
 		{"the only URL is the node's", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Restart(func(c *proxmox.Config) { c.BaseURL, c.Nodes = c.Nodes["pve1"], nil })
 		}, true, false, "there was no other to ask", "dead"},
-		{"the other node is down", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Node("pve2", pvesim.NodeControl{Up: new(false)}) }, true, false, "there was no other to ask", "dead"},
+		{
+			"the other node is down", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Node("pve2", pvesim.NodeControl{Up: new(false)})
+			}, true, false, "there was no other to ask", "dead",
+		},
 		{"the guest's node is down", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Host.SyncTimeout = 20 * time.Millisecond
 			r.Node("pve1", pvesim.NodeControl{Up: new(false)})
@@ -179,14 +188,46 @@ func TestFenceParts(t *testing.T) {
 		{"protection: lost", inject(cluster.FaultCut, "PUT", config, 0, false), false, false, "could not be protected", "dead"},
 		{"protection: answer lost", inject(cluster.FaultCut, "PUT", config, 0, true), true, false, "is protected", "dead"},
 		{"protection: 596", inject(cluster.FaultAnswer, "PUT", config, 596, false), false, false, "596", "dead"},
-		{"protection: no right", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.AddRole("WritService", "VM.Allocate") }, false, false, "VM.Config.Options on /vms/107", "dead"},
-		{"protection: the guest is locked", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.EditGuest(107, map[string]string{"lock": "backup"}) }, false, false, "locked", "dead"},
-		{"protection: set already", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }, true, false, "is protected", "dead"},
-		{"the guest has changed but is the same", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.EditGuest(107, map[string]string{"cores": "3"}) }, true, false, "is protected", "dead"},
-		{"the guest has moved", func(r *proxmoxtest.Rig, _ *op.Launching) { _ = r.Sim.MoveGuest(107, "pve2") }, true, false, "is protected", "dead"},
-		{"the guest is gone", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.DestroyGuest(107) }, false, true, "no guest to protect", "dead"},
-		{"the VMID is another guest's", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) }, false, true, "another guest by now", "dead"},
-		{"the VMID is a container's", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.DestroyGuest(107); r.Guest(pvesim.LXC) }, false, true, "no guest to protect", "dead"},
+		{
+			"protection: no right", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.AddRole("WritService", "VM.Allocate")
+			}, false, false, "VM.Config.Options on /vms/107", "dead",
+		},
+		{
+			"protection: the guest is locked", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.EditGuest(107, map[string]string{"lock": "backup"})
+			}, false, false, "locked", "dead",
+		},
+		{
+			"protection: set already", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.EditGuest(107, map[string]string{"protection": "1"})
+			}, true, false, "is protected", "dead",
+		},
+		{
+			"the guest has changed but is the same", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.EditGuest(107, map[string]string{"cores": "3"})
+			}, true, false, "is protected", "dead",
+		},
+		{
+			"the guest has moved", func(r *proxmoxtest.Rig, _ *op.Launching) { _ = r.Sim.MoveGuest(107, "pve2") },
+			true, false, "is protected", "dead",
+		},
+		{
+			"the guest is gone", func(r *proxmoxtest.Rig, _ *op.Launching) { r.Sim.DestroyGuest(107) },
+			false, true, "no guest to protect", "dead",
+		},
+		{
+			"the VMID is another guest's", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.DestroyGuest(107)
+				r.Guest(pvesim.QEMU)
+			}, false, true, "another guest by now", "dead",
+		},
+		{
+			"the VMID is a container's", func(r *proxmoxtest.Rig, _ *op.Launching) {
+				r.Sim.DestroyGuest(107)
+				r.Guest(pvesim.LXC)
+			}, false, true, "no guest to protect", "dead",
+		},
 		{"half-way destroyed", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Sim.EditGuest(107, map[string]string{"lock": "destroyed"})
 		}, false, false, "only root", "dead"},
@@ -194,7 +235,10 @@ func TestFenceParts(t *testing.T) {
 			r.Sim.EditGuest(107, map[string]string{"vmgenid": "0b9e0000-0000-4000-8000-000000000000"})
 		}, false, false, "can't tell", "dead"},
 
-		{"the tasks can't be read", inject(cluster.FaultAnswer, "GET", "/nodes/*/tasks", 596, false), false, false, "could not be searched", "dead"},
+		{
+			"the tasks can't be read", inject(cluster.FaultAnswer, "GET", "/nodes/*/tasks", 596, false),
+			false, false, "could not be searched", "dead",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -271,7 +315,9 @@ func TestFenceOfASharedToken(t *testing.T) {
 		protected bool
 		reason    string
 	}{
-		"protected for now":   {[]string{"VM.Audit", "VM.Allocate", "VM.Config.Disk", "VM.Config.Options"}, true, "a token that others use too"},
+		"protected for now": {
+			[]string{"VM.Audit", "VM.Allocate", "VM.Config.Disk", "VM.Config.Options"}, true, "a token that others use too",
+		},
 		"may not protect it":  {[]string{"VM.Audit", "VM.Allocate", "VM.Config.Disk"}, false, "give VM.Config.Options"},
 		"may not even see it": {[]string{"VM.Allocate", "VM.Config.Options"}, false, "could not be read"},
 	} {
@@ -280,7 +326,9 @@ func TestFenceOfASharedToken(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			l := r.Announce(op.QEMU, op.Params{})
 			l.At = time.Now()
-			held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true})
+			held := r.Fault(cluster.Fault{
+				Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true,
+			})
 			_, err := proxmoxtest.Launch(t.Context(), r.Exec, l)
 			proxmoxtest.WantKind(t, err, "ambiguous")
 			r.Sim.AddRole("Guests", c.role...)
@@ -305,10 +353,16 @@ func TestFenceLooksAgainAtAGuestThatChanges(t *testing.T) {
 			change               func(*proxmoxtest.Rig)
 			confirmed, own, gone bool
 		}{
-			"by hand":                {func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"tags": "x"}) }, true, true, false},
-			"protected by hand":      {func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }, true, false, false},
-			"destroyed":              {func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107) }, false, false, true},
-			"destroyed and replaced": {func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(kind) }, false, false, kind == pvesim.QEMU},
+			"by hand": {
+				func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"tags": "x"}) }, true, true, false,
+			},
+			"protected by hand": {
+				func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }, true, false, false,
+			},
+			"destroyed": {func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107) }, false, false, true},
+			"destroyed and replaced": {
+				func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(kind) }, false, false, kind == pvesim.QEMU,
+			},
 		} {
 			t.Run(string(kind)+" "+name, func(t *testing.T) {
 				r := proxmoxtest.NewAttemptRig(t)

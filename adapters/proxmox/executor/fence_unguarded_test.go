@@ -17,7 +17,9 @@ func TestFenceOfAClassThatProtectionDoesNotHoldBack(t *testing.T) {
 	r.Guest(pvesim.QEMU)
 	x := r.Host.Executors()[op.GuestStop]
 	a := host.Attempt{
-		Nonce: proxmoxtest.Nonce, Number: 1, Intent: op.Intent{Class: op.GuestStop, Target: proxmoxtest.Target(op.QEMU, 107)}, ExpiresAt: time.Now().Add(time.Hour),
+		Nonce: proxmoxtest.Nonce, Number: 1, Intent: op.Intent{
+			Class: op.GuestStop, Target: proxmoxtest.Target(op.QEMU, 107),
+		}, ExpiresAt: time.Now().Add(time.Hour),
 	}
 	seen, err := x.Observe(t.Context(), a)
 	if err != nil {
@@ -29,7 +31,8 @@ func TestFenceOfAClassThatProtectionDoesNotHoldBack(t *testing.T) {
 	}
 	f, err := x.Fence(t.Context(), &op.Launching{
 		Header: op.Header{
-			OpID: "00000000000000000001", Nonce: proxmoxtest.Nonce, Attempt: 1, Class: op.GuestStop, Target: a.Intent.Target, At: time.Now().UTC(),
+			OpID: "00000000000000000001", Nonce: proxmoxtest.Nonce, Attempt: 1,
+			Class: op.GuestStop, Target: a.Intent.Target, At: time.Now().UTC(),
 		},
 		Node: seen.Node, Credential: credential, Request: req, Observed: seen,
 	}, nil)

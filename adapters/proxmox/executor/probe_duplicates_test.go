@@ -23,14 +23,22 @@ func TestProbeOfAnAttemptWithTwoTasks(t *testing.T) {
 		reason string
 	}{
 		"the other destroyed the guest": {func(*proxmoxtest.Rig) {}, true, missing, op.EffectDone, "no node of the quorate cluster"},
-		"the other was killed half-way": {proxmoxtest.Kill(cluster.StageAccess), true, "VM is locked (destroyed)", op.EffectPartial, "only root"},
-		"the other left a volume":       {proxmoxtest.Stick, true, missing, op.EffectDone, "left behind"},
+		"the other was killed half-way": {
+			proxmoxtest.Kill(cluster.StageAccess), true, "VM is locked (destroyed)", op.EffectPartial, "only root",
+		},
+		"the other left a volume": {proxmoxtest.Stick, true, missing, op.EffectDone, "left behind"},
 		"the other was refused, too": {func(r *proxmoxtest.Rig) {
 			r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageCheck, Text: "VM is locked (backup)"})
 		}, false, "VM is locked (backup)", op.EffectNone, "no other task"},
-		"the other was killed early": {proxmoxtest.Kill(cluster.StageFree + "0"), false, "VM is locked (backup)", op.EffectUnknown, "a child of it"},
-		"the other runs":             {hang, false, "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout", op.EffectUnknown, "has not ended"},
-		"the other runs, and how the known one ended proves nothing by itself": {hang, false, "no such volume group", op.EffectUnknown, "has not ended"},
+		"the other was killed early": {
+			proxmoxtest.Kill(cluster.StageFree + "0"), false, "VM is locked (backup)", op.EffectUnknown, "a child of it",
+		},
+		"the other runs": {
+			hang, false, "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout", op.EffectUnknown, "has not ended",
+		},
+		"the other runs, and how the known one ended proves nothing by itself": {
+			hang, false, "no such volume group", op.EffectUnknown, "has not ended",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -27,7 +27,8 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 	)
 	// The task began when the node had been up for 1000 seconds.
 	task := func(node string, ticks int) string {
-		return fmt.Sprintf(`{"upid":"UPID:%s:0000ABCD:%08X:6B000000:qmdestroy:107:%s:","endtime":1795162100}`, node, ticks, proxmoxtest.Token)
+		return fmt.Sprintf(`{"upid":"UPID:%s:0000ABCD:%08X:6B000000:qmdestroy:107:%s:","endtime":1795162100}`,
+			node, ticks, proxmoxtest.Token)
 	}
 	mine := proxmoxtest.Data("[" + task("pve1", 100_000) + "]")
 	up := func(seconds int) proxmoxtest.Answer {
@@ -45,12 +46,22 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 		{"the node is up for as long, rounded", killed, mine, up(1000), op.EffectUnknown, "may not have restarted"},
 		{"the node has restarted", killed, mine, up(999), op.EffectNone, "node pve1 has restarted since"},
 		{"the worker was told to stop", "received interrupt", mine, up(5000), op.EffectUnknown, "received interrupt"},
-		{"the worker was told to stop, and the node has restarted", "received interrupt", mine, up(30), op.EffectNone, "has restarted since"},
-		{"the worker gave up on a child", "lvremove 'pve/vm-107-disk-0' error: got timeout", mine, up(5000), op.EffectUnknown, "got timeout"},
+		{
+			"the worker was told to stop, and the node has restarted",
+			"received interrupt", mine, up(30), op.EffectNone, "has restarted since",
+		},
+		{
+			"the worker gave up on a child", "lvremove 'pve/vm-107-disk-0' error: got timeout",
+			mine, up(5000), op.EffectUnknown, "got timeout",
+		},
 		{"killed, as older hosts say it", "unable to read tail (got 0 bytes)", mine, up(5000), op.EffectUnknown, "unable to read tail"},
 		{"the worker ended by itself", "no such volume group", mine, up(5000), op.EffectNone, "all 2 volumes"},
 		{"the task is not listed any more", killed, proxmoxtest.Data("[]"), up(30), op.EffectUnknown, "lists no such task"},
-		{"two tasks, one since the restart", killed, proxmoxtest.Data("[" + task("pve1", 100_000) + "," + task("pve1", 2_000) + "]"), up(30), op.EffectUnknown, "may not have restarted"},
+		{
+			"two tasks, one since the restart", killed,
+			proxmoxtest.Data("[" + task("pve1", 100_000) + "," + task("pve1", 2_000) + "]"),
+			up(30), op.EffectUnknown, "may not have restarted",
+		},
 		{"the tasks can't be asked for", killed, proxmoxtest.Bare(596, "Connection timed out"), up(30), "", "596"},
 		{"the uptime can't be asked for", killed, mine, proxmoxtest.Bare(596, "Connection timed out"), "", "596"},
 		{"no uptime is shown", killed, mine, proxmoxtest.Data(`{"cpu":0.1}`), "", "holds no uptime"},
@@ -60,7 +71,8 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := proxmoxtest.Launching(before, "")
 			l.At = time.Unix(1_795_162_112-60, 0)
-			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow,
+				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On(proxmoxtest.Config107, proxmoxtest.Data(config("a", "1", ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On(list, c.tasks).On(status, c.status)
@@ -98,27 +110,37 @@ func TestProbeAfterATaskThatNeverStarted(t *testing.T) {
 		digest string   // of the configuration by now
 		want   op.Effect
 	}{
-		"has its end alone":         {[]string{"no content"}, see, []string{newer, end, older}, "1", op.EffectNone},
-		"has its start":             {[]string{"no content"}, see, []string{end, start, older}, "1", op.EffectUnknown},
-		"has neither":               {[]string{"no content"}, see, []string{newer, older}, "1", op.EffectUnknown},
-		"begins later":              {[]string{"no content"}, see, []string{newer, end}, "1", op.EffectUnknown},
-		"begins in the same second": {[]string{"no content"}, see, []string{end, line("pve1", began, "successful auth")}, "1", op.EffectUnknown},
-		"another node reaches back": {[]string{"no content"}, see, []string{end, line("pve2", began-1, "successful auth")}, "1", op.EffectUnknown},
-		"is empty":                  {[]string{"no content"}, see, nil, "1", op.EffectUnknown},
-		"is hidden":                 {[]string{"no content"}, proxmoxtest.Data(`{"/":{"Sys.Audit":1}}`), []string{end, older}, "1", op.EffectUnknown},
-		"the task has written":      {[]string{"trying to acquire lock..."}, see, []string{end, older}, "1", op.EffectUnknown},
-		"its log is not known":      {nil, see, []string{end, older}, "1", op.EffectUnknown},
-		"the guest was changed":     {[]string{"no content"}, see, []string{end, older}, "2", op.EffectUnknown},
+		"has its end alone": {[]string{"no content"}, see, []string{newer, end, older}, "1", op.EffectNone},
+		"has its start":     {[]string{"no content"}, see, []string{end, start, older}, "1", op.EffectUnknown},
+		"has neither":       {[]string{"no content"}, see, []string{newer, older}, "1", op.EffectUnknown},
+		"begins later":      {[]string{"no content"}, see, []string{newer, end}, "1", op.EffectUnknown},
+		"begins in the same second": {
+			[]string{"no content"}, see, []string{end, line("pve1", began, "successful auth")}, "1", op.EffectUnknown,
+		},
+		"another node reaches back": {
+			[]string{"no content"}, see, []string{end, line("pve2", began-1, "successful auth")}, "1", op.EffectUnknown,
+		},
+		"is empty": {[]string{"no content"}, see, nil, "1", op.EffectUnknown},
+		"is hidden": {
+			[]string{"no content"}, proxmoxtest.Data(`{"/":{"Sys.Audit":1}}`), []string{end, older}, "1", op.EffectUnknown,
+		},
+		"the task has written":  {[]string{"trying to acquire lock..."}, see, []string{end, older}, "1", op.EffectUnknown},
+		"its log is not known":  {nil, see, []string{end, older}, "1", op.EffectUnknown},
+		"the guest was changed": {[]string{"no content"}, see, []string{end, older}, "2", op.EffectUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := proxmoxtest.Launching(before, "")
 			l.At = time.Unix(began-10, 0)
-			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
-				On(proxmoxtest.Config107, proxmoxtest.Data(config("a", c.digest, ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow,
+				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+				On(proxmoxtest.Config107, proxmoxtest.Data(config("a", c.digest,
+					""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
-				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(fmt.Sprintf(`[{"upid":%q,"endtime":%d}]`, upid, began))).
+				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(fmt.Sprintf(`[{"upid":%q,"endtime":%d}]`,
+					upid, began))).
 				On("GET /nodes/pve1/status", proxmoxtest.Data(`{"uptime":5000}`)).
-				On("GET /access/permissions?path=%2F", c.rights).On("GET /cluster/log?max=5000", proxmoxtest.Data("["+strings.Join(c.lines, ",")+"]"))
+				On("GET /access/permissions?path=%2F", c.rights).On("GET /cluster/log?max=5000",
+				proxmoxtest.Data("["+strings.Join(c.lines, ",")+"]"))
 			f, err := r.Host().Executors()[op.GuestDestroy].Probe(t.Context(), l, "unexpected status", c.log)
 			if err != nil || f.Evidence.Effect != c.want || f.NeverStarted != (c.want == op.EffectNone) || f.MayStillAct == f.NeverStarted {
 				t.Errorf("got %+v, %v, want %s", f, err, c.want)
@@ -148,7 +170,8 @@ func TestProbeAfterAKilledWorkerFindsAnotherGuest(t *testing.T) {
 		"the task ended by itself":  {"OK", 5000, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow,
+				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On(proxmoxtest.Config107, proxmoxtest.Data(config("b", "2", ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(task)).

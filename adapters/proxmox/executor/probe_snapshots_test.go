@@ -15,7 +15,8 @@ func withStorageTypes(r *proxmoxtest.RawHost) *proxmoxtest.RawHost {
 	const disks = `"content":"images,rootdir"`
 	none := proxmoxtest.Data(`[{"name":"current"}]`)
 	return r.On("GET /access/permissions?path=%2Fstorage", may("/storage", "Datastore.Audit")).
-		On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin",`+disks+`},{"storage":"local","type":"dir",`+disks+`}]`)).
+		On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin",`+disks+`},{"storage":"local","type":"dir",`+disks+
+			`}]`)).
 		On("GET /nodes/pve1/qemu/107/snapshot", none).On("GET /nodes/pve1/lxc/107/snapshot", none)
 }
 

@@ -88,34 +88,108 @@ func TestProbe(t *testing.T) {
 		{"untouched", nil, "", nil, op.EffectNone, nil, "all 2 volumes"},
 		{"untouched, and the task failed", nil, "no such volume group", nil, op.EffectNone, nil, sameUnchanged},
 		{"untouched, yet the task ended well", nil, ok, nil, op.EffectUnknown, nil, `ended with "OK"`},
-		{"changed by another user", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(config("a", "2", ""))}, "", nil, op.EffectUnknown, nil, "was changed"},
-		{"locked", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(config("a", "1", `,"lock":"backup"`))}, "", nil, op.EffectUnknown, nil, "locked (backup)"},
-		{"not quorate", map[string]proxmoxtest.Answer{proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)}, "", nil, op.EffectUnknown, nil, "not quorate"},
+		{
+			"changed by another user", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(config("a", "2", "")),
+			}, "", nil, op.EffectUnknown, nil, "was changed",
+		},
+		{
+			"locked", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(config("a", "1", `,"lock":"backup"`)),
+			}, "", nil, op.EffectUnknown, nil, "locked (backup)",
+		},
+		{
+			"not quorate",
+			map[string]proxmoxtest.Answer{proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)},
+			"", nil, op.EffectUnknown, nil, "not quorate",
+		},
 		{"moved, untouched", map[string]proxmoxtest.Answer{
-			proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"),
+			proxmoxtest.Config107:                                proxmoxtest.Missing107,
+			proxmoxtest.Resources:                                proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"),
 			"GET /nodes/pve2/qemu/107/config":                    proxmoxtest.Data(config("a", "1", "")),
 			"GET /nodes/pve2/storage/local-lvm/content?vmid=107": listing(disk0),
 			"GET /nodes/pve2/storage/local/content?vmid=107":     listing(disk1),
 		}, "", nil, op.EffectNone, nil, "node pve2"},
 
-		{"one volume gone", map[string]proxmoxtest.Answer{content0: listing()}, "unexpected status", nil, op.EffectPartial, nil, "gone: " + disk0},
-		{"all volumes gone, no quorum", map[string]proxmoxtest.Answer{proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate), content0: listing(), content1: listing()}, "", nil, op.EffectPartial, nil, disk0 + ", " + disk1},
-		{"one volume not listed, and might be hidden", map[string]proxmoxtest.Answer{content1: listing(), rightsVM: may("/vms/107", "VM.Audit")}, "", nil, op.EffectUnknown, nil, "VM.Config.Disk"},
-		{"one volume not listed, no right on the storage", map[string]proxmoxtest.Answer{content1: listing(), rights1: proxmoxtest.Data(`{"/storage/local":{}}`)}, "", nil, op.EffectUnknown, nil, "Datastore.Audit"},
-		{"one volume not listed, rights not readable", map[string]proxmoxtest.Answer{content0: listing(), rights0: proxmoxtest.Refusal(500, "no")}, "", nil, op.EffectUnknown, nil, "rights could not be read"},
-		{"one volume detached and removed by another user", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), "disk-0", "disk-8", 1)), content0: listing()}, "", nil, op.EffectUnknown, nil, "no longer has"},
-		{"a storage that may not be listed", map[string]proxmoxtest.Answer{content0: proxmoxtest.Refusal(403, "Permission check failed (/storage/local-lvm, Datastore.Audit|Datastore.AllocateSpace)")}, "", nil, op.EffectUnknown, nil, "could not be listed"},
-		{"a storage that can't be asked", map[string]proxmoxtest.Answer{content0: proxmoxtest.Bare(596, "Connection timed out")}, "", nil, "", nil, "596"},
-		{"a storage that a proxy answers for", map[string]proxmoxtest.Answer{content0: proxmoxtest.Body(500, "Internal Server Error", "text/html", proxmoxtest.Page)}, "", nil, "", nil, "500 Internal"},
-		{"half destroyed", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(zombie)}, "unexpected status", nil, op.EffectPartial, nil, "only root"},
-		{"half destroyed, yet the task ended well", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(zombie)}, ok, nil, op.EffectPartial, nil, "only root"},
+		{
+			"one volume gone",
+			map[string]proxmoxtest.Answer{content0: listing()},
+			"unexpected status", nil, op.EffectPartial, nil, "gone: " + disk0,
+		},
+		{
+			"all volumes gone, no quorum", map[string]proxmoxtest.Answer{
+				proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate), content0: listing(), content1: listing(),
+			}, "", nil, op.EffectPartial, nil, disk0 + ", " + disk1,
+		},
+		{
+			"one volume not listed, and might be hidden",
+			map[string]proxmoxtest.Answer{content1: listing(), rightsVM: may("/vms/107", "VM.Audit")},
+			"", nil, op.EffectUnknown, nil, "VM.Config.Disk",
+		},
+		{
+			"one volume not listed, no right on the storage",
+			map[string]proxmoxtest.Answer{content1: listing(), rights1: proxmoxtest.Data(`{"/storage/local":{}}`)},
+			"", nil, op.EffectUnknown, nil, "Datastore.Audit",
+		},
+		{
+			"one volume not listed, rights not readable", map[string]proxmoxtest.Answer{
+				content0: listing(), rights0: proxmoxtest.Refusal(500, "no"),
+			}, "", nil, op.EffectUnknown, nil, "rights could not be read",
+		},
+		{
+			"one volume detached and removed by another user",
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), "disk-0", "disk-8", 1)), content0: listing(),
+			},
+			"", nil, op.EffectUnknown, nil, "no longer has",
+		},
+		{
+			"a storage that may not be listed", map[string]proxmoxtest.Answer{
+				content0: proxmoxtest.Refusal(403, "Permission check failed (/storage/local-lvm, Datastore.Audit|Datastore.AllocateSpace)"),
+			}, "", nil, op.EffectUnknown, nil, "could not be listed",
+		},
+		{
+			"a storage that can't be asked",
+			map[string]proxmoxtest.Answer{content0: proxmoxtest.Bare(596, "Connection timed out")},
+			"", nil, "", nil, "596",
+		},
+		{
+			"a storage that a proxy answers for", map[string]proxmoxtest.Answer{
+				content0: proxmoxtest.Body(500, "Internal Server Error", "text/html", proxmoxtest.Page),
+			}, "", nil, "", nil, "500 Internal",
+		},
+		{
+			"half destroyed",
+			map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(zombie)},
+			"unexpected status", nil, op.EffectPartial, nil, "only root",
+		},
+		{
+			"half destroyed, yet the task ended well",
+			map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(zombie)},
+			ok, nil, op.EffectPartial, nil, "only root",
+		},
 
-		{"gone", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing()}, ok, nil, op.EffectDone, nil, "no node of the quorate cluster"},
-		{"gone for an unknown reason", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing()}, "", nil, op.EffectDone, nil, "no node of the quorate cluster"},
-		{"gone, a volume left", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(disk0), content1: listing()}, "WARNINGS: 1", nil, op.EffectDone, []string{disk0}, "left behind"},
+		{
+			"gone", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing(),
+			}, ok, nil, op.EffectDone, nil, "no node of the quorate cluster",
+		},
+		{
+			"gone for an unknown reason", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing(),
+			}, "", nil, op.EffectDone, nil, "no node of the quorate cluster",
+		},
+		{
+			"gone, a volume left", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(disk0), content1: listing(),
+			}, "WARNINGS: 1", nil, op.EffectDone, []string{disk0}, "left behind",
+		},
 		{
 			"gone, a volume left on a storage that is off",
-			map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing()},
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				content0:              proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing(),
+			},
 			"WARNINGS: 1",
 			[]string{"WARN: Could not remove disk '" + disk0 + "', check manually: storage 'local-lvm' is disabled", "TASK WARNINGS: 1"},
 			op.EffectDone,
@@ -124,46 +198,165 @@ func TestProbe(t *testing.T) {
 		},
 		{
 			"gone, a volume left on a storage that was deleted",
-			map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: proxmoxtest.Refusal(500, "storage 'local-lvm' does not exist"), content1: listing()},
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				content0:              proxmoxtest.Refusal(500, "storage 'local-lvm' does not exist"), content1: listing(),
+			},
 			"WARNINGS: 1",
-			[]string{"WARN: failed to get path and owner of volume '" + disk0 + "': storage 'local-lvm' does not exist", "TASK WARNINGS: 1"},
+			[]string{
+				"WARN: failed to get path and owner of volume '" + disk0 + "': storage 'local-lvm' does not exist", "TASK WARNINGS: 1",
+			},
 			op.EffectDone,
 			[]string{disk0},
 			"could not be listed",
 		},
-		{"gone, a storage off, and the log can't be read", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing()}, "WARNINGS: 1", []string{"(the task's log could not be read: 596)"}, op.EffectDone, []string{disk0}, "no log of the task says"},
-		{"gone, a storage off since all was removed", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing()}, ok, nil, op.EffectDone, nil, "could not be listed"},
+		{
+			"gone, a storage off, and the log can't be read",
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				content0:              proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing(),
+			},
+			"WARNINGS: 1",
+			[]string{"(the task's log could not be read: 596)"},
+			op.EffectDone,
+			[]string{disk0},
+			"no log of the task says",
+		},
+		{
+			"gone, a storage off since all was removed", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				content0:              proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing(),
+			}, ok, nil, op.EffectDone, nil, "could not be listed",
+		},
 		{
 			"gone, the memory of a snapshot left, which the configuration did not show",
-			map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing("local-lvm:vm-107-state-before"), content1: listing()},
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing("local-lvm:vm-107-state-before"), content1: listing(),
+			},
 			"WARNINGS: 1",
 			[]string{"WARN: Could not remove disk 'local-lvm:vm-107-state-before', check manually: lvremove failed", "TASK WARNINGS: 1"},
 			op.EffectDone,
 			[]string{"local-lvm:vm-107-state-before"},
 			"left behind",
 		},
-		{"gone, and the log has another guest's volume", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, content0: proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing()}, "WARNINGS: 1", []string{"WARN: Could not remove disk 'x:vm-108-disk-0'"}, op.EffectDone, nil, "could not be listed"},
-		{"gone, rights on the guest gone with it", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.Config107: forbidden, content0: listing(), content1: listing(), rightsVM: proxmoxtest.Data(`{"/vms/107":{}}`)}, ok, nil, op.EffectDone, nil, "VM.Config.Disk on /vms/107"},
-		{"gone, says a node without quorum", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)}, ok, nil, op.EffectUnknown, nil, "not part of a quorate cluster"},
+		{
+			"gone, and the log has another guest's volume",
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				content0:              proxmoxtest.Refusal(500, "storage 'local-lvm' is disabled"), content1: listing(),
+			},
+			"WARNINGS: 1",
+			[]string{"WARN: Could not remove disk 'x:vm-108-disk-0'"},
+			op.EffectDone, nil, "could not be listed",
+		},
+		{
+			"gone, rights on the guest gone with it", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.Config107: forbidden,
+				content0: listing(), content1: listing(), rightsVM: proxmoxtest.Data(`{"/vms/107":{}}`),
+			}, ok, nil, op.EffectDone, nil, "VM.Config.Disk on /vms/107",
+		},
+		{
+			"gone, says a node without quorum", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate),
+			}, ok, nil, op.EffectUnknown, nil, "not part of a quorate cluster",
+		},
 
-		{"VMID used again", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(config("b", "2", ""))}, ok, nil, op.EffectDone, nil, "other SMBIOS uuid, vmgenid, MAC addresses"},
-		{"VMID used again, reply lost", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(config("b", "2", ""))}, "", nil, op.EffectDone, nil, "another guest"},
-		{"VMID used again, an old volume left", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("b", "2", ""), "disk-0", "disk-8", 1)), content0: listing(disk0, "local-lvm:vm-107-disk-8")}, ok, nil, op.EffectDone, []string{disk0}, "left behind"},
-		{"VMID used again, no quorum", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(config("b", "2", "")), proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)}, ok, nil, op.EffectUnknown, nil, "not quorate"},
-		{"VMID used again by a container", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve2") + "]"), content0: listing(), content1: listing()}, ok, nil, op.EffectDone, nil, "type lxc"},
-		{"VMID used again by a container that has the volume's name", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"), content0: listing(disk0), content1: listing()}, ok, nil, op.EffectDone, nil, "in use again"},
-		{"VMID used again while volumes were listed", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.InTurn(proxmoxtest.Free107, proxmoxtest.Taken107), content0: listing(disk0), content1: listing()}, ok, nil, op.EffectDone, nil, "in use again"},
-		{"gone, a volume listed, and the VMID can't be asked for again", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.InTurn(proxmoxtest.Free107, proxmoxtest.Bare(596, "Connection timed out")), content0: listing(disk0), content1: listing()}, ok, nil, op.EffectDone, nil, "can't tell whose"},
-		{"only the uuid differs", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), "uuid=aaaaaaaa", "uuid=bbbbbbbb", 1))}, "", nil, op.EffectUnknown, nil, "can't tell"},
-		{"restored: same uuid, new generation", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), `"vmgenid":"aaaaaaaa`, `"vmgenid":"bbbbbbbb`, 1))}, ok, nil, op.EffectUnknown, nil, "can't tell"},
-		{"restored half-way: nothing identifies it", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(`{"memory":"128","digest":"` + strings.Repeat("3", 40) + `"}`)}, "", nil, op.EffectUnknown, nil, "nothing identifies it"},
+		{
+			"VMID used again", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(config("b", "2", "")),
+			}, ok, nil, op.EffectDone, nil, "other SMBIOS uuid, vmgenid, MAC addresses",
+		},
+		{
+			"VMID used again, reply lost", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(config("b", "2", "")),
+			}, "", nil, op.EffectDone, nil, "another guest",
+		},
+		{
+			"VMID used again, an old volume left", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("b", "2", ""), "disk-0", "disk-8", 1)),
+				content0:              listing(disk0, "local-lvm:vm-107-disk-8"),
+			}, ok, nil, op.EffectDone, []string{disk0}, "left behind",
+		},
+		{
+			"VMID used again, no quorum", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107:  proxmoxtest.Data(config("b", "2", "")),
+				proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate),
+			}, ok, nil, op.EffectUnknown, nil, "not quorate",
+		},
+		{
+			"VMID used again by a container", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve2") + "]"),
+				content0:              listing(), content1: listing(),
+			}, ok, nil, op.EffectDone, nil, "type lxc",
+		},
+		{
+			"VMID used again by a container that has the volume's name",
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"),
+				content0:              listing(disk0), content1: listing(),
+			},
+			ok, nil, op.EffectDone, nil, "in use again",
+		},
+		{
+			"VMID used again while volumes were listed", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.InTurn(proxmoxtest.Free107, proxmoxtest.Taken107),
+				content0:              listing(disk0), content1: listing(),
+			}, ok, nil, op.EffectDone, nil, "in use again",
+		},
+		{
+			"gone, a volume listed, and the VMID can't be asked for again",
+			map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.InTurn(proxmoxtest.Free107, proxmoxtest.Bare(596, "Connection timed out")),
+				content0:              listing(disk0), content1: listing(),
+			},
+			ok, nil, op.EffectDone, nil, "can't tell whose",
+		},
+		{
+			"only the uuid differs", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), "uuid=aaaaaaaa", "uuid=bbbbbbbb", 1)),
+			}, "", nil, op.EffectUnknown, nil, "can't tell",
+		},
+		{
+			"restored: same uuid, new generation", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""),
+					`"vmgenid":"aaaaaaaa`, `"vmgenid":"bbbbbbbb`, 1)),
+			}, ok, nil, op.EffectUnknown, nil, "can't tell",
+		},
+		{
+			"restored half-way: nothing identifies it", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Data(`{"memory":"128","digest":"` + strings.Repeat("3", 40) + `"}`),
+			}, "", nil, op.EffectUnknown, nil, "nothing identifies it",
+		},
 
-		{"may not be looked at after the task ended well", map[string]proxmoxtest.Answer{proxmoxtest.Config107: forbidden}, ok, nil, op.EffectUnknown, nil, "the token may not see by whom"},
-		{"used again elsewhere, hidden", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]")}, ok, nil, op.EffectUnknown, nil, "the token may not see by whom"},
+		{
+			"may not be looked at after the task ended well",
+			map[string]proxmoxtest.Answer{proxmoxtest.Config107: forbidden},
+			ok, nil, op.EffectUnknown, nil, "the token may not see by whom",
+		},
+		{
+			"used again elsewhere, hidden", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+			}, ok, nil, op.EffectUnknown, nil, "the token may not see by whom",
+		},
 		{"may not be looked at", map[string]proxmoxtest.Answer{proxmoxtest.Config107: forbidden}, "", nil, "", nil, "403"},
-		{"the node is down", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"), proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]")}, ok, nil, "", nil, "595"},
-		{"quorum can't be asked", map[string]proxmoxtest.Answer{proxmoxtest.ClusterNow: proxmoxtest.Bare(596, "Connection timed out")}, ok, nil, "", nil, "596"},
-		{"presence can't be asked", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.Bare(599, "Too many redirections")}, ok, nil, "", nil, "599"},
+		{
+			"the node is down", map[string]proxmoxtest.Answer{
+				proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"),
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]"),
+			}, ok, nil, "", nil, "595",
+		},
+		{
+			"quorum can't be asked", map[string]proxmoxtest.Answer{
+				proxmoxtest.ClusterNow: proxmoxtest.Bare(596, "Connection timed out"),
+			}, ok, nil, "", nil, "596",
+		},
+		{
+			"presence can't be asked", map[string]proxmoxtest.Answer{
+				proxmoxtest.NextID107: proxmoxtest.Bare(599, "Too many redirections"),
+			}, ok, nil, "", nil, "599",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -224,9 +417,11 @@ func TestProbeContainer(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow,
+				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On("GET /nodes/pve1/lxc/107/config", conf(c.mac, c.id)).On(content0, listing("local-lvm:vm-107-disk-0")).
-				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(`[]`))
+				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`,
+					time.Now().Unix()))).On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(`[]`))
 			f, err := r.Host().Executors()[op.GuestDestroy].Probe(t.Context(), proxmoxtest.Launching(before, ""), c.ended, nil)
 			if err != nil || f.Evidence.Effect != c.want || len(f.Residue) != 0 {
 				t.Errorf("got %+v, %v, want %s without residue", f, err, c.want)
@@ -238,12 +433,19 @@ func TestProbeContainer(t *testing.T) {
 // If the only identifying value has changed, a person may have changed it. Only the task's result proves that it is another
 // guest.
 func TestProbeByOneMark(t *testing.T) {
-	before := op.Observed{Found: true, Node: "pve1", Type: op.LXC, VMID: 107, MACs: []string{"BC:24:11:00:00:0A"}, Digest: strings.Repeat("1", 40)}
-	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
-		On("GET /nodes/pve1/lxc/107/config", proxmoxtest.Data(`{"hostname":"ct","net0":"name=eth0,hwaddr=BC:24:11:00:00:0B","digest":"`+strings.Repeat("2", 40)+`"}`)).
+	before := op.Observed{
+		Found: true, Node: "pve1", Type: op.LXC, VMID: 107, MACs: []string{"BC:24:11:00:00:0A"}, Digest: strings.Repeat("1", 40),
+	}
+	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow,
+		proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+		On("GET /nodes/pve1/lxc/107/config", proxmoxtest.Data(`{"hostname":"ct","net0":"name=eth0,hwaddr=BC:24:11:00:00:0B","digest":"`+
+			strings.Repeat("2", 40)+`"}`)).
 		On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
-		On("GET /nodes/pve1/status", proxmoxtest.Data(`{"uptime":1000}`)).On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(`[]`))
-	for ended, want := range map[string]op.Effect{"": op.EffectUnknown, "unexpected status": op.EffectUnknown, "OK": op.EffectDone, "WARNINGS: 2": op.EffectDone} {
+		On("GET /nodes/pve1/status", proxmoxtest.Data(`{"uptime":1000}`)).On("GET /nodes/pve1/tasks?limit=500&source=all&start=0",
+		proxmoxtest.Data(`[]`))
+	for ended, want := range map[string]op.Effect{
+		"": op.EffectUnknown, "unexpected status": op.EffectUnknown, "OK": op.EffectDone, "WARNINGS: 2": op.EffectDone,
+	} {
 		f, err := r.Host().Executors()[op.GuestDestroy].Probe(t.Context(), proxmoxtest.Launching(before, ""), ended, nil)
 		if err != nil || f.Evidence.Effect != want {
 			t.Errorf("task ended with %q: got %+v, %v, want %s", ended, f, err, want)
@@ -296,7 +498,8 @@ func TestProbeForcedStop(t *testing.T) {
 		Found: true, Node: "pve1", Type: op.LXC, VMID: 107, Name: "ct", MACs: []string{"BC:24:11:00:00:0A"},
 		Volumes: []string{disk0}, Digest: strings.Repeat("1", 40), Status: "running", Uptime: 5000,
 	}
-	conf := proxmoxtest.Data(fmt.Sprintf(`{"hostname":"ct","rootfs":"%s,size=8G","net0":"name=eth0,hwaddr=BC:24:11:00:00:0A","digest":%q}`, disk0, before.Digest))
+	conf := proxmoxtest.Data(fmt.Sprintf(`{"hostname":"ct","rootfs":"%s,size=8G","net0":"name=eth0,hwaddr=BC:24:11:00:00:0A","digest":%q}`,
+		disk0, before.Digest))
 	status := func(s string) proxmoxtest.Answer {
 		return proxmoxtest.Data(fmt.Sprintf(`{"status":%q,"uptime":5100,"ha":{"managed":0}}`, s))
 	}
@@ -316,8 +519,10 @@ func TestProbeForcedStop(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			before := before
 			before.Status = c.was
-			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
-				On("GET /nodes/pve1/lxc/107/config", conf).On("GET /nodes/pve1/lxc/107/status/current", c.status).On(content0, listing(disk0)).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow,
+				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+				On("GET /nodes/pve1/lxc/107/config", conf).On("GET /nodes/pve1/lxc/107/status/current", c.status).On(content0,
+				listing(disk0)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
 			l := proxmoxtest.Launching(before, c.query)
 			l.At = time.Now().Add(-100 * time.Second)

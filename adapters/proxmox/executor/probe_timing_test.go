@@ -29,7 +29,9 @@ func TestWhatOnlyTimeTells(t *testing.T) {
 		})
 	})
 	// The attempt's token shows when the target was read again.
-	for name, launched := range map[string]bool{"a guest that was restored over": false, "a guest that was restored over once the token was made": true} {
+	for name, launched := range map[string]bool{
+		"a guest that was restored over": false, "a guest that was restored over once the token was made": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			r.Guest(pvesim.QEMU)
@@ -45,14 +47,17 @@ func TestWhatOnlyTimeTells(t *testing.T) {
 				t.Fatal(err)
 			}
 			answer := r.Sim.Do(t.Context(), pvesim.Request{
-				Node: "pve1", Method: "POST", Path: "/api2/json/nodes/pve1/qemu", Query: url.Values{"vmid": {"107"}, "archive": {archive}, "force": {"1"}, "storage": {"local-lvm"}}.Encode(),
+				Node: "pve1", Method: "POST", Path: "/api2/json/nodes/pve1/qemu",
+				Query:  url.Values{"vmid": {"107"}, "archive": {archive}, "force": {"1"}, "storage": {"local-lvm"}}.Encode(),
 				Header: map[string][]string{"Authorization": {"PVEAPIToken=boss@pve!t=" + secret}},
 			})
 			if answer.Status != 200 {
 				t.Fatalf("restore: got %+v", answer)
 			}
 			r.Sim.DestroyGuest(107)
-			if f := o.AgedProbe(); f.Looked.IsZero() == launched || !f.IdentityUnproven || !strings.Contains(strings.Join(f.Evidence.Reasons, "; "), ":qmrestore:107:boss@pve!t:") {
+			f := o.AgedProbe()
+			if f.Looked.IsZero() == launched || !f.IdentityUnproven ||
+				!strings.Contains(strings.Join(f.Evidence.Reasons, "; "), ":qmrestore:107:boss@pve!t:") {
 				t.Errorf("got %+v, want it known by time alone, and the restore named", f)
 			}
 		})

@@ -48,7 +48,9 @@ func TestTamperedRequests(t *testing.T) {
 		"deletion of another volume":    {(*proxmoxtest.ClassRig).Orphan, swap("disk-9", "disk-0")},
 		"deletion of a whole storage":   {(*proxmoxtest.ClassRig).Orphan, func(q *op.Request) { q.Path = "/storage/local-lvm" }},
 		"deletion that waits":           {(*proxmoxtest.ClassRig).Orphan, more("delay=5")},
-		"deletion of many backups":      {(*proxmoxtest.ClassRig).OldBackup, func(q *op.Request) { q.Path = "/nodes/pve1/storage/local/prunebackups" }},
+		"deletion of many backups": {
+			(*proxmoxtest.ClassRig).OldBackup, func(q *op.Request) { q.Path = "/nodes/pve1/storage/local/prunebackups" },
+		},
 		"removal of another pool":       {wipe, swap("tank", "rpool")},
 		"removal of another kind":       {wipe, swap("/zfs/", "/lvm/")},
 		"a boolean as text":             {wipe, swap("cleanup-disks=1", "cleanup-disks=true")},

@@ -63,7 +63,10 @@ func TestAttemptDestroys(t *testing.T) {
 			if left := time.Unix(expire, 0).Sub(began); left < 55*time.Second || left > 65*time.Second {
 				t.Errorf("lease: got %s, want a minute", left)
 			}
-			for _, want := range []string{"op=" + l.OpID, "attempt=1", "target=" + string(kind) + "/107", "document_expires=" + a.ExpiresAt.UTC().Format(time.RFC3339)} {
+			for _, want := range []string{
+				"op=" + l.OpID, "attempt=1", "target=" + string(kind) + "/107",
+				"document_expires=" + a.ExpiresAt.UTC().Format(time.RFC3339),
+			} {
 				if !strings.Contains(comment, want) {
 					t.Errorf("comment: got %q, want %q in it", comment, want)
 				}
@@ -122,18 +125,29 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 		left string // what the host has of the token
 		text string
 	}{
-		{"the node has no quorum", func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Quorate: new(false)}) }, "definite", "absent", "not part of a quorate cluster"},
+		{
+			"the node has no quorum", func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Quorate: new(false)}) },
+			"definite", "absent", "not part of a quorate cluster",
+		},
 		{"the node's state: 596", answer("GET", "/cluster/status", 596, false), "definite", "absent", "/cluster/status"},
 		{"login: lost", cut("POST", "/access/ticket", false), "definite", "absent", "log in as writ@pve"},
 		{"login: answer lost", cut("POST", "/access/ticket", true), "definite", "absent", "log in as writ@pve"},
 		{"login: an odd answer", func(r *proxmoxtest.Rig) {
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: "/access/ticket", Status: 200, Body: `{"data":{"username":"writ@pve","ticket":"PVE:!tfa!x","NeedTFA":1}}`})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "POST", Path: "/access/ticket", Status: 200,
+				Body: `{"data":{"username":"writ@pve","ticket":"PVE:!tfa!x","NeedTFA":1}}`,
+			})
 		}, "definite", "absent", "second factor"},
-		{"login: user disabled", func(r *proxmoxtest.Rig) { r.Sim.DisableUser(proxmoxtest.ServiceUser, true) }, "definite", "absent", "401"},
+		{
+			"login: user disabled", func(r *proxmoxtest.Rig) { r.Sim.DisableUser(proxmoxtest.ServiceUser, true) },
+			"definite", "absent", "401",
+		},
 		{"the register: 596", answer("GET", list, 596, false), "definite", "absent", "596"},
 		{"the clock: 596", answer("GET", "/nodes/*/time", 596, false), "definite", "absent", "/time"},
 		{"the clock: out of order", func(r *proxmoxtest.Rig) {
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/time", Status: 200, Body: `{"data":{"time":12}}`})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/time", Status: 200, Body: `{"data":{"time":12}}`,
+			})
 		}, "definite", "absent", "clock"},
 		{"the token: lost", cut("POST", proxmoxtest.TokenPath, false), "definite", "dead", "lost"},
 		{"the token: answer lost", cut("POST", proxmoxtest.TokenPath, true), "definite", "dead", "lost"},
@@ -141,11 +155,27 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 		{"the token: 596, not made", answer("POST", proxmoxtest.TokenPath, 596, false), "definite", "dead", "596"},
 		{"the token: 596, made", answer("POST", proxmoxtest.TokenPath, 596, true), "definite", "dead", "596"},
 		{"the token: 401", answer("POST", proxmoxtest.TokenPath, 401, false), "definite", "absent", "401"},
-		{"the token: the host's file is full", full("POST", proxmoxtest.TokenPath, "generating token failed: unable to write '/etc/pve/user.cfg.tmp.8246' - File too large"), "definite", "absent", "File too large"},
-		{"the token: no lock", full("POST", proxmoxtest.TokenPath, "generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout"), "definite", "absent", "lock request timeout"},
-		{"the token: no quorum", full("POST", proxmoxtest.TokenPath, "generating token failed: cfs-lock 'file-user_cfg' error: no quorum!"), "definite", "absent", "no quorum"},
+		{
+			"the token: the host's file is full",
+			full("POST", proxmoxtest.TokenPath, "generating token failed: unable to write '/etc/pve/user.cfg.tmp.8246' - File too large"),
+			"definite", "absent", "File too large",
+		},
+		{
+			"the token: no lock", full("POST", proxmoxtest.TokenPath,
+				"generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout"),
+			"definite", "absent", "lock request timeout",
+		},
+		{
+			"the token: no quorum",
+			full("POST", proxmoxtest.TokenPath, "generating token failed: cfs-lock 'file-user_cfg' error: no quorum!"),
+			"definite", "absent", "no quorum",
+		},
 		{"the token: 500, from a proxy", answer("POST", proxmoxtest.TokenPath, 500, true), "definite", "dead", "500"},
-		{"the right: the host's file is full", full("PUT", acl, "ACL update failed: unable to write '/etc/pve/user.cfg.tmp.8245' - File too large"), "definite", "dead", "File too large"},
+		{
+			"the right: the host's file is full",
+			full("PUT", acl, "ACL update failed: unable to write '/etc/pve/user.cfg.tmp.8245' - File too large"),
+			"definite", "dead", "File too large",
+		},
 		{"the token: empty 200, made", answer("POST", proxmoxtest.TokenPath, 200, true), "definite", "dead", "secret"},
 		{"the token: 502, made", answer("POST", proxmoxtest.TokenPath, 502, true), "definite", "dead", "502"},
 		{"the token: answer lost, and then the host is down", func(r *proxmoxtest.Rig) {
@@ -159,13 +189,30 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 		{"the right: lost", cut("PUT", acl, false), "definite", "dead", "acl"},
 		{"the right: answer lost", cut("PUT", acl, true), "definite", "dead", "acl"},
 		{"the right: 596, given", answer("PUT", acl, 596, true), "definite", "dead", "596"},
-		{"the right: no such role", func(r *proxmoxtest.Rig) { r.Host = r.Another(func(c *proxmox.Config) { c.AttemptRole = "Nope" }) }, "definite", "dead", "Nope"},
-		{"the right: not the service user's to give", func(r *proxmoxtest.Rig) { r.Sim.Revoke("/vms", proxmoxtest.ServiceUser) }, "definite", "dead", "403"},
+		{
+			"the right: no such role", func(r *proxmoxtest.Rig) {
+				r.Host = r.Another(func(c *proxmox.Config) { c.AttemptRole = "Nope" })
+			}, "definite", "dead", "Nope",
+		},
+		{
+			"the right: not the service user's to give",
+			func(r *proxmoxtest.Rig) { r.Sim.Revoke("/vms", proxmoxtest.ServiceUser) }, "definite", "dead", "403",
+		},
 		{"the check: 596", answer("GET", rights, 596, false), "definite", "dead", "permissions"},
 		{"the check: too little", func(r *proxmoxtest.Rig) { r.Sim.AddRole("WritAttempt") }, "definite", "dead", "lacks VM.Allocate"},
-		{"the check: too much", func(r *proxmoxtest.Rig) { r.Sim.AddRole("WritAttempt", "VM.Allocate", "VM.Config.Options") }, "definite", "dead", "nothing else"},
-		{"the guest has changed", func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"cores": "3"}) }, "definite", "dead", "has changed"},
-		{"another guest has the VMID", func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) }, "definite", "dead", "has changed"},
+		{
+			"the check: too much", func(r *proxmoxtest.Rig) {
+				r.Sim.AddRole("WritAttempt", "VM.Allocate", "VM.Config.Options")
+			}, "definite", "dead", "nothing else",
+		},
+		{
+			"the guest has changed", func(r *proxmoxtest.Rig) { r.Sim.EditGuest(107, map[string]string{"cores": "3"}) },
+			"definite", "dead", "has changed",
+		},
+		{
+			"another guest has the VMID", func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) },
+			"definite", "dead", "has changed",
+		},
 		{"the guest is gone", func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107) }, "definite", "dead", "does not exist"},
 		{"the request: 401", answer("DELETE", proxmoxtest.GuestPath, 401, false), "definite", "dead", "401"},
 		{"the request: 595", answer("DELETE", proxmoxtest.GuestPath, 595, false), "definite", "dead", "595"},
@@ -243,7 +290,10 @@ func TestCopyOfTheLedger(t *testing.T) {
 	for name, reply := range map[string]cluster.Fault{
 		"both at once": {},
 		"both at once, and the answer to the loser is lost": {Kind: cluster.FaultCut, After: true},
-		"both at once, and the loser does not get the lock": {Kind: cluster.FaultAnswer, After: true, Status: 500, Reason: "generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout"},
+		"both at once, and the loser does not get the lock": {
+			Kind: cluster.FaultAnswer, After: true, Status: 500,
+			Reason: "generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)
@@ -322,7 +372,9 @@ func TestTokenDoesNotOutliveItsPurpose(t *testing.T) {
 		do   func(*proxmoxtest.Rig)
 		text string
 	}{
-		"the lease ends":                      {func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(2 * time.Minute)}) }, "401"},
+		"the lease ends": {
+			func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Skew: new(2 * time.Minute)}) }, "401",
+		},
 		"the VMID is handed to another guest": {func(r *proxmoxtest.Rig) { r.Sim.DestroyGuest(107); r.Guest(pvesim.QEMU) }, "403"},
 		"the service user loses its right":    {func(r *proxmoxtest.Rig) { r.Sim.Revoke("/vms", proxmoxtest.ServiceUser) }, "403"},
 	}

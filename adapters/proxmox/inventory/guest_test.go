@@ -59,13 +59,34 @@ func TestObserve(t *testing.T) {
 		config, current proxmoxtest.Answer
 		status          proxmoxtest.Answer
 	}{
-		{"recorded-qemu-protected", proxmoxtest.Target(op.QEMU, 112), proxmoxtest.Recorded(t, "qemu-config-protected"), proxmoxtest.Recorded(t, "qemu-current-running"), proxmoxtest.Recorded(t, "cluster-status")},
-		{"recorded-qemu-locked", proxmoxtest.Target(op.QEMU, 113), proxmoxtest.Recorded(t, "qemu-config-locked"), proxmoxtest.Recorded(t, "qemu-current-locked"), proxmoxtest.Recorded(t, "cluster-status")},
-		{"recorded-qemu-destroyed", proxmoxtest.Target(op.QEMU, 116), proxmoxtest.Recorded(t, "qemu-config-destroyed"), proxmoxtest.Recorded(t, "qemu-current-locked"), proxmoxtest.Data(proxmoxtest.Standalone)},
-		{"recorded-lxc", proxmoxtest.Target(op.LXC, 200), proxmoxtest.Recorded(t, "lxc-config"), proxmoxtest.Recorded(t, "lxc-current-running"), proxmoxtest.Recorded(t, "cluster-status")},
-		{"qemu-full", proxmoxtest.Target(op.QEMU, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full")), proxmoxtest.Data(proxmoxtest.Managed), proxmoxtest.Data(proxmoxtest.NotQuorate)},
-		{"qemu-bare", proxmoxtest.Target(op.QEMU, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-bare")), proxmoxtest.Data(proxmoxtest.Stopped), proxmoxtest.Data(proxmoxtest.Quorate)},
-		{"lxc-full", proxmoxtest.Target(op.LXC, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "lxc-full")), proxmoxtest.Data(proxmoxtest.Stopped), proxmoxtest.Data(proxmoxtest.Quorate)},
+		{
+			"recorded-qemu-protected", proxmoxtest.Target(op.QEMU, 112), proxmoxtest.Recorded(t, "qemu-config-protected"),
+			proxmoxtest.Recorded(t, "qemu-current-running"), proxmoxtest.Recorded(t, "cluster-status"),
+		},
+		{
+			"recorded-qemu-locked", proxmoxtest.Target(op.QEMU, 113), proxmoxtest.Recorded(t, "qemu-config-locked"),
+			proxmoxtest.Recorded(t, "qemu-current-locked"), proxmoxtest.Recorded(t, "cluster-status"),
+		},
+		{
+			"recorded-qemu-destroyed", proxmoxtest.Target(op.QEMU, 116), proxmoxtest.Recorded(t, "qemu-config-destroyed"),
+			proxmoxtest.Recorded(t, "qemu-current-locked"), proxmoxtest.Data(proxmoxtest.Standalone),
+		},
+		{
+			"recorded-lxc", proxmoxtest.Target(op.LXC, 200), proxmoxtest.Recorded(t, "lxc-config"),
+			proxmoxtest.Recorded(t, "lxc-current-running"), proxmoxtest.Recorded(t, "cluster-status"),
+		},
+		{
+			"qemu-full", proxmoxtest.Target(op.QEMU, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full")),
+			proxmoxtest.Data(proxmoxtest.Managed), proxmoxtest.Data(proxmoxtest.NotQuorate),
+		},
+		{
+			"qemu-bare", proxmoxtest.Target(op.QEMU, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-bare")),
+			proxmoxtest.Data(proxmoxtest.Stopped), proxmoxtest.Data(proxmoxtest.Quorate),
+		},
+		{
+			"lxc-full", proxmoxtest.Target(op.LXC, 107), proxmoxtest.Data(proxmoxtest.ConfigFile(t, "lxc-full")),
+			proxmoxtest.Data(proxmoxtest.Stopped), proxmoxtest.Data(proxmoxtest.Quorate),
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -102,27 +123,39 @@ func TestObserveRefusesWhatItCannotRead(t *testing.T) {
 		answer  proxmoxtest.Answer
 		text    string
 	}{
-		"no right":                      {proxmoxtest.Config107, proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)"), "VM.Audit"},
-		"configuration is null":         {proxmoxtest.Config107, proxmoxtest.Data("null"), "null"},
-		"configuration is a list":       {proxmoxtest.Config107, proxmoxtest.Data("[]"), "can't be read"},
-		"configuration has no digest":   {proxmoxtest.Config107, config(`"digest"`, `"other"`), "digest"},
-		"digest is not one":             {proxmoxtest.Config107, config(`"0123456789abcdef0123456789abcdef01234567"`, `"x"`), "digest"},
-		"uuid is not one":               {proxmoxtest.Config107, config("5C6F0A7B", "x"), "uuid"},
-		"vmgenid is not one":            {proxmoxtest.Config107, config("0B9E6A10", "x"), "vmgenid"},
-		"ctime is not one":              {proxmoxtest.Config107, config("ctime=1751328000", "ctime=x"), "ctime"},
-		"protection is not a flag":      {proxmoxtest.Config107, config(`"protection":1`, `"protection":"yes"`), "protection"},
-		"a key twice":                   {proxmoxtest.Config107, config(`"cores"`, `"name":"web-2","cores"`), "duplicate"},
-		"status is unknown":             {proxmoxtest.Current107, proxmoxtest.Data(strings.Replace(proxmoxtest.Stopped, `"stopped"`, `"unknown"`, 1)), "neither running nor stopped"},
-		"HA is not said":                {proxmoxtest.Current107, proxmoxtest.Data(`{"status":"stopped"}`), "HA"},
-		"status with no right":          {proxmoxtest.Current107, proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)"), "VM.Audit"},
-		"cluster status with no right":  {proxmoxtest.ClusterNow, proxmoxtest.Refusal(403, "Permission check failed (/, Sys.Audit)"), "Sys.Audit"},
-		"cluster status without quorum": {proxmoxtest.ClusterNow, proxmoxtest.Data(strings.Replace(proxmoxtest.Quorate, `"quorate":1,`, "", 1)), "lacks"},
-		"cluster status is empty":       {proxmoxtest.ClusterNow, proxmoxtest.Data("[]"), "0 clusters and 0 nodes"},
-		"cluster status page":           {proxmoxtest.ClusterNow, proxmoxtest.Body(200, "OK", "text/html", proxmoxtest.Page), "not JSON"},
+		"no right": {
+			proxmoxtest.Config107, proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)"), "VM.Audit",
+		},
+		"configuration is null":       {proxmoxtest.Config107, proxmoxtest.Data("null"), "null"},
+		"configuration is a list":     {proxmoxtest.Config107, proxmoxtest.Data("[]"), "can't be read"},
+		"configuration has no digest": {proxmoxtest.Config107, config(`"digest"`, `"other"`), "digest"},
+		"digest is not one":           {proxmoxtest.Config107, config(`"0123456789abcdef0123456789abcdef01234567"`, `"x"`), "digest"},
+		"uuid is not one":             {proxmoxtest.Config107, config("5C6F0A7B", "x"), "uuid"},
+		"vmgenid is not one":          {proxmoxtest.Config107, config("0B9E6A10", "x"), "vmgenid"},
+		"ctime is not one":            {proxmoxtest.Config107, config("ctime=1751328000", "ctime=x"), "ctime"},
+		"protection is not a flag":    {proxmoxtest.Config107, config(`"protection":1`, `"protection":"yes"`), "protection"},
+		"a key twice":                 {proxmoxtest.Config107, config(`"cores"`, `"name":"web-2","cores"`), "duplicate"},
+		"status is unknown": {
+			proxmoxtest.Current107, proxmoxtest.Data(strings.Replace(proxmoxtest.Stopped, `"stopped"`, `"unknown"`, 1)),
+			"neither running nor stopped",
+		},
+		"HA is not said": {proxmoxtest.Current107, proxmoxtest.Data(`{"status":"stopped"}`), "HA"},
+		"status with no right": {
+			proxmoxtest.Current107, proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)"), "VM.Audit",
+		},
+		"cluster status with no right": {
+			proxmoxtest.ClusterNow, proxmoxtest.Refusal(403, "Permission check failed (/, Sys.Audit)"), "Sys.Audit",
+		},
+		"cluster status without quorum": {
+			proxmoxtest.ClusterNow, proxmoxtest.Data(strings.Replace(proxmoxtest.Quorate, `"quorate":1,`, "", 1)), "lacks",
+		},
+		"cluster status is empty": {proxmoxtest.ClusterNow, proxmoxtest.Data("[]"), "0 clusters and 0 nodes"},
+		"cluster status page":     {proxmoxtest.ClusterNow, proxmoxtest.Body(200, "OK", "text/html", proxmoxtest.Page), "not JSON"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.Config107, proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full"))).On(proxmoxtest.Current107, proxmoxtest.Data(proxmoxtest.Stopped)).
+			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.Config107,
+				proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full"))).On(proxmoxtest.Current107, proxmoxtest.Data(proxmoxtest.Stopped)).
 				On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(c.request, c.answer)
 			seen, err := r.Host().Executors()[op.GuestDestroy].Observe(t.Context(), proxmoxtest.LookingAt(proxmoxtest.Target(op.QEMU, 107)))
 			if err == nil || !strings.Contains(err.Error(), c.text) {
@@ -144,25 +177,120 @@ func TestLocate(t *testing.T) {
 		node   string
 		text   string // of an error; empty if none
 	}{
-		{"migrated", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there}, true, "pve2", ""},
-		{"hinted node down, guest elsewhere", script{proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"), proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there}, true, "pve2", ""},
-		{"hinted node unknown", script{proxmoxtest.Config107: proxmoxtest.Refusal(500, "hostname lookup 'pve1' failed - x"), proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there}, true, "pve2", ""},
-		{"hinted node down, guest there", script{proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"), proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]")}, false, "", "595"},
-		{"on the move", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]")}, false, "", "try again"},
-		{"gone", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 108, "pve1") + "]"), proxmoxtest.NextID107: proxmoxtest.Free107}, false, "", ""},
-		{"gone, answered as a number", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Data("107")}, false, "", ""},
-		{"gone, without quorum", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)}, false, "", "not quorate"},
-		{"gone, quorum lost meanwhile", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.Quorate), proxmoxtest.Data(proxmoxtest.NotQuorate))}, false, "", "not quorate"},
-		{"gone, quorum only just back", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.NotQuorate), proxmoxtest.Data(proxmoxtest.Quorate))}, false, "", "not quorate"},
-		{"hidden", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Taken107}, false, "", "VM.Audit on /vms/107"},
-		{"probe answers for another VMID", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Data(`"108"`)}, false, "", "108"},
-		{"probe fails", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"), proxmoxtest.NextID107: proxmoxtest.Bare(596, "Connection timed out")}, false, "", "596"},
-		{"a container has the VMID", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"), proxmoxtest.NextID107: proxmoxtest.Taken107}, false, "", ""},
-		{"a container has the VMID, without quorum", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"), proxmoxtest.NextID107: proxmoxtest.Taken107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate)}, false, "", "try again"},
-		{"a container had the VMID", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"), proxmoxtest.NextID107: proxmoxtest.Free107}, false, "", "try again"},
-		{"no right", script{proxmoxtest.Config107: proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)")}, false, "", "403"},
+		{
+			"migrated", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there,
+			}, true, "pve2", "",
+		},
+		{
+			"hinted node down, guest elsewhere", script{
+				proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"),
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there,
+			}, true, "pve2", "",
+		},
+		{
+			"hinted node unknown", script{
+				proxmoxtest.Config107: proxmoxtest.Refusal(500, "hostname lookup 'pve1' failed - x"),
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve2") + "]"), moved: there,
+			}, true, "pve2", "",
+		},
+		{
+			"hinted node down, guest there", script{
+				proxmoxtest.Config107: proxmoxtest.Bare(595, "No route to host"),
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]"),
+			}, false, "", "595",
+		},
+		{
+			"on the move", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "pve1") + "]"),
+			}, false, "", "try again",
+		},
+		{
+			"gone", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 108, "pve1") + "]"),
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+			}, false, "", "",
+		},
+		{
+			"gone, answered as a number", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107: proxmoxtest.Data("107"),
+			}, false, "", "",
+		},
+		{
+			"gone, without quorum", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate),
+			}, false, "", "not quorate",
+		},
+		{
+			"gone, quorum lost meanwhile", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107:  proxmoxtest.Free107,
+				proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.Quorate), proxmoxtest.Data(proxmoxtest.NotQuorate)),
+			}, false, "", "not quorate",
+		},
+		{
+			"gone, quorum only just back", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107:  proxmoxtest.Free107,
+				proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.NotQuorate), proxmoxtest.Data(proxmoxtest.Quorate)),
+			}, false, "", "not quorate",
+		},
+		{
+			"hidden", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107: proxmoxtest.Taken107,
+			}, false, "", "VM.Audit on /vms/107",
+		},
+		{
+			"probe answers for another VMID", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107: proxmoxtest.Data(`"108"`),
+			}, false, "", "108",
+		},
+		{
+			"probe fails", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
+				proxmoxtest.NextID107: proxmoxtest.Bare(596, "Connection timed out"),
+			}, false, "", "596",
+		},
+		{
+			"a container has the VMID", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"),
+				proxmoxtest.NextID107: proxmoxtest.Taken107,
+			}, false, "", "",
+		},
+		{
+			"a container has the VMID, without quorum", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"),
+				proxmoxtest.NextID107: proxmoxtest.Taken107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate),
+			}, false, "", "try again",
+		},
+		{
+			"a container had the VMID", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("lxc", 107, "pve1") + "]"),
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+			}, false, "", "try again",
+		},
+		{
+			"no right", script{
+				proxmoxtest.Config107: proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)"),
+			}, false, "", "403",
+		},
 		{"another text", script{proxmoxtest.Config107: proxmoxtest.Refusal(500, "unable to read config")}, false, "", "unable to read"},
-		{"resources name no node", script{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "../x") + "]")}, false, "", "not a node name"},
+		{
+			"resources name no node", script{
+				proxmoxtest.Config107: proxmoxtest.Missing107,
+				proxmoxtest.Resources: proxmoxtest.Data("[" + proxmoxtest.Row("qemu", 107, "../x") + "]"),
+			}, false, "", "not a node name",
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -174,7 +302,7 @@ func TestLocate(t *testing.T) {
 				r.On(request, a)
 			}
 			facts, err := r.Host().Facts(t.Context(), proxmoxtest.Target(op.QEMU, 107))
-			if (err != nil) != (c.text != "") || err != nil && !strings.Contains(err.Error(), c.text) {
+			if (err != nil) != (c.text != "") || (err != nil && !strings.Contains(err.Error(), c.text)) {
 				t.Fatalf("got %v, want an error with %q", err, c.text)
 			}
 			if facts.Found != c.found || facts.Node != c.node {
@@ -185,7 +313,9 @@ func TestLocate(t *testing.T) {
 }
 
 func TestObserveNoGuest(t *testing.T) {
-	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.Config107, proxmoxtest.Missing107).On(proxmoxtest.Resources, proxmoxtest.Data("[]")).On(proxmoxtest.NextID107, proxmoxtest.Free107).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate))
+	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.Config107, proxmoxtest.Missing107).On(proxmoxtest.Resources,
+		proxmoxtest.Data("[]")).On(proxmoxtest.NextID107, proxmoxtest.Free107).On(proxmoxtest.ClusterNow,
+		proxmoxtest.Data(proxmoxtest.Quorate))
 	seen, err := r.Host().Executors()[op.GuestDestroy].Observe(t.Context(), proxmoxtest.LookingAt(proxmoxtest.Target(op.QEMU, 107)))
 	if err != nil || seen.Found || !seen.Quorate {
 		t.Errorf("got %+v, %v, want not found by a quorate cluster", seen, err)
@@ -195,8 +325,10 @@ func TestObserveNoGuest(t *testing.T) {
 func TestFacts(t *testing.T) {
 	inPool := strings.Replace(proxmoxtest.Row("qemu", 107, "pve1"), `"name"`, `"pool":"team/a","name"`, 1)
 	const pools = "GET /pools?poolid=team%2Fa"
-	r := proxmoxtest.NewRawHost(t).Alone("pve1", op.Guest{Type: op.QEMU, VMID: 107}, proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full"))).
-		On(proxmoxtest.Config107, proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full"))).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).
+	r := proxmoxtest.NewRawHost(t).Alone("pve1", op.Guest{Type: op.QEMU, VMID: 107},
+		proxmoxtest.Data(proxmoxtest.ConfigFile(t, "qemu-full"))).
+		On(proxmoxtest.Config107, proxmoxtest.Data(proxmoxtest.ConfigFile(t,
+			"qemu-full"))).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).
 		On(proxmoxtest.Resources, proxmoxtest.Data("["+inPool+"]")).
 		On(pools, proxmoxtest.Data(`[{"poolid":"team/a","members":[{"type":"storage","id":"storage/pve1/x"},{"type":"qemu","vmid":107,"node":"pve1"}]}]`))
 	h := r.Host()
@@ -224,7 +356,8 @@ func TestFactsOfANode(t *testing.T) {
 	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate))
 	r.On(proxmoxtest.Resources, proxmoxtest.Data("["+proxmoxtest.Row("qemu", 107, "pve2")+","+proxmoxtest.Row("qemu", 108, "pve1")+"]"))
 	h := r.Host()
-	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve2"}); err != nil || !facts.Found || facts.Node != "pve2" || !slices.Equal(facts.Guests, []int{107}) {
+	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve2"}); err != nil || !facts.Found || facts.Node != "pve2" ||
+		!slices.Equal(facts.Guests, []int{107}) {
 		t.Errorf("a node of the cluster: got %+v, %v", facts, err)
 	}
 	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve9"}); err != nil || facts.Found {
@@ -284,7 +417,10 @@ func TestRequest(t *testing.T) {
 		"another class": {op.GuestStop, seen},
 		"no node name":  {op.GuestDestroy, op.Observed{Found: true, Node: "a/b", Type: op.LXC, VMID: 201}},
 	} {
-		if req, _, err := d.Request(host.Attempt{Number: 1, Intent: op.Intent{Class: c.class, Target: proxmoxtest.Target(op.LXC, 201)}}, c.seen); err == nil {
+		req, _, err := d.Request(host.Attempt{
+			Number: 1, Intent: op.Intent{Class: c.class, Target: proxmoxtest.Target(op.LXC, 201)},
+		}, c.seen)
+		if err == nil {
 			t.Errorf("%s: got %+v and no error", name, req)
 		}
 	}

@@ -18,7 +18,9 @@ func TestGuestsAreDescribed(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			r.Guest(kind, func(g *pvesim.Guest) {
 				g.Running, g.Tags, g.Disks = true, []string{"shop", "legacy"}, []string{"local-lvm:32", "local-lvm:200"}
-				g.Config = map[string]string{"cores": "4", "memory": "8192", "description": "Owner: the shop team" + strings.Repeat(" wiki", 100)}
+				g.Config = map[string]string{
+					"cores": "4", "memory": "8192", "description": "Owner: the shop team" + strings.Repeat(" wiki", 100),
+				}
 			})
 			r.Shift.Store(int64(50 * time.Hour))
 			d, found, err := r.Host.DescribeGuest(t.Context(), 107)
@@ -26,7 +28,8 @@ func TestGuestsAreDescribed(t *testing.T) {
 				t.Fatalf("got found %t, error %v", found, err)
 			}
 			if d.Seen.Status != "running" || d.Seen.Uptime < 50*3600 || !slices.Equal(d.Tags, []string{"shop", "legacy"}) ||
-				d.Cores != 4 || d.Memory != 8<<30 || !strings.HasPrefix(d.Notes, "Owner: the shop team") || len(d.Notes) > 300 || d.Disks != 2 || d.Size == nil || *d.Size != 232<<30 {
+				d.Cores != 4 || d.Memory != 8<<30 || !strings.HasPrefix(d.Notes,
+				"Owner: the shop team") || len(d.Notes) > 300 || d.Disks != 2 || d.Size == nil || *d.Size != 232<<30 {
 				t.Errorf("got %+v", d)
 			}
 			if ran := time.Since(d.LastStart); (ran - time.Duration(d.Seen.Uptime)*time.Second).Abs() > time.Minute {
@@ -40,7 +43,8 @@ func TestGuestsAreDescribed(t *testing.T) {
 				t.Errorf("traffic: got %+v, want 50 hours at 1000 bytes a second, less a step of 6 hours", d.Traffic)
 			}
 			guests, err := r.Host.NamedGuests(t.Context())
-			if err != nil || len(guests) != 1 || guests[0].Status != "running" || guests[0].Uptime < 50*3600 || !slices.Equal(guests[0].Tags, d.Tags) {
+			if err != nil || len(guests) != 1 || guests[0].Status != "running" || guests[0].Uptime < 50*3600 ||
+				!slices.Equal(guests[0].Tags, d.Tags) {
 				t.Errorf("list: got %+v, %v", guests, err)
 			}
 		})
@@ -92,7 +96,9 @@ func TestAgeAndLastStartAreOfThisGuest(t *testing.T) {
 		tasks            []task // newest first
 		created, started int64
 	}{
-		"newest start":        {[]task{{"vzstart", 40, "no space"}, {"vzstart", 30, "WARNINGS: 1"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 10, 30},
+		"newest start": {
+			[]task{{"vzstart", 40, "no space"}, {"vzstart", 30, "WARNINGS: 1"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 10, 30,
+		},
 		"started by creation": {[]task{{"vzcreate", 10, "OK"}, {"vzstart", 11, "OK"}}, 10, 11},
 		"number reused":       {[]task{{"vzcreate", 30, "OK"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 30, 0},
 		"cloned":              {[]task{{"vzdestroy", 30, "OK"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 0, 0},
@@ -103,9 +109,13 @@ func TestAgeAndLastStartAreOfThisGuest(t *testing.T) {
 			r.Guest(pvesim.LXC)
 			var rows []string
 			for _, task := range c.tasks {
-				rows = append(rows, fmt.Sprintf(`{"upid":"UPID:pve1:00000001:00000001:%08X:%s:107:root@pam:","status":%q}`, task.start, task.kind, task.status))
+				rows = append(rows, fmt.Sprintf(`{"upid":"UPID:pve1:00000001:00000001:%08X:%s:107:root@pam:","status":%q}`,
+					task.start, task.kind, task.status))
 			}
-			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/tasks", Status: 200, Body: `{"data":[` + strings.Join(rows, ",") + `]}`})
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/tasks",
+				Status: 200, Body: `{"data":[` + strings.Join(rows, ",") + `]}`,
+			})
 			d, _, err := r.Host.DescribeGuest(t.Context(), 107)
 			if err != nil || max(0, d.Created.Unix()) != c.created || max(0, d.LastStart.Unix()) != c.started {
 				t.Errorf("got created %s, started %s, %v; want %d and %d", d.Created, d.LastStart, err, c.created, c.started)

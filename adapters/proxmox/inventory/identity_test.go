@@ -18,8 +18,12 @@ func TestPlanTellsHowToAddIdentity(t *testing.T) {
 		config map[string]string
 		lacks  bool
 	}{
-		"nothing at all":           {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": "", "vmgenid": "", "net0": "", "meta": ""}, true},
-		"only a serial number":     {pvesim.QEMU, op.GuestStop, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": "", "meta": ""}, true},
+		"nothing at all": {
+			pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": "", "vmgenid": "", "net0": "", "meta": ""}, true,
+		},
+		"only a serial number": {
+			pvesim.QEMU, op.GuestStop, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": "", "meta": ""}, true,
+		},
 		"a creation time":          {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": ""}, false},
 		"a UUID":                   {pvesim.QEMU, op.GuestDestroy, map[string]string{"vmgenid": "", "net0": ""}, false},
 		"a generation id":          {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "net0": ""}, false},
@@ -49,15 +53,20 @@ func TestErrorsQuoteNoConfiguration(t *testing.T) {
 		"a malformed meta":     {Status: 200, Body: `{"data":{"digest":"` + strings.Repeat("0a", 20) + `","meta":"ctime=hunter2"}}`},
 		"an answer is cut off": {Status: 200, Body: `{"data":{"description":"hunter2","dig`},
 		"a line is damaged":    {Status: 500, Reason: "vm 107 - unable to parse config: password hunter2"},
-		"a command line":       {Status: 500, Reason: "start failed: command '/usr/bin/kvm -id 107 -smbios 'type=1,serial=hunter2'' failed: got timeout"},
-		"one option":           {Status: 500, Reason: "kvm: -smbios type=1,serial=hunter2,x: Invalid parameter"},
-		"a cut command line":   {Status: 500, Reason: "start failed: command '/usr/bin/taskset --cpu-list 1 /usr/bin/kvm -fw_cfg string=hunter2 -m"},
+		"a command line": {
+			Status: 500, Reason: "start failed: command '/usr/bin/kvm -id 107 -smbios 'type=1,serial=hunter2'' failed: got timeout",
+		},
+		"one option": {Status: 500, Reason: "kvm: -smbios type=1,serial=hunter2,x: Invalid parameter"},
+		"a cut command line": {
+			Status: 500, Reason: "start failed: command '/usr/bin/taskset --cpu-list 1 /usr/bin/kvm -fw_cfg string=hunter2 -m",
+		},
 	} {
 		r := proxmoxtest.NewRig(t)
 		r.Guest(pvesim.QEMU)
 		f.Kind, f.Path, f.Times = cluster.FaultAnswer, proxmoxtest.GuestPath+"/config", -1
 		r.Fault(f)
-		if _, _, err := r.Host.ReadGuestConfig(t.Context(), proxmoxtest.Target(op.QEMU, 107)); err == nil || strings.Contains(err.Error(), "hunter2") {
+		_, _, err := r.Host.ReadGuestConfig(t.Context(), proxmoxtest.Target(op.QEMU, 107))
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want an error without the secret", name, err)
 		}
 	}

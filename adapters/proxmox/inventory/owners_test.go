@@ -33,7 +33,8 @@ func TestOwnersFromStorageList(t *testing.T) {
 			if !proxmoxtest.TakesAway(p, own) || proxmoxtest.TakesAway(p, foreign) || proxmoxtest.TakesAway(p, nobodys) {
 				t.Errorf("plan: got %s, want %s alone taken away of linstor", proxmoxtest.Told(p), own)
 			}
-			if !strings.Contains(proxmoxtest.Remains(p, foreign), "counts as guest 106's") || !strings.Contains(proxmoxtest.Remains(p, nobodys), "without an owner") {
+			if !strings.Contains(proxmoxtest.Remains(p, foreign), "counts as guest 106's") ||
+				!strings.Contains(proxmoxtest.Remains(p, nobodys), "without an owner") {
 				t.Errorf("plan: got %s, want the others to remain", proxmoxtest.Told(p))
 			}
 			o := r.Order(in)
@@ -75,7 +76,9 @@ func TestOwnersWithoutPrivilege(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		r.Guest(pvesim.QEMU)
 		r.Volume(pvesim.Volume{VolID: "local:iso/a.iso", Content: "iso", Format: "iso"})
-		r.Sim.EditGuest(107, map[string]string{"ide2": "local:iso/a.iso,media=cdrom", "scsi7": "/dev/disk/by-id/ata-x", "scsi8": "san:0.0.1.scsi-36001405"})
+		r.Sim.EditGuest(107, map[string]string{
+			"ide2": "local:iso/a.iso,media=cdrom", "scsi7": "/dev/disk/by-id/ata-x", "scsi8": "san:0.0.1.scsi-36001405",
+		})
 		r.BlindTo()
 		if f := r.Facts(in.Target); !slices.Equal(f.Storages, []string{"local-lvm"}) || f.StoragesUnclear != "" {
 			t.Errorf("facts: got %+v", f)

@@ -19,7 +19,8 @@ func TestStartedMissesNoStart(t *testing.T) {
 	since := time.Now().Add(-24 * time.Hour)
 	// The times are seconds after the last check.
 	task := func(node, typ string, start, end int64, status string) string {
-		return fmt.Sprintf(`{"upid":"UPID:%s:00002117:00026D28:%08X:%s:105:root@pam:","endtime":%d,"status":%q}`, node, since.Unix()+start, typ, since.Unix()+end, status)
+		return fmt.Sprintf(`{"upid":"UPID:%s:00002117:00026D28:%08X:%s:105:root@pam:","endtime":%d,"status":%q}`,
+			node, since.Unix()+start, typ, since.Unix()+end, status)
 	}
 	for name, c := range map[string]struct {
 		on    string              // where the guest is now
@@ -35,7 +36,9 @@ func TestStartedMissesNoStart(t *testing.T) {
 		"back from another cluster": {"pve1", map[string][]string{
 			"pve1": {task("pve1", "qmtunnel", 3*hour, 4*hour, "OK"), task("pve1", "qmigrate", hour, 2*hour, "OK")},
 		}, ":qmtunnel:"},
-		"a new node with few tasks": {"pve1", map[string][]string{"pve1": slices.Repeat([]string{task("pve1", "vzdump", hour, hour, "OK")}, 300)}, ""},
+		"a new node with few tasks": {
+			"pve1", map[string][]string{"pve1": slices.Repeat([]string{task("pve1", "vzdump", hour, hour, "OK")}, 300)}, "",
+		},
 		"long errors have filled the history": {"pve1", map[string][]string{
 			"pve1": slices.Repeat([]string{task("pve1", "vncproxy", hour, hour, strings.Repeat("e", 100))}, 300),
 		}, "doesn't reach back"},
@@ -47,7 +50,8 @@ func TestStartedMissesNoStart(t *testing.T) {
 				status = append(status, fmt.Sprintf(`{"type":"node","name":%q,"online":1}`, node))
 				raw.On("GET /nodes/"+node+"/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
 				for _, limit := range []string{"500", "50"} {
-					raw.On("GET /nodes/"+node+"/tasks?limit="+limit+"&source=all&start=0", proxmoxtest.Data("["+strings.Join(tasks, ",")+"]"))
+					raw.On("GET /nodes/"+node+"/tasks?limit="+limit+"&source=all&start=0",
+						proxmoxtest.Data("["+strings.Join(tasks, ",")+"]"))
 				}
 			}
 			raw.On("GET /cluster/status", proxmoxtest.Data("["+strings.Join(status, ",")+"]"))
@@ -92,7 +96,8 @@ func TestStartedGoesByTheNodesClock(t *testing.T) {
 		"an old start by a clock that was fast": {-10 * time.Minute, requested.Add(-time.Hour), false},
 	} {
 		at := requested.Add(c.start).Unix()
-		raw := nodeWithTasks(t, "pve1", fmt.Sprintf(`{"upid":"UPID:pve1:00002117:00026D28:%08X:qmstart:105:root@pam:","endtime":%d,"status":"OK"}`, at, at))
+		raw := nodeWithTasks(t, "pve1",
+			fmt.Sprintf(`{"upid":"UPID:pve1:00002117:00026D28:%08X:qmstart:105:root@pam:","endtime":%d,"status":"OK"}`, at, at))
 		since := host.Since{At: requested.Add(25 * time.Second), Skew: time.Minute, OnNode: c.onNode}
 		if got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since); err != nil || (got != "") != c.found {
 			t.Errorf("%s: got %q, %v; want it found: %t", name, got, err, c.found)

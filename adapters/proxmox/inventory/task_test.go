@@ -34,28 +34,68 @@ func TestTask(t *testing.T) {
 		want   host.Task
 		text   string // of an error
 	}{
-		{"ended well", ok, proxmoxtest.Recorded(t, "qemu-task-ok"), proxmoxtest.Recorded(t, "qemu-task-ok-log"), host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Log: []string{"TASK OK"}}, ""},
-		{"ended with an error", locked, proxmoxtest.Recorded(t, "qemu-task-locked"), proxmoxtest.Recorded(t, "qemu-task-locked-log"), host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)", Log: []string{"TASK ERROR: VM is locked (backup)"}}, ""},
-		{"ended with warnings", warned, proxmoxtest.Recorded(t, "qemu-task-warnings"), proxmoxtest.Recorded(t, "qemu-task-warnings-log"), host.Task{Phase: host.TaskEnded, ExitStatus: "WARNINGS: 1", Log: []string{
-			"WARN: Could not remove disk 'lab:133/vm-133-disk-0.qcow2', check manually: unlink '/var/lib/vz/images/133/vm-133-disk-0.qcow2' failed - Operation not permitted", "TASK WARNINGS: 1",
-		}}, ""},
+		{
+			"ended well", ok, proxmoxtest.Recorded(t, "qemu-task-ok"), proxmoxtest.Recorded(t, "qemu-task-ok-log"),
+			host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Log: []string{"TASK OK"}},
+			"",
+		},
+		{
+			"ended with an error", locked, proxmoxtest.Recorded(t, "qemu-task-locked"),
+			proxmoxtest.Recorded(t, "qemu-task-locked-log"),
+			host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)", Log: []string{"TASK ERROR: VM is locked (backup)"}},
+			"",
+		},
+		{
+			"ended with warnings", warned, proxmoxtest.Recorded(t, "qemu-task-warnings"),
+			proxmoxtest.Recorded(t, "qemu-task-warnings-log"),
+			host.Task{Phase: host.TaskEnded, ExitStatus: "WARNINGS: 1", Log: []string{
+				"WARN: Could not remove disk 'lab:133/vm-133-disk-0.qcow2', check manually: unlink '/var/lib/vz/images/133/vm-133-disk-0.qcow2' failed - Operation not permitted",
+				"TASK WARNINGS: 1",
+			}},
+			"",
+		},
 		{"running", proxmoxtest.UPID105, status(`"status":"running"`), nil, host.Task{Phase: host.TaskActive}, ""},
 		{"forgotten", gone, proxmoxtest.Recorded(t, "task-forgotten"), nil, host.Task{Phase: host.TaskForgotten}, ""},
-		{"log unreadable", proxmoxtest.UPID105, status(`"status":"stopped","exitstatus":"OK"`), proxmoxtest.Bare(596, "x"), host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Log: []string{
-			"(the task's log could not be read: " + taskPath(proxmoxtest.UPID105) + "/log: 596 x)",
-		}}, ""},
+		{
+			"log unreadable", proxmoxtest.UPID105, status(`"status":"stopped","exitstatus":"OK"`),
+			proxmoxtest.Bare(596, "x"),
+			host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Log: []string{
+				"(the task's log could not be read: " + taskPath(proxmoxtest.UPID105) + "/log: 596 x)",
+			}},
+			"",
+		},
 		{"another user's", proxmoxtest.UPID105, proxmoxtest.Recorded(t, "task-foreign"), nil, host.Task{}, "Sys.Audit"},
 		{"unreachable", proxmoxtest.UPID105, proxmoxtest.Bare(595, "Connection refused"), nil, host.Task{}, "595"},
-		{"unavailable, with data null", proxmoxtest.UPID105, proxmoxtest.Body(503, "x", "application/json", `{"data":null}`), nil, host.Task{}, "503"},
+		{
+			"unavailable, with data null", proxmoxtest.UPID105,
+			proxmoxtest.Body(503, "x", "application/json", `{"data":null}`), nil,
+			host.Task{},
+			"503",
+		},
 		{"hung up", proxmoxtest.UPID105, proxmoxtest.HangUp, nil, host.Task{}, "no usable answer"},
 		{"empty", proxmoxtest.UPID105, proxmoxtest.Body(200, "OK", "application/json", ""), nil, host.Task{}, "empty"},
 		{"null", proxmoxtest.UPID105, proxmoxtest.Data("null"), nil, host.Task{}, "null"},
-		{"another task", proxmoxtest.UPID105, proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"running"}`, ok)), nil, host.Task{}, "is about"},
+		{
+			"another task", proxmoxtest.UPID105,
+			proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"running"}`, ok)), nil,
+			host.Task{},
+			"is about",
+		},
 		{"no status", proxmoxtest.UPID105, status(`"pid":1`), nil, host.Task{}, "not valid for a task"},
 		{"unknown status", proxmoxtest.UPID105, status(`"status":"OK"`), nil, host.Task{}, "not valid for a task"},
-		{"running with an exit status", proxmoxtest.UPID105, status(`"status":"running","exitstatus":"OK"`), nil, host.Task{}, "not valid for a task"},
+		{
+			"running with an exit status", proxmoxtest.UPID105,
+			status(`"status":"running","exitstatus":"OK"`), nil,
+			host.Task{},
+			"not valid for a task",
+		},
 		{"stopped without an exit status", proxmoxtest.UPID105, status(`"status":"stopped"`), nil, host.Task{}, "not valid for a task"},
-		{"stopped with an empty one", proxmoxtest.UPID105, status(`"status":"stopped","exitstatus":""`), nil, host.Task{}, "not valid for a task"},
+		{
+			"stopped with an empty one", proxmoxtest.UPID105,
+			status(`"status":"stopped","exitstatus":""`), nil,
+			host.Task{},
+			"not valid for a task",
+		},
 		{"forgotten, says a proxy", proxmoxtest.UPID105, proxmoxtest.Bare(400, "no such task"), nil, host.Task{}, "400"},
 		{"not a UPID", "hello", nil, nil, host.Task{}, "not a UPID"},
 	}
@@ -69,7 +109,7 @@ func TestTask(t *testing.T) {
 				r.On(taskPath(c.upid)+"/log?limit=30&start=0", c.log)
 			}
 			got, err := r.Host().Task(t.Context(), c.upid)
-			if (err != nil) != (c.text != "") || err != nil && !strings.Contains(err.Error(), c.text) {
+			if (err != nil) != (c.text != "") || (err != nil && !strings.Contains(err.Error(), c.text)) {
 				t.Fatalf("got %v, want an error with %q", err, c.text)
 			}
 			if got.Phase != c.want.Phase || got.ExitStatus != c.want.ExitStatus || !slices.Equal(got.Log, c.want.Log) {
@@ -91,7 +131,8 @@ func TestTaskLogKeepsEnd(t *testing.T) {
 		return proxmoxtest.Body(200, "OK", "application/json", `{"total":100,"data":`+rows+`}`)
 	}
 	path := taskPath(proxmoxtest.UPID105)
-	r := proxmoxtest.NewRawHost(t).On(path+"/status", proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"stopped","exitstatus":"OK"}`, proxmoxtest.UPID105))).
+	r := proxmoxtest.NewRawHost(t).On(path+"/status",
+		proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"stopped","exitstatus":"OK"}`, proxmoxtest.UPID105))).
 		On(path+"/log?limit=30&start=0", page(lines(1, 30))).
 		On(path+"/log?limit=30&start=70", page(lines(71, 100)))
 	got, err := r.Host().Task(t.Context(), proxmoxtest.UPID105)
@@ -117,7 +158,8 @@ func TestTaskLogKeepsWarnings(t *testing.T) {
 		return proxmoxtest.Body(200, "OK", "application/json", `{"total":200,"data":[`+strings.Join(rows, ",")+`]}`)
 	}
 	path := taskPath(proxmoxtest.UPID105)
-	r := proxmoxtest.NewRawHost(t).On(path+"/status", proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"stopped","exitstatus":"WARNINGS: 1"}`, proxmoxtest.UPID105))).
+	r := proxmoxtest.NewRawHost(t).On(path+"/status",
+		proxmoxtest.Data(fmt.Sprintf(`{"upid":%q,"status":"stopped","exitstatus":"WARNINGS: 1"}`, proxmoxtest.UPID105))).
 		On(path+"/log?limit=30&start=0", page(rows[:30])).
 		On(path+"/log?limit=5000&start=0", page(rows))
 	got, err := r.Host().Task(t.Context(), proxmoxtest.UPID105)

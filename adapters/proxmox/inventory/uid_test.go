@@ -74,8 +74,9 @@ func TestBackupOfContainerHasUID(t *testing.T) {
 // The first container and its earlier digest are those of a real host.
 func TestCompareBeforeUIDFindsEarlierDigest(t *testing.T) {
 	const (
-		meta    = "meta: rtime=1798000000000,uid=abcdefghijklmnopqrst\n"
-		file    = "arch: amd64\nhostname: ct200\nmemory: 64\n" + meta + "ostype: unmanaged\nrootfs: lab:200/vm-200-disk-0.raw,size=51M\nswap: 0\n"
+		meta = "meta: rtime=1798000000000,uid=abcdefghijklmnopqrst\n"
+		file = "arch: amd64\nhostname: ct200\nmemory: 64\n" + meta +
+			"ostype: unmanaged\nrootfs: lab:200/vm-200-disk-0.raw,size=51M\nswap: 0\n"
 		rawFile = file + "lxc.environment.runtime: A=1\nlxc.environment.runtime: B=2\nlxc.mount.entry: /a b none\n"
 		options = `"hostname":"ct200","arch":"amd64","rootfs":"lab:200/vm-200-disk-0.raw,size=51M","memory":64,"ostype":"unmanaged","swap":0,` +
 			`"meta":"rtime=1798000000000,uid=abcdefghijklmnopqrst",`

@@ -30,22 +30,53 @@ func TestOneVolumeUnderSeveralNames(t *testing.T) {
 		{"a folder where a share is mounted", nfs("one", "nas", "/disks"), dir("two", "/mnt/pve/one/"), true},
 		{"the share, from its folder", dir("one", "/mnt/pve/two"), nfs("two", "nas", "/disks"), true},
 		{"one share mounted twice", nfs("one", "nas", "/disks"), nfs("two", "nas", "/disks/"), true},
-		{"one server by two names", pvesim.Storage{ID: "one", Type: "nfs", Server: "nas", Export: "/disks", On: "x", Content: images}, pvesim.Storage{ID: "two", Type: "nfs", Server: "10.0.0.5", Export: "/disks", On: "x", Content: images}, true},
+		{
+			"one server by two names", pvesim.Storage{
+				ID: "one", Type: "nfs", Server: "nas", Export: "/disks", On: "x", Content: images,
+			}, pvesim.Storage{ID: "two", Type: "nfs", Server: "10.0.0.5", Export: "/disks", On: "x", Content: images}, true,
+		},
 		{"one folder", dir("one", "/srv/x"), dir("two", "/srv/x"), true},
-		{"one pool", pvesim.Storage{ID: "one", Type: "zfspool", Pool: "tank", Content: images}, pvesim.Storage{ID: "two", Type: "zfspool", Pool: "tank", Content: images}, true},
-		{"one volume group", pvesim.Storage{ID: "one", Type: "lvm", VG: "vg1", Content: images}, pvesim.Storage{ID: "two", Type: "lvm", VG: "vg1", Content: images}, true},
-		{"one pool of a cluster", pvesim.Storage{ID: "one", Type: "rbd", Pool: "vms", MonHost: "m1 m2", On: "rbd", Content: images}, pvesim.Storage{ID: "two", Type: "rbd", Pool: "vms", MonHost: "m2,m3", On: "rbd", Content: images}, true},
+		{
+			"one pool",
+			pvesim.Storage{ID: "one", Type: "zfspool", Pool: "tank", Content: images},
+			pvesim.Storage{ID: "two", Type: "zfspool", Pool: "tank", Content: images},
+			true,
+		},
+		{
+			"one volume group",
+			pvesim.Storage{ID: "one", Type: "lvm", VG: "vg1", Content: images},
+			pvesim.Storage{ID: "two", Type: "lvm", VG: "vg1", Content: images},
+			true,
+		},
+		{
+			"one pool of a cluster",
+			pvesim.Storage{ID: "one", Type: "rbd", Pool: "vms", MonHost: "m1 m2", On: "rbd", Content: images},
+			pvesim.Storage{ID: "two", Type: "rbd", Pool: "vms", MonHost: "m2,m3", On: "rbd", Content: images},
+			true,
+		},
 		{"two shares", nfs("one", "nas", "/disks"), nfs("two", "nas", "/more"), false},
 		{"two folders", dir("one", "/srv/x"), dir("two", "/srv/y"), false},
-		{"two pools", pvesim.Storage{ID: "one", Type: "zfspool", Pool: "tank", Content: images}, pvesim.Storage{ID: "two", Type: "zfspool", Pool: "fast", Content: images}, false},
-		{"two volume groups", pvesim.Storage{ID: "one", Type: "lvm", VG: "vg1", Content: images}, pvesim.Storage{ID: "two", Type: "lvm", VG: "vg2", Content: images}, false},
+		{
+			"two pools",
+			pvesim.Storage{ID: "one", Type: "zfspool", Pool: "tank", Content: images},
+			pvesim.Storage{ID: "two", Type: "zfspool", Pool: "fast", Content: images},
+			false,
+		},
+		{
+			"two volume groups",
+			pvesim.Storage{ID: "one", Type: "lvm", VG: "vg1", Content: images},
+			pvesim.Storage{ID: "two", Type: "lvm", VG: "vg2", Content: images},
+			false,
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			r.Pools()
 			r.Add(r.Sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdg", Size: 1 << 30}))
-			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "fast", Size: 1 << 30, Members: []string{"/dev/sdg"}}))
+			r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+				Node: "pve1", Kind: storage.PoolZFS, Name: "fast", Size: 1 << 30, Members: []string{"/dev/sdg"},
+			}))
 			r.Sim.AddStorage(c.a)
 			r.Sim.AddStorage(c.b)
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks, g.Running = []string{"two:1"}, true })
@@ -63,13 +94,14 @@ func TestOneVolumeUnderSeveralNames(t *testing.T) {
 				t.Errorf("facts: got %q, want %q", f.Storages, want)
 			}
 			_, why := r.Look(in)
-			if used := strings.Contains(why, "in use by qemu/107 scsi0 (as two:"+name+")"); used != c.same || !c.same && why != "" {
+			if used := strings.Contains(why, "in use by qemu/107 scsi0 (as two:"+name+")"); used != c.same || (!c.same && why != "") {
 				t.Errorf("got %q, want it in use: %t", why, c.same)
 			}
 			if !c.same {
 				r.Order(in).Play().Want(t, "none", op.EffectDone)
 			}
-			if _, there := r.Sim.Guest(107); !there || !slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool { return strings.HasSuffix(v.VolID, ":"+name) }) {
+			_, there := r.Sim.Guest(107)
+			if !there || !slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool { return strings.HasSuffix(v.VolID, ":"+name) }) {
 				t.Error("the disk that the guest runs with is gone")
 			}
 		})

@@ -17,7 +17,12 @@ func TestLinkedClones(t *testing.T) {
 		kind, disk string
 		depends    bool
 	}{
-		{"dir", "pool:1,format=qcow2", true}, {"nfs", "pool:1", true}, {"btrfs", "pool:1", false}, {"lvmthin", "pool:1", false}, {"zfspool", "pool:1", true}, {"rbd", "pool:1", true},
+		{"dir", "pool:1,format=qcow2", true},
+		{"nfs", "pool:1", true},
+		{"btrfs", "pool:1", false},
+		{"lvmthin", "pool:1", false},
+		{"zfspool", "pool:1", true},
+		{"rbd", "pool:1", true},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, false)

@@ -19,7 +19,8 @@ func TestRequestsIgnoreChangesToOtherGuests(t *testing.T) {
 	const other = 106
 	add := func(r *proxmoxtest.ClassRig, kind pvesim.Kind) {
 		r.Sim.DestroyGuest(other)
-		if _, err := r.Sim.AddGuest(pvesim.Guest{Kind: kind, VMID: other, Node: "pve1", Pool: "team", Disks: []string{"local-lvm:1"}}); err != nil {
+		_, err := r.Sim.AddGuest(pvesim.Guest{Kind: kind, VMID: other, Node: "pve1", Pool: "team", Disks: []string{"local-lvm:1"}})
+		if err != nil {
 			r.T.Error(err)
 		}
 	}
@@ -101,7 +102,8 @@ func TestOwnerThatIsBeingCreatedAgainBlocksTheSearch(t *testing.T) {
 	}
 	r.Sim.DestroyGuest(106)
 	r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"lock": "create"})
-	if seen, err := request.ReadTarget(ctx, r.Host, proxmoxtest.DeletionOf("local-lvm:vm-106-disk-5")); err == nil || !strings.Contains(err.Error(), "locked (create)") {
+	seen, err := request.ReadTarget(ctx, r.Host, proxmoxtest.DeletionOf("local-lvm:vm-106-disk-5"))
+	if err == nil || !strings.Contains(err.Error(), "locked (create)") {
 		t.Errorf("got users %q, %v; want an error about the lock", seen.Users, err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 func wantUser(t *testing.T, r *proxmoxtest.ClassRig, in op.Intent, user string) {
 	t.Helper()
-	if _, why := r.Look(in); user == "" && why != "" || !strings.Contains(why, user) {
+	if _, why := r.Look(in); (user == "" && why != "") || !strings.Contains(why, user) {
 		t.Errorf("%s: got obstacles %q, want user %q", in.Class, why, user)
 	}
 }
@@ -26,13 +26,15 @@ func TestSnapshotOpsSpareOtherGuests(t *testing.T) {
 		otherSnapshot      string
 		rollback, deletion string // the user that blocks it
 	}{
-		"nothing shared":              {otherSnapshot: proxmoxtest.Before},
-		"the other's disk":            {then: drives{"scsi3": theirs}, rollback: "qemu/110 scsi0"},
-		"detached since":              {then: drives{"scsi3": theirs}, now: drives{"scsi3": ""}, rollback: "qemu/110 scsi0"},
-		"attached since":              {now: drives{"scsi3": theirs}},
-		"its own disk":                {other: drives{"scsi3": own}, otherSnapshot: "another", rollback: "qemu/110 scsi3"},
-		"a snapshot of the same name": {then: drives{"scsi3": theirs}, otherSnapshot: proxmoxtest.Before, rollback: "qemu/110 scsi0", deletion: "qemu/110 scsi0"},
-		"the memory":                  {then: drives{"vmstate": theirs}, now: drives{"vmstate": ""}, deletion: "qemu/110 scsi0"},
+		"nothing shared":   {otherSnapshot: proxmoxtest.Before},
+		"the other's disk": {then: drives{"scsi3": theirs}, rollback: "qemu/110 scsi0"},
+		"detached since":   {then: drives{"scsi3": theirs}, now: drives{"scsi3": ""}, rollback: "qemu/110 scsi0"},
+		"attached since":   {now: drives{"scsi3": theirs}},
+		"its own disk":     {other: drives{"scsi3": own}, otherSnapshot: "another", rollback: "qemu/110 scsi3"},
+		"a snapshot of the same name": {
+			then: drives{"scsi3": theirs}, otherSnapshot: proxmoxtest.Before, rollback: "qemu/110 scsi0", deletion: "qemu/110 scsi0",
+		},
+		"the memory": {then: drives{"vmstate": theirs}, now: drives{"vmstate": ""}, deletion: "qemu/110 scsi0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
@@ -40,7 +42,7 @@ func TestSnapshotOpsSpareOtherGuests(t *testing.T) {
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.VMID, g.Name, g.Disks = 110, "other", []string{"local-lvm:1"} })
 			r.Sim.EditGuest(107, c.then)
 			r.Sim.EditGuest(110, c.other)
-			if !r.Sim.AddSnapshot(107, proxmoxtest.Before, "") || c.otherSnapshot != "" && !r.Sim.AddSnapshot(110, c.otherSnapshot, "") {
+			if !r.Sim.AddSnapshot(107, proxmoxtest.Before, "") || (c.otherSnapshot != "" && !r.Sim.AddSnapshot(110, c.otherSnapshot, "")) {
 				t.Fatal("no snapshot")
 			}
 			r.Sim.EditGuest(107, c.now)
@@ -66,7 +68,9 @@ func TestRestoreSparesMemoryOfOtherGuests(t *testing.T) {
 func TestWipeSeesGuestsByPath(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.Pools()
-	r.Sim.AddStorage(pvesim.Storage{ID: "on-tank", Type: "zfspool", Pool: "tank/ct", Content: []string{"rootdir"}, Options: map[string]string{"mountpoint": "/srv/ct"}})
+	r.Sim.AddStorage(pvesim.Storage{
+		ID: "on-tank", Type: "zfspool", Pool: "tank/ct", Content: []string{"rootdir"}, Options: map[string]string{"mountpoint": "/srv/ct"},
+	})
 	r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images"}})
 	r.Neighbour(107, "pve1", pvesim.QEMU, nil)
 	r.Neighbour(108, "pve1", pvesim.LXC, nil)

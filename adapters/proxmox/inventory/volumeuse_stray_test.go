@@ -60,7 +60,9 @@ func TestDestroySparesUnreferencedDisksInUse(t *testing.T) {
 			r.Volume(pvesim.Volume{VolID: "nas:107/vm-107-disk-8.raw", VMID: 107, Size: 1 << 30})
 		}, "are on storages where it has no others (nas:107/vm-107-disk-8.raw)"},
 		"not everything can be seen": {func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images"}, Offline: true})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images"}, Offline: true,
+			})
 		}, "the host would stop half-way"},
 	} {
 		t.Run(name, func(t *testing.T) {

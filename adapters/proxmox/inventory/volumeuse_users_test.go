@@ -20,12 +20,18 @@ func TestDisksInUseByOthersBlockDestroyAndRestore(t *testing.T) {
 		says  string // empty if no other guest uses it
 	}{
 		{"no other guest", nil, func(r *proxmoxtest.ClassRig) { r.Neighbour(106, "pve1", pvesim.QEMU, nil) }, ""},
-		{"a machine", nil, func(r *proxmoxtest.ClassRig) { r.Neighbour(106, "pve1", pvesim.QEMU, map[string]string{"scsi5": disk}) }, "qemu/106 scsi5 (" + disk + ")"},
+		{
+			"a machine", nil, func(r *proxmoxtest.ClassRig) {
+				r.Neighbour(106, "pve1", pvesim.QEMU, map[string]string{"scsi5": disk})
+			}, "qemu/106 scsi5 (" + disk + ")",
+		},
 		{"a container", nil, func(r *proxmoxtest.ClassRig) {
 			r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"mp0": disk + ",mp=/data"})
 		}, "lxc/106 mp0"},
 		{"by its device", nil, func(r *proxmoxtest.ClassRig) {
-			r.Sim.AddStorage(pvesim.Storage{ID: "local-lvm", Type: "lvmthin", VG: "pve", ThinPool: "data", Content: []string{"images", "rootdir"}})
+			r.Sim.AddStorage(pvesim.Storage{
+				ID: "local-lvm", Type: "lvmthin", VG: "pve", ThinPool: "data", Content: []string{"images", "rootdir"},
+			})
 			r.Neighbour(106, "pve1", pvesim.QEMU, map[string]string{"scsi5": "/dev/pve/vm-107-disk-1"})
 		}, "qemu/106 scsi5 (as /dev/pve/vm-107-disk-1)"},
 		{"that node's own, of the same name", nil, func(r *proxmoxtest.ClassRig) {
@@ -67,7 +73,7 @@ func TestDisksInUseByOthersBlockDestroyAndRestore(t *testing.T) {
 				if c.says == "" && (why != "" || len(seen.Users) > 0) {
 					t.Errorf("got %q, want nothing in the way", why)
 				}
-				if !strings.Contains(why, c.says) || c.says != "" && !strings.Contains(why, "users: other guests use") {
+				if !strings.Contains(why, c.says) || (c.says != "" && !strings.Contains(why, "users: other guests use")) {
 					t.Errorf("got %q, want it refused for %s", why, c.says)
 				}
 			})
@@ -82,7 +88,9 @@ func TestUsersOfLocalStorage(t *testing.T) {
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Node = "pve2" })
 			r.Volume(pvesim.Volume{VolID: "local-lvm:vm-107-disk-0", VMID: 107, Size: 1 << 30})
 			r.Order(proxmoxtest.DeletionOf("local-lvm:vm-107-disk-0")).Play().Want(t, "none", op.EffectDone)
-			if !slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool { return v.Node == "pve2" && v.VolID == "local-lvm:vm-107-disk-0" }) {
+			if !slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool {
+				return v.Node == "pve2" && v.VolID == "local-lvm:vm-107-disk-0"
+			}) {
 				t.Error("the disk that the guest uses is gone")
 			}
 		})
@@ -92,7 +100,8 @@ func TestUsersOfLocalStorage(t *testing.T) {
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Node = "pve2" })
 		r.Volume(pvesim.Volume{VolID: "local-lvm:vm-107-disk-0", VMID: 107, Size: 1 << 30})
 		r.Sim.EditGuest(107, map[string]string{"lock": "migrate"})
-		if _, why := r.Look(proxmoxtest.DeletionOf("local-lvm:vm-107-disk-0")); !strings.Contains(why, "in use by qemu/107 locked (migrate)") {
+		_, why := r.Look(proxmoxtest.DeletionOf("local-lvm:vm-107-disk-0"))
+		if !strings.Contains(why, "in use by qemu/107 locked (migrate)") {
 			t.Errorf("got %q, want it in use", why)
 		}
 	})
@@ -103,7 +112,8 @@ func TestUsersOfLocalStorage(t *testing.T) {
 		if r.Sim.AddReplication(107, "pve1") == "" {
 			t.Fatal("no replication job")
 		}
-		if _, why := r.Look(proxmoxtest.DeletionOf("local-lvm:vm-107-disk-0")); !strings.Contains(why, "in use by replication 107-0 to pve1") {
+		_, why := r.Look(proxmoxtest.DeletionOf("local-lvm:vm-107-disk-0"))
+		if !strings.Contains(why, "in use by replication 107-0 to pve1") {
 			t.Errorf("got %q, want it in use", why)
 		}
 	})
@@ -133,7 +143,8 @@ func TestUsersOfLocalStorage(t *testing.T) {
 			t.Errorf("users: got %q, want none", users)
 		}
 		r.Neighbour(105, "pve1", pvesim.QEMU, map[string]string{"scsi5": proxmoxtest.StorageOn[proxmoxtest.ZFSPool].ID + ":vm-105-disk-5"})
-		if users := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).L.Observed.Pool.Users; !slices.Equal(users, []string{"qemu/105 scsi5"}) {
+		if users := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).L.Observed.Pool.Users; !slices.Equal(users,
+			[]string{"qemu/105 scsi5"}) {
 			t.Errorf("users: got %q, want the guest of the node alone", users)
 		}
 	})
@@ -154,7 +165,9 @@ func TestUsersOnOfflineNodes(t *testing.T) {
 		t.Errorf("got users %q, not seen %q", got.Users, got.NotSeen)
 	}
 	p := r.Plan(in)
-	if len(p.Obstacles) > 0 || !slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool { return !g.TakenAway && strings.Contains(g.Why, "qemu/106 on node pve2") }) {
+	if len(p.Obstacles) > 0 || !slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool {
+		return !g.TakenAway && strings.Contains(g.Why, "qemu/106 on node pve2")
+	}) {
 		t.Errorf("plan: got %s, want no obstacle, and the guest named", proxmoxtest.Told(p))
 	}
 	if _, why := r.Look(proxmoxtest.DeletionOf("nas:107/vm-107-disk-9.raw")); !strings.Contains(why, "qemu/106 on node pve2") {

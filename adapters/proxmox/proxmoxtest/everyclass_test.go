@@ -36,8 +36,11 @@ func TestEveryClassHasACallOfTheHost(t *testing.T) {
 	for _, d := range class.All() {
 		for on, r := range d.Requests {
 			for _, contract := range contracts {
-				if !slices.ContainsFunc(contract.methods, func(m method) bool { return m.Method == r.Method && form(m.Path) == form(r.Path) }) {
-					t.Errorf("%s of a %s: add %s %s of PVE %s to testdata/contract, as its README.md says", d.Name, on, r.Method, r.Path, contract.version)
+				if !slices.ContainsFunc(contract.methods, func(m method) bool {
+					return m.Method == r.Method && form(m.Path) == form(r.Path)
+				}) {
+					t.Errorf("%s of a %s: add %s %s of PVE %s to testdata/contract, as its README.md says",
+						d.Name, on, r.Method, r.Path, contract.version)
 				}
 			}
 		}
@@ -52,15 +55,18 @@ func TestEveryClassIsSimulated(t *testing.T) {
 	for _, d := range class.All() {
 		for on, q := range d.Requests {
 			if q.Task != "" && len(cluster.WorkOf(q.Task)) == 0 {
-				t.Errorf("%s of a %s: say in the map works (adapters/pvesim/cluster/effect.go) which effect a task %s is there to have", d.Name, on, q.Task)
+				t.Errorf("%s of a %s: say in the map works (adapters/pvesim/cluster/effect.go) which effect a task %s is there to have",
+					d.Name, on, q.Task)
 			}
 			path := regexp.MustCompile(`\{\w+\}`).ReplaceAllString(names.Replace(q.Path), "none")
 			answer := make(chan pvesim.Response, 1)
 			r.Sim.Serve(pvesim.Request{
-				Node: "pve1", Method: q.Method, Path: "/api2/json" + path, Header: http.Header{"Authorization": {"PVEAPIToken=" + Token + "=" + Secret}},
+				Node: "pve1", Method: q.Method, Path: "/api2/json" + path,
+				Header: http.Header{"Authorization": {"PVEAPIToken=" + Token + "=" + Secret}},
 			}, func(a pvesim.Response) { answer <- a })
 			if a := <-answer; a.Status == http.StatusNotImplemented {
-				t.Errorf("%s of a %s: write in adapters/pvesim/guest what the host does when it is asked for %s %s", d.Name, on, q.Method, q.Path)
+				t.Errorf("%s of a %s: write in adapters/pvesim/guest what the host does when it is asked for %s %s",
+					d.Name, on, q.Method, q.Path)
 			}
 		}
 	}

@@ -128,6 +128,7 @@ func (r *ClassRig) Plug(change ...func(*pvesim.Disk)) {
 func WipeDisk() op.Intent {
 	return op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Disk: "/dev/sdb"}}
 }
+
 func Partitions(d *pvesim.Disk) {
 	d.Used = ""
 	d.GPT = true

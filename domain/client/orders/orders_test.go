@@ -53,9 +53,13 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{
-		t: t, store: storetest.NewFaulty(storetest.NewMemory(ledgerID)), asked: make(map[op.Nonce]request.Spec), applied: make(map[op.Nonce]bool),
+		t: t, store: storetest.NewFaulty(storetest.NewMemory(ledgerID)),
+		asked: make(map[op.Nonce]request.Spec), applied: make(map[op.Nonce]bool),
 		covers: fmt.Errorf("%w: there is none", standing.ErrNotCovered),
-		guest:  op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 911, Name: "web", SMBIOSUUID: "aaaa", Status: "stopped", NodeOnline: true, Quorate: true},
+		guest: op.Observed{
+			Found: true, Node: "pve1", Type: op.QEMU, VMID: 911, Name: "web",
+			SMBIOSUUID: "aaaa", Status: "stopped", NodeOnline: true, Quorate: true,
+		},
 	}
 	w.starts()
 	return w
@@ -63,7 +67,10 @@ func newWorld(t *testing.T) *world {
 
 // starts begins a new process over the same ledger.
 func (w *world) starts() {
-	w.book = client.NewBook(journal.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: "i"}, w.store, clocktest.Clock{}, func() uint64 { return 1 })
+	w.book = client.NewBook(journal.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: "i"},
+		w.store, clocktest.Clock{}, func() uint64 {
+			return 1
+		})
 	w.desk = orders.NewDesk(w.t.Context(), orders.Config{
 		Book: w.book, Store: w.store, Engine: w, Host: w, Requests: w, Standing: w, Clock: clocktest.Clock{},
 		Draw: func() op.Claim { w.drawn++; return op.Claim{w.drawn} },
@@ -126,7 +133,9 @@ func (w *world) Make(_ context.Context, _ request.Caller, a request.Spec) (reque
 	}
 	seen := w.guest
 	if volume := a.Intent.Target.Volume; volume != "" {
-		seen = op.Observed{Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volume, Content: "images"}, NodeOnline: true, Quorate: true}
+		seen = op.Observed{
+			Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volume, Content: "images"}, NodeOnline: true, Quorate: true,
+		}
 	}
 	if why := a.Means(seen); why != "" {
 		return request.Request{}, &request.RefusedError{Why: why}
@@ -263,7 +272,9 @@ func TestStandingOrdersLearnWhoseGuestItIs(t *testing.T) {
 		if err != nil || got.Exit != orders.OK || len(w.asked) != 0 {
 			t.Fatalf("got %+v, %v; %d requests", got, err, len(w.asked))
 		}
-		if a := w.ordered[0]; a.Own == nil || a.Own.Stream != "client-terraform" || a.Own.Revision != 0 || a.DestroyedHere != nil || a.Nonce != got.Order.Nonce {
+		a := w.ordered[0]
+		if a.Own == nil || a.Own.Stream != "client-terraform" || a.Own.Revision != 0 || a.DestroyedHere != nil ||
+			a.Nonce != got.Order.Nonce {
 			t.Errorf("the standing order was asked %+v", a)
 		}
 		w.guest.SMBIOSUUID = "bbbb"
@@ -409,7 +420,8 @@ func TestRecreatedContainerIsAnotherGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.guest = op.Observed{
-			Found: true, Node: "pve1", Type: op.LXC, VMID: 911, Name: "ci", MACs: []string{"BC:24:11:00:00:01"}, Status: "stopped", NodeOnline: true, Quorate: true,
+			Found: true, Node: "pve1", Type: op.LXC, VMID: 911, Name: "ci",
+			MACs: []string{"BC:24:11:00:00:01"}, Status: "stopped", NodeOnline: true, Quorate: true,
 		}
 		w.record(&client.MadeGuest{Guest: client.GuestOf(w.guest), Node: "pve1", UPID: "UPID:a"})
 		guest := client.GuestOf(w.guest)
@@ -418,7 +430,11 @@ func TestRecreatedContainerIsAnotherGuest(t *testing.T) {
 			Nonce: "000000000000000000000000000000ff", UPID: "UPID:first", Guest: &guest,
 			Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 911}}},
 		})
-		w.record(&client.Refused{Nonce: "000000000000000000000000000000ff", Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 911}}}, Why: "no", Until: time.Now().Add(time.Hour).UTC()})
+		w.record(&client.Refused{
+			Nonce: "000000000000000000000000000000ff", Intent: op.Intent{
+				Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 911}},
+			}, Why: "no", Until: time.Now().Add(time.Hour).UTC(),
+		})
 		clocktest.Pass(time.Minute)
 		w.record(&client.MadeGuest{Guest: guest, Node: "pve1", UPID: "UPID:b"})
 		w.covers = nil
@@ -549,7 +565,8 @@ func TestClientGetsItsTaskAtOnce(t *testing.T) {
 		w := newWorld(t)
 		w.takes = 10 * time.Second
 		by, began := orders.Caller{Client: "alice@pve", AuthID: "alice@pve", Page: true}, time.Now()
-		task, err := w.desk.Order(t.Context(), by, op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}})
+		task, err := w.desk.Order(t.Context(), by,
+			op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}})
 		if err != nil || time.Since(began) != 0 {
 			t.Fatalf("got %+v, %v after %s", task, err, time.Since(began))
 		}
@@ -580,7 +597,8 @@ func TestTaskContinuesAfterARestart(t *testing.T) {
 				w.record(&client.SawGuests{Guests: []client.Guest{client.GuestOf(w.guest)}})
 				w.away = 1
 				by := orders.Caller{Client: "terraform", AuthID: "terraform@pve!tf"}
-				task, err := w.desk.Order(t.Context(), by, op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}})
+				task, err := w.desk.Order(t.Context(), by,
+					op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -607,10 +625,19 @@ func TestPrepareRejectsWhatCantRun(t *testing.T) {
 		change func(*op.Observed)
 		want   string
 	}{
-		"a shutdown of a locked guest":      {class: op.GuestShutdown, change: func(g *op.Observed) { g.Status, g.Lock = "running", "backup" }, want: "the guest is locked (backup)"},
-		"a destroy of a running guest":      {class: op.GuestDestroy, change: func(g *op.Observed) { g.Status = "running" }, want: "the guest is running; stop it first"},
-		"of one that people have protected": {class: op.GuestDestroy, change: func(g *op.Observed) { g.Protection = true }, want: "the guest is protected"},
-		"a reboot of a stopped guest":       {class: op.GuestReboot, change: func(*op.Observed) {}, want: "the guest is stopped, there is nothing to do"},
+		"a shutdown of a locked guest": {
+			class: op.GuestShutdown, change: func(g *op.Observed) { g.Status, g.Lock = "running", "backup" },
+			want: "the guest is locked (backup)",
+		},
+		"a destroy of a running guest": {
+			class: op.GuestDestroy, change: func(g *op.Observed) { g.Status = "running" }, want: "the guest is running; stop it first",
+		},
+		"of one that people have protected": {
+			class: op.GuestDestroy, change: func(g *op.Observed) { g.Protection = true }, want: "the guest is protected",
+		},
+		"a reboot of a stopped guest": {
+			class: op.GuestReboot, change: func(*op.Observed) {}, want: "the guest is stopped, there is nothing to do",
+		},
 		"the removal of an incomplete snapshot": {class: op.SnapshotDelete, change: func(g *op.Observed) {
 			g.Snapshot = &op.SnapshotSeen{Name: "before", State: "prepare"}
 		}, want: "before is incomplete (prepare)"},

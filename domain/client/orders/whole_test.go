@@ -60,7 +60,8 @@ func (s *service) start() {
 		s.t.Fatal(err)
 	}
 	s.orders = orders.NewDesk(s.t.Context(), orders.Config{
-		Book: s.Clients, Store: s.Store, Engine: s.Engine, Host: host{s.Host}, Requests: s.requests, Standing: s.Desk, Clock: clocktest.Clock{}, Draw: s.Draw,
+		Book: s.Clients, Store: s.Store, Engine: s.Engine, Host: host{s.Host},
+		Requests: s.requests, Standing: s.Desk, Clock: clocktest.Clock{}, Draw: s.Draw,
 		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
 			return fmt.Sprintf("UPID:%x", unique)
 		},
@@ -110,7 +111,8 @@ var at105 = op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 
 // call is what a client asks for. It returns once the order is prepared.
 func (s *service) call(class op.Class) (orders.Task, error) {
-	return prepared(s.t, s.orders, orders.Caller{Client: standingtest.Client, AuthID: "terraform@pve!tf"}, op.Intent{Class: class, Target: at105})
+	return prepared(s.t, s.orders, orders.Caller{Client: standingtest.Client, AuthID: "terraform@pve!tf"},
+		op.Intent{Class: class, Target: at105})
 }
 
 // begins has the client begin to make a guest, of which nothing may come.
@@ -159,7 +161,9 @@ func TestLateCallsWaitForPeople(t *testing.T) {
 		"the creation before failed":                  {before: (*service).begins},
 		"the service died during the creation before": {before: func(s *service) { s.begins(); s.dies() }},
 		"the guest before has vanished":               {before: func(s *service) { s.makes(); s.vanishes() }},
-		"the guest before vanished hours ago":         {before: func(s *service) { s.makes(); s.vanishes(); clocktest.Pass(2 * time.Hour) }},
+		"the guest before vanished hours ago": {
+			before: func(s *service) { s.makes(); s.vanishes(); clocktest.Pass(2 * time.Hour) },
+		},
 		"a guest that the client was only shown is gone": {before: func(s *service) {
 			s.Clients.See(s.t.Context(), standingtest.Client, []client.Guest{client.GuestOf(s.Host.Make(105))})
 			s.vanishes()
@@ -175,7 +179,9 @@ func TestLateCallsWaitForPeople(t *testing.T) {
 			}
 		}},
 		"its own op destroyed the guest before": {before: func(s *service) { s.makes(); s.destroys() }},
-		"its own op did that hours ago":         {before: func(s *service) { s.makes(); s.destroys(); clocktest.Pass(2 * time.Hour) }, runs: true},
+		"its own op did that hours ago": {
+			before: func(s *service) { s.makes(); s.destroys(); clocktest.Pass(2 * time.Hour) }, runs: true,
+		},
 		"a creation has failed since": {
 			before: func(s *service) { s.makes(); s.destroys(); clocktest.Pass(2 * time.Hour); s.begins() },
 		},
@@ -317,7 +323,8 @@ func (s *service) approvesAs(who string, r request.Request) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	_, _ = s.requests.Approve(s.t.Context(), people, r.Nonce, request.Signature{Key: standingtest.Signer(who).Key().Fingerprint, Signature: signature})
+	_, _ = s.requests.Approve(s.t.Context(), people, r.Nonce,
+		request.Signature{Key: standingtest.Signer(who).Key().Fingerprint, Signature: signature})
 }
 
 // People were asked, and a standing order covers the call by now.
@@ -334,8 +341,10 @@ func TestANewStandingOrderCoversTheNextCall(t *testing.T) {
 		"while people are being asked": {then: []func(*service){(*service).allow}, runs: true},
 		"withdrawn since":              {then: []func(*service){(*service).allow, refuse}, runs: true},
 		"refused before":               {then: []func(*service){refuse, (*service).allow}, runs: true},
-		"refused, and repeated before": {then: []func(*service){refuse, func(s *service) { _, _ = s.call(op.GuestDestroy) }, (*service).allow}, runs: true},
-		"no standing order, refused":   {then: []func(*service){refuse}},
+		"refused, and repeated before": {
+			then: []func(*service){refuse, func(s *service) { _, _ = s.call(op.GuestDestroy) }, (*service).allow}, runs: true,
+		},
+		"no standing order, refused": {then: []func(*service){refuse}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -225,7 +225,8 @@ func (t turn) append() {
 	rec, _ := t.appending(t.s, t.p, t.j)
 	r := t.records[rec]
 	answer := func(err error) job.AppendDone {
-		return job.AppendDone(journal.AppendRecord(context.Background(), oneAnswer{err: err, revision: eventstore.Revision(r.Revision)}, t.nonce.Stream(), r))
+		return job.AppendDone(journal.AppendRecord(context.Background(),
+			oneAnswer{err: err, revision: eventstore.Revision(r.Revision)}, t.nonce.Stream(), r))
 	}
 	write := func(n *state) { t.world.append(n, rec) }
 	wire := func(n *state) { n.wire(rec) }
@@ -241,7 +242,9 @@ func (t turn) append() {
 	}
 	fault := func(changes ...func(n *state)) {
 		if t.s.may(store) {
-			t.result("gets no answer to its append of "+r.Type, answer(errNoAnswer), append(changes, func(n *state) { n.happens(store) })...)
+			t.result("gets no answer to its append of "+r.Type, answer(errNoAnswer), append(changes, func(n *state) {
+				n.happens(store)
+			})...)
 		}
 	}
 	if t.s.may(refusal) {
@@ -289,7 +292,8 @@ func (t turn) launch(c job.Launch) {
 		}
 		makeToken := func(n *state) { n.host.makeToken(c.Attempt) }
 		if h.class.Shows(h.target) || h.digest() != c.Announced.Observed.Digest {
-			t.result("does not launch, as the target has changed", job.LaunchDone{Err: host.Definite(errors.New("the target has changed"))}, makeToken, revoke)
+			t.result("does not launch, as the target has changed",
+				job.LaunchDone{Err: host.Definite(errors.New("the target has changed"))}, makeToken, revoke)
 			return
 		}
 		t.stage("makes the attempt's token", launchSend, makeToken)
@@ -371,7 +375,9 @@ func (t turn) raiseFence(c job.RaiseFence) {
 		return
 	}
 	if t.s.may(question) {
-		t.result("can't raise the fence", job.Fenced{Fence: host.Fence{Reasons: []string{"no quorum"}}}, func(n *state) { n.happens(question) })
+		t.result("can't raise the fence", job.Fenced{Fence: host.Fence{Reasons: []string{"no quorum"}}}, func(n *state) {
+			n.happens(question)
+		})
 	}
 	t.noAnswer(job.Fenced{Err: errNoAnswer})
 	if t.active().stage == 0 && !t.s.host.shared {
@@ -383,7 +389,10 @@ func (t turn) raiseFence(c job.RaiseFence) {
 	if after.protected != t.s.host.protected && t.s.may(launch) {
 		t.result("gets no answer", job.Fenced{Err: errNoAnswer}, func(n *state) { n.happens(launch); n.host.lateFence = true })
 	}
-	t.result(fmt.Sprintf("raises the fence: %s (%s, by writ: %t)", f.Reasons[0], f.Digest, f.Protection != nil), job.Fenced{Fence: f}, func(n *state) { n.host.protected = after.protected })
+	t.result(fmt.Sprintf("raises the fence: %s (%s, by writ: %t)", f.Reasons[0], f.Digest, f.Protection != nil),
+		job.Fenced{Fence: f}, func(n *state) {
+			n.host.protected = after.protected
+		})
 }
 
 func (t turn) liftFence(c job.LiftFence) {

@@ -71,7 +71,9 @@ const (
 	exitKilled      // half-way
 )
 
-var exitStatus = map[exit]string{exitOK: enginetest.SaidOK, exitEarly: enginetest.SaidEarly, exitFailed: enginetest.SaidError, exitKilled: enginetest.SaidKilled}
+var exitStatus = map[exit]string{
+	exitOK: enginetest.SaidOK, exitEarly: enginetest.SaidEarly, exitFailed: enginetest.SaidError, exitKilled: enginetest.SaidKilled,
+}
 
 // receive checks a request as the guest's node does.
 func (h *fakeHost) receive(r *request) {
@@ -139,7 +141,7 @@ func (h *fakeHost) mayAct(attempt uint8) bool {
 		case r.at == sent:
 			return h.shared || h.tokens[attempt] == tokenValid
 		}
-		return r.at == childLives || (r.at == accepted || r.at == working) && !h.holdsBack()
+		return r.at == childLives || ((r.at == accepted || r.at == working) && !h.holdsBack())
 	})
 }
 
@@ -220,7 +222,7 @@ func (w *world) hostFaults(s *state, add func(move, *state)) {
 	// People lift the protection once the op is settled and nothing of it is at work. docs/robustness.md
 	// tells them to rule out accepted requests, too, which no list shows.
 	atWork := func(r request) bool {
-		return r.at == working || r.at == childLives || r.at == accepted && w.flaw != liftsEarly
+		return r.at == working || r.at == childLives || (r.at == accepted && w.flaw != liftsEarly)
 	}
 	if h.protected && !h.class.Synchronous() && !w.inFlight(s) && !slices.ContainsFunc(h.requests, atWork) {
 		then(lifting, "people: lift the protection", func(n *state) { n.host.protected = false })
@@ -323,7 +325,7 @@ func (h *fakeHost) digest() string {
 
 // revoke is the first part of a fence.
 func (h *fakeHost) revoke(attempt int) {
-	if h.flaw == noFence || h.flaw == fenceLeavesToken || h.flaw == fenceLeavesNameFree && h.tokens[attempt] == 0 {
+	if h.flaw == noFence || h.flaw == fenceLeavesToken || (h.flaw == fenceLeavesNameFree && h.tokens[attempt] == 0) {
 		return
 	}
 	h.tokens[attempt] = tokenVoid
@@ -335,7 +337,7 @@ func (h *fakeHost) protect(recorded *op.Fenced, lifts bool) host.Fence {
 	switch {
 	case !h.class.Guarded && h.flaw != noFence:
 		return host.Fence{Reasons: []string{"nothing stops an accepted request of this class"}}
-	case h.class.Over(h.target) || h.class.Class == op.RestoreOverwrite && h.target != enginetest.Untouched:
+	case h.class.Over(h.target) || (h.class.Class == op.RestoreOverwrite && h.target != enginetest.Untouched):
 		return host.Fence{Gone: true, Reasons: []string{"there is no guest to protect"}}
 	}
 	if h.class.Synchronous() { // it changes the digest, for good
@@ -352,7 +354,9 @@ func (h *fakeHost) protect(recorded *op.Fenced, lifts bool) host.Fence {
 	}
 	if h.class.Guarded && h.flaw != noFence && h.flaw != fenceLeavesGuest {
 		if lifts && !planned && !h.protected {
-			return host.Fence{Protection: op.PlanProtection(h.digest(), "rest", ""), Reasons: []string{"the guest is about to be protected"}}
+			return host.Fence{
+				Protection: op.PlanProtection(h.digest(), "rest", ""), Reasons: []string{"the guest is about to be protected"},
+			}
 		}
 		h.protected = true
 	}

@@ -144,5 +144,6 @@ func (w *world) judgeEnd(s *state) (end, wrong string) {
 func (w *world) undecided(s *state, last fact) bool {
 	h := &s.host
 	unclear := func(r request) bool { return r.forgotten || r.exit == exitKilled || r.at == unlisted }
-	return h.shared || h.byOthers || h.target == enginetest.Undone || !h.class.Guarded && last.Type != "OpTaskRunning" || slices.ContainsFunc(h.requests, unclear)
+	return h.shared || h.byOthers || h.target == enginetest.Undone || (!h.class.Guarded && last.Type != "OpTaskRunning") ||
+		slices.ContainsFunc(h.requests, unclear)
 }

@@ -102,7 +102,10 @@ func (m *memo) draw() op.Claim {
 
 func (m *memo) submit(instance int, seed uint8) uint32 {
 	return m.begin(string([]byte{seed}), seed, func() *job.Job {
-		sub := job.Submission{Intent: m.order.Intent, Envelope: m.order.Envelope, SubmittedBy: m.order.Caller, Recycling: enginetest.RecyclingFor(m.order.Intent)}
+		sub := job.Submission{
+			Intent: m.order.Intent, Envelope: m.order.Envelope, SubmittedBy: m.order.Caller,
+			Recycling: enginetest.RecyclingFor(m.order.Intent),
+		}
 		return job.New(identity(instance, 0), timing, m.draw, sub)
 	})
 }

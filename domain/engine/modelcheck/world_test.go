@@ -52,7 +52,8 @@ func (b bounds) String() string {
 	for kind, n := range b.faults {
 		if n > 0 {
 			s += fmt.Sprintf(", %s %d", []string{
-				"any fault", "crash", "stop", "takeover", "store", "refusal", "launch", "question", "forgetting", "lifting", "others", "undoing", "delivered twice",
+				"any fault", "crash", "stop", "takeover", "store", "refusal", "launch",
+				"question", "forgetting", "lifting", "others", "undoing", "delivered twice",
 			}[kind], n)
 		}
 	}
@@ -60,7 +61,7 @@ func (b bounds) String() string {
 }
 
 func (s *state) may(kind int) bool {
-	return s.left[kind] > 0 || s.left[anyFault] > 0 && kind != delivered
+	return s.left[kind] > 0 || (s.left[anyFault] > 0 && kind != delivered)
 }
 
 // happens counts a fault.
@@ -166,7 +167,8 @@ func (s *state) key() stateKey {
 		}
 	}
 	h := &s.host
-	b = append(b, byte(h.target), bit(h.wasDone), bit(h.byOthers), bit(h.protected), bit(s.contested), bit(s.disturbed), bit(h.lateFence), byte(len(h.requests)), byte(len(h.acted)), byte(len(s.acks)))
+	b = append(b, byte(h.target), bit(h.wasDone), bit(h.byOthers), bit(h.protected), bit(s.contested),
+		bit(s.disturbed), bit(h.lateFence), byte(len(h.requests)), byte(len(h.acted)), byte(len(s.acks)))
 	for _, t := range h.tokens {
 		b = append(b, byte(t))
 	}
@@ -330,7 +332,7 @@ func (w *world) queued(s *state, p int) bool { return int(s.instances[p].queued)
 // recoverOp begins a recovery if there is something to recover and no job of the instance works on it.
 func (w *world) recoverOp(s *state, p int) bool {
 	q := &s.instances[p]
-	if !w.inFlight(s) && !w.fenceStands(s) || q.jobs[recovery].job != 0 {
+	if (!w.inFlight(s) && !w.fenceStands(s)) || q.jobs[recovery].job != 0 {
 		return false
 	}
 	if w.lastClaim(s).Epoch > q.epoch && w.flaw != recoversLater {

@@ -142,24 +142,52 @@ func TestFlawsAreFound(t *testing.T) {
 		bounds bounds
 		want   string
 	}{
-		"claims are equal":                         {sameClaims, op.GuestDestroy, bounds{submit: one}, "two claims were confirmed"},
-		"store forgets an event":                   {storeForgets, op.GuestDestroy, bounds{submit: alone}, "announcement is not on record"},
-		"timeout counts as proof":                  {timeoutIsProof, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"timeout counts as proof, benign class":    {timeoutIsProof, op.GuestStart, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"no fence":                                 {noFence, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"no fence, class without one":              {noFence, op.SnapshotRollback, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"fence leaves the token valid":             {fenceLeavesToken, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"fence leaves the guest unprotected":       {fenceLeavesGuest, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct},
-		"fence leaves the token's name free":       {fenceLeavesNameFree, op.GuestDestroy, bounds{submit: two, faults: faults{takeover: 1, lifting: 1}}, canStillAct},
-		"another attempt's task is adopted":        {anyTask, op.GuestDestroy, bounds{submit: one, faults: faults{launch: 1}}, canStillAct},
-		"exit status counts as proof":              {believesTask, op.GuestDestroy, bounds{submit: alone}, "but its request had one"},
-		"exit status counts as proof, benign":      {believesTask, op.SnapshotCreate, bounds{submit: alone}, "but its request had one"},
-		"others stopped the guest":                 {takesOthers, op.GuestStop, bounds{submit: alone, faults: faults{others: 1}}, "but its request had no effect"},
-		"others made a backup":                     {takesOthers, op.BackupCreate, bounds{submit: alone, faults: faults{others: 1}}, "but its request had no effect"},
-		"superseded instance recovers newer claim": {recoversLater, op.GuestDestroy, bounds{submit: two, passes: 1, faults: faults{takeover: 1}}, "another copy of the ledger is suspected"},
-		"people lift the protection too early":     {liftsEarly, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1, lifting: 1}}, canStillAct},
-		"host holds a request for too long":        {hostHoldsLonger, op.GuestDestroy, bounds{submit: alone, lifts: true, faults: faults{launch: 1}}, canStillAct},
-		"superseded instance lifts a newer fence":  {liftsLate, op.GuestDestroy, bounds{submit: two, lifts: true, faults: faults{takeover: 1, launch: 2}}, canStillAct},
+		"claims are equal":       {sameClaims, op.GuestDestroy, bounds{submit: one}, "two claims were confirmed"},
+		"store forgets an event": {storeForgets, op.GuestDestroy, bounds{submit: alone}, "announcement is not on record"},
+		"timeout counts as proof": {
+			timeoutIsProof, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"timeout counts as proof, benign class": {
+			timeoutIsProof, op.GuestStart, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"no fence": {
+			noFence, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"no fence, class without one": {
+			noFence, op.SnapshotRollback, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"fence leaves the token valid": {
+			fenceLeavesToken, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"fence leaves the guest unprotected": {
+			fenceLeavesGuest, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1}}, canStillAct,
+		},
+		"fence leaves the token's name free": {
+			fenceLeavesNameFree, op.GuestDestroy, bounds{submit: two, faults: faults{takeover: 1, lifting: 1}}, canStillAct,
+		},
+		"another attempt's task is adopted":   {anyTask, op.GuestDestroy, bounds{submit: one, faults: faults{launch: 1}}, canStillAct},
+		"exit status counts as proof":         {believesTask, op.GuestDestroy, bounds{submit: alone}, "but its request had one"},
+		"exit status counts as proof, benign": {believesTask, op.SnapshotCreate, bounds{submit: alone}, "but its request had one"},
+		"others stopped the guest": {
+			takesOthers, op.GuestStop, bounds{submit: alone, faults: faults{others: 1}}, "but its request had no effect",
+		},
+		"others made a backup": {
+			takesOthers, op.BackupCreate, bounds{submit: alone, faults: faults{others: 1}}, "but its request had no effect",
+		},
+		"superseded instance recovers newer claim": {
+			recoversLater, op.GuestDestroy,
+			bounds{submit: two, passes: 1, faults: faults{takeover: 1}},
+			"another copy of the ledger is suspected",
+		},
+		"people lift the protection too early": {
+			liftsEarly, op.GuestDestroy, bounds{submit: alone, faults: faults{launch: 1, lifting: 1}}, canStillAct,
+		},
+		"host holds a request for too long": {
+			hostHoldsLonger, op.GuestDestroy, bounds{submit: alone, lifts: true, faults: faults{launch: 1}}, canStillAct,
+		},
+		"superseded instance lifts a newer fence": {
+			liftsLate, op.GuestDestroy, bounds{submit: two, lifts: true, faults: faults{takeover: 1, launch: 2}}, canStillAct,
+		},
 	} {
 		if x.flaw == liftsLate && !slowtest.LongWanted() {
 			continue // it takes two lost launches and a takeover

@@ -21,7 +21,9 @@ type mutant struct {
 	name string
 }
 
-func (m *mutant) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (m *mutant) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	switch m.name {
 	case "any revision":
 		if head, err := m.Head(ctx, stream); err == nil && expected.Valid() {
@@ -40,7 +42,9 @@ func (m *mutant) Append(ctx context.Context, stream eventstore.StreamID, expecte
 		return done, err
 	case "forgets what it wrote":
 		if head, err := m.Head(ctx, stream); err == nil && eventstore.At(head.Revision) != expected && expected.Valid() {
-			return eventstore.Appended{}, &eventstore.WrongRevisionError{Stream: stream, Expected: expected, Actual: eventstore.At(head.Revision)}
+			return eventstore.Appended{}, &eventstore.WrongRevisionError{
+				Stream: stream, Expected: expected, Actual: eventstore.At(head.Revision),
+			}
 		}
 	case "writes though cancelled, and says it did not":
 		if ctx.Err() != nil {
@@ -50,7 +54,9 @@ func (m *mutant) Append(ctx context.Context, stream eventstore.StreamID, expecte
 	return m.Memory.Append(ctx, stream, expected, events...)
 }
 
-func (m *mutant) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (m *mutant) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	switch m.name {
 	case "an empty stream is not missing":
 		return func(yield func(eventstore.Recorded, error) bool) {
@@ -124,7 +130,8 @@ func TestSuiteDetectsBrokenStores(t *testing.T) {
 			if finds {
 				timeout = 3 * time.Second // some wait for an event that never comes
 			}
-			run := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSuiteDetectsBrokenStores$", "-test.timeout="+timeout.String())
+			run := exec.CommandContext(t.Context(), os.Args[0],
+				"-test.run=^TestSuiteDetectsBrokenStores$", "-test.timeout="+timeout.String())
 			run.Env = append(os.Environ(), "STORETEST_MUTANT="+name)
 			out, err := run.CombinedOutput()
 			if failed := err != nil; failed != finds {

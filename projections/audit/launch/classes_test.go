@@ -31,7 +31,8 @@ func TestBothFormsOfTheBinsWrites(t *testing.T) {
 			"digest=d": false, "digest=d&onboot=1&protection=1": false, "description=x&digest=d&protection=1": false,
 		},
 		op.GuestKeep: {
-			"delete=protection&description=Kept+by+writ+%281f2e3d4c%29.&digest=d": true, "delete=protection&digest=d": true, "delete=protection&digest=d&onboot=1": true,
+			"delete=protection&description=Kept+by+writ+%281f2e3d4c%29.&digest=d": true,
+			"delete=protection&digest=d":                                          true, "delete=protection&digest=d&onboot=1": true,
 			"delete=protection": false, "delete=scsi0&digest=d": false,
 		},
 	} {
@@ -40,7 +41,10 @@ func TestBothFormsOfTheBinsWrites(t *testing.T) {
 			Params: op.Params{SetAside: "1f2e3d4c5b6a79880716253443526170", Digest: "d", Day: "2027-01-06"},
 		}
 		for query, sound := range queries {
-			l := &op.Launching{Node: "pve1", Observed: op.Observed{Node: "pve1"}, Request: op.Request{Method: "PUT", Path: "/nodes/pve1/qemu/105/config", Query: query}}
+			l := &op.Launching{
+				Node: "pve1", Observed: op.Observed{Node: "pve1"},
+				Request: op.Request{Method: "PUT", Path: "/nodes/pve1/qemu/105/config", Query: query},
+			}
 			if got := RequestMismatch(&op.Started{Intent: in}, l); (got == "") != sound {
 				t.Errorf("%s %s: got %q, want it sound: %t", class, query, got, sound)
 			}

@@ -10,7 +10,8 @@ import (
 // agentAsks has an AI agent request the destruction of a virtual machine, and returns the request's nonce.
 func (s *site) agentAsks(vmid int, reason string) string {
 	s.t.Helper()
-	return s.agentSends("/v1/requests", fmt.Sprintf(`{"intent":{"class":"guest-destroy","target":{"guest":{"type":"qemu","vmid":%d}}},"reason":%q}`, vmid, reason))
+	return s.agentSends("/v1/requests",
+		fmt.Sprintf(`{"intent":{"class":"guest-destroy","target":{"guest":{"type":"qemu","vmid":%d}}},"reason":%q}`, vmid, reason))
 }
 
 // agentSends sends a call as an AI agent, and returns the nonce of the request that answers it.

@@ -143,7 +143,9 @@ func tellTheSameOrder(p *person) {
 // The headline and losses of a host-call don't say what it sets, so a batch must not fold that away.
 func showTheCallInABatch(p *person) {
 	orders := readable()
-	payload, err := orders[slices.IndexFunc(orders, func(d signedop.Document) bool { return d.Params.Call == "PUT /cluster/backup/nightly" })].Encode()
+	payload, err := orders[slices.IndexFunc(orders, func(d signedop.Document) bool {
+		return d.Params.Call == "PUT /cluster/backup/nightly"
+	})].Encode()
 	p.must(err)
 	shown := get[string](p, `await (async () => {
 		const [documents, frame, bytes] = await Promise.all(['document', 'frame', 'bytes'].map(m => import('/assets/order/' + m + '.js')))
@@ -173,7 +175,8 @@ func tellTheSameClaim(p *person) {
 		{signedop.VerdictFailed, op.EffectUnknown},
 	} {
 		r := signedop.Resolution{
-			Version: 1, Nonce: "00112233445566778899aabbccddeeff", Audience: "lab/3f9c2ab41d6e4a70", Attempt: 1, Revision: 2, Verdict: claim.verdict, Effect: claim.effect,
+			Version: 1, Nonce: "00112233445566778899aabbccddeeff", Audience: "lab/3f9c2ab41d6e4a70",
+			Attempt: 1, Revision: 2, Verdict: claim.verdict, Effect: claim.effect,
 			Role: "resolver", RequestedBy: "alice", NotBefore: at, ExpiresAt: at.Add(time.Hour), Reason: "the node burned down",
 		}
 		payload, err := r.Encode()
@@ -279,10 +282,14 @@ func oddPayloads(t *testing.T, kind string) [][]byte {
 func changedValues(t *testing.T, payload []byte) [][]byte {
 	t.Helper()
 	odd := []string{
-		`null`, `true`, `false`, `""`, `"x"`, `"a b"`, `" a"`, `"ä"`, `"\u202ea"`, `"a\u0007"`, `"\ud800"`, `"\ud83d\ude00"`, `"\ufb01"`, `"a\u00a0"`, `"<b>x</b>"`, `"current"`,
-		`0`, `-1`, `1`, `105`, `1.5`, `9007199254740991`, `9007199254740992`, `9007199254740993`, `1e21`, `[]`, `[1]`, `["a"]`, `["b","a"]`, `["a","a"]`, `{}`, `{"a":1}`,
-		`"stopped"`, `"none"`, `"done"`, `"failed"`, `"lxc"`, `"qemu"`, `"zfs"`, `"2026-11-23T24:00:00Z"`, `"2026-02-30T09:00:00Z"`, `"0001-01-01T00:00:00Z"`, `"2026-11-23T09:00:00.5Z"`, `"2026-11-23T09:30:00Z"`,
-		`"guest-start"`, `"storage-wipe"`, `"volume-delete"`, `"lab/3f9c2ab41d6e4a70"`, `"local:a/../b"`, `"local:a"`, `"/dev/sda"`, `"BC:24:11:00:00:01"`, `["BC:24:11:00:00:01"]`,
+		`null`, `true`, `false`, `""`, `"x"`, `"a b"`, `" a"`, `"ä"`, `"\u202ea"`, `"a\u0007"`,
+		`"\ud800"`, `"\ud83d\ude00"`, `"\ufb01"`, `"a\u00a0"`, `"<b>x</b>"`, `"current"`,
+		`0`, `-1`, `1`, `105`, `1.5`, `9007199254740991`, `9007199254740992`, `9007199254740993`,
+		`1e21`, `[]`, `[1]`, `["a"]`, `["b","a"]`, `["a","a"]`, `{}`, `{"a":1}`,
+		`"stopped"`, `"none"`, `"done"`, `"failed"`, `"lxc"`, `"qemu"`, `"zfs"`, `"2026-11-23T24:00:00Z"`,
+		`"2026-02-30T09:00:00Z"`, `"0001-01-01T00:00:00Z"`, `"2026-11-23T09:00:00.5Z"`, `"2026-11-23T09:30:00Z"`,
+		`"guest-start"`, `"storage-wipe"`, `"volume-delete"`, `"lab/3f9c2ab41d6e4a70"`,
+		`"local:a/../b"`, `"local:a"`, `"/dev/sda"`, `"BC:24:11:00:00:01"`, `["BC:24:11:00:00:01"]`,
 		`"00112233445566778899aabbccddeeff"`, `"5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"`, `"5C6F2D3E-6b1a-4f5e-9d57-1f0c8d9a7b42"`,
 	}
 	var whole any
@@ -318,9 +325,15 @@ func changedValues(t *testing.T, payload []byte) [][]byte {
 			members[name] = value
 			walk(value)
 		}
-		for _, more := range []string{"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout", "macs", "volume", "set_aside", "at_once", "after", "signed_at", "__proto__"} {
+		for _, more := range []string{
+			"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout",
+			"macs", "volume", "set_aside", "at_once", "after", "signed_at", "__proto__",
+		} {
 			if _, there := members[more]; !there {
-				for _, o := range []string{`true`, `false`, `"x"`, `60`, `[]`, `"running"`, `"/dev/sda"`, `"0123456789012345678901234567890123456789"`, `"ffeeddccbbaa99887766554433221100"`} {
+				for _, o := range []string{
+					`true`, `false`, `"x"`, `60`, `[]`, `"running"`, `"/dev/sda"`,
+					`"0123456789012345678901234567890123456789"`, `"ffeeddccbbaa99887766554433221100"`,
+				} {
 					members[more] = json.RawMessage(o)
 					keep()
 				}
@@ -341,7 +354,8 @@ func changedBytes(payload []byte) [][]byte {
 			changed[i] = b
 			all = append(all, changed)
 		}
-		all = append(all, slices.Delete(bytes.Clone(payload), i, i+1), slices.Insert(bytes.Clone(payload), i, ' '), slices.Insert(bytes.Clone(payload), i, '0'))
+		all = append(all, slices.Delete(bytes.Clone(payload), i, i+1),
+			slices.Insert(bytes.Clone(payload), i, ' '), slices.Insert(bytes.Clone(payload), i, '0'))
 	}
 	return append(all, append([]byte("\ufeff"), payload...), append(bytes.Clone(payload), '\n'), []byte(strings.Repeat("[", 30_000)))
 }
@@ -352,16 +366,21 @@ func makeTheSameDigest(p *person) {
 	t := p.t
 	size := func(n int64) *int64 { return &n }
 	names := []string{
-		"local-lvm:vm-105-disk-0", "a \"quoted\" \\ name", "<b>&amp;</b>", "tab\tand\nline", "\x01\x1f\x7f", "ä ﬁ 😀", "\u2028\u2029", "\u202ereversed", "", "z\x00",
+		"local-lvm:vm-105-disk-0", "a \"quoted\" \\ name", "<b>&amp;</b>", "tab\tand\nline",
+		"\x01\x1f\x7f", "ä ﬁ 😀", "\u2028\u2029", "\u202ereversed", "", "z\x00",
 	}
 	var orders []map[string]any
 	var wants []string
 	for i, d := range writtest.Orders() {
 		p := op.Plan{Class: d.Class, Target: d.Target}
 		for j, name := range names {
-			p.TakesAway = append(p.TakesAway, op.PlanItem{Kind: op.PlanKinds()[(i+j)%len(op.PlanKinds())], Name: name, Size: size(int64(j) << 40), Time: int64(j) * 1_000_000_000, Note: "scsi0"})
+			p.TakesAway = append(p.TakesAway, op.PlanItem{
+				Kind: op.PlanKinds()[(i+j)%len(op.PlanKinds())], Name: name,
+				Size: size(int64(j) << 40), Time: int64(j) * 1_000_000_000, Note: "scsi0",
+			})
 		}
-		p.TakesAway = append(p.TakesAway, p.TakesAway[1], op.PlanItem{Kind: op.PlanVolume, Name: names[5]}, op.PlanItem{Kind: op.PlanVolume, Name: names[6]})
+		p.TakesAway = append(p.TakesAway, p.TakesAway[1], op.PlanItem{Kind: op.PlanVolume, Name: names[5]},
+			op.PlanItem{Kind: op.PlanVolume, Name: names[6]})
 		digest, err := p.Digest()
 		if err != nil {
 			t.Fatal(err)
@@ -371,7 +390,9 @@ func makeTheSameDigest(p *person) {
 	}
 	all, err := json.Marshal(orders)
 	p.must(err)
-	got := get[[]string](p, `await import('/assets/order/plan.js').then(plan => Promise.all(`+string(all)+`.map(({order, items}) => plan.planDigest(order, plan.lostItems(items)))))`)
+	got := get[[]string](p,
+		`await import('/assets/order/plan.js').then(plan => Promise.all(`+string(all)+
+			`.map(({order, items}) => plan.planDigest(order, plan.lostItems(items)))))`)
 	if !slices.Equal(got, wants) {
 		t.Errorf("got  %q\nwant %q", got, wants)
 	}

@@ -35,7 +35,9 @@ func TestPeopleOnThePage(t *testing.T) {
 	for vmid := 105; vmid < 110; vmid++ {
 		s.addVM(vmid, fmt.Sprintf("web-%d", vmid))
 	}
-	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 160, Name: "old-shop", Disks: []string{"local-lvm:4"}, MACs: []string{""}, Running: true})
+	s.addGuest(pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 160, Name: "old-shop", Disks: []string{"local-lvm:4"}, MACs: []string{""}, Running: true,
+	})
 	keys := []string{w.alice.enrols(), w.bob.enrols(), w.carol.enrols()}
 	s.enforce(people(keys...) + twoSign)
 	s.part("the frame is what is signed", w.theFrameIsWhatIsSigned)
@@ -95,7 +97,8 @@ func (w *four) twoApprove(t *testing.T) {
 	address := get[string](alice, `location.hash`)
 
 	bob.open("/" + address)
-	bob.sees("Destroy long-ago?", "alice requested it", "There is no backup", "Lost for good", "1 disk with 4 GiB", "local-lvm:vm-199-disk-0", "writ requests show")
+	bob.sees("Destroy long-ago?", "alice requested it", "There is no backup",
+		"Lost for good", "1 disk with 4 GiB", "local-lvm:vm-199-disk-0", "writ requests show")
 	bob.looks("request")
 	bob.clicks("Approve: destroy")
 	bob.sees("Your signature is on record", "You have signed. It needs carol")
@@ -133,7 +136,8 @@ func (w *four) severalAtOnce(t *testing.T) {
 			p.sees("Of ci-runner-0 and ci-runner-1.", "There may be no backup", "Of ci-runner-2.")
 			p.sees("Not seen: whether its disks are used by lxc/471")
 		}
-		p.sees("Approve three requests together?", "ci-runner-0", "ci-runner-1", "ci-runner-2", "Show the whole order", "Their branches are merged", "There is no backup")
+		p.sees("Approve three requests together?", "ci-runner-0", "ci-runner-1", "ci-runner-2",
+			"Show the whole order", "Their branches are merged", "There is no backup")
 		if i == 0 {
 			p.looks("together")
 		}
@@ -168,7 +172,8 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 		asked = append(asked, strings.TrimPrefix(w.alice.asksWhy(170+i, "They are old"), "#/request/"))
 	}
 	withdraw := func(nonce string) {
-		get[int](w.alice, `await fetch('/v1/requests/`+nonce+`/withdraw', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{"reason": "still needed"}'}).then(a => a.status)`)
+		get[int](w.alice, `await fetch('/v1/requests/`+nonce+
+			`/withdraw', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{"reason": "still needed"}'}).then(a => a.status)`)
 	}
 	w.bob.open("/#/together/" + strings.Join(asked, ","))
 	w.bob.sees("Approve four requests together?")
@@ -255,7 +260,8 @@ func (p *person) asks(class string, vmid int, validFor time.Duration) string {
 
 func (p *person) asksFor(class, kind string, vmid int, validFor time.Duration) string {
 	p.t.Helper()
-	made := get[struct{ Nonce, Detail string }](p, fmt.Sprintf(`await fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
+	made := get[struct{ Nonce, Detail string }](p,
+		fmt.Sprintf(`await fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
 		intent: {class: %q, target: {guest: {type: %q, vmid: %d}}}, reason: 'a test', valid_for: %q,
 	})}).then(a => a.json())`, class, kind, vmid, validFor))
 	if made.Nonce == "" {

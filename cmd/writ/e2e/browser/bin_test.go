@@ -28,10 +28,15 @@ const withUndo = `roles:
 func TestTheRecycleBin(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		password := simcluster.AddServiceUser(s.sim)
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"), "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0"}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"), "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
+		}
 	}, emptyPolicy, "alice", "bob")
 	for vmid, name := range map[int]string{104: "ci-4", 105: "old-shop", 106: "cache-2", 107: "db-2", 108: "build-7", 109: "wiki"} {
-		s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}, Running: vmid == 107})
+		s.addGuest(pvesim.Guest{
+			Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}, Running: vmid == 107,
+		})
 	}
 	_, err := s.sim.AddBackup(106, "local")
 	s.must(err)
@@ -44,7 +49,8 @@ func TestTheRecycleBin(t *testing.T) {
 
 	shop := alice.asksWhy(105, "OPS-130: the new shop is live")
 	bob.open("/" + shop)
-	bob.sees("Destroy old-shop?", "In the recycle bin until", "1 approval missing", "Lost for good on", "Until then it stays in the recycle bin", "There is no backup", "Approve: destroy old-shop")
+	bob.sees("Destroy old-shop?", "In the recycle bin until", "1 approval missing", "Lost for good on",
+		"Until then it stays in the recycle bin", "There is no backup", "Approve: destroy old-shop")
 	bob.seesNo("No recycle bin")
 	s.frameIsSigned(bob, shop)
 	bob.looks("request")
@@ -97,8 +103,10 @@ func TestTheRecycleBin(t *testing.T) {
 	alice.sees("for “cache-2”", "cache-2 was kept")
 	alice.goes("#/ops")
 	alice.sees("operations this week")
-	alice.until("chooses the filter", `() => { const link = document.querySelector('.filters a[href*="guest-set-aside"]'); link?.click(); return Boolean(link) }`)
-	alice.until("sees only what was put there", `() => location.hash === '#/ops//guest-set-aside//month' && read().includes('cache-2 was put into the recycle bin') && !read().includes('was kept')`)
+	alice.until("chooses the filter",
+		`() => { const link = document.querySelector('.filters a[href*="guest-set-aside"]'); link?.click(); return Boolean(link) }`)
+	alice.until("sees only what was put there",
+		`() => location.hash === '#/ops//guest-set-aside//month' && read().includes('cache-2 was put into the recycle bin') && !read().includes('was kept')`)
 	s.part("the shutdown comes first", func(t *testing.T) { s.bothOrdersAreShown(t, alice, bob) })
 	alice.goes("#/")
 	alice.sees("db-2, 4 GiB")
@@ -120,7 +128,8 @@ func TestTheRecycleBin(t *testing.T) {
 
 // changesAreShown has a tool change a guest through the gateway.
 func (s *site) changesAreShown(t *testing.T, p *person) {
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/109/config", strings.NewReader("memory=4096"))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+		s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/109/config", strings.NewReader("memory=4096"))
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -137,7 +146,8 @@ func (s *site) changesAreShown(t *testing.T, p *person) {
 		return new Response(JSON.stringify({...page, items: [...page.items, {gap: {from: at, until: at, missed: 12}}]}))`)
 	p.goes("#/")
 	p.goes("#/ops")
-	p.sees("wiki was changed", "memory: 512 → 4096", "Accepted", "writ@pve!writ", "from 127.0.0.1", "Twelve changes until", "could not be recorded", "old-shop was kept")
+	p.sees("wiki was changed", "memory: 512 → 4096", "Accepted", "writ@pve!writ",
+		"from 127.0.0.1", "Twelve changes until", "could not be recorded", "old-shop was kept")
 	p.clicks("wiki was changed")
 	p.sees("PUT /nodes/pve1/qemu/109/config", "memory=4096 (was 512)", "Proxmox VE accepted it.")
 	p.looks("activity")
@@ -183,8 +193,12 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 			bob.clicks("Approve it with the shutdown")
 			bob.sees("Approve two requests together?")
 		}
-		text := strings.Join(strings.Fields(get[string](bob, `[...document.querySelectorAll('.order')].map(o => o.innerText).join(' ')`)), " ")
-		for _, want := range []string{"Shut down virtual machine 107", "Destroy virtual machine 107", "Valid from " + utcText(made.NotBefore), fmt.Sprintf("Valid from %d %s %d", today.Day(), today.Month(), today.Year()), made.After} {
+		text := strings.Join(strings.Fields(get[string](bob, `[...document.querySelectorAll('.order')].map(o => o.innerText).join(' ')`)),
+			" ")
+		for _, want := range []string{
+			"Shut down virtual machine 107", "Destroy virtual machine 107", "Valid from " + utcText(made.NotBefore),
+			fmt.Sprintf("Valid from %d %s %d", today.Day(), today.Month(), today.Year()), made.After,
+		} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s: %q is not in the frames:\n%s", page, want, text)
 			}
@@ -200,7 +214,10 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		password := simcluster.AddServiceUser(s.sim)
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n")}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
+		}
 	}, emptyPolicy, "alice", "bob")
 	for vmid, name := range map[int]string{105: "old-shop", 106: "cache-2"} {
 		s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}})
@@ -239,7 +256,10 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 func TestRequestingAStrandedGuestAgain(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		password := simcluster.AddServiceUser(s.sim)
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n")}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
+		}
 	}, emptyPolicy, "alice", "bob")
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
 	s.enforce(people(bob.enrols()) + withUndo + "      - {classes: [guest-destroy], on: {vmids: [110]}}\n")

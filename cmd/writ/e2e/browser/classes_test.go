@@ -45,7 +45,8 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 		class.ZFSPool: "zfs", class.VolumeGroup: "lvm", class.ThinPool: "lvmthin", class.Directory: "directory",
 	}
 	subjects := map[class.Subject]string{
-		class.NoSubject: "", class.SnapshotThere: "snapshot", class.ArchiveThere: "archive", class.VolumeThere: "volume", class.PoolThere: "pool", class.DiskThere: "disk",
+		class.NoSubject: "", class.SnapshotThere: "snapshot", class.ArchiveThere: "archive",
+		class.VolumeThere: "volume", class.PoolThere: "pool", class.DiskThere: "disk",
 	}
 	names := func(of []class.Kind) []string {
 		var all []string
@@ -65,9 +66,11 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 			t.Errorf("%s: the page does not know what it expects", d.Name)
 		}
 		c := pageClass{
-			Name: d.Name, Benign: d.Benign, On: append([]string{}, names(slices.Sorted(maps.Keys(d.Requests)))...), Params: []pageParam{}, Expects: subject, Run: d.Requires(class.Running),
+			Name: d.Name, Benign: d.Benign, On: append([]string{}, names(slices.Sorted(maps.Keys(d.Requests)))...),
+			Params: []pageParam{}, Expects: subject, Run: d.Requires(class.Running),
 			Order: d.Order, Outcome: d.Outcome, Part: d.Part,
-			Headline: d.Headline, Losses: append([]string{}, d.Losses...), Takes: d.Takes != class.TakesNothing, Restores: d.Takes == class.TakesGuestsStead,
+			Headline: d.Headline, Losses: append([]string{}, d.Losses...),
+			Takes: d.Takes != class.TakesNothing, Restores: d.Takes == class.TakesGuestsStead,
 		}
 		for _, p := range d.Params {
 			c.Params = append(c.Params, pageParam{Name: p.Name, Required: p.Required, On: names(p.On), Loss: p.Loss})
@@ -81,7 +84,8 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 	file.WriteString("];\n\n// The calls that people can approve as a host-call.\nexport const calls = [\n")
 	for _, c := range class.Calls() {
 		line, err := json.Marshal(map[string]any{
-			"method": c.Method, "path": c.Path, "must": c.Must, "may": c.May, "open": c.Open, "title": c.Title, "headline": c.Headline, "losses": c.Losses,
+			"method": c.Method, "path": c.Path, "must": c.Must, "may": c.May,
+			"open": c.Open, "title": c.Title, "headline": c.Headline, "losses": c.Losses,
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -40,6 +40,7 @@ func clickRemove(t *testing.T, browser *http.Client, gateway, user, vmid string)
 			t.Fatalf("%s %s: %s, %v: %s", method, path, resp.Status, err, body)
 		}
 	}
-	call(http.MethodPost, "/access/ticket", url.Values{"username": {user}, "realm": {"pve"}, "password": {nodePassword}, "new-format": {"1"}}, &session)
+	call(http.MethodPost, "/access/ticket",
+		url.Values{"username": {user}, "realm": {"pve"}, "password": {nodePassword}, "new-format": {"1"}}, &session)
 	call(http.MethodDelete, "/nodes/pve1/qemu/"+vmid+"?purge=0&destroy-unreferenced-disks=0", nil, new(string))
 }

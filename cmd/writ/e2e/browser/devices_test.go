@@ -27,7 +27,10 @@ const teamRoles = `roles:
 func TestPeopleAndTheirDevices(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		password := simcluster.AddServiceUser(s.sim)
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n")}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
+		}
 	}, emptyPolicy, "alice", "bob")
 	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 105, Name: "old-shop", Disks: []string{"local-lvm:4"}, MACs: []string{""}})
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
@@ -52,7 +55,9 @@ func TestPeopleAndTheirDevices(t *testing.T) {
 	})
 
 	s.part("ending a freeze", func(*testing.T) {
-		for _, role := range []string{teamRoles, strings.Replace(teamRoles, "unfreeze: true", "unfreeze: true\n    requester_counts: true", 1)} {
+		for _, role := range []string{
+			teamRoles, strings.Replace(teamRoles, "unfreeze: true", "unfreeze: true\n    requester_counts: true", 1),
+		} {
 			s.enforce(people(hers, his) + role)
 			get[bool](bob, `await fetch('/v1/freeze', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{"reason":"strange deletes"}'}).then(a => a.ok)`)
 			bob.open("/#/freeze")

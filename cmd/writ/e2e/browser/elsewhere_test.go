@@ -37,7 +37,8 @@ func TestAPageElsewhereGetsNothing(t *testing.T) {
 		}
 	}
 	// What a page may send without asking first: the service turns it away, and alice stays signed in.
-	get[string](p, `fetch("`+s.url+`/v1/session", {credentials: "include", mode: "no-cors", method: "POST", body: "{}"}).then(() => "sent", () => "not sent")`)
+	get[string](p, `fetch("`+s.url+
+		`/v1/session", {credentials: "include", mode: "no-cors", method: "POST", body: "{}"}).then(() => "sent", () => "not sent")`)
 	p.open("/")
 	p.sees("alice", "No one can approve")
 

@@ -49,8 +49,9 @@ func TestScriptsUseEverydayWords(t *testing.T) {
 			code = inserted.ReplaceAllString(code, "x")
 		}
 		for _, text := range texts.FindAllString(code, -1) {
-			forPeople := strings.Contains(text, " ") || text[1] >= 'A' && text[1] <= 'Z'
-			if forPeople && jargon.MatchString(text) && name != "rewordings.js" && text != "'the request was withdrawn'" { // which the page hides
+			forPeople := strings.Contains(text, " ") || (text[1] >= 'A' && text[1] <= 'Z')
+			// which the page hides
+			if forPeople && jargon.MatchString(text) && name != "rewordings.js" && text != "'the request was withdrawn'" {
 				t.Errorf("%s is not in everyday words: %s", name, text)
 			}
 		}
@@ -69,7 +70,8 @@ func TestPageRewordsAsNoticesDo(t *testing.T) {
 func TestEverydayWorkOnAPhone(t *testing.T) {
 	s := startSiteWith(t, func(*site) []string { return []string{"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0"} }, emptyPolicy, "bob")
 	bob := s.signsIn("bob")
-	s.enforce(people(bob.enrols()) + "roles: {operator: {holders: [bob], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [180-189]}}]}}\n")
+	s.enforce(people(bob.enrols()) +
+		"roles: {operator: {holders: [bob], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [180-189]}}]}}\n")
 	s.sayingNoIsEasy(bob)
 	s.activityShowsRefusedAttempts(bob)
 }
@@ -129,8 +131,11 @@ func (s *site) activityShowsRefusedAttempts(bob *person) {
 	}
 	bob.isOnAPhone()
 	bob.open("/#/ops")
-	bob.sees("Virtual machine 180 was not destroyed", "Permission check failed", "ben@pve!ci", "from 192.0.2.7 via 127.0.0.1", "A sign-in failed", "Unknown user", "Declined")
-	if bottom, screen := get[float64](bob, `document.querySelectorAll('td .what')[1].getBoundingClientRect().bottom`), get[float64](bob, `innerHeight`); bottom > screen {
+	bob.sees("Virtual machine 180 was not destroyed", "Permission check failed", "ben@pve!ci",
+		"from 192.0.2.7 via 127.0.0.1", "A sign-in failed", "Unknown user", "Declined")
+	bottom, screen := get[float64](bob,
+		`document.querySelectorAll('td .what')[1].getBoundingClientRect().bottom`), get[float64](bob, `innerHeight`)
+	if bottom > screen {
 		t.Errorf("the second row's title ends at %v px, and the screen at %v px", bottom, screen)
 	}
 	bob.seesNo("They are old") // it would pass for the reason of the person who declined

@@ -92,7 +92,8 @@ func (m *measured) ask(method, path, body string) (answer string, took time.Dura
 
 func (m *measured) request() {
 	m.t.Helper()
-	m.ask(http.MethodPost, "/v1/requests", `{"intent": {"class": "guest-destroy", "target": {"guest": {"type": "qemu", "vmid": 105}}}, "reason": "OPS-123: not needed any more"}`)
+	m.ask(http.MethodPost, "/v1/requests",
+		`{"intent": {"class": "guest-destroy", "target": {"guest": {"type": "qemu", "vmid": 105}}}, "reason": "OPS-123: not needed any more"}`)
 }
 
 // An account is what the service says of itself.
@@ -166,7 +167,8 @@ func TestManyOpenRequests(t *testing.T) {
 	for range *openRequests {
 		m.request()
 	}
-	t.Logf("%d requests made, each in %s on average", *openRequests, (time.Since(began) / time.Duration(*openRequests)).Round(10*time.Microsecond))
+	t.Logf("%d requests made, each in %s on average",
+		*openRequests, (time.Since(began) / time.Duration(*openRequests)).Round(10*time.Microsecond))
 	var lists, pages []time.Duration
 	before := m.read()
 	for range 200 {
@@ -184,6 +186,7 @@ func TestManyOpenRequests(t *testing.T) {
 	}
 	for what, all := range map[string][]time.Duration{"the list": lists, "the page": pages} {
 		slices.Sort(all)
-		t.Logf("%s: median %s, 95th percentile %s", what, all[len(all)/2].Round(100*time.Microsecond), all[len(all)*95/100].Round(100*time.Microsecond))
+		t.Logf("%s: median %s, 95th percentile %s",
+			what, all[len(all)/2].Round(100*time.Microsecond), all[len(all)*95/100].Round(100*time.Microsecond))
 	}
 }

@@ -33,7 +33,8 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 	bob := s.signsIn("bob")
 	s.enforce(people(bob.enrols()) + oneSignsCalls)
 	call := func() string {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.service.GatewayURL+"/api2/json/storage/nas?prune-backups=keep-last%3D2", nil)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+			s.service.GatewayURL+"/api2/json/storage/nas?prune-backups=keep-last%3D2", nil)
 		s.must(err)
 		r.Header.Set("Authorization", "PVEAPIToken=alice@pve!laptop=secret")
 		answer, err := http.DefaultClient.Do(r)

@@ -23,7 +23,9 @@ func (p *person) looks(name string) {
 	p.t.Helper()
 	p.resizes(emulation.SetDeviceMetricsOverrideParams{Width: 320, Height: 700, DeviceScaleFactor: 1, Mobile: true})
 	if wide := get[int](p, `document.documentElement.scrollWidth`); wide > 320 {
-		p.t.Errorf("%s scrolls sideways at 320 px: %d px, because of %s", name, wide, get[string](p, `[...document.querySelectorAll('body *')].findLast(e => e.getBoundingClientRect().right > 321)?.outerHTML.slice(0, 200)`))
+		p.t.Errorf("%s scrolls sideways at 320 px: %d px, because of %s",
+			name, wide, get[string](p,
+				`[...document.querySelectorAll('body *')].findLast(e => e.getBoundingClientRect().right > 321)?.outerHTML.slice(0, 200)`))
 	}
 	_, err := chromedp.Call(p.ctx, emulation.ClearDeviceMetricsOverride, cdp.Empty{})
 	p.must(err)
@@ -49,9 +51,11 @@ func (p *person) pictures(name string) {
 		p.resizes(as)
 		for _, theme := range themes {
 			p.prefers(theme)
-			png, err := chromedp.Call(p.ctx, page.CaptureScreenshot, page.CaptureScreenshotParams{CaptureBeyondViewport: &yes, OptimizeForSpeed: &yes})
+			png, err := chromedp.Call(p.ctx, page.CaptureScreenshot,
+				page.CaptureScreenshotParams{CaptureBeyondViewport: &yes, OptimizeForSpeed: &yes})
 			p.must(err)
-			p.must(os.WriteFile(filepath.Join(picturesKept, strings.ReplaceAll(p.t.Name()+"-"+name+"-"+kind+"-"+theme+".png", "/", "-")), png.Data, 0o600))
+			p.must(os.WriteFile(filepath.Join(picturesKept, strings.ReplaceAll(p.t.Name()+"-"+name+"-"+kind+"-"+theme+".png", "/", "-")),
+				png.Data, 0o600))
 		}
 	}
 	p.prefers("light")
@@ -67,7 +71,8 @@ func (p *person) resizes(to emulation.SetDeviceMetricsOverrideParams) {
 
 func (p *person) prefers(theme string) {
 	p.t.Helper()
-	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}})
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia,
+		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}})
 	p.must(err)
 }
 

@@ -59,8 +59,10 @@ func (d aTerminal) signs(address string, by *person) op.Nonce {
 	d.must(err)
 	body, err := json.Marshal(map[string]string{"key": d.key.Key().Fingerprint, "signature": base64.StdEncoding.EncodeToString(signature)})
 	d.must(err)
-	if refused := get[string](by, fmt.Sprintf(`await fetch('/v1/requests/%s/signatures', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: %s}).then(a => a.ok ? '' : a.text())`,
-		string(n), quoted(string(body)))); refused != "" {
+	refused := get[string](by,
+		fmt.Sprintf(`await fetch('/v1/requests/%s/signatures', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: %s}).then(a => a.ok ? '' : a.text())`,
+			string(n), quoted(string(body))))
+	if refused != "" {
 		d.t.Fatalf("dave's signature is refused: %s", refused)
 	}
 	return n
@@ -103,7 +105,8 @@ func TestThePageChangesByItself(t *testing.T) {
 // asksWhy asks for the end of a guest.
 func (p *person) asksWhy(vmid int, reason string) (address string) {
 	p.t.Helper()
-	made := get[struct{ Nonce, Detail string }](p, fmt.Sprintf(`await fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
+	made := get[struct{ Nonce, Detail string }](p,
+		fmt.Sprintf(`await fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
 		intent: {class: 'guest-destroy', target: {guest: {type: 'qemu', vmid: %d}}}, reason: %s,
 	})}).then(a => a.json())`, vmid, quoted(reason)))
 	if made.Nonce == "" {
@@ -197,7 +200,8 @@ func TestTheKeyboardIsEnough(t *testing.T) {
 	has := func(what, want string) {
 		t.Helper()
 		alice.until("the focus is on "+want, `() => flat(document.activeElement.innerText ?? '') === flat(`+quoted(want)+`)`)
-		if what == "link" && !get[bool](alice, `[undefined, '::after'].some(part => getComputedStyle(document.activeElement, part).outlineStyle !== 'none')`) {
+		if what == "link" && !get[bool](alice,
+			`[undefined, '::after'].some(part => getComputedStyle(document.activeElement, part).outlineStyle !== 'none')`) {
 			t.Errorf("no outline shows that the focus is on %q", want)
 		}
 	}

@@ -20,7 +20,8 @@ func TestAnOpTellsItsStory(t *testing.T) {
 	alice.looks("runs")
 	held.Release()
 	alice.sees(
-		"web-3 was destroyed", "alice requested it: OPS-123: <i>retire</i> web-3", "dave approved it", "Enough people had signed: dave, as operator",
+		"web-3 was destroyed", "alice requested it: OPS-123: <i>retire</i> web-3",
+		"dave approved it", "Enough people had signed: dave, as operator",
 		"DELETE /nodes/pve1/qemu/105", "UPID:pve1:", nonce, "writ audit why "+nonce[:8],
 	)
 	alice.clicks("Task log")
@@ -62,7 +63,8 @@ func (p *person) findsItAmongMany() {
 	p.until("is back where the link was", `() => read().includes('web-3 was destroyed') && scrollY > 1000`)
 
 	p.fills("Time", "Any time")
-	p.until("can go on choosing", `() => location.hash === '#/ops////all' && document.activeElement.name === 'span' && document.activeElement.value === 'all'`)
+	p.until("can go on choosing",
+		`() => location.hash === '#/ops////all' && document.activeElement.name === 'span' && document.activeElement.value === 'all'`)
 
 	// In a long list, few may match on a page, or none.
 	p.meets(`if (!path.startsWith('/v1/activity?') || path.includes('cursor')) return real(path, options)
@@ -72,7 +74,8 @@ func (p *person) findsItAmongMany() {
 	p.sees("web-3 was destroyed")
 	p.goes("#/ops/nothing///week")
 	p.clicks("Look at any time")
-	p.until("has looked at any time", `() => location.hash === '#/ops/nothing///all' && read().includes('nothing matches') && !read().includes('look at any time')`)
+	p.until("has looked at any time",
+		`() => location.hash === '#/ops/nothing///all' && read().includes('nothing matches') && !read().includes('look at any time')`)
 }
 
 // If a request is lost, the page says that the outcome is unknown, shows the evidence, and links to
@@ -87,7 +90,8 @@ func TestAnOpThatNeedsAPerson(t *testing.T) {
 	alice.clicks("web-3 may have been destroyed")
 	alice.sees("The outcome is unknown")
 	alice.clicks("Look, and settle it")
-	alice.sees("Was web-3 destroyed?", "What writ knows", "web-3 is still there, and is the same guest", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
+	alice.sees("Was web-3 destroyed?", "What writ knows", "web-3 is still there, and is the same guest",
+		"Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	alice.looks("unknown")
 }
 
@@ -101,7 +105,8 @@ func TestTheRecordIsVerifiedOnThePage(t *testing.T) {
 	alice.sees("Alarms", "None.", "writ audit verify")
 	alice.clicks("Check it now")
 	alice.sees("The record is sound", "Yes, checked today at", "one signature verified", "Check it again")
-	alice.until("sees it at the foot of each page", `() => flat(document.querySelector('#foot').innerText).startsWith('the record is sound, checked today at')`)
+	alice.until("sees it at the foot of each page",
+		`() => flat(document.querySelector('#foot').innerText).startsWith('the record is sound, checked today at')`)
 	if !get[bool](alice, `fetch([...document.querySelectorAll('a')].find(a => a.innerText.startsWith('The whole report')).href).then(a => a.json()).then(r => r.sound)`) {
 		t.Error("the link to the report does not lead to it")
 	}
@@ -110,7 +115,8 @@ func TestTheRecordIsVerifiedOnThePage(t *testing.T) {
 	get[bool](alice, `Object.entries({first: '2026-10-01', last: '2026-12-31', vmid: '105'}).every(([name, value]) =>
 		Object.assign(document.querySelector('[name=' + name + ']'), {value}).dispatchEvent(new Event('input')))`)
 	alice.clicks("Download the report")
-	alice.until("downloads the period with its last day", `() => window.downloaded === '/v1/audit/period?from=2026-10-01&until=2027-01-01&vmid=105'`)
+	alice.until("downloads the period with its last day",
+		`() => window.downloaded === '/v1/audit/period?from=2026-10-01&until=2027-01-01&vmid=105'`)
 	if got := get[string](alice, `fetch(window.downloaded).then(a => a.text()).then(zip => zip.slice(0, 2))`); got != "PK" {
 		t.Errorf("the download begins with %q, want an archive", got)
 	}

@@ -44,7 +44,8 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s.signs(alice.asksWhy(106, "OPS-129"), alice)
 
 	alice.goes("#/")
-	alice.sees("Was cache-2 destroyed?", "payments-db was protected", "The order was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
+	alice.sees("Was cache-2 destroyed?", "payments-db was protected",
+		"The order was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
 	alice.goes("#/ops")
 	alice.sees("Five operations this week, one blocked", "cache-2 may have been destroyed", "mail-1 will not be destroyed")
 	alice.looks("activity")
@@ -63,17 +64,20 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	}
 	for _, c := range [][2]string{{"Unknown 1", "cache-2 may have been destroyed"}, {"Blocked 1", "payments-db was protected"}} {
 		alice.clicks(c[0])
-		alice.until("sees "+c[1]+" alone", `() => document.querySelectorAll('tbody tr:not(.day)').length === 1 && read().includes(`+quoted(c[1])+`)`)
+		alice.until("sees "+c[1]+" alone",
+			`() => document.querySelectorAll('tbody tr:not(.day)').length === 1 && read().includes(`+quoted(c[1])+`)`)
 	}
 	if hash := get[string](alice, `location.hash`); hash != "#/ops//blocked//month" {
 		t.Errorf("the filter's address is %s", hash)
 	}
 	alice.clicks("payments-db was protected")
-	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The order was for db-2", "It is now payments-db", "SMBIOS UUID", "sent nothing", "writ audit why "+string(blocked)[:8])
+	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The order was for db-2",
+		"It is now payments-db", "SMBIOS UUID", "sent nothing", "writ audit why "+string(blocked)[:8])
 	alice.looks("blocked")
 	alice.clicks("History of payments-db")
 	alice.sees("Switched off on pve1", "payments-db was protected", "Open in Proxmox VE")
-	if link := get[string](alice, `[...document.querySelectorAll('a')].find(a => a.innerText.startsWith('Open in Proxmox VE')).href`); !strings.HasSuffix(link, "/#v1:0:=qemu/107") {
+	link := get[string](alice, `[...document.querySelectorAll('a')].find(a => a.innerText.startsWith('Open in Proxmox VE')).href`)
+	if !strings.HasSuffix(link, "/#v1:0:=qemu/107") {
 		t.Errorf("the link to the guest in Proxmox VE leads to %s", link)
 	}
 	alice.looks("guest")
@@ -93,7 +97,8 @@ func TestHistoryOfContainersCanBeMixed(t *testing.T) {
 	alice.sees("proxy was destroyed")
 	s.addGuest(ct)
 	alice.goes("#/guest/130")
-	alice.sees("Switched off on pve1 as container 130", "proxy was destroyed", "This container has no unique ID. Earlier ones with its number and name can be in this list.")
+	alice.sees("Switched off on pve1 as container 130", "proxy was destroyed",
+		"This container has no unique ID. Earlier ones with its number and name can be in this list.")
 }
 
 // Requests that are alike share a row, which opens.
@@ -122,8 +127,10 @@ func TestEveryViewRecoversFromAnOutage(t *testing.T) {
 	nonce := string(s.signs(alice.asksWhy(105, "OPS-123"), alice))
 	request := alice.asksWhy(106, "OPS-124")
 	views := map[string]string{
-		"#/": "Nothing needs you", "#/ops": "One operation this week", "#/op/" + nonce: "web-3 was destroyed", request: "Destroy cache-2?", "#/request/" + nonce: "web-3 was destroyed",
-		"#/guest/106": "cache-2", "#/ask/qemu/106": "What this would do", "#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is it sound?",
+		"#/": "Nothing needs you", "#/ops": "One operation this week", "#/op/" + nonce: "web-3 was destroyed",
+		request: "Destroy cache-2?", "#/request/" + nonce: "web-3 was destroyed",
+		"#/guest/106": "cache-2", "#/ask/qemu/106": "What this would do",
+		"#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is it sound?",
 		"#/bin": "The recycle bin is empty", strings.Replace(request, "request", "together", 1): "Approve one request together?",
 	}
 	recovers := func(address string) {

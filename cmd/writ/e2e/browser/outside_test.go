@@ -27,15 +27,18 @@ func TestWhatOthersWroteStaysText(t *testing.T) {
 		"web\u200b-3\x1b[2J":          "web⟨U+200B⟩-3⟨U+001B⟩[2J",
 		"first line\nsecond line ä 😀": "first line\nsecond line ä 😀",
 	} {
-		if got := get[string](p, `await import('/assets/element.js').then(m => m.element('p', {}, 'a', [`+quoted(text)+`]).textContent)`); got != "a"+want {
+		got := get[string](p, `await import('/assets/element.js').then(m => m.element('p', {}, 'a', [`+quoted(text)+`]).textContent)`)
+		if got != "a"+want {
 			t.Errorf("%q shows as %q, want %q", text, got, want)
 		}
 	}
 	for address, here := range map[string]bool{
 		"#/ops": true, "/v1/audit/report": true, p.site + "/x": true,
-		"https://evil.example/": false, "//evil.example": false, `/\evil.example`: false, "/\t/evil.example": false, "javascript:alert(1)": false, "data:text/html,x": false, "http://localhost:1/": false,
+		"https://evil.example/": false, "//evil.example": false, `/\evil.example`: false, "/\t/evil.example": false,
+		"javascript:alert(1)": false, "data:text/html,x": false, "http://localhost:1/": false,
 	} {
-		got := get[string](p, fmt.Sprintf(`await import('/assets/element.js').then(m => m.element('a', {href: %s}).href).catch(() => '')`, quoted(address)))
+		got := get[string](p, fmt.Sprintf(`await import('/assets/element.js').then(m => m.element('a', {href: %s}).href).catch(() => '')`,
+			quoted(address)))
 		if (got != "") != here {
 			t.Errorf("a link to %q: got %q, want it made: %t", address, got, here)
 		}

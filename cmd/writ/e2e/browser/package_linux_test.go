@@ -52,7 +52,8 @@ func TestFromPackageToPhone(t *testing.T) {
 	setup.answers("Notices [none]", "")
 	setup.answers("Change it?", "y")
 	alice := setup.enrols()
-	last := regexp.MustCompile(`\nOpen (https://` + nodeName + `:8007) and click Remove on the test guest, (\d+)\.\n$`).FindStringSubmatch(setup.ends())
+	last := regexp.MustCompile(`\nOpen (https://` + nodeName +
+		`:8007) and click Remove on the test guest, (\d+)\.\n$`).FindStringSubmatch(setup.ends())
 	if last == nil || !strings.Contains(setup.screen, "The page answers at "+alice.site) {
 		t.Fatalf("setup didn't check the page, or doesn't end with one thing to do:\n%s", setup.screen)
 	}
@@ -77,7 +78,8 @@ func TestFromPackageToPhone(t *testing.T) {
 	invite.answers("Does a shell on a node need approval [yes]", "")
 	invite.answers(`May ben approve "Destroy now" [no]`, "")
 	ben := invite.enrols()
-	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") || !strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {
+	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") ||
+		!strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {
 		t.Errorf("got\n%s", screen)
 	}
 	m.clicksRemove(gateway, "alice", "100")
@@ -111,7 +113,9 @@ func TestSetupWithoutSystemd(t *testing.T) {
 	setup.makesPasskey().do("put the phone away", chromedp.Navigate("about:blank"))
 	setup.answers("Number on the page", setup.number)
 	screen := setup.ends()
-	for _, want := range []string{"no new passkey with the number 0000 0000", "--renew-certificate", "writ serve --config " + config, "click Remove"} {
+	for _, want := range []string{
+		"no new passkey with the number 0000 0000", "--renew-certificate", "writ serve --config " + config, "click Remove",
+	} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)
 		}
@@ -140,13 +144,15 @@ func (m *machine) staysAsItIs() {
 
 // renewsCertificate runs the timer's command after ACME has renewed the node's certificate.
 func (m *machine) renewsCertificate() {
-	if calls := m.run("cat", filepath.Join(m.dir, "calls")); !strings.Contains(calls, "enable --now writ-certificate.timer") || !strings.Contains(calls, "enable writ.service") {
+	calls := m.run("cat", filepath.Join(m.dir, "calls"))
+	if !strings.Contains(calls, "enable --now writ-certificate.timer") || !strings.Contains(calls, "enable writ.service") {
 		m.t.Errorf("calls of systemctl:\n%s", calls)
 	}
 	m.certifyNode()
 	m.run("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/writ-certificate.timer")
 	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /lib/systemd/system/writ-certificate.service)`)
-	if copied := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/certificate.pem"); !strings.HasPrefix(copied, m.run("cat", "/etc/pve/local/pveproxy-ssl.pem")) {
+	copied := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/certificate.pem")
+	if !strings.HasPrefix(copied, m.run("cat", "/etc/pve/local/pveproxy-ssl.pem")) {
 		m.t.Error("the service doesn't have the new certificate")
 	}
 	m.run("writ", "doctor") // the service still trusts the node
@@ -238,7 +244,9 @@ func newMachine(t *testing.T, more ...string) *machine {
 	m.must(os.WriteFile("/etc/hosts", []byte(string(hosts)+"\n127.0.0.1 "+nodeName+"\n"), 0o644))
 	m.must(os.WriteFile(filepath.Join(m.dir, "systemctl"), []byte(systemctl), 0o755))
 	m.must(os.MkdirAll("/etc/pve/local", 0o700))
-	m.authority, m.authorityKey = m.certify(&x509.Certificate{Subject: pkix.Name{CommonName: "test authority"}, IsCA: true, BasicConstraintsValid: true}, filepath.Join(m.dir, "authority"))
+	m.authority, m.authorityKey = m.certify(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "test authority"}, IsCA: true, BasicConstraintsValid: true,
+	}, filepath.Join(m.dir, "authority"))
 	m.certifyNode()
 	m.startHost()
 	return m
@@ -306,7 +314,10 @@ func (m *machine) startHost() {
 func (m *machine) command(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(m.t.Context(), args[0], args[1:]...)
 	cmd.Dir = "/"
-	cmd.Env = []string{"PATH=" + m.dir + ":/usr/sbin:/usr/bin:/sbin:/bin", "SUDO_USER=alice", "HOME=" + m.dir, "NO_COLOR=1", "SSL_CERT_FILE=" + filepath.Join(m.dir, "authority.pem")}
+	cmd.Env = []string{
+		"PATH=" + m.dir + ":/usr/sbin:/usr/bin:/sbin:/bin", "SUDO_USER=alice", "HOME=" + m.dir,
+		"NO_COLOR=1", "SSL_CERT_FILE=" + filepath.Join(m.dir, "authority.pem"),
+	}
 	return cmd
 }
 
@@ -398,7 +409,7 @@ func (at *terminal) nextQuestion() string {
 // readUntil reads until a question is open, or with "" until the command has ended.
 func (at *terminal) readUntil(question string) {
 	at.t.Helper()
-	if got := at.nextQuestion(); !strings.Contains(got, question) || question == "" && got != "" {
+	if got := at.nextQuestion(); !strings.Contains(got, question) || (question == "" && got != "") {
 		at.t.Fatalf("waiting for %q:\n%s", question, at.screen)
 	}
 }

@@ -72,7 +72,8 @@ func opensshAccepts(t *testing.T, person, key, namespace string, message, signat
 			t.Fatal(err)
 		}
 	}
-	check := exec.CommandContext(t.Context(), keygen, "-Y", "verify", "-n", namespace, "-I", person, "-f", filepath.Join(dir, "allowed"), "-s", filepath.Join(dir, "sig"))
+	check := exec.CommandContext(t.Context(), keygen, "-Y", "verify", "-n", namespace,
+		"-I", person, "-f", filepath.Join(dir, "allowed"), "-s", filepath.Join(dir, "sig"))
 	check.Stdin = bytes.NewReader(message)
 	if out, err := check.CombinedOutput(); err != nil {
 		t.Errorf("ssh-keygen: %v: %s", err, out)
@@ -82,7 +83,9 @@ func opensshAccepts(t *testing.T, person, key, namespace string, message, signat
 // A person makes a passkey and reads a number aloud. An administrator confirms the passkey with it,
 // and the person's page shows that by itself.
 func TestANewPasskeyIsConfirmed(t *testing.T) {
-	s := startSite(t, "version: 1\npeople:\n  alice:\n    keys:\n      - {key: "+offWebKey+", format: ssh} # her laptop\nroles:\n  operator:\n    holders: [alice]\n    quorum: 1\n    requester_counts: true\n    max_lifetime: 24h\n    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]\n", "alice")
+	s := startSite(t, "version: 1\npeople:\n  alice:\n    keys:\n      - {key: "+offWebKey+
+		", format: ssh} # her laptop\nroles:\n  operator:\n    holders: [alice]\n    quorum: 1\n    requester_counts: true\n    max_lifetime: 24h\n    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]\n",
+		"alice")
 	alice := s.signsIn("alice")
 	address := alice.asks("guest-destroy", 199, time.Hour)
 	alice.open("/" + address)
@@ -111,7 +114,8 @@ func TestANewPasskeyIsConfirmed(t *testing.T) {
 			t.Errorf("confirm %s of %s: %d %s", wrong, person, code, said)
 		}
 	}
-	if code, said := confirm("alice", strings.ReplaceAll(number, " ", "-")); code != 0 || !strings.Contains(said, "alice can now sign on "+s.url) {
+	if code, said := confirm("alice", strings.ReplaceAll(number, " ", "-")); code != 0 ||
+		!strings.Contains(said, "alice can now sign on "+s.url) {
 		t.Fatalf("%d %s", code, said)
 	}
 	alice.goes("#/you")

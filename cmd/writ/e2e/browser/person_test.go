@@ -74,8 +74,9 @@ func (p *person) note(ev any) {
 		}
 	case *log.EventEntryAdded:
 		// An API that refuses something is no fault: the page says so to the person.
-		refused := e.Entry.Source == log.EntrySourceNetwork && (strings.Contains(e.Entry.URL, "/v1/") && strings.Contains(e.Entry.Text, "responded with a status of 4") ||
-			strings.HasSuffix(e.Entry.URL, "/readyz"))
+		refused := e.Entry.Source == log.EntrySourceNetwork &&
+			((strings.Contains(e.Entry.URL, "/v1/") && strings.Contains(e.Entry.Text, "responded with a status of 4")) ||
+				strings.HasSuffix(e.Entry.URL, "/readyz"))
 		if e.Entry.Level != log.EntryLevelError || refused {
 			return
 		}
@@ -93,13 +94,15 @@ func (p *person) note(ev any) {
 func (p *person) takesNewKey() {
 	p.t.Helper()
 	if p.key != "" {
-		_, err := chromedp.Call(p.ctx, webauthn.RemoveVirtualAuthenticator, webauthn.RemoveVirtualAuthenticatorParams{AuthenticatorID: p.key})
+		_, err := chromedp.Call(p.ctx, webauthn.RemoveVirtualAuthenticator,
+			webauthn.RemoveVirtualAuthenticatorParams{AuthenticatorID: p.key})
 		p.must(err)
 	}
-	made, err := chromedp.Call(p.ctx, webauthn.AddVirtualAuthenticator, webauthn.AddVirtualAuthenticatorParams{Options: &webauthn.VirtualAuthenticatorOptions{
-		Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
-		HasResidentKey: true, HasUserVerification: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
-	}})
+	made, err := chromedp.Call(p.ctx, webauthn.AddVirtualAuthenticator,
+		webauthn.AddVirtualAuthenticatorParams{Options: &webauthn.VirtualAuthenticatorOptions{
+			Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
+			HasResidentKey: true, HasUserVerification: true, IsUserVerified: true, AutomaticPresenceSimulation: true,
+		}})
 	p.must(err)
 	p.key = made.AuthenticatorID
 }
@@ -163,7 +166,8 @@ func (p *person) clicks(text string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("clicks on %q", text), `() => {
 		const it = [...document.querySelectorAll('button, a, summary, label, [role=button]')]
-			.find(e => flat(e.innerText || e.getAttribute('aria-label') || '').includes(flat(`+quoted(text)+`)) && !e.disabled && e.getClientRects().length)
+			.find(e => flat(e.innerText || e.getAttribute('aria-label') || '').includes(flat(`+quoted(text)+
+		`)) && !e.disabled && e.getClientRects().length)
 		if (!it) return false
 		it.scrollIntoView({block: 'center', behavior: 'instant'})
 		const r = it.getClientRects()[0], x = r.x + r.width / 2, y = r.y + r.height / 2
@@ -232,7 +236,8 @@ func (p *person) until(what, function string, then ...func(json.RawMessage) erro
 			return
 		case ctx.Err() != nil:
 			p.t.Fatalf("%s: not within %s. On the page:\n%s", what, patience, p.reads())
-		case !strings.Contains(err.Error(), "context") && !strings.Contains(err.Error(), "navigat") && !strings.Contains(err.Error(), "collected"):
+		case !strings.Contains(err.Error(), "context") && !strings.Contains(err.Error(), "navigat") &&
+			!strings.Contains(err.Error(), "collected"):
 			p.t.Fatalf("%s: %v", what, err)
 		}
 		// Another page came while it was asked.

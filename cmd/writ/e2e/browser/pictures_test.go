@@ -31,9 +31,14 @@ func TestReadmePictures(t *testing.T) {
 	}
 	s := startSiteWith(t, func(s *site) []string {
 		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n")
-		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0"}
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
+		}
 	}, emptyPolicy, "alice")
-	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 105, Name: "web-1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}})
+	s.addGuest(pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 105, Name: "web-1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""},
+	})
 	s.sim.AddUser("ben@pve", nodePassword)
 	s.sim.Grant("/", "ben@pve", "Administrator", true)
 	alice := s.signsIn("alice")
@@ -63,7 +68,8 @@ func TestReadmePictures(t *testing.T) {
 // isOnAPhone emulates a phone's screen.
 func (p *person) isOnAPhone() {
 	p.t.Helper()
-	_, err := chromedp.Call(p.ctx, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{Width: 390, Height: 844, DeviceScaleFactor: 2, Mobile: true})
+	_, err := chromedp.Call(p.ctx, emulation.SetDeviceMetricsOverride,
+		emulation.SetDeviceMetricsOverrideParams{Width: 390, Height: 844, DeviceScaleFactor: 2, Mobile: true})
 	p.must(err)
 }
 

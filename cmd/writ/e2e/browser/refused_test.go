@@ -96,18 +96,28 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 	}
 	bob.open("/")
 	for name, c := range map[string]struct{ how, says string }{
-		"a disk is left out":       {`request.plan.takes_away.pop()`, "is not the one that the order was made for"},
-		"a disk is smaller":        {`request.plan.takes_away.at(-1).size = 1`, "is not the one that the order was made for"},
-		"a member stands twice":    {`request.document = btoa(text.replace('"class":', '"class":"guest-stop","class":'))`, "not in the canonical form"},
-		"an unknown member":        {`request.document = btoa(text.replace('"class":', '"also":1,"class":'))`, "this page does not know what that means"},
-		"an unknown class":         {`request.document = btoa(text.replace('guest-destroy', 'guest-bless'))`, "this page does not know what guest-bless is"},
-		"another version":          {`request.document = btoa(text.replace('"version":1', '"version":2'))`, "this page knows only 1"},
-		"the order of another one": {`request.document = btoa(text.replace(/"nonce":"../, '"nonce":"' + (text.includes('"nonce":"00') ? '11' : '00')))`, "the order of another request"},
+		"a disk is left out": {`request.plan.takes_away.pop()`, "is not the one that the order was made for"},
+		"a disk is smaller":  {`request.plan.takes_away.at(-1).size = 1`, "is not the one that the order was made for"},
+		"a member stands twice": {
+			`request.document = btoa(text.replace('"class":', '"class":"guest-stop","class":'))`, "not in the canonical form",
+		},
+		"an unknown member": {
+			`request.document = btoa(text.replace('"class":', '"also":1,"class":'))`, "this page does not know what that means",
+		},
+		"an unknown class": {
+			`request.document = btoa(text.replace('guest-destroy', 'guest-bless'))`, "this page does not know what guest-bless is",
+		},
+		"another version": {`request.document = btoa(text.replace('"version":1', '"version":2'))`, "this page knows only 1"},
+		"the order of another one": {
+			`request.document = btoa(text.replace(/"nonce":"../, '"nonce":"' + (text.includes('"nonce":"00') ? '11' : '00')))`,
+			"the order of another request",
+		},
 	} {
 		change(c.how)
 		bob.goes(address)
 		bob.sees("Don’t sign this", c.says)
-		if got := get[int](bob, `[...document.querySelectorAll('button')].filter(b => flat(b.innerText).startsWith('sign')).length`); got != 0 {
+		got := get[int](bob, `[...document.querySelectorAll('button')].filter(b => flat(b.innerText).startsWith('sign')).length`)
+		if got != 0 {
 			t.Errorf("%s: there is a button to sign", name)
 		}
 		bob.meetsNothing()

@@ -107,12 +107,18 @@ func utcText(at time.Time) string { return at.UTC().Format("2 January 2006, 15:0
 
 // On a phone people see at once what would happen, what speaks against it, what is lost and the button.
 func (w *four) theDecisionComesFirst(t *testing.T) {
-	w.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "old-shop", Disks: []string{"local-lvm:4", "local-lvm:200"}, MACs: []string{""}, Running: true})
-	w.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 111, Name: "new-shop", Disks: []string{"local-lvm:4"}, MACs: []string{""}, Config: map[string]string{"scsi7": "local-lvm:vm-110-disk-1,size=200G"}})
+	w.addGuest(pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 110, Name: "old-shop", Disks: []string{"local-lvm:4", "local-lvm:200"}, MACs: []string{""}, Running: true,
+	})
+	w.addGuest(pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 111, Name: "new-shop", Disks: []string{"local-lvm:4"},
+		MACs: []string{""}, Config: map[string]string{"scsi7": "local-lvm:vm-110-disk-1,size=200G"},
+	})
 	address := w.alice.asks("guest-destroy", 110, time.Hour)
 	w.bob.isOnAPhone()
 	w.bob.open("/" + address)
-	w.bob.sees("Destroy old-shop?", "old-shop is still running", "old-shop has disks that other guests use", "There is no backup", "Approve: destroy old-shop")
+	w.bob.sees("Destroy old-shop?", "old-shop is still running",
+		"old-shop has disks that other guests use", "There is no backup", "Approve: destroy old-shop")
 	w.bob.seesAtOnce("h1, .note h2, .order .lost, .things li")
 	w.bob.looks("warned")
 

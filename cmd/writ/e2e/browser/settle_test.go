@@ -29,11 +29,13 @@ func (w *four) twoSettle(address string) {
 	alice.asksWhy(109, "it has a day")
 	bob.goes("#/")
 	bob.sees("Was web-108 destroyed?", "Destroy web-109")
-	if titles := get[[]string](bob, `[...document.querySelector('main section .list').querySelectorAll('.what')].map(e => e.innerText)`); titles[0] != "Was web-108 destroyed?" || titles[len(titles)-1] != "Destroy web-109" {
+	titles := get[[]string](bob, `[...document.querySelector('main section .list').querySelectorAll('.what')].map(e => e.innerText)`)
+	if titles[0] != "Was web-108 destroyed?" || titles[len(titles)-1] != "Destroy web-109" {
 		t.Errorf("the most urgent does not come first, or the least urgent last: %q", titles)
 	}
 	bob.open("/" + strings.Replace(address, "request", "settle", 1))
-	bob.sees("destroyed?", "What writ knows", "It began to send the request to pve1", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
+	bob.sees("destroyed?", "What writ knows", "It began to send the request to pve1",
+		"Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	if first := get[string](bob, `document.querySelector('main section h2').innerText`); first != "What writ knows" {
 		t.Errorf("the page leads with %q", first)
 	}
@@ -46,7 +48,8 @@ func (w *four) twoSettle(address string) {
 	bob.looks("settle")
 	bob.clicks("Sign: nobody can tell")
 	bob.sees("Your signature is on record. carol can sign next.")
-	envelope, err := base64.StdEncoding.DecodeString(get[string](bob, `fetch('/v1/recovery').then(a => a.json()).then(r => r.ops[0].resolutions[0].envelope)`))
+	envelope, err := base64.StdEncoding.DecodeString(get[string](bob,
+		`fetch('/v1/recovery').then(a => a.json()).then(r => r.ops[0].resolutions[0].envelope)`))
 	s.must(err)
 
 	// Links from released versions hold the same.

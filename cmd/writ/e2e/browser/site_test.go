@@ -92,10 +92,15 @@ func startSiteWith(t *testing.T, more func(*site) (environ []string), policy str
 		s.must(err)
 	}
 	if len(people) > 0 {
-		s.must(c.AddToken(config.TokenEntry{Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte(agentToken)), Scopes: []route.Scope{route.ScopeAgent}}, func() error { return nil }))
+		s.must(c.AddToken(config.TokenEntry{
+			Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte(agentToken)), Scopes: []route.Scope{route.ScopeAgent},
+		}, func() error {
+			return nil
+		}))
 	}
 	s.writePolicy(policy)
-	s.service, err = service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: listener, Version: "test"})
+	s.service, err = service.Start(t.Context(),
+		service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: listener, Version: "test"})
 	s.must(err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)

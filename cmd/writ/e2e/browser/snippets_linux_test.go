@@ -22,7 +22,8 @@ var setupPages = []struct{ page, from, to string }{
 
 // elsewhere stands in for what the snippets run outside of writ and its machine.
 var elsewhere = map[string]string{
-	"sudo": `exec "$@"`, "apt": `exec dpkg -i "$2"`, ".ci/package": `mkdir "$1" && cp "$DEB" "$1"`, "pct": "", "ha-manager": "", "pvesr": "",
+	"sudo": `exec "$@"`, "apt": `exec dpkg -i "$2"`,
+	".ci/package": `mkdir "$1" && cp "$DEB" "$1"`, "pct": "", "ha-manager": "", "pvesr": "",
 }
 
 var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")

@@ -29,7 +29,8 @@ func TestWhatThePageSays(t *testing.T) {
 		"classes": class.Names(),
 		"written": writtenPhrases(),
 		"events": []string{
-			op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
+			op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded,
+			op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 		},
 	})
 	must(err)

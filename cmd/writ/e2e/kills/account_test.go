@@ -199,7 +199,8 @@ func (s *site) checkTold(r *record, left map[string]bool) {
 	if acked == 0 {
 		s.t.Error("nothing was acknowledged: the test shows nothing")
 	}
-	s.t.Logf("%d of %d orders acknowledged, all accounted for, %d of them in the recovery queue", acked, len(s.load.orders)+len(s.load.benign), len(left))
+	s.t.Logf("%d of %d orders acknowledged, all accounted for, %d of them in the recovery queue",
+		acked, len(s.load.orders)+len(s.load.benign), len(left))
 }
 
 // ordered finds each operation's order by its nonce, or for a benign operation by its target, which
@@ -219,8 +220,9 @@ func (s *site) ordered(r *record) map[op.Nonce]*order {
 			continue
 		}
 		o := benign[fmt.Sprint(a.intent.Class, a.intent.Target)]
-		if other, twice := claimed[o]; o == nil || twice && other != a.nonce {
-			s.t.Errorf("op %s, %s of %s, is not what anybody has ordered, or the second op of one delivery", a.nonce.Short(), a.intent.Class, a.intent.Target)
+		if other, twice := claimed[o]; o == nil || (twice && other != a.nonce) {
+			s.t.Errorf("op %s, %s of %s, is not what anybody has ordered, or the second op of one delivery",
+				a.nonce.Short(), a.intent.Class, a.intent.Target)
 			continue
 		}
 		claimed[o], orders[a.nonce] = a.nonce, o

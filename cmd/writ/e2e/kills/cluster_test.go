@@ -68,7 +68,10 @@ func startCluster(t *testing.T, program, dir string) *databaseCluster {
 	if err := json.Unmarshal(line, c); err != nil {
 		t.Fatalf("can't parse the simulated cluster's output %q: %v", line, err)
 	}
-	if c.people, err = proxmox.New(proxmox.Config{BaseURL: c.URL, Nodes: c.URLs, TokenID: c.TokenID, Secret: api.Secret(c.read(c.SecretFile))}, nil); err != nil {
+	c.people, err = proxmox.New(proxmox.Config{
+		BaseURL: c.URL, Nodes: c.URLs, TokenID: c.TokenID, Secret: api.Secret(c.read(c.SecretFile)),
+	}, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.people.Close)

@@ -51,7 +51,9 @@ func TestJudgeFindsDifferences(t *testing.T) {
 	began := time.Now()
 	in := op.Intent{Class: op.GuestStop, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}}
 	stopped := func(auth string, change ...func(*cluster.Effect)) cluster.Effect {
-		e := cluster.Effect{Kind: cluster.GuestStopped, VMID: 100, Instance: 7, Auth: auth, UPID: "task of " + auth, At: began.Add(time.Second)}
+		e := cluster.Effect{
+			Kind: cluster.GuestStopped, VMID: 100, Instance: 7, Auth: auth, UPID: "task of " + auth, At: began.Add(time.Second),
+		}
 		for _, f := range change {
 			f(&e)
 		}
@@ -66,14 +68,30 @@ func TestJudgeFindsDifferences(t *testing.T) {
 		effects []cluster.Effect
 		want    string // part of what is found; empty for nothing
 	}{
-		"done once":                     {[]func(*attempt){succeeded}, []cluster.Effect{stopped("first")}, ""},
-		"done at the second attempt":    {[]func(*attempt){failed(op.EffectNone), succeeded}, []cluster.Effect{stopped("second")}, ""},
-		"done by both attempts":         {[]func(*attempt){failed(op.EffectUnknown), succeeded}, []cluster.Effect{stopped("first"), stopped("second")}, "took effect 2 times"},
-		"done twice by one request":     {[]func(*attempt){succeeded}, []cluster.Effect{stopped("first"), stopped("first")}, "sent 1 times, took effect 2 times"},
-		"by no announced attempt":       {nil, []cluster.Effect{stopped("first")}, "never announced"},
-		"before it was announced":       {[]func(*attempt){succeeded}, []cluster.Effect{stopped("first", func(e *cluster.Effect) { e.At = began.Add(-time.Second) })}, "never announced, or later"},
-		"on the next guest of its VMID": {[]func(*attempt){succeeded}, []cluster.Effect{stopped("first", func(e *cluster.Effect) { e.Instance++ })}, "which its order does not name"},
-		"done, and none on record":      {[]func(*attempt){failed(op.EffectNone)}, []cluster.Effect{stopped("first")}, "without effect, and had one"},
+		"done once":                  {[]func(*attempt){succeeded}, []cluster.Effect{stopped("first")}, ""},
+		"done at the second attempt": {[]func(*attempt){failed(op.EffectNone), succeeded}, []cluster.Effect{stopped("second")}, ""},
+		"done by both attempts": {
+			[]func(*attempt){failed(op.EffectUnknown), succeeded},
+			[]cluster.Effect{stopped("first"), stopped("second")},
+			"took effect 2 times",
+		},
+		"done twice by one request": {
+			[]func(*attempt){succeeded}, []cluster.Effect{stopped("first"), stopped("first")}, "sent 1 times, took effect 2 times",
+		},
+		"by no announced attempt": {nil, []cluster.Effect{stopped("first")}, "never announced"},
+		"before it was announced": {
+			[]func(*attempt){succeeded}, []cluster.Effect{
+				stopped("first", func(e *cluster.Effect) { e.At = began.Add(-time.Second) }),
+			}, "never announced, or later",
+		},
+		"on the next guest of its VMID": {
+			[]func(*attempt){succeeded},
+			[]cluster.Effect{stopped("first", func(e *cluster.Effect) { e.Instance++ })},
+			"which its order does not name",
+		},
+		"done, and none on record": {
+			[]func(*attempt){failed(op.EffectNone)}, []cluster.Effect{stopped("first")}, "without effect, and had one",
+		},
 		"a part on record, and none":    {[]func(*attempt){failed(op.EffectPartial)}, nil, "with a part of its effect, and had none"},
 		"a success on record, and none": {[]func(*attempt){succeeded}, nil, "succeeded on record, and has done"},
 	} {
@@ -89,7 +107,7 @@ func TestJudgeFindsDifferences(t *testing.T) {
 			}
 			orders := map[op.Nonce]*order{nonce: {target: target{intent: in, guest: pvesim.Guest{VMID: 100, Instance: 7}}}}
 			found, _ := judge(tt.effects, r, orders, sent)
-			if got := strings.Join(found, "; "); tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
+			if got := strings.Join(found, "; "); (tt.want == "" && got != "") || !strings.Contains(got, tt.want) {
 				t.Errorf("found: got %q, want %q", got, tt.want)
 			}
 		})

@@ -57,7 +57,8 @@ func (s *site) newKeeping(i int) *keeping {
 	s.t.Helper()
 	k := &keeping{retirement: retirement{recycled: i%3 != 0}}
 	k.guest = pvesim.Guest{
-		Kind: []cluster.GuestKind{pvesim.QEMU, pvesim.LXC}[i%2], Node: s.cluster.node(i), Name: fmt.Sprintf("shop-%d", i), Disks: []string{"local-lvm:1"}, MACs: []string{""},
+		Kind: []cluster.GuestKind{pvesim.QEMU, pvesim.LXC}[i%2], Node: s.cluster.node(i),
+		Name: fmt.Sprintf("shop-%d", i), Disks: []string{"local-lvm:1"}, MACs: []string{""},
 		Description: `{"owner": "shop"}`, Config: map[string]string{"onboot": "1"},
 	}
 	s.cluster.mustSim(http.MethodPost, "guests", k.guest, &k.guest)
@@ -136,7 +137,8 @@ func (s *site) addStandingOrder(base string, all []*keeping) {
 	s.t.Helper()
 	now := time.Now().UTC().Truncate(time.Second)
 	terms := signedop.StandingOrder{
-		Version: 1, Nonce: "00112233445566778899aabbccddeeff", Audience: s.load.audience, Client: s.cluster.TokenID, Classes: []op.Class{op.GuestDestroy},
+		Version: 1, Nonce: "00112233445566778899aabbccddeeff", Audience: s.load.audience,
+		Client: s.cluster.TokenID, Classes: []op.Class{op.GuestDestroy},
 		Only: signedop.Only{Own: true}, Limits: []signedop.Limit{{Ops: 100}}, Role: "operator", RequestedBy: "alice",
 		NotBefore: now.Add(-time.Minute), ExpiresAt: now.Add(time.Hour), Reason: "nightly CI",
 	}

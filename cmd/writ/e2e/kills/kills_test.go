@@ -136,7 +136,7 @@ func (s *site) settle() map[string]bool {
 		}
 		r = s.recovery(base)
 		ended := r.Surveyed && r.CaughtUp && len(r.Ops) == 0 && len(s.load.open()) == 0
-		if ended || s.quick && ready && time.Now().After(quick) {
+		if ended || (s.quick && ready && time.Now().After(quick)) {
 			left := make(map[string]bool)
 			for _, it := range r.Ops {
 				left[it.Nonce] = true
@@ -167,7 +167,8 @@ func (s *site) lift(r ops.Recovery) {
 	for _, g := range s.cluster.guests() {
 		if g.Protection && !open[g.VMID] && g.VMID < firstRecycled {
 			// The guest may be gone.
-			_ = s.cluster.sim(http.MethodPost, fmt.Sprintf("guests/%d", g.VMID), map[string]any{"config": map[string]string{"protection": ""}}, nil)
+			_ = s.cluster.sim(http.MethodPost, fmt.Sprintf("guests/%d", g.VMID),
+				map[string]any{"config": map[string]string{"protection": ""}}, nil)
 		}
 	}
 }
@@ -178,7 +179,7 @@ func (s *site) lift(r ops.Recovery) {
 func rightlyOpen(it ops.RecoveryItem) bool {
 	says := func(why string) bool { return strings.Contains(it.Detail, why) }
 	return it.Indeterminate && (says("unexpected status") || says("tasks of the host can be this attempt's") ||
-		says("a late request can't be ruled out") && !fenced(it))
+		(says("a late request can't be ruled out") && !fenced(it)))
 }
 
 // fenced reports whether the host's protection of a guest blocks this class.
@@ -214,7 +215,8 @@ func (s *site) report() {
 	s.t.Helper()
 	l := s.load
 	s.t.Logf("people settled %d ops", s.givenUp)
-	s.t.Logf("%d writs, delivered %d times, %d of these never answered; %d benign orders; %d guests that no order names", len(l.orders), l.deliveries, l.cut, len(l.benign), len(l.bystanders))
+	s.t.Logf("%d writs, delivered %d times, %d of these never answered; %d benign orders; %d guests that no order names",
+		len(l.orders), l.deliveries, l.cut, len(l.benign), len(l.bystanders))
 	for _, told := range slices.Sorted(maps.Keys(l.told)) {
 		s.t.Logf("told %6d times: %s", l.told[told], told)
 	}

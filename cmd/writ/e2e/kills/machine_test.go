@@ -150,7 +150,9 @@ type acking struct {
 }
 
 // Append implements eventstore.Appender.
-func (s acking) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s acking) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	got, err := s.Store.Append(ctx, stream, expected, events...)
 	dark := s.m.power.on(func() error {
 		if err == nil {

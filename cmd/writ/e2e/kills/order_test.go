@@ -78,7 +78,8 @@ func (l *load) sign(o *order, n int) ([]byte, error) {
 	now := time.Now().UTC().Truncate(time.Second)
 	return signedop.Seal(signedop.Document{
 		Version: 1, Nonce: o.nonce, Audience: l.audience, Class: o.intent.Class, Target: o.intent.Target, Params: o.intent.Params,
-		Expect: signedop.ExpectSeen(o.intent, seen, false), Role: "operator", RequestedBy: "alice", NotBefore: now.Add(-time.Minute), ExpiresAt: now.Add(2 * time.Hour),
+		Expect: signedop.ExpectSeen(o.intent, seen, false), Role: "operator", RequestedBy: "alice",
+		NotBefore: now.Add(-time.Minute), ExpiresAt: now.Add(2 * time.Hour),
 		Reason: "it is time",
 	}, alice())
 }
@@ -140,7 +141,7 @@ func (o *order) hear(status int, a answer, done, spent bool) string {
 			o.wrong = append(o.wrong, "it had ended, and then was told to be "+o.last)
 		}
 	case http.StatusConflict, http.StatusPreconditionFailed, http.StatusFailedDependency:
-		o.spent = o.spent || strings.HasSuffix(told, "nonce-spent") || a.Effect != "" && a.Effect != "none"
+		o.spent = o.spent || strings.HasSuffix(told, "nonce-spent") || (a.Effect != "" && a.Effect != "none")
 		if done {
 			o.wrong = append(o.wrong, "it had taken effect, and then was told to be "+o.last)
 		}

@@ -45,7 +45,9 @@ var (
 const beforeEffect = "VM is locked (backup)"
 
 func newOutside(seed uint64) *outside {
-	return &outside{rng: rand.New(rand.NewPCG(seed, 3)), gone: make(map[int]bool), sent: make(map[string]*sent), dead: make(map[string]bool)}
+	return &outside{
+		rng: rand.New(rand.NewPCG(seed, 3)), gone: make(map[int]bool), sent: make(map[string]*sent), dead: make(map[string]bool),
+	}
 }
 
 func (h *outside) chance(percent int) bool { return !h.calm && h.rng.IntN(100) < percent }
@@ -133,7 +135,8 @@ func (n line) Observe(_ context.Context, a host.Attempt) (seen op.Observed, err 
 		seen = op.Observed{Node: t.Node, NodeOnline: true, Quorate: true}
 		if vmid := t.Guest.VMID; !n.gone[vmid] {
 			seen = op.Observed{
-				Found: true, Node: t.Node, Type: op.QEMU, VMID: vmid, Name: "web", SMBIOSUUID: uuidOf(vmid), Volumes: []string{volumeOf(vmid)},
+				Found: true, Node: t.Node, Type: op.QEMU, VMID: vmid, Name: "web",
+				SMBIOSUUID: uuidOf(vmid), Volumes: []string{volumeOf(vmid)},
 				Digest: "da39a3ee5e6b4b0d3255bfef95601890afd80709", Status: "stopped", NodeOnline: true, Quorate: true,
 			}
 		}

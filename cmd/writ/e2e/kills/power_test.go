@@ -191,7 +191,8 @@ func (h *history) newOrder(vmid int) *powerOrder {
 		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: "lab/" + string(powerLedger), Class: op.GuestDestroy,
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}},
 		Expect: signedop.Expect{Name: "web", SMBIOSUUID: uuidOf(vmid), Volumes: []string{volumeOf(vmid)}},
-		Role:   "operator", RequestedBy: "alice", NotBefore: now.Add(-time.Minute), ExpiresAt: now.Add(200 * time.Hour), Reason: "retire web",
+		Role:   "operator", RequestedBy: "alice", NotBefore: now.Add(-time.Minute),
+		ExpiresAt: now.Add(200 * time.Hour), Reason: "retire web",
 	}
 	writ, err := signedop.Seal(d, alice())
 	if err != nil {

@@ -81,7 +81,8 @@ func (h *history) survived(life int, store *pebblestore.Store) {
 	}
 	for _, a := range h.acks {
 		if e := at[a.answer.Position]; e.ID != a.id || e.Stream != a.stream || e.Revision != a.answer.Revision {
-			h.t.Fatalf("life %d: position %d, %s@%d was acknowledged and is lost: got %s@%d", life, a.answer.Position, a.stream, a.answer.Revision, e.Stream, e.Revision)
+			h.t.Fatalf("life %d: position %d, %s@%d was acknowledged and is lost: got %s@%d",
+				life, a.answer.Position, a.stream, a.answer.Revision, e.Stream, e.Revision)
 		}
 	}
 	ops, err := fold(ctx, store)
@@ -178,5 +179,6 @@ func (h *history) end() {
 	for _, why := range h.log.wrong() {
 		h.t.Errorf("logged: %s", why)
 	}
-	h.t.Logf("%d events acknowledged, %d writs, %d requests sent; found after losses: %v; %d losses while opening", len(h.acks), len(h.orders), len(h.host.sent), h.found, h.torn)
+	h.t.Logf("%d events acknowledged, %d writs, %d requests sent; found after losses: %v; %d losses while opening",
+		len(h.acks), len(h.orders), len(h.host.sent), h.found, h.torn)
 }

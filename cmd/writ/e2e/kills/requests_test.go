@@ -46,7 +46,9 @@ const (
 // request returns the body of the request.
 func (r *retirement) request() map[string]any {
 	body := map[string]any{
-		"intent": map[string]any{"class": op.GuestDestroy, "target": map[string]any{"guest": map[string]any{"type": r.guest.Kind, "vmid": r.guest.VMID}}},
+		"intent": map[string]any{
+			"class": op.GuestDestroy, "target": map[string]any{"guest": map[string]any{"type": r.guest.Kind, "vmid": r.guest.VMID}},
+		},
 		"reason": "retire it",
 	}
 	if !r.recycled {
@@ -60,7 +62,9 @@ func (r *retirement) request() map[string]any {
 
 // in reports whether the recycle bin lists the guest as being there.
 func (r *retirement) in(bin requests.RecycledList) bool {
-	return slices.ContainsFunc(bin.Guests, func(g requests.RecycledGuest) bool { return g.Target.Guest.VMID == r.guest.VMID && !g.Since.IsZero() })
+	return slices.ContainsFunc(bin.Guests, func(g requests.RecycledGuest) bool {
+		return g.Target.Guest.VMID == r.guest.VMID && !g.Since.IsZero()
+	})
 }
 
 // changeOnce lets others change the guest once it is in the recycle bin.
@@ -88,9 +92,11 @@ func (r *retirement) wrong(all []cluster.Effect, bin requests.RecycledList) (wro
 	}
 	kept := r.kept || r.changed || len(at[cluster.GuestKept]) > 0
 	marked := r.recycled && len(gone) == 0 && len(before) > len(at[cluster.GuestKept]) // such as after a destroy that got lost
-	if len(gone) > 0 && (kept || r.later || r.unlisted || len(gone) > 1 || gone[0].Before(r.asked.NotBefore) || len(before) != 1 || gone[0].Before(before[0].Add(wait))) ||
-		marked != r.in(bin) || marked && r.kept {
-		wrong = fmt.Sprintf("guest %d: %v; its day was %s, it was kept: %t, and its request is %s (%s)", r.guest.VMID, at, r.asked.NotBefore, r.kept, r.asked.State, r.asked.Why)
+	if (len(gone) > 0 && (kept || r.later || r.unlisted || len(gone) > 1 || gone[0].Before(r.asked.NotBefore) ||
+		len(before) != 1 || gone[0].Before(before[0].Add(wait)))) ||
+		marked != r.in(bin) || (marked && r.kept) {
+		wrong = fmt.Sprintf("guest %d: %v; its day was %s, it was kept: %t, and its request is %s (%s)",
+			r.guest.VMID, at, r.asked.NotBefore, r.kept, r.asked.State, r.asked.Why)
 	}
 	return wrong, len(gone) > 0
 }
@@ -153,7 +159,9 @@ func (s *site) see(base string, all []*retirement) (open []requests.OpRequest, o
 		for _, w := range all {
 			if r.Class == string(op.GuestDestroy) && r.Target.Guest.VMID == w.guest.VMID {
 				w.asked = r
-				w.halved = r.After != "" && !slices.ContainsFunc(list.Requests, func(stop requests.OpRequest) bool { return stop.Nonce == r.After })
+				w.halved = r.After != "" && !slices.ContainsFunc(list.Requests, func(stop requests.OpRequest) bool {
+					return stop.Nonce == r.After
+				})
 			}
 		}
 	}
@@ -191,7 +199,8 @@ func (s *site) approveTogether(ctx context.Context, base string, open []requests
 		return
 	}
 	body := map[string]string{
-		"key": alice().Key().Fingerprint, "signature": base64.StdEncoding.EncodeToString(sig), "batch": base64.StdEncoding.EncodeToString(payload),
+		"key": alice().Key().Fingerprint, "signature": base64.StdEncoding.EncodeToString(sig),
+		"batch": base64.StdEncoding.EncodeToString(payload),
 	}
 	for _, r := range open {
 		s.post(ctx, base+"/v1/requests/"+r.Nonce+"/signatures", body, new(requests.OpRequest))
@@ -209,7 +218,8 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 	all := []*retirement{later, unlisted}
 	var whileDown []*retirement
 	for range 2 {
-		all = append(all, &retirement{}, &retirement{}, &retirement{withdrawn: true}, &retirement{recycled: true}, &retirement{recycled: true}, &retirement{recycled: true, withdrawn: true})
+		all = append(all, &retirement{}, &retirement{}, &retirement{withdrawn: true},
+			&retirement{recycled: true}, &retirement{recycled: true}, &retirement{recycled: true, withdrawn: true})
 	}
 	for _, change := range []string{"POST status/start", "PUT config?name=other", "PUT config?scsi1=local-lvm:1"} {
 		all = append(all, &retirement{recycled: true, change: change})
@@ -237,8 +247,9 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 				if !w.whileDown {
 					w.changeOnce(s.cluster)
 				}
-			case (w.withdrawn || w.halved || w.changed && time.Since(w.asked.NotBefore) > 3*time.Second) && w.asked.State == "open":
-				w.kept = s.post(ctx, base+"/v1/requests/"+w.asked.Nonce+"/withdraw", map[string]string{"reason": "it is needed"}, &r) || w.kept
+			case (w.withdrawn || w.halved || (w.changed && time.Since(w.asked.NotBefore) > 3*time.Second)) && w.asked.State == "open":
+				w.kept = s.post(ctx, base+"/v1/requests/"+w.asked.Nonce+"/withdraw", map[string]string{"reason": "it is needed"}, &r) ||
+					w.kept
 			}
 		}
 		s.approveTogether(ctx, base, open, unlisted.guest.VMID)

@@ -60,7 +60,8 @@ func newSite(t *testing.T, program string, where ...string) *site {
 		"WRIT_HOST_PROXMOX_TOKEN_ID=" + s.cluster.TokenID, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + s.cluster.SecretFile,
 		"WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE=" + s.cluster.RootFile, "WRIT_LIMITS_REQUESTS_PER_SECOND=100000",
 		"WRIT_HOST_PROXMOX_LIFT_FENCE_AFTER=0", // people do, who know when nothing is under way any more
-		"WRIT_HOST_PROXMOX_ROLE_PREFIX=Writ", "WRIT_HOST_PROXMOX_USER=" + s.cluster.User, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + s.cluster.PasswordFile,
+		"WRIT_HOST_PROXMOX_ROLE_PREFIX=Writ", "WRIT_HOST_PROXMOX_USER=" + s.cluster.User,
+		"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + s.cluster.PasswordFile,
 	}
 	var onGuests, others, benign []op.Class
 	for _, c := range op.Orderable() {
@@ -98,14 +99,16 @@ roles:
     resolve: true
 benign:
   - {callers: [load], classes: [%s], on: {vmids: ["100-999999999"]}}
-`, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(alice().Key().Public))), list(onGuests), firstRecycled-1, firstRecycled, undo, list(others), list(hardware), list(benign))
+`, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(alice().Key().Public))), list(onGuests),
+		firstRecycled-1, firstRecycled, undo, list(others), list(hardware), list(benign))
 	if err := os.WriteFile(s.path("site/policy.yaml"), []byte(policy), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.cluster.pastTasks()
 	s.knowCallers()
 	s.token = s.path("load.token")
-	s.writ("token", "create", "load", "--scope", "submit,read,request,resolve,backup", "--config", s.path("site/writ.yaml"), "--out", s.token)
+	s.writ("token", "create", "load", "--scope", "submit,read,request,resolve,backup",
+		"--config", s.path("site/writ.yaml"), "--out", s.token)
 	s.load = newLoad(t, s.cluster, made.Audience, s.cluster.read(s.token), *seed)
 	return s
 }

@@ -77,7 +77,10 @@ func (c *databaseCluster) newGuest(n int, t turn) (target, error) {
 	if t.on == class.Container {
 		kind = pvesim.LXC
 	}
-	g := pvesim.Guest{Kind: kind, Node: c.node(n), Name: fmt.Sprintf("web-%d", n), Disks: []string{"local-lvm:1", "local-lvm:1"}[:1+n/2%2], MACs: []string{""}}
+	g := pvesim.Guest{
+		Kind: kind, Node: c.node(n), Name: fmt.Sprintf("web-%d", n),
+		Disks: []string{"local-lvm:1", "local-lvm:1"}[:1+n/2%2], MACs: []string{""},
+	}
 	if kind == pvesim.LXC {
 		g.Description = fmt.Sprintf("writ-id:%032x", n+1)
 	}
@@ -117,7 +120,10 @@ func (c *databaseCluster) newVolume(n int, t turn) (made target, err error) {
 		return made, err
 	}
 	unusedVMID := 1_000_000 + n
-	v := pvesim.Volume{VolID: fmt.Sprintf("local-lvm:vm-%d-disk-0", unusedVMID), Node: c.node(n), VMID: unusedVMID, Size: 1 << 30, Content: "images", Format: "raw"}
+	v := pvesim.Volume{
+		VolID: fmt.Sprintf("local-lvm:vm-%d-disk-0", unusedVMID), Node: c.node(n),
+		VMID: unusedVMID, Size: 1 << 30, Content: "images", Format: "raw",
+	}
 	made.intent.Target.Volume = v.VolID
 	return made, c.sim(http.MethodPost, "volumes", v, nil)
 }

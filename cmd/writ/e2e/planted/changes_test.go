@@ -40,7 +40,9 @@ func replacedCall(function, by string) change {
 
 // ignoredError is a call that is made, and whose error counts for nothing.
 func ignoredError(function string) change {
-	return change{"the error is ignored", []string{function}, calls, func(c string) string { return "func() error { _ = " + c + "; return nil }()" }}
+	return change{
+		"the error is ignored", []string{function}, calls, func(c string) string { return "func() error { _ = " + c + "; return nil }()" },
+	}
 }
 
 // repeatedOnError is an assignment from a call that is made again if it fails.

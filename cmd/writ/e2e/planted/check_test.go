@@ -43,9 +43,11 @@ func TestChanges(t *testing.T) {
 		"the error of a call":            {ignoredError("check"), "check(n)", "func() error { _ = check(n); return nil }()"},
 		"a name":                         {replacedName("check", "g"), "check(n)", "g(n)"},
 		"a call that is made once again": {repeatedOnError("n"), "n, err := g(a)", "n, err := g(a); if err != nil { n, err = g(a) }"},
-		"the order of two statements":    {swapped(`"key"`, "g"), example[a:b], "n, err := g(a)\n\tif x, ok := m[\"key\"]; ok {\n\t\ta = x\n\t}"},
-		"two places":                     {replacedCall("g", "0, nil"), "", ""},
-		"no place":                       {alwaysTrue("c"), "", ""},
+		"the order of two statements": {
+			swapped(`"key"`, "g"), example[a:b], "n, err := g(a)\n\tif x, ok := m[\"key\"]; ok {\n\t\ta = x\n\t}",
+		},
+		"two places": {replacedCall("g", "0, nil"), "", ""},
+		"no place":   {alwaysTrue("c"), "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "f.go")

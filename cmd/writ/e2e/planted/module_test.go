@@ -130,7 +130,8 @@ func (m *module) changed(at place, c change) (name, text string, err error) {
 	} else {
 		mistaken = c.write(between(at.node.Pos(), at.node.End()))
 	}
-	return name, string(data[:m.files.Position(at.node.Pos()).Offset]) + mistaken + string(data[m.files.Position(at.node.End()).Offset:]), nil
+	return name, string(data[:m.files.Position(at.node.Pos()).Offset]) + mistaken +
+		string(data[m.files.Position(at.node.End()).Offset:]), nil
 }
 
 // compiles says what is wrong with the changed file, if anything.

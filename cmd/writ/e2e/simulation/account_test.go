@@ -148,7 +148,9 @@ func (h *fakeHost) arrive(r *delivery, d *dice) (string, error) {
 	}
 	if !s.calm && r.token != nil && d.per1000(40) {
 		// It is delivered twice. With a shared token, no one could notice.
-		again := &delivery{number: len(h.requests) + 1, by: r.by, sent: r.sent, token: r.token, l: r.l, stage: onItsWay, since: s.now(), second: true}
+		again := &delivery{
+			number: len(h.requests) + 1, by: r.by, sent: r.sent, token: r.token, l: r.l, stage: onItsWay, since: s.now(), second: true,
+		}
 		h.requests = append(h.requests, again)
 		r.sent.requests++
 		s.figures.Events["requests delivered twice"]++
@@ -175,7 +177,7 @@ func (h *fakeHost) mayAct(r *delivery) bool {
 	g := h.guests[r.l.Target.Guest.VMID]
 	switch r.stage {
 	case onItsWay:
-		return r.token == nil || g != nil && r.token.right == g && r.token.good(h.nodes[r.l.Node], h.sim.now())
+		return r.token == nil || (g != nil && r.token.right == g && r.token.good(h.nodes[r.l.Node], h.sim.now()))
 	case checked:
 		return g == nil || g != r.prey || !g.protection
 	case begun:
@@ -195,10 +197,12 @@ func (h *fakeHost) mayAct(r *delivery) bool {
 // alone checks that no other op of this ledger acts on the target.
 func (h *fakeHost) alone(r *delivery) {
 	for _, o := range h.requests {
-		if o.sent == r.sent || o.l.Target.Guest.VMID != r.l.Target.Guest.VMID || o.by.copy != r.by.copy || o.second || h.sim.settled[o.l.OpID] {
+		if o.sent == r.sent || o.l.Target.Guest.VMID != r.l.Target.Guest.VMID || o.by.copy != r.by.copy || o.second ||
+			h.sim.settled[o.l.OpID] {
 			continue
 		}
-		if o.stage == checked && o.prey.uuid == o.sent.uuid && h.guests[r.sent.vmid] != o.prey && (h.byStrangers(o) || o.sent.requests > 1) {
+		if o.stage == checked && o.prey.uuid == o.sent.uuid && h.guests[r.sent.vmid] != o.prey &&
+			(h.byStrangers(o) || o.sent.requests > 1) {
 			continue // see harmed: a fence has stopped it on the right guest
 		}
 		if o.stage == begun && o.task.orphan && o.task.prey.uuid != o.sent.uuid && !o.task.inList(h.sim.now()) {
@@ -219,7 +223,8 @@ func (h *fakeHost) checked(r *delivery, g *guest) {
 	case r.token != nil && (g.uuid != want.uuid || g.vmid != want.vmid):
 		h.sim.wrong("op %s was signed for guest %s, and was let in for guest %s", r.l.OpID, want.uuid, g.uuid)
 	case r.token == nil && g.uuid != want.uuid && !h.byOthers(want.uuid) && !h.sim.settledOn[want.vmid]:
-		h.sim.wrong("op %s was signed for guest %s, and was let in for guest %s, although no others touched it", r.l.OpID, want.uuid, g.uuid)
+		h.sim.wrong("op %s was signed for guest %s, and was let in for guest %s, although no others touched it",
+			r.l.OpID, want.uuid, g.uuid)
 	}
 }
 
@@ -247,7 +252,8 @@ func (h *fakeHost) harmed(r *delivery, g *guest) {
 	if g.uuid != r.sent.uuid && !gap && r.token != nil {
 		s.wrong("op %s hit guest %s, it was for %s", r.l.OpID, g.uuid, r.sent.uuid)
 	}
-	h.effects = append(h.effects, &effect{of: r.sent, step: s.step, uuid: g.uuid, vmid: g.vmid, second: r.second || h.cameToNothing(r), next: gap})
+	h.effects = append(h.effects,
+		&effect{of: r.sent, step: s.step, uuid: g.uuid, vmid: g.vmid, second: r.second || h.cameToNothing(r), next: gap})
 }
 
 // besideAnother reports whether a request may act although its op has ended without effect: it was delivered
@@ -263,7 +269,8 @@ func (h *fakeHost) besideAnother(q *delivery) bool {
 // cameToNothing reports whether a second delivery was refused or failed early.
 func (h *fakeHost) cameToNothing(q *delivery) bool {
 	for _, o := range h.requests {
-		if o.sent == q.sent && o.second && o != q && (o.stage == refused || o.task != nil && !o.task.ended.IsZero() && beforeEffect(o.task.exit)) {
+		if o.sent == q.sent && o.second && o != q &&
+			(o.stage == refused || (o.task != nil && !o.task.ended.IsZero() && beforeEffect(o.task.exit))) {
 			return true
 		}
 	}

@@ -43,7 +43,8 @@ func newAccounts() accounts {
 	return accounts{
 		byOp: make(map[string]*sent), letIn: make(map[string]string), swapped: make(map[string]int), gone: make(map[string]bool),
 		stopped: make(map[string]int), started: make(map[string]int),
-		denied: make(map[string]bool), givenUp: make(map[string]bool), looked: make(map[op.Nonce]int), twice: make(map[string]int), ran: make(map[cluster.EffectKind]int),
+		denied: make(map[string]bool), givenUp: make(map[string]bool), looked: make(map[op.Nonce]int),
+		twice: make(map[string]int), ran: make(map[cluster.EffectKind]int),
 	}
 }
 
@@ -137,7 +138,8 @@ func (w *world) admitted(r pvesim.Request) {
 		return
 	}
 	if w.swapped[place(in)] <= one.announced && w.swapped[fmt.Sprint("guest ", vmidOf(in))] <= one.announced {
-		s.wrong("op %s was signed for %s, and was let in for %s, although no others have touched it since the last look", r.Tag, o.prize, now)
+		s.wrong("op %s was signed for %s, and was let in for %s, although no others have touched it since the last look",
+			r.Tag, o.prize, now)
 		return
 	}
 	s.figures.Events["let in for another, by a hair"]++
@@ -151,7 +153,7 @@ func (w *world) tooLate(opID string, o *order) bool {
 
 // alone checks that no other op of this ledger acts on the guest, unless people settled that.
 func (w *world) alone(one *sent, o *order) {
-	if one.vmid == 0 || w.shared && w.givenUp[one.opID] {
+	if one.vmid == 0 || (w.shared && w.givenUp[one.opID]) {
 		return // people have settled it, which doesn't stop its request there
 	}
 	for _, t := range w.running(one.vmid) {
@@ -351,7 +353,9 @@ func (w *world) done(o *order, opID string) bool {
 	switch about.Takes {
 	case class.TakesVolume:
 		// Others may have destroyed the guest together with its volumes.
-		return w.gone[o.prize] || !slices.ContainsFunc(w.pve.Volumes(), func(v pvesim.Volume) bool { return v.VolID == o.doc.Target.Volume })
+		return w.gone[o.prize] || !slices.ContainsFunc(w.pve.Volumes(), func(v pvesim.Volume) bool {
+			return v.VolID == o.doc.Target.Volume
+		})
 	case class.TakesGuest, class.TakesSnapshot, class.TakesPool, class.TakesContent:
 		return w.gone[o.prize]
 	case class.TakesNothing, class.TakesGuestsStead, class.TakesSince:
@@ -360,12 +364,12 @@ func (w *world) done(o *order, opID string) bool {
 	case quicker && about.Stops != "":
 		// If others stopped it before the announcement, the op had nothing to stop.
 		one := w.byOp[opID]
-		return w.gone[o.prize] || one != nil && w.stopped[o.prize] > one.announced
+		return w.gone[o.prize] || (one != nil && w.stopped[o.prize] > one.announced)
 	case quicker && about.Requires(class.Asleep):
 		// Others may have stopped and started it before the task, and stopped it again before the record.
 		g, there := w.pve.Guest(vmidOf(o.doc.Intent()))
 		one := w.byOp[opID]
-		return there && (g.Running && !g.Paused || one != nil && w.started[guestThing(g.Instance)] > one.announced)
+		return there && ((g.Running && !g.Paused) || (one != nil && w.started[guestThing(g.Instance)] > one.announced))
 	}
 	return false // its own task must have done it
 }

@@ -53,7 +53,8 @@ func (s *sim) settleDown() {
 	s.run(s.now().Add(patience), func() bool { return s.rests(ledger) }) // a request may just have become due
 	if !s.rests(ledger) {
 		s.figures.Losses++
-		s.wrong("not every op has ended or stands in the queue: %d in flight, in the queue %v", len(ledger.inFlight()), lead.up.engine.Unresolved())
+		s.wrong("not every op has ended or stands in the queue: %d in flight, in the queue %v",
+			len(ledger.inFlight()), lead.up.engine.Unresolved())
 	}
 	s.evident(ledger)
 	for range 12 {
@@ -130,7 +131,8 @@ func (s *sim) evident(c *copyOf) {
 				continue
 			}
 			for _, r := range s.host.requests {
-				if r.sent == one && r.task != nil && r.task.exit == "OK" && r.task.inList(s.now()) && s.host.guests[one.vmid] == nil && one.attempt == s.attempt(c, n) {
+				if r.sent == one && r.task != nil && r.task.exit == "OK" && r.task.inList(s.now()) &&
+					s.host.guests[one.vmid] == nil && one.attempt == s.attempt(c, n) {
 					s.wrong("op %s waits for people, though its task %s has ended as a success", one.opID, r.task.upid)
 				}
 			}

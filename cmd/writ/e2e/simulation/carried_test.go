@@ -202,7 +202,8 @@ func (s *sim) succeeded(n op.Nonce, data []byte) {
 	}
 	if o := s.orders[n]; o != nil && r.Class.OrderedBy() == "" && !w.done(o, r.OpID) {
 		s.figures.False++
-		s.wrong("op %s (%s of %s) is on record as succeeded (%s), by the host's account that did not happen", r.OpID, r.Class, o.prize, r.ExitStatus)
+		s.wrong("op %s (%s of %s) is on record as succeeded (%s), by the host's account that did not happen",
+			r.OpID, r.Class, o.prize, r.ExitStatus)
 	}
 }
 

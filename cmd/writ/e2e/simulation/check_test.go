@@ -69,13 +69,15 @@ func (s *sim) failed(c *copyOf, n op.Nonce, data []byte) {
 				s.figures.Events["ended without effect beside a second delivery"]++
 				continue
 			}
-			if end := s.host.ends[q.sent.uuid]; end != nil && s.host.byStrangers(q) && s.host.whole[r.OpID] > 0 && end.step >= s.host.whole[r.OpID] {
+			end := s.host.ends[q.sent.uuid]
+			if end != nil && s.host.byStrangers(q) && s.host.whole[r.OpID] > 0 && end.step >= s.host.whole[r.OpID] {
 				// It was there and fenced at the last look. Others removed it before the end was on record.
 				s.figures.Events["ended without effect while the target was taken away"]++
 				continue
 			}
 			s.figures.False++
-			s.wrong("op %s is on record as %s without effect (%s), while its request may act (stage %d)", r.OpID, r.Kind, r.Message, q.stage)
+			s.wrong("op %s is on record as %s without effect (%s), while its request may act (stage %d)",
+				r.OpID, r.Kind, r.Message, q.stage)
 		}
 	}
 }
@@ -139,7 +141,7 @@ func (s *sim) kind() string {
 	if s.world != nil {
 		kind = "carried, " + kind
 	}
-	if s.world != nil && s.world.shared || s.world == nil && s.host.shared {
+	if (s.world != nil && s.world.shared) || (s.world == nil && s.host.shared) {
 		kind += ", shared credential"
 	}
 	kind += []string{"", ", old ledger put back", ", old ledger and marks put back", ", machines cloned"}[s.copying]
@@ -254,7 +256,7 @@ func (t *story) tell(r record) {
 	for _, typ := range follows[t.state] {
 		may = may || typ == r.typ
 	}
-	if !may || t.state == op.TypeFailed && !t.clean {
+	if !may || (t.state == op.TypeFailed && !t.clean) {
 		s.wrong("op %s: %s after %s (%t)", t.nonce.Short(), r.typ, t.state, t.clean)
 	}
 	if r.Nonce != t.nonce || r.At.Before(t.at) {

@@ -33,7 +33,10 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 		Frozen: func(context.Context) error { return s.requests.frozen },
 	}))
 	p.standing = must(standing.NewDesk(standing.Config{
-		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders, Policies: p.book, Engine: p.engine, Host: h, Clock: p, Room: func() error { return nil },
+		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders,
+		Policies: p.book, Engine: p.engine, Host: h, Clock: p, Room: func() error {
+			return nil
+		},
 	}))
 	ctx = context.WithValue(ctx, callerKey{}, " to tend requests")
 	s.calls.Go(func() {

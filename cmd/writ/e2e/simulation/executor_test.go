@@ -25,7 +25,9 @@ const (
 )
 
 // ask makes one exchange. After errLost, nothing was sent.
-func (x executor) ask(ctx context.Context, kind callKind, what string, l *op.Launching, patience time.Duration, at string, act func()) error {
+func (x executor) ask(
+	ctx context.Context, kind callKind, what string, l *op.Launching, patience time.Duration, at string, act func(),
+) error {
 	s := x.by.sim
 	key := x.by.name + " " + what
 	if l != nil {
@@ -157,7 +159,8 @@ func (x executor) prepare(ctx context.Context, a host.Attempt, l *op.Launching) 
 			return
 		}
 		for _, t := range h.order {
-			if s, number := cutLast(t.name, "-"); s == stem && !slices.ContainsFunc(a.Earlier, func(e int) bool { return fmt.Sprint(e) == number }) {
+			s, number := cutLast(t.name, "-")
+			if s == stem && !slices.ContainsFunc(a.Earlier, func(e int) bool { return fmt.Sprint(e) == number }) {
 				strange = t.name
 			}
 		}

@@ -22,7 +22,9 @@ func (x executor) FindTasks(ctx context.Context, l *op.Launching) (s host.TaskSe
 			sure = h.shared
 		}
 		for _, t := range h.tasks {
-			if h.fits(t, l) && (!h.shared || !t.began.Before(from)) && (t.inList(now) && (t.node.name == l.Node || t.node.reachable(now)) || t.never && t.began.Before(now.Add(-time.Second))) {
+			if h.fits(t, l) && (!h.shared || !t.began.Before(from)) &&
+				((t.inList(now) && (t.node.name == l.Node || t.node.reachable(now))) ||
+					(t.never && t.began.Before(now.Add(-time.Second)))) {
 				s.UPIDs = append(s.UPIDs, t.upid)
 			}
 		}
@@ -56,7 +58,9 @@ func (x executor) Fence(ctx context.Context, l *op.Launching, recorded *op.Fence
 		}
 		if err := x.readBack(ctx, l); err != nil {
 			say("the node is not known to refuse the token: " + err.Error())
-		} else if err := x.ask(ctx, asks, "time behind the fence", l, pollPatience, l.Node, func() { f.VoidAt = h.clock(l.Node) }); err != nil {
+		} else if err := x.ask(ctx, asks, "time behind the fence", l, pollPatience, l.Node, func() {
+			f.VoidAt = h.clock(l.Node)
+		}); err != nil {
 			say("what time it is there could not be asked: " + err.Error())
 		}
 	}
@@ -124,7 +128,8 @@ func (x executor) readBack(ctx context.Context, l *op.Launching) error {
 			err = fmt.Errorf("node %s still shows the token as good", l.Node)
 		}
 		if ended := x.by.sim.park(&call{
-			key: x.by.name + " pause of the fence of " + l.OpID[:8], by: x.by, ctx: ctx, kind: waits, due: x.by.sim.now().Add(2 * time.Second),
+			key: x.by.name + " pause of the fence of " + l.OpID[:8], by: x.by,
+			ctx: ctx, kind: waits, due: x.by.sim.now().Add(2 * time.Second),
 		}); ended != nil {
 			return ended
 		}
@@ -172,7 +177,8 @@ func (x executor) protect(ctx context.Context, l *op.Launching, recorded *op.Fen
 		switch {
 		case busy:
 			if x.by.sim.park(&call{
-				key: x.by.name + " pause of the fence of " + l.OpID[:8], by: x.by, ctx: ctx, kind: waits, due: x.by.sim.now().Add(4 * time.Second),
+				key: x.by.name + " pause of the fence of " +
+					l.OpID[:8], by: x.by, ctx: ctx, kind: waits, due: x.by.sim.now().Add(4 * time.Second),
 			}) != nil {
 				break
 			}
@@ -234,7 +240,7 @@ func (h *fakeHost) probe(l *op.Launching, exit string) host.Finding {
 		}
 		exit = further
 	}
-	ok := exit == "OK" || len(exit) > 8 && exit[:8] == "WARNINGS"
+	ok := exit == "OK" || (len(exit) > 8 && exit[:8] == "WARNINGS")
 	front := h.nodes[h.front()]
 	if !front.reachable(now) {
 		return host.Finding{}
@@ -281,7 +287,7 @@ func (h *fakeHost) orphans(l *op.Launching, exit string) string {
 	}
 	known := false
 	for _, t := range h.tasks {
-		if !h.fits(t, l) || !t.inList(h.sim.now()) && !t.never { // the cluster's log has those that were never listed
+		if !h.fits(t, l) || (!t.inList(h.sim.now()) && !t.never) { // the cluster's log has those that were never listed
 			continue
 		}
 		known = true

@@ -32,7 +32,8 @@ type figures struct {
 func newFigures() figures {
 	return figures{
 		Kinds: make(map[string]int), Events: make(map[string]int), Answers: make(map[string]int), Failed: make(map[string]int),
-		Faults: make(map[string]int), Classes: make(map[string]map[string]int), Effects: make(map[string]int), PerSeed: make(map[string]map[int]int),
+		Faults: make(map[string]int), Classes: make(map[string]map[string]int),
+		Effects: make(map[string]int), PerSeed: make(map[string]map[int]int),
 	}
 }
 

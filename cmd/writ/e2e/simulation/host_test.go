@@ -212,7 +212,8 @@ func (h *fakeHost) check(r *delivery) error {
 	case r.token != nil && (g == nil || r.token.right != g):
 		return refuse(http.StatusForbidden, fmt.Sprintf("Permission check failed (/vms/%d, VM.Allocate)", id))
 	case g == nil || g.node != n.name:
-		return refuse(http.StatusInternalServerError, fmt.Sprintf("Configuration file 'nodes/%s/qemu-server/%d.conf' does not exist", n.name, id))
+		return refuse(http.StatusInternalServerError,
+			fmt.Sprintf("Configuration file 'nodes/%s/qemu-server/%d.conf' does not exist", n.name, id))
 	case g.protection:
 		return refuse(http.StatusInternalServerError, fmt.Sprintf("can't remove VM %d - protection mode enabled", id))
 	case g.running:

@@ -36,7 +36,9 @@ func TestAccountsFindBrokenPromises(t *testing.T) {
 		want    string // empty if nothing is wrong
 	}{
 		"one effect on what was signed for": {func(w *world, i int) { destroyed(w, first, i) }, ""},
-		"an effect without a launch":        {func(w *world, i int) { destroyed(w, "00000000000000000009", i) }, "which was never launched"},
+		"an effect without a launch": {
+			func(w *world, i int) { destroyed(w, "00000000000000000009", i) }, "which was never launched",
+		},
 		"two attempts that both took effect": {func(w *world, i int) {
 			destroyed(w, first, i)
 			destroyed(w, second, i)
@@ -95,7 +97,7 @@ func TestAccountsFindBrokenPromises(t *testing.T) {
 				}
 				tt.happens(w, g.Instance)
 				got := strings.Join(s.failures, "; ")
-				if tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
+				if (tt.want == "" && got != "") || !strings.Contains(got, tt.want) {
 					t.Errorf("found: got %q, want %q", got, tt.want)
 				}
 			})
@@ -122,8 +124,10 @@ func TestSuccessNeedsEffect(t *testing.T) {
 		"it is awake":                               {op.GuestResume, func(*world) {}, true},
 		"it is paused as before":                    {op.GuestResume, func(w *world) { w.pve.PauseGuest(100) }, false},
 		"others stop what is to be resumed":         {op.GuestResume, func(w *world) { later(w, func() { w.power(100, false) }) }, false},
-		"others restart it, and stop it later":      {op.GuestResume, func(w *world) { later(w, func() { w.power(100, false); w.power(100, true); w.power(100, false) }) }, true},
-		"others start what is to be started":        {op.GuestStart, func(w *world) { later(w, func() { w.power(100, true) }) }, false},
+		"others restart it, and stop it later": {
+			op.GuestResume, func(w *world) { later(w, func() { w.power(100, false); w.power(100, true); w.power(100, false) }) }, true,
+		},
+		"others start what is to be started": {op.GuestStart, func(w *world) { later(w, func() { w.power(100, true) }) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -58,7 +58,7 @@ func (r *requests) guestEvent(typ string, data []byte) {
 	}
 	s.tell(o.label(), "is", state, "after", typ, "of", e.Request.Short(), e.Cause)
 	r.reached(strings.TrimSpace(typ + " " + e.Cause))
-	if typ == "Released" && s.rng.per1000(400) || s.rng.per1000(120) {
+	if (typ == "Released" && s.rng.per1000(400)) || s.rng.per1000(120) {
 		s.after(s.rng.within(2*time.Second), func() { r.interfere(o.vmid) })
 	}
 	switch g := o.guest; typ {
@@ -155,7 +155,8 @@ func configOf(g pvesim.Guest) map[string]string {
 
 // unmarked checks that a guest has the configuration that it had before it was marked, unless people have changed that.
 func (r *requests) unmarked(known *guestRecord, now pvesim.Guest) {
-	if now.Lock == "destroyed" || max(known.edited, known.renamed, known.newDisks, known.tried, known.rolledBack, known.unprotected) >= known.marked {
+	if now.Lock == "destroyed" ||
+		max(known.edited, known.renamed, known.newDisks, known.tried, known.rolledBack, known.unprotected) >= known.marked {
 		return
 	}
 	r.reached("old configurations compared")
@@ -251,7 +252,7 @@ func (r *requests) keepAll(lead *instance, listed []request.Recycled) {
 		case err != nil && r.wasReplaced(l.Request.Nonce, g): // the keep has found that out
 		case err != nil:
 			s.wrong("guest %s can't be kept: %v", g.Name, err)
-		case hasLine(g) || g.Protection && !strings.Contains(got.Wait.Why, "protected"):
+		case hasLine(g) || (g.Protection && !strings.Contains(got.Wait.Why, "protected")):
 			s.wrong("guest %s was kept, and still has the marks of the recycle bin: %s", g.Name, got.Wait.Why)
 		default:
 			r.stir()

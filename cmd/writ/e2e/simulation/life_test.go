@@ -131,10 +131,11 @@ func (w *world) intent(class op.Class, vmid int) (op.Intent, bool) {
 	if class.ActsOnGuest() {
 		in.Target.Guest = &op.Guest{Type: op.GuestType(g.Kind), VMID: vmid}
 	}
-	if !ok || class.ActsOnGuest() && !in.About().ActsOn(in.Target.Kind()) {
+	if !ok || (class.ActsOnGuest() && !in.About().ActsOn(in.Target.Kind())) {
 		return in, false
 	}
-	in.Params = optest.Params(class, in.Target, map[string]string{"storage": backups, "snapshot": "one that is found below", "archive": "likewise"})
+	in.Params = optest.Params(class, in.Target,
+		map[string]string{"storage": backups, "snapshot": "one that is found below", "archive": "likewise"})
 	switch class { //nolint:exhaustive // the others are about a guest
 	case op.GuestDestroy:
 		if g.Kind == pvesim.LXC && r.per1000(300) {
@@ -211,7 +212,9 @@ func (w *world) orphan(g pvesim.Guest) string {
 		}
 	}
 	w.made++
-	noError(w.pve.AddVolume(pvesim.Volume{VolID: volid, Node: g.Node, VMID: g.VMID, Size: int64(w.made) << 20, Content: "images", Format: "raw"}))
+	noError(w.pve.AddVolume(pvesim.Volume{
+		VolID: volid, Node: g.Node, VMID: g.VMID, Size: int64(w.made) << 20, Content: "images", Format: "raw",
+	}))
 	w.births["volume "+volid]++
 	w.sim.tell("volume", volid, "is made by other people")
 	return volid
@@ -269,7 +272,8 @@ func (w *world) order(class op.Class, vmid int) *order {
 	d := signedop.Document{
 		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Class: class,
 		Target: in.Target, Params: in.Params, Expect: expectation(seen),
-		Role: "operator", RequestedBy: "alice", NotBefore: s.start.Add(-time.Hour).UTC(), ExpiresAt: s.start.Add(lives).UTC(), Reason: "it is time",
+		Role: "operator", RequestedBy: "alice", NotBefore: s.start.Add(-time.Hour).UTC(),
+		ExpiresAt: s.start.Add(lives).UTC(), Reason: "it is time",
 	}
 	o := &order{nonce: d.Nonce, doc: d, vmid: vmid, audience: s.audience, prize: prize}
 	who := []signedop.Signer{alice, bob, bob, mallory}[[]int{0, 0, 0, 0, 1, 1, 1, 1, 2, 3}[s.rng.upTo(10)]]

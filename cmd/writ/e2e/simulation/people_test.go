@@ -84,7 +84,8 @@ func (s *sim) order(g *guest) *order {
 		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Class: op.GuestDestroy,
 		Target: op.Target{Node: s.host.names[0], Guest: &op.Guest{Type: seen.Type, VMID: seen.VMID}},
 		Expect: signedop.Expect{SMBIOSUUID: seen.SMBIOSUUID, VMGenID: seen.VMGenID, Volumes: seen.Volumes},
-		Role:   "operator", RequestedBy: "alice", NotBefore: s.start.Add(-time.Hour).UTC(), ExpiresAt: s.start.Add(lives).UTC(), Reason: "retire it",
+		Role:   "operator", RequestedBy: "alice", NotBefore: s.start.Add(-time.Hour).UTC(),
+		ExpiresAt: s.start.Add(lives).UTC(), Reason: "retire it",
 	}
 	o := &order{nonce: d.Nonce, doc: d, vmid: g.vmid, uuid: g.uuid, audience: s.audience}
 	who := []signedop.Signer{alice, bob, bob, mallory}[[]int{0, 0, 0, 1, 1, 1, 1, 2, 2, 3}[s.rng.upTo(10)]]
@@ -165,7 +166,7 @@ func (s *sim) settle(i *instance, n op.Nonce) {
 		return
 	}
 	o, err := journal.LoadOp(context.Background(), p.copy.memory, ledgerID, n)
-	if err != nil || o.State != op.StateLaunching && o.State != op.StateTaskRunning || s.orders[n] == nil {
+	if err != nil || (o.State != op.StateLaunching && o.State != op.StateTaskRunning) || s.orders[n] == nil {
 		return
 	}
 	now := s.now().UTC().Truncate(time.Second)

@@ -135,8 +135,10 @@ func (s *sim) rise(i *instance) {
 		Identity: who, Store: st, Policies: p.book, Host: reached, Executors: executors,
 		Clock: p, Draw: p.draw, Log: log, RecoverEvery: 20 * time.Second, AppendTimeout: appendTimeout, Parallel: 4, Queue: 16,
 		Timing: journal.Intervals{
-			AppendRetry: 200 * time.Millisecond, AppendRetryMax: 5 * time.Second, HostRetry: 500 * time.Millisecond, HostRetryMax: 20 * time.Second,
-			FindTries: 5, LookTries: 3, Poll: time.Second, PollMax: 15 * time.Second, StaleLook: 10 * time.Second, StaleSurvey: 30 * time.Second, LiftFence: heldNoLonger,
+			AppendRetry: 200 * time.Millisecond, AppendRetryMax: 5 * time.Second,
+			HostRetry: 500 * time.Millisecond, HostRetryMax: 20 * time.Second,
+			FindTries: 5, LookTries: 3, Poll: time.Second, PollMax: 15 * time.Second,
+			StaleLook: 10 * time.Second, StaleSurvey: 30 * time.Second, LiftFence: heldNoLonger,
 		},
 		OnLead:            func(ctx context.Context) error { return p.enforce(ctx) },
 		RollbackDetection: guard,

@@ -45,7 +45,8 @@ const minUndo = 5 * time.Hour
 var situations = map[string]int{
 	"GuestKept person": 20, "GuestKept started": 20, "OrderReplaced": 20, "DayMoved outage": 20, "DayMoved late-approval": 20,
 	"launched from the recycle bin": 20, "old configurations compared": 20, "tried after a keep: an older file": 20,
-	"tried after a keep: a tool's request": 20, "tried during a wait: an op under a standing order": 20, "tried during a wait: an older file": 20,
+	"tried after a keep: a tool's request": 20, "tried during a wait: an op under a standing order": 20,
+	"tried during a wait: an older file": 20,
 
 	"tried during a wait: guest-destroy": 200, "tried during a wait: snapshot-delete": 200, "tried during a wait: volume-delete": 200,
 	"tried during a wait: backup-delete": 200, "launched after a lifted keep": 200,
@@ -54,7 +55,8 @@ var situations = map[string]int{
 	"launched after a keep": 200, "launched to empty the recycle bin": 200, "launched from an old ledger": 200,
 	"guests waiting in an old ledger": 200, "kept from an old ledger": 200,
 	"replaced requests withdrawn": 200, "rollbacks accepted": 200, "DayMoved longer-undo": 200,
-	"keeps lost with the ledger": 200, "Stranded changed": 200, "Stranded expired": 200, "GuestKept unprotected": 200, "GuestKept never-approved": 200,
+	"keeps lost with the ledger": 200, "Stranded changed": 200, "Stranded expired": 200,
+	"GuestKept unprotected": 200, "GuestKept never-approved": 200,
 }
 
 // boss may see and withdraw all requests.
@@ -65,7 +67,9 @@ func ask(seed uint64, verbose io.Writer, into []byte) *sim {
 	s := newCarried(seed, verbose, into, 200)
 	undo := minUndo * time.Duration(1+s.rng.upTo(2)*6)
 	s.requests = newRequests(s, undo)
-	s.policies = []gate.PolicyDocument{undoPolicy(undo, "alice", "bob"), undoPolicy(2*undo, "bob"), undoPolicy(undo, "alice"), undoPolicy(undo/2, "alice", "bob")}
+	s.policies = []gate.PolicyDocument{
+		undoPolicy(undo, "alice", "bob"), undoPolicy(2*undo, "bob"), undoPolicy(undo, "alice"), undoPolicy(undo/2, "alice", "bob"),
+	}
 	s.lease = undo / 5 // days pass quickly while the leader may be silent
 	newWorld(s, false)
 	defer s.world.pve.Close()
@@ -271,11 +275,14 @@ func (r *requests) ask(p *process) {
 		if !g.Protection && d.per1000(500) {
 			r.signFile(vmid)
 		}
-		a := request.Spec{Intent: destroyOf(g), Reason: "it is time", ValidFor: 4 * r.undo, ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw())}
+		a := request.Spec{
+			Intent: destroyOf(g), Reason: "it is time", ValidFor: 4 * r.undo,
+			ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw()),
+		}
 		if a.Intent.Target.Node = ""; d.per1000(150) {
 			a.ValidFor = r.undo / 4
 		}
-		if d.per1000(400) || vmid > 102 && d.per1000(500) {
+		if d.per1000(400) || (vmid > 102 && d.per1000(500)) {
 			a.In = d.within(r.undo).Truncate(time.Second)
 		}
 		s.tell("guest", g.Name, "is to be destroyed after", a.In.String())
@@ -391,7 +398,7 @@ func (r *requests) approve(p *process) {
 func (r *requests) withdraw(p *process) {
 	s := r.sim
 	all := slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool {
-		return o.lost || o.kept > 0 || o.ended && !r.waitsBecauseOf(o)
+		return o.lost || o.kept > 0 || (o.ended && !r.waitsBecauseOf(o))
 	})
 	if len(all) == 0 {
 		return
@@ -421,7 +428,7 @@ func (r *requests) withdraw(p *process) {
 func (r *requests) keep(p *process, vmid int) {
 	s := r.sim
 	g, ok := s.world.pve.Guest(vmid)
-	if !ok || r.stateOf(vmid).state == "" && !hasLine(g) {
+	if !ok || (r.stateOf(vmid).state == "" && !hasLine(g)) {
 		return
 	}
 	s.tell("a person keeps", g.Name)

@@ -97,7 +97,9 @@ func (r *requests) recordOf(g pvesim.Guest) *guestRecord {
 // withoutMarks returns a guest's configuration without what the recycle bin changes.
 func withoutMarks(g pvesim.Guest) map[string]string {
 	c := configOf(g)
-	notes := slices.DeleteFunc(strings.Split(g.Description, "\n"), func(line string) bool { return line == "" || strings.Contains(line, binLine) })
+	notes := slices.DeleteFunc(strings.Split(g.Description, "\n"), func(line string) bool {
+		return line == "" || strings.Contains(line, binLine)
+	})
 	c["description"], c["protection"], c["onboot"] = strings.Join(notes, "\n"), "", ""
 	return c
 }
@@ -127,7 +129,7 @@ func (r *requests) look() {
 		case !hasLine(g) && hasLine(known.now):
 			r.unmarked(known, g)
 		}
-		known.restored = g.Protection && (known.restored || !known.now.Protection && known.rolledBack == s.step)
+		known.restored = g.Protection && (known.restored || (!known.now.Protection && known.rolledBack == s.step))
 		if g.Protection && known.recycled.IsZero() {
 			known.recycled = s.now()
 		}
@@ -213,7 +215,7 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	}
 	o.vmid, o.prize, o.waits = vmidOf(o.doc.Intent()), "nothing", o.doc.NotBefore.After(made.At)
 	for _, g := range r.guests {
-		if x := o.doc.Expect; x.SMBIOSUUID != "" && x.SMBIOSUUID == g.now.UUID || len(x.MACs) > 0 && slices.Equal(x.MACs, g.now.MACs) {
+		if x := o.doc.Expect; (x.SMBIOSUUID != "" && x.SMBIOSUUID == g.now.UUID) || (len(x.MACs) > 0 && slices.Equal(x.MACs, g.now.MACs)) {
 			o.guest, o.prize, o.inUse = g, guestThing(g.now.Instance), g.now.Running && o.doc.After == ""
 		}
 	}
@@ -272,7 +274,7 @@ func (r *requests) claimed(n op.Nonce, envelope []byte) {
 		Payload []byte `json:"payload"`
 	}
 	o := r.of(n)
-	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || !o.standing && !bytes.Equal(e.Payload, o.document) {
+	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || (!o.standing && !bytes.Equal(e.Payload, o.document)) {
 		r.sim.wrong("op %s was claimed, but its document is not approved (%v)", n.Short(), err)
 	}
 }
@@ -313,7 +315,8 @@ func (r *requests) launched(n op.Nonce, looked int) {
 		wrong("although the guest is in the recycle bin")
 	}
 	for what, is := range map[string]bool{
-		"from the recycle bin": o.doc.SetAside != "" && !o.doc.AtOnce, "to empty the recycle bin": o.doc.AtOnce, "from an old ledger": o.old,
+		"from the recycle bin":     o.doc.SetAside != "" && !o.doc.AtOnce,
+		"to empty the recycle bin": o.doc.AtOnce, "from an old ledger": o.old,
 		"under a standing order": o.standing, "from a file": o.envelope != nil, "after a keep": g.keep.step > 0,
 		"after a lifted keep": o.standing && r.older(o, g.keep) != "",
 	} {
@@ -393,7 +396,8 @@ func (r *requests) rest() {
 		s.wrong("%d ops are in flight while guests wait", len(left))
 	}
 	for _, o := range due {
-		if now, there := s.world.pve.Guest(o.vmid); there && now.Instance == o.guest.now.Instance && now.Lock == "" && o.guest.wanted < o.step && r.newest(o) {
+		now, there := s.world.pve.Guest(o.vmid)
+		if there && now.Instance == o.guest.now.Instance && now.Lock == "" && o.guest.wanted < o.step && r.newest(o) {
 			s.wrong("guest %s was to be destroyed on %s, and is %s", now.Name, o.doc.NotBefore, r.stateOf(o.vmid).state)
 		}
 	}
@@ -431,7 +435,7 @@ func (s *sim) leftProtected(vmid int) bool {
 		return slices.ContainsFunc(c.nonces, func(n op.Nonce) bool {
 			o := must(journal.LoadOp(context.Background(), c.memory, ledgerID, n))
 			settled := o.Fenced != nil && o.Failed != nil && o.Failed.Resolution != nil
-			return (settled || o.Released != nil && !o.Released.Lifted) && vmidOf(o.Started.Intent) == vmid
+			return (settled || (o.Released != nil && !o.Released.Lifted)) && vmidOf(o.Started.Intent) == vmid
 		})
 	})
 }
@@ -464,7 +468,8 @@ func (r *requests) due(by time.Time) []*opRequest {
 	return slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool {
 		g := o.guest
 		// Documents without set_aside also sign what would be lost, which changes with each snapshot.
-		if g == nil || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" || o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
+		if g == nil || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" ||
+			o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
 			return true
 		}
 		if s.settledMarking(o.doc.SetAside) {
@@ -472,7 +477,8 @@ func (r *requests) due(by time.Time) []*opRequest {
 		}
 		// What people did after the first request of a stay can keep the guest.
 		first := r.all[slices.IndexFunc(r.all, func(first *opRequest) bool { return first.doc.SetAside == o.doc.SetAside })]
-		return s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided || r.strays[o.vmid] || g.now.Running || first.inUse ||
+		return (s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided) || r.strays[o.vmid] ||
+			g.now.Running || first.inUse ||
 			max(g.tried, g.started, g.edited, g.rolledBack, g.unprotected, g.wanted) >= first.step
 	})
 }

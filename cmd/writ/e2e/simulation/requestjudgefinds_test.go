@@ -42,7 +42,9 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 		"started, and stopped again": {protect, hasEffect(cluster.GuestStarted), minUndo, "started"},
 		"rolled back":                {protect, hasEffect(cluster.GuestRolledBack), minUndo, "rolled back"},
 		"kept on record":             {protect, keptOnRecord, minUndo, "an older request"},
-		"told a later day":           {protect, func(r *requests, o *opRequest) { o.told = r.sim.now().Add(minUndo) }, minUndo, "sooner than its approver was told"},
+		"told a later day": {
+			protect, func(r *requests, o *opRequest) { o.told = r.sim.now().Add(minUndo) }, minUndo, "sooner than its approver was told",
+		},
 		"tagged": {protect, func(r *requests, o *opRequest) {
 			o.began = r.sim.step - 1
 			edit("tags", "needed")(r, o)
@@ -51,13 +53,23 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 			o.guest.watched = true
 			edit("tags", "needed")(r, o)
 		}, minUndo, "after it was changed"},
-		"a longer undo": {protect, func(r *requests, _ *opRequest) { r.undos = append(r.undos, undoSince{2 * minUndo, r.sim.now()}) }, minUndo, "after only"},
-		"kept, and still protected": {func(r *requests, o *opRequest) { edit("description", o.guest.now.Description+"\n"+binLine)(r, o) }, func(r *requests, o *opRequest) {
-			r.sim.world.pve.EditGuest(100, map[string]string{"description": o.guest.before["description"], "protection": "1"})
-		}, minUndo, "another configuration"},
-		"not approved":                 {protect, func(_ *requests, o *opRequest) { o.approved = false }, minUndo, "is not approved"},
-		"an older ledger is accepted":  {protect, func(r *requests, _ *opRequest) { r.sim.audience = "0123456789abcdef" }, minUndo, "an older ledger"},
-		"another document is approved": {protect, func(_ *requests, o *opRequest) { o.document = []byte("{}") }, minUndo, "is not approved"},
+		"a longer undo": {
+			protect, func(r *requests, _ *opRequest) { r.undos = append(r.undos, undoSince{2 * minUndo, r.sim.now()}) },
+			minUndo, "after only",
+		},
+		"kept, and still protected": {
+			func(r *requests, o *opRequest) { edit("description", o.guest.now.Description+"\n"+binLine)(r, o) },
+			func(r *requests, o *opRequest) {
+				r.sim.world.pve.EditGuest(100, map[string]string{"description": o.guest.before["description"], "protection": "1"})
+			}, minUndo, "another configuration",
+		},
+		"not approved": {protect, func(_ *requests, o *opRequest) { o.approved = false }, minUndo, "is not approved"},
+		"an older ledger is accepted": {
+			protect, func(r *requests, _ *opRequest) { r.sim.audience = "0123456789abcdef" }, minUndo, "an older ledger",
+		},
+		"another document is approved": {
+			protect, func(_ *requests, o *opRequest) { o.document = []byte("{}") }, minUndo, "is not approved",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -87,7 +99,7 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 				r.claimed(nonce, must(json.Marshal(map[string]any{"payload": payload})))
 				r.launched(nonce, s.step+1)
 				got := strings.Join(s.failures, "; ")
-				if c.want == "" && got != "" || !strings.Contains(got, c.want) {
+				if (c.want == "" && got != "") || !strings.Contains(got, c.want) {
 					t.Errorf("found: got %q, want %q", got, c.want)
 				}
 			})
@@ -136,7 +148,7 @@ func TestEveryGuestInTheRecycleBinMustBeListed(t *testing.T) {
 				}
 				s.requests.look()
 				s.requests.compare(c.listed)
-				if got := strings.Join(s.failures, "; "); c.want == "" && got != "" || !strings.Contains(got, c.want) {
+				if got := strings.Join(s.failures, "; "); (c.want == "" && got != "") || !strings.Contains(got, c.want) {
 					t.Errorf("found: got %q, want %q", got, c.want)
 				}
 			})

@@ -76,7 +76,7 @@ type agenda []event
 
 func (a agenda) Len() int { return len(a) }
 func (a agenda) Less(i, j int) bool {
-	return a[i].at.Before(a[j].at) || a[i].at.Equal(a[j].at) && a[i].seq < a[j].seq
+	return a[i].at.Before(a[j].at) || (a[i].at.Equal(a[j].at) && a[i].seq < a[j].seq)
 }
 func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
 func (a *agenda) Push(x any)   { *a = append(*a, x.(event)) }
@@ -211,7 +211,7 @@ func (c *call) plan(d *dice, now time.Time, calm bool) {
 
 // given reports whether the caller has given up.
 func (c *call) given(now time.Time) bool {
-	return !c.until.IsZero() && !now.Before(c.until) || c.ctx.Err() != nil
+	return (!c.until.IsZero() && !now.Before(c.until)) || c.ctx.Err() != nil
 }
 
 // ready reports whether a call can be carried out or answered now.

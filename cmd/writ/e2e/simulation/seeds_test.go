@@ -16,14 +16,16 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 12, "how many histories TestSeeds plays in which the host's exchanges are played, each twice")
-	carried   = flag.Int("carried", 3, "how many histories TestSeeds plays in which the adapter's own requests are carried to a simulated cluster, each twice")
+	seeds   = flag.Int("seeds", 12, "how many histories TestSeeds plays in which the host's exchanges are played, each twice")
+	carried = flag.Int("carried", 3,
+		"how many histories TestSeeds plays in which the adapter's own requests are carried to a simulated cluster, each twice")
 	requested = flag.Int("requested", 1, "how many histories TestSeeds plays in which people request ops and days pass, each twice")
 	first     = flag.Uint64("first", 1, "seed of the first of them; with -figures, of the very first")
-	keep      = flag.String("figures", "", "file in which the figures of all histories are gathered, over runs: each run goes on after the last seed done")
-	shown     = flag.Int("tail", 60, "how many of the last lines are shown of a history in which something is wrong")
-	words     = flag.Bool("words", false, "show what the service logs; for one seed")
-	chunk     = flag.String("chunk", "", "play these histories in this process and write the figures to a file: kind,first,count,file")
+	keep      = flag.String("figures", "",
+		"file in which the figures of all histories are gathered, over runs: each run goes on after the last seed done")
+	shown = flag.Int("tail", 60, "how many of the last lines are shown of a history in which something is wrong")
+	words = flag.Bool("words", false, "show what the service logs; for one seed")
+	chunk = flag.String("chunk", "", "play these histories in this process and write the figures to a file: kind,first,count,file")
 )
 
 func TestSeeds(t *testing.T) {
@@ -83,7 +85,8 @@ func playAll(t *testing.T, part histories) *figures {
 		}
 		if len(s.failures) > 0 {
 			s.figures.Wrong++
-			t.Errorf("%s seed %d; %s\n%s\nthe end of its history:\n%s", part.kind, seed, replay(part.kind, seed), strings.Join(s.failures, "\n"), lastLines(one, *shown))
+			t.Errorf("%s seed %d; %s\n%s\nthe end of its history:\n%s",
+				part.kind, seed, replay(part.kind, seed), strings.Join(s.failures, "\n"), lastLines(one, *shown))
 		}
 		if s.figures.Wrong+s.figures.Unequal > 0 {
 			s.figures.Which = []uint64{seed}
@@ -98,7 +101,8 @@ func playAll(t *testing.T, part histories) *figures {
 
 func replay(k kind, seed uint64) string {
 	one := map[kind]int{k: 1}
-	return fmt.Sprintf("play it again with: go test ./cmd/writ/e2e/simulation -run TestSeeds -seeds %d -carried %d -requested %d -first %d -tail 100000", one[playedKind], one[carriedKind], one[requestedKind], seed)
+	return fmt.Sprintf("play it again with: go test ./cmd/writ/e2e/simulation -run TestSeeds -seeds %d -carried %d -requested %d -first %d -tail 100000",
+		one[playedKind], one[carriedKind], one[requestedKind], seed)
 }
 
 func history(t *testing.T, k kind, seed uint64, into []byte) (s *sim) {

@@ -103,8 +103,10 @@ func play(seed uint64, verbose io.Writer, into []byte) *sim {
 
 func newSim(seed uint64, verbose io.Writer, into []byte) *sim {
 	s := &sim{
-		accepted: make(map[string]eventstore.Position), orders: make(map[op.Nonce]*order), settled: make(map[string]bool), settledOn: make(map[int]bool), saidNone: make(map[string]int), drawn: make(map[string]int),
-		announcements: make(map[string]*announcement), credentials: make(map[string]leader.Announcement), audience: string(ledgerID), verbose: verbose,
+		accepted: make(map[string]eventstore.Position), orders: make(map[op.Nonce]*order), settled: make(map[string]bool),
+		settledOn: make(map[int]bool), saidNone: make(map[string]int), drawn: make(map[string]int),
+		announcements: make(map[string]*announcement), credentials: make(map[string]leader.Announcement),
+		audience: string(ledgerID), verbose: verbose,
 		policies: policies, lease: time.Minute,
 	}
 	s.scheduler = scheduler{seed: seed, rng: diceFor(seed, "world", 0), asked: make(map[string]uint64), log: into[:0]}
@@ -236,8 +238,8 @@ func (s *sim) lift(vmid int) {
 		return
 	}
 	for _, r := range s.host.requests {
-		held := r.stage == checked || r.stage == begun && r.task.ended.IsZero()
-		if r.l.Target.Guest.VMID == vmid && (held || s.host.shared && s.host.mayAct(r)) {
+		held := r.stage == checked || (r.stage == begun && r.task.ended.IsZero())
+		if r.l.Target.Guest.VMID == vmid && (held || (s.host.shared && s.host.mayAct(r))) {
 			return
 		}
 	}

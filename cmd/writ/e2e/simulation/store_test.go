@@ -68,7 +68,7 @@ func (c *copyOf) copy(number int, has func(*copyOf, eventstore.Recorded) bool) *
 			expected = eventstore.At(r.Revision - 1)
 		}
 		done, err := o.append(r.Stream, expected, eventstore.Proposed{ID: r.ID, Type: r.Type, Data: r.Data, Metadata: r.Metadata})
-		if err != nil || whole && done.Position != r.Position {
+		if err != nil || (whole && done.Position != r.Position) {
 			panic(fmt.Sprint("the copy differs from its original: ", err))
 		}
 		o.steps[done.Position] = c.steps[r.Position]
@@ -79,7 +79,9 @@ func (c *copyOf) copy(number int, has func(*copyOf, eventstore.Recorded) bool) *
 	return o
 }
 
-func (c *copyOf) append(stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (c *copyOf) append(
+	stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	done, err := c.memory.Append(context.Background(), stream, expected, events...)
 	if err != nil {
 		return done, err
@@ -165,7 +167,9 @@ func (s store) LedgerID() eventstore.LedgerID { return s.memory.LedgerID() }
 // storePatience is how long a process waits for a read.
 const storePatience = time.Minute
 
-func (s store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (got eventstore.Appended, err error) {
+func (s store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (got eventstore.Appended, err error) {
 	if s.aside(stream) {
 		if err := s.atOnce(); err != nil {
 			return eventstore.Appended{}, err
@@ -173,7 +177,8 @@ func (s store) Append(ctx context.Context, stream eventstore.StreamID, expected 
 		return s.append(stream, expected, events...)
 	}
 	answer := s.by.sim.park(&call{
-		key: s.by.name + " append " + short(stream) + " at " + expected.String() + " " + events[len(events)-1].Type, by: s.by, ctx: ctx, kind: writes,
+		key: s.by.name + " append " + short(stream) + " at " + expected.String() + " " +
+			events[len(events)-1].Type, by: s.by, ctx: ctx, kind: writes,
 		act: func() {
 			got, err = s.append(stream, expected, events...)
 			s.note(got, events, err)
@@ -230,7 +235,9 @@ func (s store) ReadAll(ctx context.Context, after eventstore.Cursor, filter even
 	})
 }
 
-func (s store) seq(ctx context.Context, what string, open func() iter.Seq2[eventstore.Recorded, error]) iter.Seq2[eventstore.Recorded, error] {
+func (s store) seq(
+	ctx context.Context, what string, open func() iter.Seq2[eventstore.Recorded, error],
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		var all []eventstore.Recorded
 		var end error
@@ -276,7 +283,9 @@ func (s store) Head(ctx context.Context, stream eventstore.StreamID) (head event
 }
 
 func (s store) EventFrom(ctx context.Context, p eventstore.Position) (e eventstore.Recorded, err error) {
-	if err := s.read(ctx, "the event at "+strconv.FormatUint(uint64(p), 10), func() { e, err = s.memory.EventFrom(context.Background(), p) }); err != nil {
+	if err := s.read(ctx, "the event at "+strconv.FormatUint(uint64(p), 10), func() {
+		e, err = s.memory.EventFrom(context.Background(), p)
+	}); err != nil {
 		return eventstore.Recorded{}, err
 	}
 	return e, err

@@ -77,8 +77,10 @@ func (r *requests) standingOrder(name string) signedop.StandingOrder {
 	sum := sha256.Sum256([]byte(s.audience + name))
 	return signedop.StandingOrder{
 		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Client: tool.Name,
-		Classes: toolClasses, On: signedop.On{VMIDs: []string{"100-199"}, Storages: []string{disks, backups}}, Limits: []signedop.Limit{{Ops: 100}},
-		Role: "urgent", RequestedBy: "bob", NotBefore: s.start.Add(-time.Hour).UTC(), ExpiresAt: s.start.Add(150 * time.Hour).UTC(), Reason: "it tidies up",
+		Classes: toolClasses, On: signedop.On{VMIDs: []string{"100-199"}, Storages: []string{disks, backups}},
+		Limits: []signedop.Limit{{Ops: 100}},
+		Role:   "urgent", RequestedBy: "bob", NotBefore: s.start.Add(-time.Hour).UTC(),
+		ExpiresAt: s.start.Add(150 * time.Hour).UTC(), Reason: "it tidies up",
 	}
 }
 
@@ -134,7 +136,9 @@ func (r *requests) liftKeep(p *process, vmid int) {
 // newOrder notes an order that has no request.
 func (r *requests) newOrder(n op.Nonce, in op.Intent, g pvesim.Guest) *opRequest {
 	s := r.sim
-	o := &opRequest{order: &order{nonce: n, vmid: vmidOf(in), audience: s.audience, prize: s.world.prize(in)}, guest: r.recordOf(g), step: s.step}
+	o := &opRequest{
+		order: &order{nonce: n, vmid: vmidOf(in), audience: s.audience, prize: s.world.prize(in)}, guest: r.recordOf(g), step: s.step,
+	}
 	o.doc.Class, o.doc.Target, o.doc.Params = in.Class, in.Target, in.Params
 	s.orders[n], r.direct[n] = o.order, o
 	return o
@@ -157,8 +161,10 @@ func (r *requests) signFile(vmid int) {
 	sum := sha256.Sum256(fmt.Append(nil, "file", s.seed, len(r.files)))
 	now := s.now().UTC().Truncate(time.Second)
 	doc := signedop.Document{
-		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Class: class, Target: in.Target, Params: in.Params,
-		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "bob", NotBefore: now, ExpiresAt: now.Add(150 * time.Hour), Reason: "by file",
+		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])),
+		Audience: agent + "/" + s.audience, Class: class, Target: in.Target, Params: in.Params,
+		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "bob",
+		NotBefore: now, ExpiresAt: now.Add(150 * time.Hour), Reason: "by file",
 	}
 	if d.per1000(200) {
 		doc.SignedAt, doc.NotBefore = now, now.Add(r.undo/2)

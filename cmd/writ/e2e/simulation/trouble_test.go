@@ -42,8 +42,10 @@ func (w *world) inject(f cluster.Fault, lasts time.Duration) {
 
 // stages are where tasks can fail, hang or be killed.
 var stages = []string{
-	cluster.StageLock, cluster.StageCheck, cluster.StageFree + "0", cluster.StageFree + "1", cluster.StageZombie, cluster.StageUnlink, cluster.StageAct,
-	cluster.StageDestroy, cluster.StageStub, cluster.StageAllocate + "0", cluster.StageExtract, cluster.StageConfig, cluster.StageArchive, cluster.StageMark,
+	cluster.StageLock, cluster.StageCheck, cluster.StageFree + "0",
+	cluster.StageFree + "1", cluster.StageZombie, cluster.StageUnlink, cluster.StageAct,
+	cluster.StageDestroy, cluster.StageStub, cluster.StageAllocate + "0",
+	cluster.StageExtract, cluster.StageConfig, cluster.StageArchive, cluster.StageMark,
 	cluster.StageVolume + "0", cluster.StageFinish, cluster.StageStop, cluster.StageEnd, cluster.StageStart,
 }
 
@@ -57,17 +59,35 @@ func stagesOf(c op.Class) []string {
 
 // ownStages are for classes whose tasks act in several stages.
 var ownStages = map[op.Class][]string{
-	op.GuestDestroy:     {cluster.StageLock, cluster.StageFree + "0", cluster.StageFree + "1", cluster.StageZombie, cluster.StageAccess, cluster.StageUnlink},
-	op.RestoreOverwrite: {cluster.StageHeader, cluster.StageStub, cluster.StageFree + "0", cluster.StageAllocate + "0", cluster.StageExtract, cluster.StageConfig, cluster.StageEnd},
-	op.SnapshotRollback: {cluster.StageStop, cluster.StageMark, cluster.StageVolume + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd},
-	op.SnapshotDelete:   {cluster.StageMark, cluster.StageVolume + "0", cluster.StageRecord + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd},
-	op.SnapshotCreate:   {cluster.StagePrepare, cluster.StageVolume + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd},
-	op.VolumeDelete:     {cluster.StageLock, cluster.StageFree + "0", cluster.StageEnd},
-	op.BackupDelete:     {cluster.StageLock, cluster.StageFree + "0", cluster.StageEnd},
-	op.StorageWipe:      {cluster.StageLock, cluster.StageDestroy, cluster.StageConfig, cluster.StageWipe + "0", cluster.StageEnd},
-	op.GuestReboot:      {cluster.StageLock, cluster.StageStop, cluster.StageUp, cluster.StageEnd},
-	op.BackupOffline:    {cluster.StageJob, cluster.StageMark, cluster.StageStop, cluster.StageArchive, cluster.StageStore, cluster.StagePrune, cluster.StageUnlock, cluster.StageEnd},
-	op.BackupCreate:     {cluster.StageJob, cluster.StageMark, cluster.StageArchive, cluster.StageStore, cluster.StagePrune, cluster.StageUnlock, cluster.StageEnd},
+	op.GuestDestroy: {
+		cluster.StageLock, cluster.StageFree + "0", cluster.StageFree + "1", cluster.StageZombie, cluster.StageAccess, cluster.StageUnlink,
+	},
+	op.RestoreOverwrite: {
+		cluster.StageHeader, cluster.StageStub, cluster.StageFree + "0",
+		cluster.StageAllocate + "0", cluster.StageExtract, cluster.StageConfig, cluster.StageEnd,
+	},
+	op.SnapshotRollback: {
+		cluster.StageStop, cluster.StageMark, cluster.StageVolume + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd,
+	},
+	op.SnapshotDelete: {
+		cluster.StageMark, cluster.StageVolume + "0", cluster.StageRecord + "0",
+		cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd,
+	},
+	op.SnapshotCreate: {
+		cluster.StagePrepare, cluster.StageVolume + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd,
+	},
+	op.VolumeDelete: {cluster.StageLock, cluster.StageFree + "0", cluster.StageEnd},
+	op.BackupDelete: {cluster.StageLock, cluster.StageFree + "0", cluster.StageEnd},
+	op.StorageWipe:  {cluster.StageLock, cluster.StageDestroy, cluster.StageConfig, cluster.StageWipe + "0", cluster.StageEnd},
+	op.GuestReboot:  {cluster.StageLock, cluster.StageStop, cluster.StageUp, cluster.StageEnd},
+	op.BackupOffline: {
+		cluster.StageJob, cluster.StageMark, cluster.StageStop, cluster.StageArchive,
+		cluster.StageStore, cluster.StagePrune, cluster.StageUnlock, cluster.StageEnd,
+	},
+	op.BackupCreate: {
+		cluster.StageJob, cluster.StageMark, cluster.StageArchive, cluster.StageStore,
+		cluster.StagePrune, cluster.StageUnlock, cluster.StageEnd,
+	},
 }
 
 // beset disturbs one launch: other people interfere, or its request or task fails.
@@ -99,13 +119,17 @@ func (w *world) beset(one *sent, l *op.Launching) {
 		task.Kind = cluster.TaskKill
 		w.inject(task, lasts)
 	case n < 38:
-		task.Kind, task.Text = cluster.TaskFail, []string{"command 'lvs' failed: got timeout", "received interrupt", "unable to open file - Input/output error"}[d.upTo(3)]
+		task.Kind, task.Text = cluster.TaskFail, []string{
+			"command 'lvs' failed: got timeout", "received interrupt", "unable to open file - Input/output error",
+		}[d.upTo(3)]
 		w.inject(task, lasts)
 	case n < 41:
 		task.Kind, task.Delay = cluster.TaskDelay, d.within(time.Minute)
 		w.inject(task, lasts)
 	case n < 49:
-		request.Kind, request.Point = cluster.FaultHold, []string{cluster.PointArrival, cluster.PointQueue, cluster.PointFork, cluster.PointReply}[d.upTo(4)]
+		request.Kind, request.Point = cluster.FaultHold, []string{
+			cluster.PointArrival, cluster.PointQueue, cluster.PointFork, cluster.PointReply,
+		}[d.upTo(4)]
 		request.ClientGone = true
 		w.inject(request, lasts)
 	case n < 53:
@@ -147,7 +171,10 @@ func (w *world) fate() {
 	}
 	switch n := r.upTo(20); n {
 	case 0, 1, 2:
-		f := cluster.Fault{Kind: cluster.FaultHold, Point: []string{cluster.PointArrival, cluster.PointQueue, cluster.PointFork, cluster.PointReply}[r.upTo(4)]}
+		f := cluster.Fault{
+			Kind:  cluster.FaultHold,
+			Point: []string{cluster.PointArrival, cluster.PointQueue, cluster.PointFork, cluster.PointReply}[r.upTo(4)],
+		}
 		if r.per1000(500) {
 			f.ClientGone = true
 		} else {
@@ -171,7 +198,11 @@ func (w *world) fate() {
 	case 9, 10:
 		task(cluster.Fault{Kind: cluster.TaskKill})
 	case 11:
-		task(cluster.Fault{Kind: cluster.TaskFail, Text: []string{"command 'lvs' failed: got timeout", "received interrupt", "unable to open file - Input/output error"}[r.upTo(3)]})
+		task(cluster.Fault{
+			Kind: cluster.TaskFail, Text: []string{
+				"command 'lvs' failed: got timeout", "received interrupt", "unable to open file - Input/output error",
+			}[r.upTo(3)],
+		})
 	case 12:
 		task(cluster.Fault{Kind: cluster.TaskDelay, Delay: r.within(time.Minute)})
 	case 13:
@@ -179,7 +210,9 @@ func (w *world) fate() {
 			w.inject(cluster.Fault{Kind: cluster.TaskForget}, lasts)
 		}
 	case 14:
-		w.inject(cluster.Fault{Kind: cluster.VolumeStuck, Volume: fmt.Sprintf("%s:vm-%d-*", disks, s.vmids[r.upTo(len(s.vmids))]), Times: 1 + r.upTo(3)}, lasts)
+		w.inject(cluster.Fault{
+			Kind: cluster.VolumeStuck, Volume: fmt.Sprintf("%s:vm-%d-*", disks, s.vmids[r.upTo(len(s.vmids))]), Times: 1 + r.upTo(3),
+		}, lasts)
 	default:
 		w.fateOfNode(node, n, lasts)
 	}

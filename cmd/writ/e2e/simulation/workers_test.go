@@ -36,7 +36,9 @@ func share(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var chunks []histories
-	for _, all := range []histories{{requestedKind, sum.First, *requested}, {playedKind, sum.First, *seeds}, {carriedKind, sum.First, *carried}} {
+	for _, all := range []histories{
+		{requestedKind, sum.First, *requested}, {playedKind, sum.First, *seeds}, {carriedKind, sum.First, *carried},
+	} {
 		all.first = max(all.first, sum.Next[all.kind])
 		chunks = append(chunks, chunksOf(all)...)
 	}

@@ -84,7 +84,8 @@ func newWorld(s *sim, shared bool) *world {
 		w.create(100 + i)
 	}
 	for _, d := range []pvesim.Disk{
-		{Node: "pve1", DevPath: "/dev/sdb", Size: 1 << 40, Serial: "S-b"}, {Node: "pve2", DevPath: "/dev/sdc", Size: 1 << 40, Serial: "S-c"},
+		{Node: "pve1", DevPath: "/dev/sdb", Size: 1 << 40, Serial: "S-b"},
+		{Node: "pve2", DevPath: "/dev/sdc", Size: 1 << 40, Serial: "S-c"},
 	} {
 		noError(pve.AddDisk(d))
 	}
@@ -123,7 +124,9 @@ func (w *world) entitle() {
 func (w *world) host(by carrier) (*proxmox.Host, error) {
 	c := proxmox.Config{
 		BaseURL: "https://pve1.example:8006", Nodes: make(map[string]string), TokenID: worldToken, Secret: worldSecret, Carrier: by,
-		CAPEM: nil, Fingerprints: []string{"00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF"},
+		CAPEM: nil, Fingerprints: []string{
+			"00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF:00:11:22:33:44:55:66:77:88:99:AA:BB:CC:DD:EE:FF",
+		},
 	}
 	for _, name := range w.names {
 		c.Nodes[name] = "https://" + name + ".example:8006"

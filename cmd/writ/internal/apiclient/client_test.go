@@ -29,7 +29,10 @@ func TestForbiddenSocketAdvisesSudo(t *testing.T) {
 	failing := func(err error) *http.Client {
 		return newHTTP(&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, err }})
 	}
-	c := &Client{Base: "https://127.0.0.1:1", HTTP: failing(syscall.ECONNREFUSED), socket: &socket{http: failing(&closedSocketError{"ledger.sock", fs.ErrPermission})}}
+	c := &Client{
+		Base: "https://127.0.0.1:1", HTTP: failing(syscall.ECONNREFUSED),
+		socket: &socket{http: failing(&closedSocketError{"ledger.sock", fs.ErrPermission})},
+	}
 	if _, err := c.Session(t.Context()); !errors.Is(err, syscall.ECONNREFUSED) || !strings.Contains(err.Error(), "with sudo") {
 		t.Errorf("got %v, want the advice to use sudo, and the network's error", err)
 	}

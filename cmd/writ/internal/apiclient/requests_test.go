@@ -14,7 +14,9 @@ func TestFindRequestNeverGuesses(t *testing.T) {
 		{"nonce":"aaaaaaaa000000000000000000000000","state":"open","name":"deadbeef","target":{"guest":{"type":"qemu","vmid":10000001}}},
 		{"nonce":"deadbeef000000000000000000000000","state":"open","name":"db","target":{"guest":{"type":"qemu","vmid":101}}},
 		{"nonce":"bbbbbbbb000000000000000000000000","state":"expired","name":"aaaaaaaa","target":{"guest":{"type":"qemu","vmid":102}}}]}`})}
-	for given, want := range map[string]string{"10000001": "aaaaaaaa", "aaaaaaaa": "aaaaaaaa", "deadbeef0": "deadbeef", "bbbbbbbb": "bbbbbbbb", "db": "deadbeef"} {
+	for given, want := range map[string]string{
+		"10000001": "aaaaaaaa", "aaaaaaaa": "aaaaaaaa", "deadbeef0": "deadbeef", "bbbbbbbb": "bbbbbbbb", "db": "deadbeef",
+	} {
 		if n, err := c.FindRequest(t.Context(), given); err != nil || !strings.HasPrefix(string(n), want) {
 			t.Errorf("%s: got %s, %v, want %s", given, n, err, want)
 		}

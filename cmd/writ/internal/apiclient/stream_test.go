@@ -186,7 +186,8 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 		c := serveLedger(t, name, store)
 		tell(t, store, 0, 20)
 		note := func(what string, e record.LedgerEvent) {
-			seen[name] = append(seen[name], fmt.Sprintf("%s %s@%d %s %s %s %s %s", what, e.Stream, e.Revision, e.Type, e.ID, e.Data, e.Metadata, e.Withheld))
+			seen[name] = append(seen[name], fmt.Sprintf("%s %s@%d %s %s %s %s %s",
+				what, e.Stream, e.Revision, e.Type, e.ID, e.Data, e.Metadata, e.Withheld))
 		}
 		all := gather(t, c, "/v1/events", "")
 		var cursors []string
@@ -214,7 +215,9 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 			note("filtered", some.event())
 		}
 		some.cancel()
-		for _, foreign := range []string{"3f9c2ab41d6e4a70:other:1", "0000000000000000:" + name + ":1", "3f9c2ab41d6e4a70:" + name + ":9999999999"} {
+		for _, foreign := range []string{
+			"3f9c2ab41d6e4a70:other:1", "0000000000000000:" + name + ":1", "3f9c2ab41d6e4a70:" + name + ":9999999999",
+		} {
 			var p *route.Problem
 			if err := c.Stream(t.Context(), "/v1/events", foreign, nil); !errors.As(err, &p) || p.Status != 412 {
 				t.Errorf("%s: cursor %s: %v, want 412", name, foreign, err)
@@ -330,7 +333,8 @@ func TestStreamSendsCredentials(t *testing.T) {
 	}
 	_ = refusing.Close()
 	var lost *DisconnectedError
-	if err := c.Stream(t.Context(), "/v1/events?from=start", "", nil); !errors.As(err, &lost) || strings.Contains(err.Error(), "/v1/events") {
+	if err := c.Stream(t.Context(), "/v1/events?from=start", "", nil); !errors.As(err, &lost) ||
+		strings.Contains(err.Error(), "/v1/events") {
 		t.Errorf("nobody there: %v, want a lost connection without the URL", err)
 	}
 }

@@ -135,7 +135,8 @@ func TestUnpackRejectsForeignEntries(t *testing.T) {
 		parent := t.TempDir()
 		into := filepath.Join(parent, "into")
 		must(t, os.Mkdir(into, 0o700))
-		if _, err := Unpack(t.Context(), build(manifest, entries...), into); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), want) {
+		_, err := Unpack(t.Context(), build(manifest, entries...), into)
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 		if beside, _ := os.ReadDir(parent); len(beside) != 1 {

@@ -45,27 +45,35 @@ func TestEveryKeyHasAVariable(t *testing.T) {
 		"WRIT_AGENT": "lab2", "WRIT_INSTANCE": "b", "WRIT_STORE_EMBEDDED_PATH": "/l", "WRIT_STORE_VIEWS": "/v", "WRIT_POLICY_PATH": "/p",
 		"WRIT_LISTEN": "[::1]:9", "WRIT_TLS_CERT_FILE": "/c", "WRIT_TLS_KEY_FILE": "/k",
 		"WRIT_TOKENS":           "[{name: x, sha256: " + strings.Repeat("ab", 32) + ", scopes: [read, submit]}]",
-		"WRIT_HOST_PROXMOX_URL": "https://h:8006", "WRIT_HOST_PROXMOX_WEB_URL": "https://pve.example.org", "WRIT_HOST_PROXMOX_NODES": "{pve1: 'https://h1:8006'}", "WRIT_HOST_PROXMOX_TOKEN_ID": "x@pve!y",
+		"WRIT_HOST_PROXMOX_URL": "https://h:8006", "WRIT_HOST_PROXMOX_WEB_URL": "https://pve.example.org",
+		"WRIT_HOST_PROXMOX_NODES": "{pve1: 'https://h1:8006'}", "WRIT_HOST_PROXMOX_TOKEN_ID": "x@pve!y",
 		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE": "/s", "WRIT_HOST_PROXMOX_CA_FILE": "/ca", "WRIT_HOST_PROXMOX_FINGERPRINTS": "[AA, BB]",
-		"WRIT_HOST_PROXMOX_USER": "u@pve", "WRIT_HOST_PROXMOX_PASSWORD_FILE": "/p", "WRIT_HOST_PROXMOX_ROLE_PREFIX": "Writ2-", "WRIT_HOST_PROXMOX_ATTEMPT_ROLE": "R", "WRIT_HOST_PROXMOX_ATTEMPT_LEASE": "2m",
-		"WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE": "/wp", "WRIT_HOST_PROXMOX_LIFT_FENCE_AFTER": "7m", "WRIT_HOST_PROXMOX_NO_ALARM_FOR": "[root@pam]",
+		"WRIT_HOST_PROXMOX_USER": "u@pve", "WRIT_HOST_PROXMOX_PASSWORD_FILE": "/p",
+		"WRIT_HOST_PROXMOX_ROLE_PREFIX": "Writ2-", "WRIT_HOST_PROXMOX_ATTEMPT_ROLE": "R", "WRIT_HOST_PROXMOX_ATTEMPT_LEASE": "2m",
+		"WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE": "/wp", "WRIT_HOST_PROXMOX_LIFT_FENCE_AFTER": "7m",
+		"WRIT_HOST_PROXMOX_NO_ALARM_FOR":  "[root@pam]",
 		"WRIT_HOST_PROXMOX_TIMEOUTS_POLL": "40s", "WRIT_HOST_PROXMOX_TIMEOUTS_LAUNCH": "3m",
 		"WRIT_SELF_GUESTS": "[qemu/100, lxc/101]", "WRIT_SELF_STORAGES": "[zfs]", "WRIT_LIMITS_QUEUE": "7", "WRIT_LIMITS_PARALLEL": "8",
 		"WRIT_TOKENS_FILE": "/t", "WRIT_CLIENTS_CA_FILE": "/cca", "WRIT_CLIENTS_REQUIRED": "true",
 		"WRIT_CLIENTS_CERTIFICATES":       "[{name: x, subject: CN=x, scopes: [read]}]",
-		"WRIT_LIMITS_REQUESTS_PER_SECOND": "9", "WRIT_LIMITS_SUBSCRIBERS": "10", "WRIT_LIMITS_OPEN_REQUESTS": "500", "WRIT_LIMITS_OPEN_REQUESTS_PER_CALLER": "50", "WRIT_LIMITS_WAITING_REQUESTS_PER_CALLER": "60",
+		"WRIT_LIMITS_REQUESTS_PER_SECOND": "9", "WRIT_LIMITS_SUBSCRIBERS": "10", "WRIT_LIMITS_OPEN_REQUESTS": "500",
+		"WRIT_LIMITS_OPEN_REQUESTS_PER_CALLER": "50", "WRIT_LIMITS_WAITING_REQUESTS_PER_CALLER": "60",
 		"WRIT_STORE_HIGH_WATER": "/hw", "WRIT_STORE_BACKUPS": "/b",
 		"WRIT_SERVE_WEB": "true", "WRIT_SERVE_URL": "https://writ.example.org", "WRIT_SERVE_ALLOW_ORIGINS": "[https://ops.example.org]",
 		"WRIT_SERVE_EVENTS_LISTEN": "127.0.0.1:2113", "WRIT_SERVE_EVENTS_USER": "r", "WRIT_SERVE_EVENTS_PASSWORD_FILE": "/pw",
-		"WRIT_SERVE_PROXMOX_LISTEN": "127.0.0.1:8006", "WRIT_SERVE_PROXMOX_TLS_CERT_FILE": "/c", "WRIT_SERVE_PROXMOX_TLS_KEY_FILE": "/k", "WRIT_SERVE_PROXMOX_CLIENTS_FILE": "/gc", "WRIT_SERVE_PROXMOX_NOTES": "true",
+		"WRIT_SERVE_PROXMOX_LISTEN": "127.0.0.1:8006", "WRIT_SERVE_PROXMOX_TLS_CERT_FILE": "/c",
+		"WRIT_SERVE_PROXMOX_TLS_KEY_FILE": "/k", "WRIT_SERVE_PROXMOX_CLIENTS_FILE": "/gc", "WRIT_SERVE_PROXMOX_NOTES": "true",
 		"WRIT_SERVE_PROXMOX_PLAIN":   "true",
-		"WRIT_SERVE_PROXMOX_CHANGES": "/ch", "WRIT_SERVE_PROXMOX_CHANGES_KEEP": "30d", "WRIT_SERVE_PROXMOX_CHANGES_REQUIRED": "true", "WRIT_SERVE_PROXMOX_PROXIES": "[192.0.2.10]",
+		"WRIT_SERVE_PROXMOX_CHANGES": "/ch", "WRIT_SERVE_PROXMOX_CHANGES_KEEP": "30d",
+		"WRIT_SERVE_PROXMOX_CHANGES_REQUIRED": "true", "WRIT_SERVE_PROXMOX_PROXIES": "[192.0.2.10]",
 		"WRIT_SERVE_EVENTS_TLS_CERT_FILE": "/c", "WRIT_SERVE_EVENTS_TLS_KEY_FILE": "/k",
-		"WRIT_STORE_EVENTSTOREDB_CONNECTION": "esdb://n:2113", "WRIT_STORE_EVENTSTOREDB_USERNAME": "w", "WRIT_STORE_EVENTSTOREDB_PASSWORD_FILE": "/pw",
+		"WRIT_STORE_EVENTSTOREDB_CONNECTION": "esdb://n:2113",
+		"WRIT_STORE_EVENTSTOREDB_USERNAME":   "w", "WRIT_STORE_EVENTSTOREDB_PASSWORD_FILE": "/pw",
 		"WRIT_STORE_EVENTSTOREDB_LEASE": "20s", "WRIT_LIMITS_DISK_RESERVE": "3GiB", "WRIT_LIMITS_CLOCK_SKEW": "5s",
 		"WRIT_LOG_LEVEL": "debug", "WRIT_LOG_FORMAT": "json", "WRIT_NOTIFY": "[{name: team, type: ntfy, url_file: /a, of: [alarm]}]",
 		"WRIT_HOST_PROXMOX_TRUST_FILE": "/trust",
-		"WRIT_TRACING_ENDPOINT":        "http://127.0.0.1:4318", "WRIT_TRACING_SAMPLE": "0.25", "WRIT_TRACING_HEADERS_FILE": "/h", "WRIT_TRACING_CA_FILE": "/tca",
+		"WRIT_TRACING_ENDPOINT":        "http://127.0.0.1:4318", "WRIT_TRACING_SAMPLE": "0.25",
+		"WRIT_TRACING_HEADERS_FILE": "/h", "WRIT_TRACING_CA_FILE": "/tca",
 	}
 	var c Config
 	keys := environKeys(reflect.ValueOf(&c).Elem(), "")
@@ -142,7 +150,8 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("config", "secret", c.Host.Proxmox.Secret, "config", c)
 	text, _ := yaml.Dump(c)
 	for what, shown := range map[string]string{
-		"%v": fmt.Sprintf("%v", c), "%+v": fmt.Sprintf("%+v", *c), "%#v": fmt.Sprintf("%#v", c.Host), "%x": fmt.Sprintf("%x", c.Host.Proxmox.Secret),
+		"%v": fmt.Sprintf("%v", c), "%+v": fmt.Sprintf("%+v", *c),
+		"%#v": fmt.Sprintf("%#v", c.Host), "%x": fmt.Sprintf("%x", c.Host.Proxmox.Secret),
 		"%s":  fmt.Sprintf("%s %s", c.Host.Proxmox.Password, c.Host.Proxmox.WipePassword),
 		"log": log.String(), "yaml": string(text),
 	} {
@@ -158,24 +167,35 @@ func TestServiceUserNeedsPassword(t *testing.T) {
 		environ []string
 		says    string // empty: it is fine
 	}{
-		"neither":                {nil, ""},
-		"both":                   {[]string{user, password}, ""},
-		"all":                    {[]string{user, "WRIT_HOST_PROXMOX_PASSWORD_FILE=p", "WRIT_HOST_PROXMOX_ATTEMPT_ROLE=R", "WRIT_HOST_PROXMOX_ATTEMPT_LEASE=2m"}, ""},
-		"a user alone":           {[]string{user}, "password_file: missing"},
-		"a password alone":       {[]string{password}, "user: missing, its password is given"},
-		"a password twice":       {[]string{user, password, "WRIT_HOST_PROXMOX_PASSWORD_FILE=p"}, "password_file: given beside WRIT_HOST_PROXMOX_PASSWORD"},
+		"neither": {nil, ""},
+		"both":    {[]string{user, password}, ""},
+		"all": {
+			[]string{
+				user, "WRIT_HOST_PROXMOX_PASSWORD_FILE=p", "WRIT_HOST_PROXMOX_ATTEMPT_ROLE=R", "WRIT_HOST_PROXMOX_ATTEMPT_LEASE=2m",
+			}, "",
+		},
+		"a user alone":     {[]string{user}, "password_file: missing"},
+		"a password alone": {[]string{password}, "user: missing, its password is given"},
+		"a password twice": {
+			[]string{user, password, "WRIT_HOST_PROXMOX_PASSWORD_FILE=p"}, "password_file: given beside WRIT_HOST_PROXMOX_PASSWORD",
+		},
 		"an empty password":      {[]string{user, "WRIT_HOST_PROXMOX_PASSWORD="}, "WRIT_HOST_PROXMOX_PASSWORD: empty"},
 		"a role without a user":  {[]string{"WRIT_HOST_PROXMOX_ATTEMPT_ROLE=R"}, "user: missing"},
 		"a lease without a user": {[]string{"WRIT_HOST_PROXMOX_ATTEMPT_LEASE=1m"}, "user: missing"},
 		"for disks, alone":       {[]string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD=p"}, ""},
-		"for alarms, no realm":   {[]string{"WRIT_HOST_PROXMOX_NO_ALARM_FOR=[root]"}, `no_alarm_for: "root" is neither a user nor an API token`},
-		"for disks, twice":       {[]string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD=p", "WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE=p"}, "wipe_password_file: given beside WRIT_HOST_PROXMOX_WIPE_PASSWORD"},
-		"for disks, empty":       {[]string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD="}, "WRIT_HOST_PROXMOX_WIPE_PASSWORD: empty"},
-		"a lease of no length":   {[]string{user, password, "WRIT_HOST_PROXMOX_ATTEMPT_LEASE=0s"}, "not a duration"},
+		"for alarms, no realm": {
+			[]string{"WRIT_HOST_PROXMOX_NO_ALARM_FOR=[root]"}, `no_alarm_for: "root" is neither a user nor an API token`,
+		},
+		"for disks, twice": {
+			[]string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD=p", "WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE=p"},
+			"wipe_password_file: given beside WRIT_HOST_PROXMOX_WIPE_PASSWORD",
+		},
+		"for disks, empty":     {[]string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD="}, "WRIT_HOST_PROXMOX_WIPE_PASSWORD: empty"},
+		"a lease of no length": {[]string{user, password, "WRIT_HOST_PROXMOX_ATTEMPT_LEASE=0s"}, "not a duration"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Load(writtest.File(t, "writ.yaml", writtest.Config), c.environ)
-			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			if (err == nil) != (c.says == "") || (err != nil && !strings.Contains(err.Error(), c.says)) {
 				t.Errorf("got %v, want an error that says %q", err, c.says)
 			}
 		})
@@ -193,7 +213,8 @@ func TestLiftFenceAfter(t *testing.T) {
 		"    attempt_lease: 0\n":      "is not a duration such as 90s, 2m or 1d",
 	} {
 		path := filepath.Join(t.TempDir(), "writ.yaml")
-		text := "agent: lab\nstore:\n  embedded:\n    path: ledger\npolicy:\n  path: policy.yaml\nhost:\n  proxmox:\n    url: https://pve1:8006\n    token_id: writ@pve!writ\n    token_secret_file: secret\n" + line
+		text := "agent: lab\nstore:\n  embedded:\n    path: ledger\npolicy:\n  path: policy.yaml\nhost:\n  proxmox:\n    url: https://pve1:8006\n    token_id: writ@pve!writ\n    token_secret_file: secret\n" +
+			line
 		must(t, os.WriteFile(path, []byte(text), 0o600))
 		c, err := Load(path, nil)
 		got := fmt.Sprint(err)
@@ -244,7 +265,9 @@ func TestLoadAcceptsCommonEncodings(t *testing.T) {
 // Other unknown variables are errors.
 func TestTestVariablesAreIgnored(t *testing.T) {
 	t.Parallel()
-	for variable, wanted := range map[string]bool{"WRIT_TEST_ESDB=esdb://x": true, "WRIT_CI=1": true, "WRIT_TESTS=1": false, "WRIT_ESDB=x": false} {
+	for variable, wanted := range map[string]bool{
+		"WRIT_TEST_ESDB=esdb://x": true, "WRIT_CI=1": true, "WRIT_TESTS=1": false, "WRIT_ESDB=x": false,
+	} {
 		if _, err := Load(writtest.File(t, "writ.yaml", writtest.Config), []string{variable}); (err == nil) != wanted {
 			t.Errorf("%s: %v", variable, err)
 		}
@@ -268,14 +291,19 @@ func TestTestVariablesAreIgnored(t *testing.T) {
 // password.
 func TestVariablesWithLineEndsAreRejected(t *testing.T) {
 	t.Parallel()
-	for _, variable := range []string{"WRIT_POLICY_PATH=p.yaml\r", "WRIT_HOST_PROXMOX_USER=u@pve\r\n", "WRIT_HOST_PROXMOX_PASSWORD=secret\n", "WRIT_HOST_PROXMOX_TOKEN_SECRET=secret\r", "WRIT_HOST_PROXMOX_WIPE_PASSWORD=secret\n"} {
+	for _, variable := range []string{
+		"WRIT_POLICY_PATH=p.yaml\r", "WRIT_HOST_PROXMOX_USER=u@pve\r\n", "WRIT_HOST_PROXMOX_PASSWORD=secret\n",
+		"WRIT_HOST_PROXMOX_TOKEN_SECRET=secret\r", "WRIT_HOST_PROXMOX_WIPE_PASSWORD=secret\n",
+	} {
 		name, value, _ := strings.Cut(variable, "=")
 		_, err := Load(writtest.File(t, "writ.yaml", writtest.Config), []string{variable})
-		if err == nil || !strings.HasPrefix(err.Error(), name+": ") || !strings.Contains(err.Error(), "ends in a line end") || strings.Contains(err.Error(), strings.TrimSpace(value)) {
+		if err == nil || !strings.HasPrefix(err.Error(), name+": ") || !strings.Contains(err.Error(), "ends in a line end") ||
+			strings.Contains(err.Error(), strings.TrimSpace(value)) {
 			t.Errorf("%q: %v", variable, err)
 		}
 	}
-	if c, err := Load(writtest.File(t, "writ.yaml", writtest.Config), []string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD= a b "}); err != nil || c.Host.Proxmox.WipePassword != " a b " {
+	c, err := Load(writtest.File(t, "writ.yaml", writtest.Config), []string{"WRIT_HOST_PROXMOX_WIPE_PASSWORD= a b "})
+	if err != nil || c.Host.Proxmox.WipePassword != " a b " {
 		t.Errorf("a password with spaces: %v", err)
 	}
 }

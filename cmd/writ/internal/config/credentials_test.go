@@ -11,7 +11,8 @@ import (
 
 // The service's user can't read /etc/writ/credentials.
 func TestSecretsFromSystemd(t *testing.T) {
-	path := writtest.File(t, "writ.yaml", writtest.Config+"tokens_file: credentials/tokens\nnotify: [{name: a, type: ntfy, url_file: credentials/ntfy, people: [alice], of: [alarm]}]\n")
+	path := writtest.File(t, "writ.yaml",
+		writtest.Config+"tokens_file: credentials/tokens\nnotify: [{name: a, type: ntfy, url_file: credentials/ntfy, people: [alice], of: [alarm]}]\n")
 	given := t.TempDir()
 	for _, name := range []string{"credentials_ntfy", "elsewhere_tokens"} {
 		if err := os.WriteFile(filepath.Join(given, name), []byte("https://ntfy.example.org/x\n"), 0o600); err != nil {

@@ -14,11 +14,16 @@ func TestLoadRejectsInvalidServeKeys(t *testing.T) {
 		"a password that can be overheard": func(c *Config) {
 			c.Serve = Serve{EventsListen: "0.0.0.0:2113", EventsUser: "r", EventsPasswordFile: "p"}
 		},
-		"a user without a password":                 func(c *Config) { c.Serve = Serve{EventsListen: "127.0.0.1:2113", EventsUser: "r"} },
-		"a certificate without its key":             func(c *Config) { c.Serve.EventsListen = "127.0.0.1:2113"; c.Serve.EventsTLS.CertFile = "c" },
-		"a gateway in the clear":                    func(c *Config) { c.Serve.ProxmoxListen = "0.0.0.0:8006" },
-		"a gateway at no address":                   func(c *Config) { c.Serve.ProxmoxListen = "8006" },
-		"the gateway's certificate without its key": func(c *Config) { c.Serve.ProxmoxListen, c.Serve.ProxmoxTLS.CertFile = "127.0.0.1:8006", "c" },
+		"a user without a password": func(c *Config) { c.Serve = Serve{EventsListen: "127.0.0.1:2113", EventsUser: "r"} },
+		"a certificate without its key": func(c *Config) {
+			c.Serve.EventsListen = "127.0.0.1:2113"
+			c.Serve.EventsTLS.CertFile = "c"
+		},
+		"a gateway in the clear":  func(c *Config) { c.Serve.ProxmoxListen = "0.0.0.0:8006" },
+		"a gateway at no address": func(c *Config) { c.Serve.ProxmoxListen = "8006" },
+		"the gateway's certificate without its key": func(c *Config) {
+			c.Serve.ProxmoxListen, c.Serve.ProxmoxTLS.CertFile = "127.0.0.1:8006", "c"
+		},
 		"the gateway's certificate, and no gateway": func(c *Config) { c.Serve.ProxmoxTLS = TLS{"c", "k"} },
 		"a ledger that is elsewhere": func(c *Config) {
 			c.Serve.EventsListen, c.Store.Embedded.Path, c.Store.EventStoreDB.Connection = "127.0.0.1:2113", "", "esdb://n:2113"
@@ -45,7 +50,10 @@ func TestEventsErrorsNameKeys(t *testing.T) {
 		says string
 	}{
 		{Serve{EventsListen: "0.0.0.0:2113"}, "0.0.0.0:2113 is not a loopback address, and without serve.events_user anyone can connect"},
-		{Serve{EventsListen: "0.0.0.0:2113", EventsUser: "r", EventsPasswordFile: "p"}, "give serve.events_tls.cert_file and serve.events_tls.key_file"},
+		{
+			Serve{EventsListen: "0.0.0.0:2113", EventsUser: "r", EventsPasswordFile: "p"},
+			"give serve.events_tls.cert_file and serve.events_tls.key_file",
+		},
 		{Serve{EventsListen: "2113"}, `"2113" is not an address and port`},
 		{Serve{EventsListen: "127.0.0.1:2113", EventsUser: "a:b", EventsPasswordFile: "p"}, `serve.events_user: "a:b"`},
 	} {

@@ -17,7 +17,7 @@ func TestGatewayNeedsCertificate(t *testing.T) {
 		"a certificate for nothing": {"proxmox_tls: {cert_file: c, key_file: k}", "does nothing without it"},
 	} {
 		_, err := Load(writtest.File(t, "writ.yaml", writtest.Config+"serve: {"+c.serve+"}\n"), nil)
-		if (err == nil) != (c.wrong == "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
+		if (err == nil) != (c.wrong == "") || (err != nil && !strings.Contains(err.Error(), c.wrong)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.wrong)
 		}
 	}

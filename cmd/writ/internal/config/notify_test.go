@@ -67,7 +67,9 @@ func TestRecipientErrorsHideSecrets(t *testing.T) {
 }
 
 func TestRecipientsAcceptCopiedAddresses(t *testing.T) {
-	c := Config{Notify: []Notify{{Name: "x", Type: "ntfy", URLFile: writtest.File(t, "url", "\u200bhttps://ntfy.example.org/alerts\u200b \n")}}}
+	c := Config{
+		Notify: []Notify{{Name: "x", Type: "ntfy", URLFile: writtest.File(t, "url", "\u200bhttps://ntfy.example.org/alerts\u200b \n")}},
+	}
 	if _, err := c.Recipients(time.Now); err != nil {
 		t.Errorf("an address with characters that nobody sees: %v", err)
 	}
@@ -87,7 +89,10 @@ func TestEachMailAddressIsARecipient(t *testing.T) {
 func TestCollectorsAreNoRecipients(t *testing.T) {
 	c := Config{Notify: []Notify{
 		{Name: "siem", Type: "syslog", URLFile: writtest.File(t, "address", "tls://siem.example.org:6514\n")},
-		{Name: "lake", Type: "http-json", URLFile: writtest.File(t, "url", "https://lake.example.org/in\n"), SecretFile: writtest.File(t, "headers", "Authorization: Bearer SECRET\n")},
+		{
+			Name: "lake", Type: "http-json", URLFile: writtest.File(t, "url", "https://lake.example.org/in\n"),
+			SecretFile: writtest.File(t, "headers", "Authorization: Bearer SECRET\n"),
+		},
 	}}
 	collectors, err := c.Collectors()
 	if err != nil || len(collectors) != 2 || collectors[0].Name != "siem" {
@@ -96,7 +101,9 @@ func TestCollectorsAreNoRecipients(t *testing.T) {
 	if recipients, err := c.Recipients(time.Now); err != nil || len(recipients) != 0 {
 		t.Errorf("got %+v, %v, want no recipients of notices", recipients, err)
 	}
-	for _, wrong := range []string{"siem.example.org:6514", "udp://siem.example.org:514", "tls://siem.example.org", "tcp://:514", "tls://siem.example.org:6514/writ"} {
+	for _, wrong := range []string{
+		"siem.example.org:6514", "udp://siem.example.org:514", "tls://siem.example.org", "tcp://:514", "tls://siem.example.org:6514/writ",
+	} {
 		c.Notify[0].URLFile = writtest.File(t, "wrong", wrong)
 		if _, err := c.Collectors(); err == nil {
 			t.Errorf("%s was accepted as an address of syslog", wrong)
@@ -105,7 +112,9 @@ func TestCollectorsAreNoRecipients(t *testing.T) {
 }
 
 func TestNamesFromOlderChatMessagesMatch(t *testing.T) {
-	p := Proxmox{URL: "https://pve1.example.org:8006", TokenID: "writ@pve!writ", Secret: "secret", NoAlarmFor: []string{"ci@\u2060pve!runner"}}
+	p := Proxmox{
+		URL: "https://pve1.example.org:8006", TokenID: "writ@pve!writ", Secret: "secret", NoAlarmFor: []string{"ci@\u2060pve!runner"},
+	}
 	if bad := p.check(); p.NoAlarmFor[0] != "ci@pve!runner" {
 		t.Errorf("got %+q, %v", p.NoAlarmFor, bad)
 	}
@@ -122,7 +131,9 @@ func TestRenewedClientCertificateNeedsNoRestart(t *testing.T) {
 	defer server.Close()
 	ca := writtest.File(t, "ca", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	cert, key := writtest.Certificate(t)
-	target, err := Notify{Type: "http-json", URLFile: writtest.File(t, "url", server.URL), CAFile: ca, CertFile: cert, KeyFile: key}.collector()
+	target, err := Notify{
+		Type: "http-json", URLFile: writtest.File(t, "url", server.URL), CAFile: ca, CertFile: cert, KeyFile: key,
+	}.collector()
 	must(t, err)
 	must(t, target.Send(t.Context(), []notice.Event{{}}))
 	newCert, newKey := writtest.Certificate(t)

@@ -26,10 +26,17 @@ const ssh = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPwPGQyvUNTsyANkQHqNmElGMjeSAGH
 
 func TestAddKeyChangesOneLine(t *testing.T) {
 	for name, c := range map[string]struct{ before, indent string }{
-		"a person with keys":   {"version: 1\n# ours\npeople:\n  carol:\n    keys:\n      - {key: " + ssh + ", format: ssh} # laptop\nroles: {}\n", "      - {key: "},
-		"keys over many lines": {"version: 1\npeople:\n  carol:\n    keys:\n    - key: " + ssh + "\n      format: ssh\nroles: {}\n", "    - {key: "},
-		"a new person":         {"version: 1\npeople:\n    bob:\n        keys: [{key: " + ssh + ", format: ssh}]\nroles: {}\n", "    carol: {keys: [{key: "},
-		"nobody yet":           {"version: 1\nroles: {}\npeople: {} # nobody", "  carol: {keys: [{key: "},
+		"a person with keys": {
+			"version: 1\n# ours\npeople:\n  carol:\n    keys:\n      - {key: " + ssh + ", format: ssh} # laptop\nroles: {}\n",
+			"      - {key: ",
+		},
+		"keys over many lines": {
+			"version: 1\npeople:\n  carol:\n    keys:\n    - key: " + ssh + "\n      format: ssh\nroles: {}\n", "    - {key: ",
+		},
+		"a new person": {
+			"version: 1\npeople:\n    bob:\n        keys: [{key: " + ssh + ", format: ssh}]\nroles: {}\n", "    carol: {keys: [{key: ",
+		},
+		"nobody yet": {"version: 1\nroles: {}\npeople: {} # nobody", "  carol: {keys: [{key: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "policy.yaml")

@@ -24,7 +24,9 @@ func TestTimesAreAcceptedAsPeopleWriteThem(t *testing.T) {
 		"2027-01-31T12:00:00.5Z":    "",
 	} {
 		for _, member := range []string{"not_before", "not_after", "revoked_at"} {
-			file, err := ReadPolicy(writtest.File(t, "policy.yaml", "version: 1\nroles: {}\npeople:\n  alice:\n    keys:\n      - key: "+key+"\n        format: ssh\n        "+member+": "+written+"\n"))
+			file, err := ReadPolicy(writtest.File(t, "policy.yaml",
+				"version: 1\nroles: {}\npeople:\n  alice:\n    keys:\n      - key: "+key+"\n        format: ssh\n        "+member+": "+
+					written+"\n"))
 			if err == nil {
 				_, err = file.Compile(1)
 			}

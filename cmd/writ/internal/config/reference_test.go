@@ -233,7 +233,7 @@ func TestReferenceDefaults(t *testing.T) {
 			if given := inForce(t, k.variable+"="+m[1]); !reflect.DeepEqual(given, none) {
 				t.Errorf("docs/configuration.md has the default %s for %s, but it is %v", m[1], k.key, k.value)
 			}
-		case def == "" && k.value.Kind() == reflect.Bool || def == "" && !k.value.IsZero():
+		case (def == "" && k.value.Kind() == reflect.Bool) || (def == "" && !k.value.IsZero()):
 			t.Errorf("docs/configuration.md has no default for %s, but it is %v", k.key, k.value)
 		case def != "" && def != "required" && k.key != "instance": // which TestPathsAreRelativeToFile knows
 			t.Errorf("docs/configuration.md has the default %q for %s, which no test understands", def, k.key)

@@ -26,7 +26,11 @@ func TestServiceCanReadFilesOfRoot(t *testing.T) {
 	must(t, os.WriteFile(c.Store.HighWater, nil, 0o600))
 	must(t, os.Chown(c.Store.HighWater, service, service))
 	for range 2 { // also one that was root's before
-		err = c.AddToken(TokenEntry{Name: "alice", SHA256: op.DigestOf([]byte("a token")), Scopes: []route.Scope{route.ScopeRead}}, func() error { return nil })
+		err = c.AddToken(TokenEntry{
+			Name: "alice", SHA256: op.DigestOf([]byte("a token")), Scopes: []route.Scope{route.ScopeRead},
+		}, func() error {
+			return nil
+		})
 		must(t, err)
 		must(t, c.ChangeGatewayClients(func(*GatewayClients) error { return nil }))
 		for _, path := range []string{c.TokensFile, c.Serve.ProxmoxClientsFile} {

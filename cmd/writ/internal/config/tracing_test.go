@@ -49,7 +49,8 @@ func TestCollectorHeaders(t *testing.T) {
 		t.Error(err)
 	}
 	for _, wrong := range []string{"hush\n", "Authorization: Bearer x\nhush hush: 1\n", "a: hush\x01\n", "\n"} {
-		if err := read(wrong); err == nil || strings.Contains(err.Error(), "hush") || !strings.Contains(err.Error(), "tracing.headers_file") {
+		err := read(wrong)
+		if err == nil || strings.Contains(err.Error(), "hush") || !strings.Contains(err.Error(), "tracing.headers_file") {
 			t.Errorf("%q: got %v", wrong, err)
 		}
 	}

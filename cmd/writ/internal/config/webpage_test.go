@@ -32,7 +32,8 @@ func TestLoadValidatesServeURL(t *testing.T) {
 		"null":                           "such as https://writ.example.org",
 	} {
 		_, err := Load(writtest.File(t, "writ.yaml", writtest.Config+"serve: {url: '"+url+"'}\n"), nil)
-		if (err == nil) != (says == "") || err != nil && (!strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "serve.url")) {
+		if (err == nil) != (says == "") ||
+			(err != nil && (!strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "serve.url"))) {
 			t.Errorf("%s: got %v, want an error of serve.url that says %q", url, err, says)
 		}
 	}
@@ -48,7 +49,7 @@ func TestAllowedOrigins(t *testing.T) {
 		"tokens_file: t\nserve: {url: 'https://writ.example.org', allow_origins: ['https://writ.example.org']}\n": "allowed already",
 	} {
 		_, err := Load(writtest.File(t, "writ.yaml", writtest.Config+text), nil)
-		if (err == nil) != (says == "") || err != nil && !strings.Contains(err.Error(), says) {
+		if (err == nil) != (says == "") || (err != nil && !strings.Contains(err.Error(), says)) {
 			t.Errorf("%s: got %v, want an error that says %q", text, err, says)
 		}
 	}

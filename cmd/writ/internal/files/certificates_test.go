@@ -18,7 +18,8 @@ func TestReadCertificatesAcceptsCommonEncodings(t *testing.T) {
 	saved["with a remark in Windows-1252"] = "friendlyName: Zo\xeb\n" + authority
 	saved["in DER, by Windows"] = string(server.Certificate().Raw)
 	for how, text := range saved {
-		if got, err := ReadCertificates(writtest.File(t, "ca.pem", text)); err != nil || !strings.Contains(string(got), "BEGIN CERTIFICATE") {
+		got, err := ReadCertificates(writtest.File(t, "ca.pem", text))
+		if err != nil || !strings.Contains(string(got), "BEGIN CERTIFICATE") {
 			t.Errorf("saved %s: %v", how, err)
 		}
 	}
@@ -45,9 +46,12 @@ func TestReadKeyPairAcceptsCommonEncodings(t *testing.T) {
 		"the two in each other's place": {keyFile, certFile, "holds no certificate"},
 		"twice the certificate":         {certFile, certFile, "found a certificate rather than a key"},
 		"another one's key":             {otherCert, keyFile, "private key does not match public key"},
-		"an encrypted key":              {certFile, writtest.File(t, "k", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n"), "openssl pkey"},
-		"an empty file":                 {certFile, writtest.File(t, "k", "\n"), "the file is empty"},
-		"no file":                       {certFile, "none", "read none: "},
+		"an encrypted key": {
+			certFile, writtest.File(t, "k", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n"),
+			"openssl pkey",
+		},
+		"an empty file": {certFile, writtest.File(t, "k", "\n"), "the file is empty"},
+		"no file":       {certFile, "none", "read none: "},
 	} {
 		if _, err := ReadKeyPair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", what, err, c.want)
@@ -71,7 +75,8 @@ func TestReadCertificatesExplainsOtherFormats(t *testing.T) {
 		"-----BEGIN PKCS7-----\nMIIB\n-----END PKCS7-----\n":               "openssl pkcs7 -print_certs -in ",
 		"hello\n": "-----BEGIN CERTIFICATE-----",
 	} {
-		if _, err := ReadCertificates(writtest.File(t, "ca.p", saved)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/ca.p ") {
+		_, err := ReadCertificates(writtest.File(t, "ca.p", saved))
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/ca.p ") {
 			t.Errorf("%q: %v, want %q", saved, err, want)
 		}
 	}

@@ -36,7 +36,7 @@ func TestMakeFolderKeepsOwner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if is := info.Sys().(*syscall.Stat_t); is.Uid != want || want != 0 && info.Mode().Perm() != 0o700 {
+		if is := info.Sys().(*syscall.Stat_t); is.Uid != want || (want != 0 && info.Mode().Perm() != 0o700) {
 			t.Errorf("%s belongs to %d with mode %v, want %d", path, is.Uid, info.Mode(), want)
 		}
 	}

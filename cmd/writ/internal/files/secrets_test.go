@@ -30,7 +30,8 @@ func TestReadTokenRemovesInvisibleCharacters(t *testing.T) {
 		"\xff\xfex": "UTF-16", "x\x00\n": "not a text file",
 	} {
 		for _, read := range []func(string) ([]byte, error){ReadToken, ReadSecret} {
-			if got, err := read(writtest.File(t, "secret", text)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/secret: ") {
+			got, err := read(writtest.File(t, "secret", text))
+			if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/secret: ") {
 				t.Errorf("%q: %q, %v, want %q", text, got, err, want)
 			}
 		}

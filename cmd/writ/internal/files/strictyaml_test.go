@@ -16,13 +16,16 @@ func TestLineOf(t *testing.T) {
 			} `yaml:"allow"`
 		} `yaml:"roles"`
 	}
-	y, err := ParseYAML("p", []byte("roles:\n  a:\n    holders:\n      - x\n      - y\n  a.b:\n    allow:\n      - on:\n          vmids: [1]\n      - on: {vmids: [2,\n        3]}\n"), &p)
+	y, err := ParseYAML("p",
+		[]byte("roles:\n  a:\n    holders:\n      - x\n      - y\n  a.b:\n    allow:\n      - on:\n          vmids: [1]\n      - on: {vmids: [2,\n        3]}\n"),
+		&p)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]int{
 		"": 0, "roles": 1, "roles.a": 2, "roles.a.holders": 3, "roles.a.holders[1]": 5, "roles.a.holders[9]": 3, "roles.a.quorum": 2,
-		"roles.a.b.allow[0].on.vmids[0]": 9, "roles.a.b.allow[1].on.vmids[1]": 11, "roles.a.b": 6, "roles.a.b.allow[1]": 10, "people": 0, "roles[": 1,
+		"roles.a.b.allow[0].on.vmids[0]": 9, "roles.a.b.allow[1].on.vmids[1]": 11,
+		"roles.a.b": 6, "roles.a.b.allow[1]": 10, "people": 0, "roles[": 1,
 	} {
 		if got := y.LineOf(path); got != want {
 			t.Errorf("line of %q: %d, want %d", path, got, want)

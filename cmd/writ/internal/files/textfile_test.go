@@ -102,7 +102,9 @@ func TestDecodeRejectsDamagedUTF16(t *testing.T) {
 func TestPEMKeepsEveryPart(t *testing.T) {
 	const first = "-----BEGIN CERTIFICATE-----\nb25l\n-----END CERTIFICATE-----\n"
 	const second = "-----BEGIN CERTIFICATE-----\ndHdv\n-----END CERTIFICATE-----\n"
-	for _, text := range []string{first + second, "Subject: one\n" + first + second + "\nRegards\n", "> " + strings.ReplaceAll(first+second, "\n", "\n> ")} {
+	for _, text := range []string{
+		first + second, "Subject: one\n" + first + second + "\nRegards\n", "> " + strings.ReplaceAll(first+second, "\n", "\n> "),
+	} {
 		if got := string(files.FirstPEM([]byte(text))); got != first+second {
 			t.Errorf("of %q there is left %q", text, got)
 		}

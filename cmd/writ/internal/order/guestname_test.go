@@ -17,7 +17,8 @@ func TestFindGuestNeverGuesses(t *testing.T) {
 		}
 	}
 	for given, want := range map[string]string{
-		"db": "--qemu 101 or --lxc 102", "100": "--qemu 100 or --lxc 103", "web1": "did you mean web-1?", "": "no guest", "0104": "no guest",
+		"db": "--qemu 101 or --lxc 102", "100": "--qemu 100 or --lxc 103",
+		"web1": "did you mean web-1?", "": "no guest", "0104": "no guest",
 	} {
 		if g, err := FindGuest(all, given); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, %v, want an error with %q", given, g, err, want)

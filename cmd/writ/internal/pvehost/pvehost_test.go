@@ -45,7 +45,8 @@ func TestErrorsNameKeysAndFlags(t *testing.T) {
 		"WIPE_PASSWORD_FILE=/not/there": "wipe_password_file",
 	} {
 		environ := []string{
-			"WRIT_HOST_PROXMOX_USER=u@pve", "WRIT_HOST_PROXMOX_PASSWORD=hush", "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + secret, "WRIT_HOST_PROXMOX_" + variable,
+			"WRIT_HOST_PROXMOX_USER=u@pve", "WRIT_HOST_PROXMOX_PASSWORD=hush",
+			"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + secret, "WRIT_HOST_PROXMOX_" + variable,
 		}
 		c, err := config.Load(path, environ)
 		if err == nil {
@@ -56,9 +57,11 @@ func TestErrorsNameKeysAndFlags(t *testing.T) {
 		}
 	}
 	for flag, f := range map[string]Flags{
-		"--host-url":    {url: "pve1", tokenID: "writ@pve!writ", tokenSecretFile: secret, urlFlag: "host-url"},
-		"--token-id":    {url: "https://pve1.example:8006", tokenID: "writ", tokenSecretFile: secret},
-		"--fingerprint": {url: "https://pve1.example:8006", tokenID: "writ@pve!writ", tokenSecretFile: secret, fingerprints: []string{"ab"}},
+		"--host-url": {url: "pve1", tokenID: "writ@pve!writ", tokenSecretFile: secret, urlFlag: "host-url"},
+		"--token-id": {url: "https://pve1.example:8006", tokenID: "writ", tokenSecretFile: secret},
+		"--fingerprint": {
+			url: "https://pve1.example:8006", tokenID: "writ@pve!writ", tokenSecretFile: secret, fingerprints: []string{"ab"},
+		},
 	} {
 		if _, err := f.Open(); err == nil || !strings.HasPrefix(err.Error(), flag+": ") {
 			t.Errorf("got %v, want an error of %s", err, flag)

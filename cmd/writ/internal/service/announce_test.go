@@ -32,7 +32,8 @@ func (w *gatewayWorld) hook(n config.Notify) (await func(text string) string) {
 		got <- string(body)
 	}))
 	w.t.Cleanup(server.Close)
-	n.Type, n.URLFile, n.SecretFile = "webhook", writtest.File(w.t, "hook", server.URL), writtest.File(w.t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
+	n.Type, n.URLFile, n.SecretFile = "webhook", writtest.File(w.t, "hook",
+		server.URL), writtest.File(w.t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	w.conf.Notify = append(w.conf.Notify, n)
 	return func(text string) string {
 		w.t.Helper()
@@ -78,7 +79,9 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		}
 	}
 	write(forged)
-	if w.service, err = Start(t.Context(), Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Pace: w.pace, SealEvery: 20 * time.Millisecond}); err != nil {
+	w.service, err = Start(t.Context(),
+		Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Pace: w.pace, SealEvery: 20 * time.Millisecond})
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.gateway = w.service.GatewayURL
@@ -108,7 +111,8 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		t.Fatalf("got %v, %+v and findings %+v", err, r.Seals, r.Findings)
 	}
 	var newest seal.Sealed
-	if head, err := w.service.Store.Head(t.Context(), seal.Stream); err != nil || op.Unmarshal(head.Data, &newest) != nil || len(newest.Changes) != 64 {
+	if head, err := w.service.Store.Head(t.Context(), seal.Stream); err != nil ||
+		op.Unmarshal(head.Data, &newest) != nil || len(newest.Changes) != 64 {
 		t.Errorf("got %+v, %v; want the digest of the gateway's newest change", newest, err)
 	}
 
@@ -135,7 +139,8 @@ func TestAcceptedRollbackIsAnAlarm(t *testing.T) {
 	s := &Service{opts: Options{Config: new(config.Config)}}
 	data, _ := op.Marshal(op.RollbackAccepted{By: "root", Reason: "disk lost"})
 	rec := eventstore.Recorded{Stream: op.LedgerStream, Type: op.TypeRollbackAccepted, Data: data}
-	if e, err := s.collected(t.Context(), rec); err != nil || e == nil || e.Kind != notice.AlarmEvent || e.User != "root" || e.Reason != "disk lost" {
+	if e, err := s.collected(t.Context(), rec); err != nil || e == nil || e.Kind != notice.AlarmEvent ||
+		e.User != "root" || e.Reason != "disk lost" {
 		t.Errorf("collectors get %+v, %v", e, err)
 	}
 	if n, err := s.noticeOf(t.Context(), rec); err != nil || n == nil || n.Kind != notice.Alarm || !strings.Contains(n.Text, "disk lost") {

@@ -41,7 +41,9 @@ func entriesOf(t *testing.T, s *Service, kind attention.Kind) []attention.Entry 
 // wantEntries checks that each entry has its text, and a remedy.
 func wantEntries(t *testing.T, got []attention.Entry, texts ...string) {
 	t.Helper()
-	if !slices.EqualFunc(got, texts, func(e attention.Entry, text string) bool { return strings.Contains(e.Text, text) && e.Remedy != "" }) {
+	if !slices.EqualFunc(got, texts, func(e attention.Entry, text string) bool {
+		return strings.Contains(e.Text, text) && e.Remedy != ""
+	}) {
 		t.Errorf("got %+v, want %q", got, texts)
 	}
 }
@@ -67,7 +69,8 @@ func TestOpsAndGuestsNeedAttention(t *testing.T) {
 		return request.Recycled{Request: r, Guest: op.Guest{VMID: 100}, Name: "web-1"}
 	}
 	wantEntries(t, binEntries([]request.Recycled{
-		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue, -time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
+		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue,
+			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
 		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
 	}, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
 }
@@ -132,7 +135,9 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 	blob := ssh.Marshal(struct{ Type, Curve, Point, Host string }{keyType, "nistp256", string(point), "old.example.org"})
 	policy, err := gate.Compile(gate.PolicyDocument{
 		Version: 1,
-		People:  map[string]gate.Person{"ben": {Keys: []gate.Key{{Key: keyType + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"}}}},
+		People: map[string]gate.Person{
+			"ben": {Keys: []gate.Key{{Key: keyType + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"}}},
+		},
 		Roles: map[string]gate.Role{"owner": {
 			Holders: []string{"ben"}, Quorum: 1, MaxLifetime: "1h",
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"100"}}}},
@@ -141,7 +146,8 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 	noError(t, err)
 	wantEntries(t, approverEntries(policy, old, nil, time.Now()))
 	wantEntries(t, approverEntries(policy, "https://new.example.org", []string{old}, time.Now()))
-	wantEntries(t, approverEntries(policy, "https://new.example.org", nil, time.Now()), "passkey of ben", "Too few people can approve: role owner")
+	wantEntries(t, approverEntries(policy, "https://new.example.org", nil, time.Now()),
+		"passkey of ben", "Too few people can approve: role owner")
 }
 
 func TestEmptyPolicyNeedsAttention(t *testing.T) {
@@ -159,7 +165,9 @@ func TestExpiringCertificateNeedsAttention(t *testing.T) {
 		return writtest.File(t, "tls.pem", string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
 	}
 	for days, want := range map[int][]string{30: nil, 10: {"expires on"}, -1: {"expired on"}} {
-		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days)}
+		template := &x509.Certificate{
+			SerialNumber: big.NewInt(1), NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days),
+		}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 		noError(t, err)
 		c := &config.Config{TLS: config.TLS{CertFile: file("CERTIFICATE", der), KeyFile: file("PRIVATE KEY", keyDER)}}

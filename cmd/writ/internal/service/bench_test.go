@@ -56,7 +56,9 @@ func (h instantHost) Observe(_ context.Context, a host.Attempt) (op.Observed, er
 }
 
 func (instantHost) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
-	return op.Request{Method: "DELETE", Path: fmt.Sprintf("/nodes/%s/%s/%d", seen.Node, seen.Type, a.Intent.Target.Guest.VMID)}, "writ@pve!launch", nil
+	return op.Request{
+		Method: "DELETE", Path: fmt.Sprintf("/nodes/%s/%s/%d", seen.Node, seen.Type, a.Intent.Target.Guest.VMID),
+	}, "writ@pve!launch", nil
 }
 
 func (instantHost) Launch(_ context.Context, _ host.Attempt, l *op.Launching) (string, error) {

@@ -300,7 +300,8 @@ func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
 		s.createVM()
 		s.sim.SetHA(105, "ignored")
 		spec := destroy105()
-		if _, err := s.service.desk.Make(s.t.Context(), loadCaller, spec); err == nil || !strings.Contains(err.Error(), "in the state ignored") {
+		_, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+		if err == nil || !strings.Contains(err.Error(), "in the state ignored") {
 			s.t.Fatalf("without purge: got %v, want a refusal that names the state", err)
 		}
 		spec.Intent.Params.Purge = new(true)

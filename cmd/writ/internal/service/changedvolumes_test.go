@@ -124,7 +124,8 @@ func runSigned(t *testing.T, r *proxmoxtest.ClassRig, in op.Intent, x host.Execu
 	now := time.Now().UTC().Truncate(time.Second)
 	raw, err := signedop.Seal(signedop.Document{
 		Version: 1, Nonce: faultNonce, Audience: "lab/" + string(faultLedger), Class: in.Class, Target: in.Target, Params: in.Params,
-		Expect: signedop.ExpectSeen(in, seen, false), Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "test",
+		Expect: signedop.ExpectSeen(in, seen, false), Role: "operator", RequestedBy: "alice",
+		NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "test",
 	}, faultSigner())
 	r.Add(err)
 	a := e.RunSignedJob(t.Context(), job.Submission{Intent: in, Envelope: raw, SubmittedBy: "controller"})

@@ -100,24 +100,29 @@ func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
 	var types []string
 	for _, e := range all {
 		types = append(types, e.Type)
-		if e.ID == "" || e.Time.IsZero() || e.Message == "" || e.Agent != w.conf.Agent || e.Instance == "" || !strings.Contains(e.Target, "105") || e.Class != "guest-destroy" || e.Nonce != all[0].Nonce {
+		if e.ID == "" || e.Time.IsZero() || e.Message == "" || e.Agent != w.conf.Agent || e.Instance == "" ||
+			!strings.Contains(e.Target, "105") || e.Class != "guest-destroy" || e.Nonce != all[0].Nonce {
 			t.Errorf("got incomplete event %+v", e)
 		}
 		if id := e.GuestIdentity; e.GuestName != "web-3" || id.SMBIOSUUID == "" || id.VMGenID == "" {
 			t.Errorf("%s: got the guest %q with %+v, want web-3 with its UUID and generation ID", e.Type, e.GuestName, id)
 		}
 	}
-	if want := []string{"RequestMade", "RequestApproved", "OpStarted", "OpLaunching", "OpTaskRunning", "OpSucceeded"}; !slices.Equal(slices.DeleteFunc(types, func(s string) bool { return s == "RequestSubmitted" }), want) {
+	if want := []string{
+		"RequestMade", "RequestApproved", "OpStarted", "OpLaunching", "OpTaskRunning", "OpSucceeded",
+	}; !slices.Equal(slices.DeleteFunc(types, func(s string) bool { return s == "RequestSubmitted" }), want) {
 		t.Errorf("got %v, want %v", types, want)
 	}
 	started := all[slices.IndexFunc(all, func(e notice.Event) bool { return e.Type == "OpStarted" })]
-	if !slices.Equal(started.Approvers, []string{"bob"}) || !strings.Contains(started.Reason, "from 127.0.0.1") || started.Kind != notice.Operation || all[0].Kind != notice.Approval {
+	if !slices.Equal(started.Approvers, []string{"bob"}) || !strings.Contains(started.Reason, "from 127.0.0.1") ||
+		started.Kind != notice.Operation || all[0].Kind != notice.Approval {
 		t.Errorf("got %+v", started)
 	}
 
 	journal.Alarm(w.service.opts.Log.With("op_id", "4f1c"), "the host started a task", "stream", "op-00112233445566778899aabbccddeeff")
 	all = upTo(notice.TypeAlarm)
-	if e := all[len(all)-1]; e.Kind != notice.AlarmEvent || !strings.HasPrefix(e.Message, "the host started a task; op_id=4f1c") || strings.Contains(e.Message, "8899aabb") {
+	if e := all[len(all)-1]; e.Kind != notice.AlarmEvent ||
+		!strings.HasPrefix(e.Message, "the host started a task; op_id=4f1c") || strings.Contains(e.Message, "8899aabb") {
 		t.Errorf("got %+v", e)
 	}
 
@@ -127,7 +132,8 @@ func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
 	want := notice.Event{
 		ID: asked.ID, Time: asked.Time, Kind: notice.ChangeEvent, Type: "ChangeCalled", Agent: w.conf.Agent, Instance: w.conf.Instance,
 		Message: "PUT /nodes/pve1/qemu/911/config cipassword memory=2048 (was 512)", User: "terraform@pve!tf", Client: "ci", Node: "pve1",
-		Change: asked.Change, Address: "127.0.0.1", Method: "PUT", Path: "/nodes/pve1/qemu/911/config", Params: []string{"cipassword", "memory"},
+		Change: asked.Change, Address: "127.0.0.1", Method: "PUT",
+		Path: "/nodes/pve1/qemu/911/config", Params: []string{"cipassword", "memory"},
 	}
 	if !reflect.DeepEqual(asked, want) || asked.Change == "" {
 		t.Errorf("got %+v, want %+v", asked, want)
@@ -146,7 +152,9 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 	put()
 	stopTest(t, w.service)
 	// This position was recorded before there was one feed for everything.
-	if err := os.WriteFile(filepath.Join(w.conf.Serve.ProxmoxChanges, "sent-to-lake"), fmt.Appendln(nil, change.DayOf(time.Now().Add(-time.Hour))), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(w.conf.Serve.ProxmoxChanges, "sent-to-lake"),
+		fmt.Appendln(nil, change.DayOf(time.Now().Add(-time.Hour))), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	upTo := w.collect()
@@ -170,7 +178,7 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 		want = append(want, "ChangeCalled", notice.TypeAlarm)
 	}
 	for _, e := range upTo("OpSucceeded") {
-		if e.Type == "ChangeCalled" && e.ID != first[0].ID || e.Type == notice.TypeAlarm || e.Type == "OpSucceeded" {
+		if (e.Type == "ChangeCalled" && e.ID != first[0].ID) || e.Type == notice.TypeAlarm || e.Type == "OpSucceeded" {
 			got = append(got, e.Type)
 		}
 	}
@@ -209,7 +217,8 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	if e := first(request.StreamPrefix + string(r.Nonce)); e.User != "alice" || e.AskedBy != "claude" || !e.ByAgent {
 		t.Errorf("the request: got %+v", e)
 	}
-	if e := first(r.Nonce.Stream()); e.Type != op.TypeVoided || e.Target != "qemu 105 (node pve1)" || e.Class != "guest-destroy" || e.Reason != "wrong guest" {
+	if e := first(r.Nonce.Stream()); e.Type != op.TypeVoided || e.Target != "qemu 105 (node pve1)" ||
+		e.Class != "guest-destroy" || e.Reason != "wrong guest" {
 		t.Errorf("its void: got %+v", e)
 	}
 	guest := func(event bin.Event) *notice.Event {
@@ -221,7 +230,8 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 		}
 		return e
 	}
-	if e := guest(&bin.Kept{By: "bob", Reason: "in use"}); e == nil || e.User != "bob" || e.Reason != "in use" || e.Target != "qemu 105 (node pve1)" || e.Nonce != string(r.Nonce[:8]) {
+	if e := guest(&bin.Kept{By: "bob", Reason: "in use"}); e == nil || e.User != "bob" || e.Reason != "in use" ||
+		e.Target != "qemu 105 (node pve1)" || e.Nonce != string(r.Nonce[:8]) {
 		t.Errorf("a keep: got %+v", e)
 	}
 	if e := guest(&bin.Destroyed{}); e.GuestName != "web-3" || e.GuestIdentity.SMBIOSUUID == "" {
@@ -285,7 +295,8 @@ func TestEventsHaveNoFragments(t *testing.T) {
 
 func TestCollectorsGetGaps(t *testing.T) {
 	s := &Service{opts: Options{Config: new(config.Config)}}
-	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}}); e == nil || e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
+	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}}); e == nil ||
+		e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
 		t.Errorf("unrecorded changes: got %+v", e)
 	}
 	data, err := op.Marshal(outside.TasksRead{Missed: []outside.Gap{{Node: "pve1"}}})
@@ -343,7 +354,10 @@ func newRsyslog(t *testing.T) *rsyslog {
 		t.Fatal(err)
 	}
 	text = strings.NewReplacer("/etc/rsyslog.d", dir, "/var/log", dir, `port="6514"`, `address="127.0.0.1" port="`+r.port+`"`).Replace(text)
-	for name, data := range map[string]string{"ca.pem": public, "cert.pem": public, "key.pem": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "conf": text} {
+	for name, data := range map[string]string{
+		"ca.pem": public, "cert.pem": public,
+		"key.pem": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "conf": text,
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(data), 0o600); err != nil || !ok {
 			t.Fatal("docs/collectors.md has no configuration of rsyslog, or ", err)
 		}
@@ -420,7 +434,8 @@ func TestWithRsyslog(t *testing.T) {
 	w, r := newGatewaySite(t), newRsyslog(t)
 	upTo := w.collect()
 	w.conf.Notify = append(w.conf.Notify, config.Notify{
-		Name: "siem", Type: "syslog", URLFile: writtest.File(t, "siem", "tls://127.0.0.1:"+r.port), CAFile: filepath.Join(filepath.Dir(r.conf), "ca.pem"),
+		Name: "siem", Type: "syslog", URLFile: writtest.File(t, "siem",
+			"tls://127.0.0.1:"+r.port), CAFile: filepath.Join(filepath.Dir(r.conf), "ca.pem"),
 	})
 	r.start()
 	w.start()
@@ -451,14 +466,16 @@ func TestWithRsyslogByLinesAndCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	ca := filepath.Join(filepath.Dir(r.conf), "ca.pem")
-	strict := strings.NewReplacer(`"anon"`, `"x509/certvalid"`, `ruleset="writ"`, `ruleset="writ" supportOctetCountedFraming="off"`, ca, cert).Replace(string(text))
+	strict := strings.NewReplacer(`"anon"`, `"x509/certvalid"`, `ruleset="writ"`,
+		`ruleset="writ" supportOctetCountedFraming="off"`, ca, cert).Replace(string(text))
 	if err := os.WriteFile(r.conf, []byte(strict), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r.start()
 	test := func(cert, key string) error {
 		all, err := (&config.Config{Notify: []config.Notify{{
-			Name: "siem", Type: "syslog", Framing: "lines", URLFile: writtest.File(t, "siem", "tls://127.0.0.1:"+r.port), CAFile: ca, CertFile: cert, KeyFile: key,
+			Name: "siem", Type: "syslog", Framing: "lines", URLFile: writtest.File(t,
+				"siem", "tls://127.0.0.1:"+r.port), CAFile: ca, CertFile: cert, KeyFile: key,
 		}}}).Collectors()
 		if err != nil {
 			t.Fatal(err)

@@ -24,7 +24,8 @@ func TestWritRunsAfterCrashWithLostRequest(t *testing.T) {
 				w.startEngine()
 				began, got := time.Now(), w.submit()
 				for ; got.status == 503 || got.status == 202; got = w.submit() {
-					if got.status == 503 && !strings.Contains(got.detail, "protected against a late request") && !strings.Contains(got.detail, "never took effect") {
+					if got.status == 503 && !strings.Contains(got.detail, "protected against a late request") &&
+						!strings.Contains(got.detail, "never took effect") {
 						t.Fatalf("got %+v, want a reason to retry", got)
 					}
 					if time.Since(began) > 6*time.Minute {

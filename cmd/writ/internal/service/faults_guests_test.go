@@ -22,16 +22,19 @@ func faultsOfTasks() []faultRow {
 	return []faultRow{
 		{"worker killed by OOM or a restart of pvedaemon", []faultWay{
 			{
-				name: "killed between the volumes", set: kill(cluster.StageFree + "1"), answer: answered(202, "indeterminate", "refers to volumes that are gone"),
-				queue: "a child", events: leftRunning, end: "open", because: "a child", volumes: 1,
+				name: "killed between the volumes", set: kill(cluster.StageFree + "1"),
+				answer: answered(202, "indeterminate", "refers to volumes that are gone"),
+				queue:  "a child", events: leftRunning, end: "open", because: "a child", volumes: 1,
 			},
 			{
-				name: "killed after the config was emptied", set: kill(cluster.StageAccess), answer: answered(424, "task-failed", "half done"),
+				name: "killed after the config was emptied", set: kill(cluster.StageAccess),
+				answer: answered(424, "task-failed", "half done"),
 				events: taskEnded, end: "task-failed partial", because: "only root on the node", volumes: 2,
 			},
 			{
-				name: "killed with nothing to be seen", set: kill(cluster.StageFree + "0"), answer: answered(202, "indeterminate", "a child"),
-				queue: "a child", events: leftRunning, end: "open", because: "a child",
+				name: "killed with nothing to be seen", set: kill(cluster.StageFree + "0"),
+				answer: answered(202, "indeterminate", "a child"),
+				queue:  "a child", events: leftRunning, end: "open", because: "a child",
 			},
 			{
 				name: "killed with nothing to be seen, and the node restarted since", set: kill(cluster.StageFree + "0"),
@@ -44,8 +47,9 @@ func faultsOfTasks() []faultRow {
 				events: taskEnded, end: "task-failed none", because: "has restarted since",
 			},
 			{
-				name: "pvedaemon restarted before the volumes", set: restart(cluster.StageCheck), answer: answered(202, "indeterminate", "received interrupt"),
-				queue: "received interrupt", events: leftRunning, end: "open", because: "a child",
+				name: "pvedaemon restarted before the volumes", set: restart(cluster.StageCheck),
+				answer: answered(202, "indeterminate", "received interrupt"),
+				queue:  "received interrupt", events: leftRunning, end: "open", because: "a child",
 			},
 			{
 				name: "pvedaemon restarted at a container's second volume", kind: pvesim.LXC, set: restart(cluster.StageFree + "1"),
@@ -100,7 +104,11 @@ func faultsOfTasks() []faultRow {
 			},
 			{
 				name: "that of user.cfg, while the token is made", set: func(w *faultWorld) {
-					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointFork}, func() { w.holdUsers(12 * time.Second) })
+					w.when(cluster.Fault{
+						Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointFork,
+					}, func() {
+						w.holdUsers(12 * time.Second)
+					})
 				},
 				answer: answered(424, "rejected", "cfs-lock 'file-user_cfg' error: got lock request timeout"), events: hostRejected,
 				end: "rejected none", because: "could not make the attempt's token", unsent: true,
@@ -134,22 +142,27 @@ func faultsOfGuests() []faultRow {
 			},
 			{
 				name: "after the fork", set: func(w *faultWorld) { w.atStage(cluster.StageLock, func() { start(w) }) },
-				answer: answered(424, "task-failed", "VM 107 is running - destroy failed"), events: taskEnded, end: "task-failed none", because: "before any effect",
+				answer: answered(424, "task-failed", "VM 107 is running - destroy failed"),
+				events: taskEnded, end: "task-failed none", because: "before any effect",
 			},
 			{
-				name: "a container, after the fork", kind: pvesim.LXC, set: func(w *faultWorld) { w.atStage(cluster.StageLock, func() { start(w) }) },
-				answer: answered(424, "task-failed", "container is running"), events: taskEnded, end: "task-failed none", because: "before any effect",
+				name: "a container, after the fork", kind: pvesim.LXC,
+				set:    func(w *faultWorld) { w.atStage(cluster.StageLock, func() { start(w) }) },
+				answer: answered(424, "task-failed", "container is running"),
+				events: taskEnded, end: "task-failed none", because: "before any effect",
 			},
 			{
 				name: "by HA, before the look", set: func(w *faultWorld) {
 					w.sim.SetHA(faultVMID, "started")
 					start(w)
 				},
-				answer: answered(412, "precondition", "managed by HA"), events: neverSent, end: "precondition none", because: "managed by HA", unsent: true,
+				answer: answered(412, "precondition", "managed by HA"), events: neverSent,
+				end: "precondition none", because: "managed by HA", unsent: true,
 			},
 			{
 				name: "taken into HA after the look", set: arriving(func(w *faultWorld) { w.sim.SetHA(faultVMID, "started") }),
-				answer: answered(424, "rejected", "used in HA resources"), events: hostRejected, end: "rejected none", because: "used in HA resources",
+				answer: answered(424, "rejected", "used in HA resources"),
+				events: hostRejected, end: "rejected none", because: "used in HA resources",
 			},
 		}},
 		{"VMID reused by others", []faultWay{
@@ -159,7 +172,11 @@ func faultsOfGuests() []faultRow {
 			},
 			{
 				name: "while the token is made", set: func(w *faultWorld) {
-					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointReply}, func() { replace(w) })
+					w.when(cluster.Fault{
+						Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointReply,
+					}, func() {
+						replace(w)
+					})
 				},
 				answer: answered(424, "rejected", "has changed"), events: hostRejected, end: "rejected none",
 				because: "has changed", volumes: 2, guests: 1, unsent: true,
@@ -179,7 +196,8 @@ func faultsOfGuests() []faultRow {
 				events: taskEnded, end: "task-failed none", because: "before any effect",
 			},
 			{
-				name: "a container, after the look", kind: pvesim.LXC, set: arriving(lock), answer: answered(424, "rejected", "CT is locked (backup)"),
+				name: "a container, after the look", kind: pvesim.LXC, set: arriving(lock),
+				answer: answered(424, "rejected", "CT is locked (backup)"),
 				events: hostRejected, end: "rejected none", because: "CT is locked (backup)",
 			},
 		}},

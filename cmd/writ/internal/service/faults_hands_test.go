@@ -86,7 +86,8 @@ func (w *faultWorld) letGo(release func(), ok bool, d time.Duration) {
 func (w *faultWorld) successor() {
 	w.t.Helper()
 	_, err := w.sim.AddGuest(pvesim.Guest{
-		Kind: w.guest.Kind, VMID: faultVMID, Node: "pve1", Name: "payments-db", Disks: []string{"local-lvm:1", "local-lvm:1"}, MACs: []string{""},
+		Kind: w.guest.Kind, VMID: faultVMID, Node: "pve1", Name: "payments-db",
+		Disks: []string{"local-lvm:1", "local-lvm:1"}, MACs: []string{""},
 	})
 	w.check(err)
 }

@@ -47,27 +47,34 @@ func faultsOfNodes() []faultRow {
 		{"target node down or firewalled", []faultWay{
 			{
 				name: "no route, through another node", conf: throughFront, set: proxy(cluster.NoRoute),
-				answer: answered(503, "interrupted", "595 No route to host"), events: hostRejected, end: "interrupted none", because: "595 No route to host",
+				answer: answered(503, "interrupted", "595 No route to host"),
+				events: hostRejected, end: "interrupted none", because: "595 No route to host",
 			},
 			{
 				name: "refused, through another node", conf: throughFront, set: proxy(cluster.Refusing),
-				answer: answered(503, "interrupted", "595 Connection refused"), events: hostRejected, end: "interrupted none", because: "595 Connection refused",
+				answer: answered(503, "interrupted", "595 Connection refused"),
+				events: hostRejected, end: "interrupted none", because: "595 Connection refused",
 			},
 			{
 				name: "packets dropped, through another node", conf: throughFront, set: proxy(cluster.Silent),
-				answer: answered(503, "interrupted", "595 Connection timed out"), events: hostRejected, end: "interrupted none", because: "595 Connection timed out",
+				answer: answered(503, "interrupted", "595 Connection timed out"),
+				events: hostRejected, end: "interrupted none", because: "595 Connection timed out",
 			},
 			{
 				name: "packets dropped, asked itself", conf: wall.around, set: func(w *faultWorld) {
 					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: "/access/acl", Point: cluster.PointReply}, wall.up)
 				},
-				answer: answered(503, "interrupted", "i/o timeout"), events: hostRejected, end: "interrupted none", because: "launch as", unsent: true,
+				answer: answered(503, "interrupted", "i/o timeout"), events: hostRejected,
+				end: "interrupted none", because: "launch as", unsent: true,
 			},
 			{
 				name: "down while the launch is prepared", set: func(w *faultWorld) {
-					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: "/access/acl", Point: cluster.PointReply}, func() { w.node("pve1", pvesim.NodeControl{Up: &off}) })
+					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: "/access/acl", Point: cluster.PointReply}, func() {
+						w.node("pve1", pvesim.NodeControl{Up: &off})
+					})
 				},
-				answer: answered(503, "interrupted", "prepare the launch"), events: hostRejected, end: "interrupted none", because: "prepare the launch", unsent: true,
+				answer: answered(503, "interrupted", "prepare the launch"), events: hostRejected,
+				end: "interrupted none", because: "prepare the launch", unsent: true,
 			},
 			{
 				name: "down before the look", set: func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Up: &off}) },
@@ -77,11 +84,13 @@ func faultsOfNodes() []faultRow {
 		{"pvedaemon down on the target", []faultWay{
 			{
 				name: "asked itself", set: daemon(cluster.Refusing),
-				answer: answered(503, "interrupted", "595 Connection refused"), events: hostRejected, end: "interrupted none", because: "595 Connection refused",
+				answer: answered(503, "interrupted", "595 Connection refused"),
+				events: hostRejected, end: "interrupted none", because: "595 Connection refused",
 			},
 			{
 				name: "through another node", conf: throughFront, set: daemon(cluster.Refusing),
-				answer: answered(503, "interrupted", "595 Connection refused"), events: hostRejected, end: "interrupted none", because: "595 Connection refused",
+				answer: answered(503, "interrupted", "595 Connection refused"),
+				events: hostRejected, end: "interrupted none", because: "595 Connection refused",
 			},
 		}},
 		{"pvedaemon busy for more than 30 s", []faultWay{
@@ -146,7 +155,8 @@ func faultsOfNodes() []faultRow {
 		{"quorum lost before the call", []faultWay{
 			{
 				name: "before the look", set: func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Quorate: &off}) },
-				answer: answered(503, "interrupted", "the cluster is not quorate"), events: neverSent, end: "interrupted none", unsent: true,
+				answer: answered(503, "interrupted", "the cluster is not quorate"),
+				events: neverSent, end: "interrupted none", unsent: true,
 			},
 			{
 				name: "when the order is on its way", set: func(w *faultWorld) {

@@ -48,7 +48,9 @@ func faultsOfReplies() []faultRow {
 				events: wentWell, end: "done", because: gone, volumes: 2, guests: 1, ours: 1,
 			},
 			{
-				name: "a balancer gave up", set: func(w *faultWorld) { w.onDelete(cluster.Fault{Kind: cluster.FaultAnswer, Status: 504, After: true}) },
+				name: "a balancer gave up", set: func(w *faultWorld) {
+					w.onDelete(cluster.Fault{Kind: cluster.FaultAnswer, Status: 504, After: true})
+				},
 				answer: answered(202, "indeterminate", "504"), queue: "504",
 				events: wentWell, end: "done", because: gone, volumes: 2, guests: 1, ours: 1,
 			},
@@ -77,7 +79,10 @@ func faultsOfReplies() []faultRow {
 			},
 			{
 				name: "no space left", set: func(w *faultWorld) {
-					w.onDelete(cluster.Fault{Kind: cluster.FaultActiveLock, Text: "unable to open file '/var/log/pve/tasks/active.tmp.4711' - No space left on device"})
+					w.onDelete(cluster.Fault{
+						Kind: cluster.FaultActiveLock,
+						Text: "unable to open file '/var/log/pve/tasks/active.tmp.4711' - No space left on device",
+					})
 				},
 				answer: answered(202, "indeterminate", "No space left on device"), queue: "No space left on device",
 				events: wentWell, end: "done", because: gone, volumes: 2, guests: 1, ours: 1,
@@ -139,7 +144,8 @@ func faultsOfReplies() []faultRow {
 					w.onDelete(cluster.Fault{Kind: cluster.FaultRepeat, Delay: 10 * time.Millisecond})
 				},
 				answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
-				events: onItsWay, end: "open", because: "2 tasks of the host can be this attempt's", volumes: 2, guests: 1, ours: 1, sends: 2,
+				events: onItsWay, end: "open", because: "2 tasks of the host can be this attempt's",
+				volumes: 2, guests: 1, ours: 1, sends: 2,
 			},
 		}},
 		{"token revoked or expired in between", []faultWay{
@@ -174,7 +180,9 @@ func faultsOfReplies() []faultRow {
 						w.sim.Grant("/vms/107", "look@pve", "LookAtGuests", false)
 					})
 					w.sim.Grant("/vms/107", launcher, "WritService", false)
-					w.when(cluster.Fault{Kind: cluster.FaultHold, Method: "GET", Path: "/nodes/*/tasks/*/log", Point: cluster.PointReply}, w.successor)
+					w.when(cluster.Fault{
+						Kind: cluster.FaultHold, Method: "GET", Path: "/nodes/*/tasks/*/log", Point: cluster.PointReply,
+					}, w.successor)
 				},
 				answer: answered(202, "indeterminate", "may not see by whom"), queue: "may not see by whom",
 				events: leftRunning, end: "open", because: "may not see by whom", volumes: 2, guests: 1, ours: 1,

@@ -74,7 +74,8 @@ func (f *faultWay) run(t *testing.T) {
 	f.set(w)
 	got := w.submit()
 	if got.status != f.answer.status || got.word != f.answer.word || !strings.Contains(got.detail, f.answer.detail) {
-		t.Errorf("answer: got %d %s: %s; want %d %s: …%s…", got.status, got.word, got.detail, f.answer.status, f.answer.word, f.answer.detail)
+		t.Errorf("answer: got %d %s: %s; want %d %s: …%s…",
+			got.status, got.word, got.detail, f.answer.status, f.answer.word, f.answer.detail)
 	}
 	if kind, effect, ended := strings.Cut(f.end, " "); ended && got.word == kind && got.effect != effect {
 		t.Errorf("answer: got effect %q, want %q", got.effect, effect)
@@ -131,7 +132,7 @@ func (f *faultWay) checkRecord(w *faultWorld) {
 			because += ": " + strings.Join(o.Failed.Evidence.Reasons, "; ")
 		}
 	}
-	if end != f.end || !strings.Contains(because, f.because) && end != "open" {
+	if end != f.end || (!strings.Contains(because, f.because) && end != "open") {
 		w.t.Errorf("on record: got %s, because %s; want %s, because …%s…", end, because, f.end, f.because)
 	}
 	if f.end == "open" {

@@ -28,7 +28,8 @@ func TestClusterFaultsWithSharedToken(t *testing.T) {
 	lost := func(w *faultWorld) { w.onDelete(cluster.Fault{Kind: cluster.FaultCut, After: true}) }
 	for _, way := range []faultWay{
 		{
-			name: "none", set: func(*faultWorld) {}, answer: succeeded, events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+			name: "none", set: func(*faultWorld) {}, answer: succeeded, events: wentWell,
+			end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
 		},
 		{
 			name: "reply lost after the effect", set: lost, answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
@@ -61,7 +62,8 @@ func TestClusterFaultsWithSharedToken(t *testing.T) {
 			events: onItsWay, end: "open", because: "a token that others use too", volumes: 2, guests: 1, ours: 1,
 		},
 		{
-			name: "held up for 45 s, and the next guest of the VMID is hit", set: heldUp(45 * time.Second), answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
+			name: "held up for 45 s, and the next guest of the VMID is hit",
+			set:  heldUp(45 * time.Second), answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
 			then: func(w *faultWorld) {
 				w.sim.DestroyGuest(faultVMID)
 				w.successor()

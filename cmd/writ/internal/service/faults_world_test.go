@@ -186,8 +186,11 @@ func (w *faultWorld) startEngine() {
 	w.engine = e
 	w.t.Cleanup(func() { _ = e.Stop(canceledContext()) })
 	w.api, err = httpapi.New(httpapi.Config{
-		Engine: e, Ledger: w.store, StoreName: "memory", Queue: w.queue, QueueLag: w.feed.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
-		Callers: route.AuthConfig{Tokens: []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(faultToken)), Scopes: route.Scopes()}}},
+		Engine: e, Ledger: w.store, StoreName: "memory", Queue: w.queue,
+		QueueLag: w.feed.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
+		Callers: route.AuthConfig{
+			Tokens: []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(faultToken)), Scopes: route.Scopes()}},
+		},
 	})
 	w.must(err)
 }
@@ -195,7 +198,8 @@ func (w *faultWorld) startEngine() {
 // announced reports whether the ledger has an attempt with this credential.
 func (w *faultWorld) announced(credential string) bool {
 	w.t.Helper()
-	for rec, err := range w.store.ReadAll(w.t.Context(), eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
+	for rec, err := range w.store.ReadAll(w.t.Context(), eventstore.Cursor{},
+		eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
 		if err != nil {
 			return false
 		}

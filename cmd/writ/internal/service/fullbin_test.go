@@ -109,7 +109,10 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 	_, err = s.sim.AddToken("writ@pve!writ", pvesim.Token{Secret: benchSecret})
 	s.must(err)
 	for i := -1; i < s.guests; i++ {
-		g := pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin + i, Node: s.nodes[max(i, 0)%len(s.nodes)], Name: fmt.Sprint("web", i), Disks: []string{"local-lvm:1"}}
+		g := pvesim.Guest{
+			Kind: pvesim.QEMU, VMID: firstInBin + i, Node: s.nodes[max(i, 0)%len(s.nodes)],
+			Name: fmt.Sprint("web", i), Disks: []string{"local-lvm:1"},
+		}
 		if i < 0 {
 			g.VMID = 100
 		}

@@ -32,7 +32,8 @@ func newRecyclingWorld(t *testing.T, roles ...string) *gatewayWorld {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.sim)+"\n")
+	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
+		"password", simcluster.AddServiceUser(w.sim)+"\n")
 	w.start()
 	return w
 }
@@ -69,7 +70,9 @@ func (w *gatewayWorld) remove(vmid int) (upid string) {
 
 func (w *gatewayWorld) keep(vmid int) {
 	w.t.Helper()
-	if _, err := w.service.desk.Keep(w.t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: vmid}, "production"); err != nil {
+	_, err := w.service.desk.Keep(w.t.Context(), request.Caller{Name: "bob", Voids: true},
+		op.Guest{Type: op.QEMU, VMID: vmid}, "production")
+	if err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -103,7 +106,8 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	if got := w.ended(upid); got != "OK" {
 		t.Errorf("the task is %s: %s", got, w.log(upid))
 	}
-	if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) || !strings.Contains(log, "TASK OK") {
+	if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) ||
+		!strings.Contains(log, "TASK OK") {
 		t.Errorf("log: %s", log)
 	}
 	if g, ok := w.sim.Guest(105); !ok || !g.Protection {
@@ -123,7 +127,8 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 				t.Errorf("%s lacks other guests: %+v", list, a)
 			}
 		}
-		got["config"] = !strings.Contains(w.call(at, "GET", "/nodes/pve1/qemu/105/config").Status, "500 Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist")
+		got["config"] = !strings.Contains(w.call(at, "GET", "/nodes/pve1/qemu/105/config").Status,
+			"500 Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist")
 		got["nextid"] = w.call(at, "GET", "/cluster/nextid?vmid=105").text() != "105"
 		return got
 	}
@@ -138,14 +143,16 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	}
 	for _, write := range []string{"DELETE /nodes/pve1/qemu/105", "POST /nodes/pve1/qemu/105/status/start"} {
 		method, path, _ := strings.Cut(write, " ")
-		if again := w.call(w.gateway, method, path); !strings.Contains(again.Status, "does not exist") || len(open) != 1 || len(w.requests()) != 1 {
+		again := w.call(w.gateway, method, path)
+		if !strings.Contains(again.Status, "does not exist") || len(open) != 1 || len(w.requests()) != 1 {
 			t.Errorf("%s: got %+v and %d requests, want none for a missing guest", write, again, len(w.requests()))
 		}
 	}
 	// Some tools take "already exists" for success, and would then use the old guest.
 	made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
 	if !strings.HasPrefix(made.Status, "400 number 105 isn't free") || strings.Contains(made.Status, "exists") ||
-		!strings.Contains(made.Status, open[0].RunsAt.Format(time.DateOnly)) || !strings.Contains(made.Status, "no role may destroy it at once") {
+		!strings.Contains(made.Status, open[0].RunsAt.Format(time.DateOnly)) ||
+		!strings.Contains(made.Status, "no role may destroy it at once") {
 		t.Errorf("next guest: got %+v, want a refusal with the day and the cause", made)
 	}
 
@@ -155,7 +162,8 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	if got := w.task(upid); got != "OK" {
 		t.Errorf("after the guest was kept, the task is %s", got)
 	}
-	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) || !strings.Contains(w.log(upid), "was kept by bob: it is needed") {
+	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) ||
+		!strings.Contains(w.log(upid), "was kept by bob: it is needed") {
 		t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, w.log(upid))
 	}
 	if again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.Contains(again.Status, "refused by bob: it is needed") {

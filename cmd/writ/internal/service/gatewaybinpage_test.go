@@ -61,14 +61,16 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 	alice.remove(105)
 	reads := []string{"/cluster/resources", "/nodes/pve1/qemu", guest + "/status/current"}
 	for _, path := range reads {
-		if got := alice.call("GET", path, ""); got.Success != 1 || strings.Count(got.body, "recycle-bin") != 1 || !strings.Contains(got.body, `recycle-bin"`) {
+		if got := alice.call("GET", path, ""); got.Success != 1 || strings.Count(got.body, "recycle-bin") != 1 ||
+			!strings.Contains(got.body, `recycle-bin"`) {
 			t.Errorf("%s: a browser gets %s, want one guest with the tag", path, got.body)
 		}
 		if got := string(w.call(w.gateway, "GET", path).Data); strings.Contains(got, "recycle-bin") {
 			t.Errorf("%s: a tool gets %s", path, got)
 		}
 	}
-	if got := alice.call("GET", guest+"/status/current", "").body; !strings.Contains(got, `"tags":"shop;recycle-bin"`) || !strings.Contains(got, `"status":"stopped"`) {
+	if got := alice.call("GET", guest+"/status/current", "").body; !strings.Contains(got, `"tags":"shop;recycle-bin"`) ||
+		!strings.Contains(got, `"status":"stopped"`) {
 		t.Errorf("got %s, want the guest's own tag and status, too", got)
 	}
 	var shown struct{ Description string }
@@ -86,7 +88,8 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 	// A page that is out of date saves what it has shown.
 	hint, _, _ := strings.Cut(shown.Description, "\n\n")
 	alice.call("PUT", guest+"/config", "tags="+url.QueryEscape("shop;Recycle-Bin;new")+"&description="+url.QueryEscape(hint+"\n\nours"))
-	if tags, notes := w.value(105, "tags"), w.value(105, "description"); strings.Contains(strings.ToLower(tags), "recycle") || !strings.Contains(tags, "new") || notes != "ours" {
+	tags, notes := w.value(105, "tags"), w.value(105, "description")
+	if strings.Contains(strings.ToLower(tags), "recycle") || !strings.Contains(tags, "new") || notes != "ours" {
 		t.Errorf("the host has the tags %q and the notes %q", tags, notes)
 	}
 }
@@ -108,15 +111,18 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 			t.Fatalf("%s: got %+v, want a refusal that keeps nothing", name, a)
 		}
 	}
-	if a := w.call(w.gateway, "PUT", config, "protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !w.isInBin(105) {
+	if a := w.call(w.gateway, "PUT", config,
+		"protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !w.isInBin(105) {
 		t.Errorf("a tool unprotects: got %+v", a)
 	}
 
 	g, _ := w.sim.Guest(105)
-	if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || w.isInBin(105) || w.value(105, "protection") != "" || w.value(105, "onboot") != "1" {
+	if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || w.isInBin(105) ||
+		w.value(105, "protection") != "" || w.value(105, "onboot") != "1" {
 		t.Errorf("untick: got %+v, want the guest as it was before", a)
 	}
-	if log := strings.Join(alice.log(upid), "\n"); !strings.Contains(log, "the guest was kept by ui-alice: ui-alice unticked Protection in Proxmox VE") {
+	log := strings.Join(alice.log(upid), "\n")
+	if !strings.Contains(log, "the guest was kept by ui-alice: ui-alice unticked Protection in Proxmox VE") {
 		t.Errorf("the log is\n%s", log)
 	}
 
@@ -177,13 +183,17 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 	alice := w.page("ui-alice")
 	upid := alice.remove(105)
 	first, r := alice.log(upid), w.requests()[0]
-	if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02")+" on") || first[2] != "TASK OK" {
+	if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02")+" on") ||
+		first[2] != "TASK OK" {
 		t.Fatalf("the log is %q", first)
 	}
 	w.sign(r)
-	w.until("the destroy in the log", func() bool { return strings.Contains(strings.Join(alice.log(upid), "\n"), "the guest was destroyed") })
+	w.until("the destroy in the log", func() bool {
+		return strings.Contains(strings.Join(alice.log(upid), "\n"), "the guest was destroyed")
+	})
 	// The page only draws a log again if it has grown.
-	if last := alice.log(upid); !slices.Equal(last[:2], first[:2]) || !strings.HasSuffix(last[2], "UTC: approved by bob") || last[len(last)-1] != "TASK OK" {
+	last := alice.log(upid)
+	if !slices.Equal(last[:2], first[:2]) || !strings.HasSuffix(last[2], "UTC: approved by bob") || last[len(last)-1] != "TASK OK" {
 		t.Errorf("at the end, the log is %q", last)
 	}
 	if row := w.page("ui-carol").row(upid); row["status"] != "OK" {
@@ -245,11 +255,13 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 			t.Errorf("an auditor of the node gets %s", a.body)
 		}
 	}
-	if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping), ""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.requests()) != 2 {
+	if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping),
+		""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.requests()) != 2 {
 		t.Errorf("a colleague stops the task: got %+v", a)
 	}
 	w.keep(105)
-	if log := strings.Join(dave.log(removed), "\n"); dave.row(removed)["status"] != "WARNINGS: kept by bob, not destroyed" || !strings.Contains(log, "kept by bob: production") {
+	log := strings.Join(dave.log(removed), "\n")
+	if dave.row(removed)["status"] != "WARNINGS: kept by bob, not destroyed" || !strings.Contains(log, "kept by bob: production") {
 		t.Errorf("after the keep, a colleague reads\n%s", log)
 	}
 }
@@ -265,14 +277,17 @@ func TestSecondRemoveSaysWhereTheGuestIs(t *testing.T) {
 		"a colleague": w.page("ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,
 		"a tool":      w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").Status,
 	} {
-		if !strings.Contains(got, "web-3 is in the recycle bin, since ui-alice removed it on ") || !strings.Contains(got, "waiting until "+day) {
+		if !strings.Contains(got, "web-3 is in the recycle bin, since ui-alice removed it on ") ||
+			!strings.Contains(got, "waiting until "+day) {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
-	if _, err := w.service.desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, ""); err != nil {
+	_, err := w.service.desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, "")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if got := alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message; !strings.HasPrefix(got, "refused by bob. It can be requested again after ") {
+	if got := alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message; !strings.HasPrefix(got,
+		"refused by bob. It can be requested again after ") {
 		t.Errorf("after a keep without a reason: got %q", got)
 	}
 }

@@ -33,7 +33,8 @@ func (w *gatewayWorld) changes() (all []string) {
 		w.t.Fatal(err)
 	}
 	for _, c := range slices.Backward(page.Changes) {
-		all = append(all, fmt.Sprintf("%s!%s %s: %s: %d", c.User, c.Token, c.Client, anyVirtIO.ReplaceAllString(c.Call.String(), "virtio=*"), c.Status))
+		all = append(all, fmt.Sprintf("%s!%s %s: %s: %d",
+			c.User, c.Token, c.Client, anyVirtIO.ReplaceAllString(c.Call.String(), "virtio=*"), c.Status))
 	}
 	return all
 }
@@ -68,7 +69,8 @@ func TestGatewayRecordsChanges(t *testing.T) {
 	w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105") // becomes an op
 	w.call(w.gateway, "GET", at)
 	var token struct{ Value string }
-	if err := json.Unmarshal(w.call(w.gateway, "POST", "/access/users/terraform@pve/token/next").Data, &token); err != nil || token.Value == "" {
+	if err := json.Unmarshal(w.call(w.gateway, "POST", "/access/users/terraform@pve/token/next").Data,
+		&token); err != nil || token.Value == "" {
 		t.Fatalf("a new token: got %+v, %v", token, err)
 	}
 	r, err := http.NewRequestWithContext(t.Context(), "PUT", w.gateway+"/api2/json"+at+"?memory=1", nil)
@@ -80,7 +82,9 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		t.Errorf("a wrong secret: got %+v, %v", resp, err)
 	}
 	const file = "--b\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"boot.iso\"\r\n\r\nx\r\n--b--\r\n"
-	if r, err = http.NewRequestWithContext(t.Context(), "POST", w.gateway+"/api2/json/nodes/pve1/storage/local/upload", strings.NewReader(file)); err != nil {
+	r, err = http.NewRequestWithContext(t.Context(), "POST",
+		w.gateway+"/api2/json/nodes/pve1/storage/local/upload", strings.NewReader(file))
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.Header = http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}, "Content-Type": {"multipart/form-data; boundary=b"}}
@@ -140,7 +144,8 @@ func TestChangesThatCannotBeRecorded(t *testing.T) {
 	}
 	w.conf.Serve.ProxmoxChangesRequired = true
 	w.restart()
-	if a := w.call(w.gateway, "PUT", path, "memory=4096"); !strings.HasPrefix(a.Status, "500 writ can't record this change") || w.value(911, "memory") != "2048" {
+	if a := w.call(w.gateway, "PUT", path, "memory=4096"); !strings.HasPrefix(a.Status, "500 writ can't record this change") ||
+		w.value(911, "memory") != "2048" {
 		t.Errorf("if the record is required: got %+v", a)
 	}
 	if a := w.call(w.gateway, "GET", path); a.Status != "200 OK" {
@@ -220,7 +225,11 @@ func TestChangeWithErrorIsNotRecordedAsFailedIfItHappened(t *testing.T) {
 		written bool
 		want    change.Outcome
 	}{
-		{400, true, change.Unknown}, {500, true, change.Unknown}, {597, false, change.Unknown}, {400, false, change.Failed}, {500, false, change.Failed},
+		{400, true, change.Unknown},
+		{500, true, change.Unknown},
+		{597, false, change.Unknown},
+		{400, false, change.Failed},
+		{500, false, change.Failed},
 	} {
 		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: at, Status: c.status, After: c.written})
 		w.call(w.gateway, "PUT", at, fmt.Sprint("cores=", i+2))

@@ -22,7 +22,8 @@ func (c *hostCalls) note(r pvesim.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = append(c.all, r.Method+" "+r.Path+"?"+r.Query)
-	if path := strings.TrimPrefix(r.Path, "/api2/json"); r.Method != http.MethodGet && path != "/version" && strings.Contains(r.Header.Get("Authorization"), "terraform@pve!") {
+	path := strings.TrimPrefix(r.Path, "/api2/json")
+	if r.Method != http.MethodGet && path != "/version" && strings.Contains(r.Header.Get("Authorization"), "terraform@pve!") {
 		c.changes = append(c.changes, r.Method+" "+strings.TrimSuffix(path, "/"))
 		if c.arrives != nil {
 			c.arrives()
@@ -59,7 +60,8 @@ func TestClicksCostFewReads(t *testing.T) {
 			t.Errorf("%s %s: got %+v", click.method, click.path, a)
 		}
 		if all := w.calls.take(); len(all) > click.most {
-			t.Errorf("%s %s: the host was asked %d times, want at most %d:\n%s", click.method, click.path, len(all), click.most, strings.Join(all, "\n"))
+			t.Errorf("%s %s: the host was asked %d times, want at most %d:\n%s",
+				click.method, click.path, len(all), click.most, strings.Join(all, "\n"))
 		}
 	}
 }

@@ -73,7 +73,8 @@ func TestCallIsJudgedAgainOnceItsObstacleIsGone(t *testing.T) {
 	alice := w.page("ui-alice")
 	alice.do("PUT", config911, "ide2="+url.QueryEscape(iso+",media=cdrom"))
 	const path = "/nodes/pve1/storage/local/content/" + iso
-	if log := strings.Join(alice.log(alice.call("DELETE", path, "").text()), "\n"); !strings.Contains(log, "911") || len(w.requests()) != 0 {
+	log := strings.Join(alice.log(alice.call("DELETE", path, "").text()), "\n")
+	if !strings.Contains(log, "911") || len(w.requests()) != 0 {
 		t.Fatalf("while the image is in the drive, got %q and %d requests", log, len(w.requests()))
 	}
 	alice.do("PUT", config911, "ide2="+url.QueryEscape("none,media=cdrom"))
@@ -123,7 +124,9 @@ const cephPool = "/nodes/pve1/ceph/pool/rbd"
 
 // answerAlways makes the simulator accept a call that it doesn't know.
 func (w *gatewayWorld) answerAlways(method, path, data string) {
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: method, Path: path, Status: 200, Body: `{"success":1,"data":` + data + `}`, Times: -1})
+	w.fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: method, Path: path, Status: 200, Body: `{"success":1,"data":` + data + `}`, Times: -1,
+	})
 }
 
 func TestFewerCopiesOfCephPoolCanBeApproved(t *testing.T) {

@@ -207,7 +207,8 @@ func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 		before := len(w.sim.Volumes())
 		a := alice.call("PUT", guest()+"/config", "delete=unused0")
 		alice.finish(a.text())
-		if removed := len(w.sim.Volumes()) < before; removed != c.removed || !removed && !strings.Contains(a.Message, "the same disk is in use") {
+		removed := len(w.sim.Volumes()) < before
+		if removed != c.removed || (!removed && !strings.Contains(a.Message, "the same disk is in use")) {
 			t.Errorf("%s: got %q; removed: %t", c.name, a.Message, removed)
 		}
 		vmid++
@@ -217,7 +218,8 @@ func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 func TestStartAfterwardsIsOneRequest(t *testing.T) {
 	t.Parallel()
 	w := newGatewaySite(t)
-	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.sim)+"\n")
+	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
+		"password", simcluster.AddServiceUser(w.sim)+"\n")
 	w.start()
 	alice := w.page("ui-alice")
 	w.sim.AddSnapshot(911, "before", "")
@@ -228,7 +230,8 @@ func TestStartAfterwardsIsOneRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	const rollback = "/nodes/pve1/qemu/911/snapshot/before/rollback"
-	if a := w.callAs("rollback@pve!ci", w.gateway, "POST", rollback, "start=1"); a.Status != "403 Permission check failed (/vms/911, VM.PowerMgmt)" {
+	if a := w.callAs("rollback@pve!ci", w.gateway, "POST", rollback,
+		"start=1"); a.Status != "403 Permission check failed (/vms/911, VM.PowerMgmt)" {
 		t.Errorf("without the right to start: got %s", a.Status)
 	}
 	for vmid, c := range map[int][2]string{

@@ -200,7 +200,8 @@ func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 					t.Errorf("%v: got %+v", c, a)
 				}
 			}
-			if a := w.callAs("nobody@pve!x", w.gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); !strings.HasPrefix(a.Status, "401") {
+			if a := w.callAs("nobody@pve!x", w.gateway, "PUT", "/nodes/pve1/qemu/105/config",
+				"scsi3="+disk); !strings.HasPrefix(a.Status, "401") {
 				t.Errorf("an unknown caller got %+v", a)
 			}
 			w.keep(911)
@@ -318,7 +319,9 @@ func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
 func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
-	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"}})
+	w.add(pvesim.Guest{
+		Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"},
+	})
 	w.call(w.gateway, "GET", "/nodes/pve1/lxc/300/config")
 	a, alice := destroy105(), request.Caller{Name: "alice"}
 	a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour

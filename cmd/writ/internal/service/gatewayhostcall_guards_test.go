@@ -36,7 +36,9 @@ func TestApprovedCallSparesTheNextGuestWithThatNumber(t *testing.T) {
 	w.start()
 	alice := w.page("alice")
 	w.sign(alice.asks("PUT", config911, "delete=protection"))
-	w.sim.EditGuest(911, map[string]string{"smbios1": "uuid=5b0f6d0e-7c0a-4a55-9d55-0c7d8a1f2b3c", "vmgenid": "0d7e1c52-3f43-4b7e-8a56-6f1f0b9c4d21"})
+	w.sim.EditGuest(911, map[string]string{
+		"smbios1": "uuid=5b0f6d0e-7c0a-4a55-9d55-0c7d8a1f2b3c", "vmgenid": "0d7e1c52-3f43-4b7e-8a56-6f1f0b9c4d21",
+	})
 	if a := alice.call("PUT", config911, "delete=protection"); a.Success != 0 || w.value(911, "protection") != "1" {
 		t.Errorf("got %s, want the guest to stay protected", a.body)
 	}
@@ -47,7 +49,8 @@ func TestCallsLeaveNoSecretInTheLedger(t *testing.T) {
 	w := newCallSite(t)
 	const secret = "hunter2"
 	w.sim.AddStorage(pvesim.Storage{
-		ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"backup"}, Options: map[string]string{"options": "password=" + secret},
+		ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"backup"},
+		Options: map[string]string{"options": "password=" + secret},
 	})
 	w.start()
 	alice := w.page("alice")

@@ -30,7 +30,8 @@ func newCallSite(t *testing.T, nodes ...string) *gatewayWorld {
 	w := newGatewaySite(t, nodes...)
 	policy, err := os.ReadFile(w.conf.Policy.Path)
 	if err == nil {
-		wider := strings.NewReplacer("on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 14d", "quorum: 1,", "quorum: 1, resolve: true,",
+		wider := strings.NewReplacer("on: {vmids: [100-9999]}",
+			"on: {vmids: [100-9999]}, undo: 14d", "quorum: 1,", "quorum: 1, resolve: true,",
 			"allow: [", "allow: [{classes: [host-call], on: {topics: [retention, storage-removal, protection, disk-reassign, node-reboot, restart, vmid-reuse, "+
 				"node-shutdown, replication-removal, ceph-copies]}}, ")
 		err = os.WriteFile(w.conf.Policy.Path, []byte(wider.Replace(string(policy))), 0o600)
@@ -38,7 +39,8 @@ func newCallSite(t *testing.T, nodes ...string) *gatewayWorld {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.sim)+"\n")
+	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
+		"password", simcluster.AddServiceUser(w.sim)+"\n")
 	return w
 }
 
@@ -125,7 +127,7 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 		if r = sign(t, w.service, w.bob, r); r.State != request.StateOpen || !strings.Contains(r.Why, "alice@pve repeats the call") {
 			t.Errorf("%s: after the approval, got %s: %s", tt.path, r.State, r.Why)
 		}
-		if n := w.sent(tt.method, tt.path); n != 0 || tt.done != nil && tt.done() {
+		if n := w.sent(tt.method, tt.path); n != 0 || (tt.done != nil && tt.done()) {
 			t.Fatalf("%s: sent %d times before it was repeated", tt.path, n)
 		}
 		answers := make([]pageAnswer, 3)
@@ -135,7 +137,8 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 		}
 		clicks.Wait()
 		o := w.endedOp(r.Nonce)
-		if !slices.ContainsFunc(answers, func(a pageAnswer) bool { return a.Success == 1 }) || o.Succeeded == nil || tt.done != nil && !tt.done() {
+		if !slices.ContainsFunc(answers, func(a pageAnswer) bool { return a.Success == 1 }) || o.Succeeded == nil ||
+			(tt.done != nil && !tt.done()) {
 			t.Fatalf("%s: got %+v, and the op is %s: %+v", tt.path, answers, o.State, o.Failed)
 		}
 		// A late click finds the guest unprotected, and passes as no change.
@@ -169,10 +172,12 @@ func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	writ, _ := h.Envelope()
-	if a := w.service.engine.RunSignedJob(t.Context(), job.Submission{Intent: h.Order.Intent(), Envelope: writ, SubmittedBy: "alice@pve"}); a.Reason != gate.NotPermitted {
+	a := w.service.engine.RunSignedJob(t.Context(), job.Submission{Intent: h.Order.Intent(), Envelope: writ, SubmittedBy: "alice@pve"})
+	if a.Reason != gate.NotPermitted {
 		t.Errorf("the writ submitted as a file: got %+v", a)
 	}
-	if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "ci"}, request.Spec{Intent: h.Order.Intent(), Reason: "test"}); err == nil || !strings.Contains(err.Error(), "gateway") {
+	if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "ci"},
+		request.Spec{Intent: h.Order.Intent(), Reason: "test"}); err == nil || !strings.Contains(err.Error(), "gateway") {
 		t.Errorf("a request without the gateway: got %v", err)
 	}
 	w.sim.Revoke("/", "carol@pve")
@@ -203,7 +208,9 @@ func TestApprovalIsForTheSignedOldValues(t *testing.T) {
 	}
 	// Now the storage changes while the op makes its token.
 	move("/mnt/spare")
-	held, err := w.sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointReply})
+	held, err := w.sim.Inject(cluster.Fault{
+		Kind: cluster.FaultHold, Method: "POST", Path: "/access/users/*/token/*", Point: cluster.PointReply,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +246,8 @@ func TestPeopleSettleALostReplyToACall(t *testing.T) {
 	settle := func(effect op.Effect) job.Answer {
 		now := time.Now().UTC().Truncate(time.Second)
 		raw, err := signedop.SealResolution(signedop.Resolution{
-			Version: 1, Nonce: r.Nonce, Audience: w.service.identity().Site.Audience(), Attempt: 1, Revision: 1, Verdict: signedop.VerdictFailed, Effect: effect,
+			Version: 1, Nonce: r.Nonce, Audience: w.service.identity().Site.Audience(),
+			Attempt: 1, Revision: 1, Verdict: signedop.VerdictFailed, Effect: effect,
 			Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Minute), Reason: "it is still up",
 		}, w.bob)
 		if err != nil {
@@ -257,9 +265,13 @@ func TestPeopleSettleALostReplyToACall(t *testing.T) {
 	// The host's own error is a result, and needs no people.
 	r = alice.asks("POST", status, "command=reboot")
 	w.sign(r)
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: status, Status: http.StatusInternalServerError, Reason: "no power", Body: `{"data":null}`})
+	w.fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "POST", Path: status,
+		Status: http.StatusInternalServerError, Reason: "no power", Body: `{"data":null}`,
+	})
 	alice.wantRefused("POST", status, "command=reboot", "no power")
-	if o := w.endedOp(r.Nonce); o.Failed == nil || o.Failed.Effect != op.EffectUnknown || !strings.Contains(o.Failed.Message, op.NotVerified) {
+	o := w.endedOp(r.Nonce)
+	if o.Failed == nil || o.Failed.Effect != op.EffectUnknown || !strings.Contains(o.Failed.Message, op.NotVerified) {
 		t.Errorf("got %s: %+v", o.State, o.Failed)
 	}
 	w.wantSound()
@@ -336,7 +348,8 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 		t.Fatalf("got %s", a.body)
 	}
 	w.until("two requests", func() bool { return len(w.requests()) == 2 })
-	if w.sent("DELETE", prune) != 0 || !w.hasVolume(old.VolID) || !strings.Contains(string(alice.call("GET", "/nodes/pve1/tasks/"+a.text()+"/log", "").Data), old.VolID) {
+	if w.sent("DELETE", prune) != 0 || !w.hasVolume(old.VolID) ||
+		!strings.Contains(string(alice.call("GET", "/nodes/pve1/tasks/"+a.text()+"/log", "").Data), old.VolID) {
 		t.Fatal("it was pruned without approval, or the log doesn't name the backups")
 	}
 	for _, r := range w.requests() {
@@ -348,7 +361,9 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 	}
 	// With nothing to prune, the host gets a call that keeps everything.
 	if a := alice.call("DELETE", prune+"?prune-backups=keep-last%3D1&type=qemu&vmid=911", ""); a.Success != 1 ||
-		!slices.ContainsFunc(w.calls.take(), func(c string) bool { return strings.HasPrefix(c, "DELETE /api2/extjs"+prune+"?prune-backups=keep-all") }) {
+		!slices.ContainsFunc(w.calls.take(), func(c string) bool {
+			return strings.HasPrefix(c, "DELETE /api2/extjs"+prune+"?prune-backups=keep-all")
+		}) {
 		t.Errorf("got %s", a.body)
 	}
 	w.wantSound()
@@ -399,7 +414,9 @@ func TestNoCallLiftsAFence(t *testing.T) {
 func TestTighterRetentionWaitsForApproval(t *testing.T) {
 	t.Parallel()
 	w := newCallSite(t)
-	w.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup", "iso"}, PruneBackups: "keep-last=9"})
+	w.sim.AddStorage(pvesim.Storage{
+		ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup", "iso"}, PruneBackups: "keep-last=9",
+	})
 	w.backUp(911)
 	w.behind.Store(0)
 	const nightly = "/cluster/backup/nightly"

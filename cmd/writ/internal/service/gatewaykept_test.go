@@ -33,7 +33,8 @@ func (w *gatewayWorld) wantAsked(a answer) request.Request {
 		w.t.Fatalf("got %+v, want a task that waits", a)
 	}
 	for _, r := range w.requests() {
-		if strings.Contains(w.log(a.text()), "waiting for approval: writ approve "+r.Nonce.Short()) && strings.Contains(string(r.Document), "was kept by bob on ") {
+		if strings.Contains(w.log(a.text()), "waiting for approval: writ approve "+r.Nonce.Short()) &&
+			strings.Contains(string(r.Document), "was kept by bob on ") {
 			return r
 		}
 	}
@@ -72,7 +73,8 @@ func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
 	w.keptByPeople(105)
 	a := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105")
 	r := w.wantAsked(a)
-	if again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"); again.text() != a.text() || w.task(a.text()) != "running" || w.value(105, "protection") != "" {
+	again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105")
+	if again.text() != a.text() || w.task(a.text()) != "running" || w.value(105, "protection") != "" {
 		t.Errorf("retry: got %+v and protection %q, want the same task, and no change", again, w.value(105, "protection"))
 	}
 	w.sign(r)
@@ -88,7 +90,8 @@ func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
 	w := newRecyclingWorld(t)
 	w.addPastTask()
 	w.allowAll()
-	w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1", "scsi2=local-lvm:1").text())
+	w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=300",
+		"scsi0=local-lvm:1", "scsi1=local-lvm:1", "scsi2=local-lvm:1").text())
 	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1,scsi2")
 	w.addFile(image)
 	w.sim.AddSnapshot(300, "before", "")

@@ -65,8 +65,10 @@ func newGatewaySite(t *testing.T, nodes ...string) *gatewayWorld {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wider := strings.NewReplacer("classes: [guest-destroy]", "classes: [guest-destroy, guest-stop, guest-shutdown, guest-reboot, guest-reset, backup-offline, restore-overwrite, snapshot-rollback, snapshot-delete]",
-		"on: {vmids: [100-199]}}", "on: {vmids: [100-9999]}, standing: true}, {classes: [volume-delete, backup-delete], on: {storages: [local, local-lvm, tank]}}").Replace(string(policy))
+	wider := strings.NewReplacer("classes: [guest-destroy]",
+		"classes: [guest-destroy, guest-stop, guest-shutdown, guest-reboot, guest-reset, backup-offline, restore-overwrite, snapshot-rollback, snapshot-delete]",
+		"on: {vmids: [100-199]}}",
+		"on: {vmids: [100-9999]}, standing: true}, {classes: [volume-delete, backup-delete], on: {storages: [local, local-lvm, tank]}}").Replace(string(policy))
 	if err := os.WriteFile(c.Policy.Path, []byte(wider), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +78,8 @@ func newGatewaySite(t *testing.T, nodes ...string) *gatewayWorld {
 		t.Fatal(err)
 	}
 	for vmid, name := range map[int]string{100: "template", 911: "target"} {
-		if _, err := sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:1"}, MACs: []string{""}}); err != nil {
+		_, err := sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -148,7 +151,7 @@ func (w *gatewayWorld) send(r *http.Request) answer {
 	}
 	defer resp.Body.Close()
 	a := answer{Status: resp.Status}
-	if text, err := io.ReadAll(resp.Body); err != nil || len(text) > 0 && json.Unmarshal(text, &a) != nil {
+	if text, err := io.ReadAll(resp.Body); err != nil || (len(text) > 0 && json.Unmarshal(text, &a) != nil) {
 		w.t.Fatalf("%s %s: %s, %q, %v", r.Method, r.URL.Path, resp.Status, text, err)
 	}
 	return a
@@ -313,7 +316,8 @@ func TestGatewayTaskSurvivesServiceRestart(t *testing.T) {
 	if got := w.task(upid); got != "OK" {
 		t.Errorf("the task has ended as %s", got)
 	}
-	if list := string(w.call(w.gateway, "GET", "/cluster/tasks").Data); !strings.Contains(list, upid) || !strings.Contains(list, ":qmdestroy:105:writ@pve!") {
+	list := string(w.call(w.gateway, "GET", "/cluster/tasks").Data)
+	if !strings.Contains(list, upid) || !strings.Contains(list, ":qmdestroy:105:writ@pve!") {
 		t.Errorf("the list lacks the gateway's or the host's task: %s", list)
 	}
 }
@@ -355,7 +359,9 @@ func TestClientOwnsGuestAfterChangingItsUUID(t *testing.T) {
 	if a := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/300"); w.task(a.text()) != "running" {
 		t.Errorf("a stranger's guest: got %+v", a)
 	}
-	if open := w.requests(); !slices.ContainsFunc(open, func(r request.Request) bool { return strings.Contains(string(r.Document), "gave it another identity") }) {
+	if open := w.requests(); !slices.ContainsFunc(open, func(r request.Request) bool {
+		return strings.Contains(string(r.Document), "gave it another identity")
+	}) {
 		t.Errorf("requests: %+v", open)
 	}
 }
@@ -393,7 +399,8 @@ func TestRecreatedContainerNeedsNewApproval(t *testing.T) {
 	}
 	if left := w.requests(); len(left) != 0 {
 		got := w.approved(open[0], first)
-		t.Errorf("the first request is still open; approved, it ends with %q, and the second container is: %s", got, w.call(w.host, "GET", ct+"/config").Status)
+		t.Errorf("the first request is still open; approved, it ends with %q, and the second container is: %s",
+			got, w.call(w.host, "GET", ct+"/config").Status)
 	}
 	if second := w.call(w.gateway, "DELETE", ct).text(); second == first || len(w.requests()) != 1 {
 		t.Errorf("second destroy: got task %s, first was %s; %d requests", second, first, len(w.requests()))

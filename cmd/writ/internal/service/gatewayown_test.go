@@ -52,7 +52,8 @@ func (w *gatewayWorld) value(vmid int, key string) string {
 func (w *gatewayWorld) withdrawAll() {
 	w.t.Helper()
 	for _, r := range w.requests() {
-		if _, err := w.service.desk.Withdraw(w.t.Context(), request.Caller{Name: "anna", Voids: true}, r.Nonce, "still needed"); err != nil {
+		_, err := w.service.desk.Withdraw(w.t.Context(), request.Caller{Name: "anna", Voids: true}, r.Nonce, "still needed")
+		if err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -173,29 +174,53 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 		want   string // status, or asked
 	}{
 		{"moved disk", []func(){cloned}, move, deleted},
-		{"moved disk that another guest uses", []func(){cloned, func() { w.sim.EditGuest(911, map[string]string{"scsi1": w.value(vmid, "scsi0")}) }}, move, "400 delete: the same disk is in use as qemu/"},
-		{"moved disk with a snapshot", []func(){cloned, func() { w.sim.AddSnapshot(vmid, "before", "") }}, move, "400 delete: the same disk is in use as qemu/"},
+		{
+			"moved disk that another guest uses", []func(){
+				cloned, func() { w.sim.EditGuest(911, map[string]string{"scsi1": w.value(vmid, "scsi0")}) },
+			}, move, "400 delete: the same disk is in use as qemu/",
+		},
+		{
+			"moved disk with a snapshot",
+			[]func(){cloned, func() { w.sim.AddSnapshot(vmid, "before", "") }},
+			move, "400 delete: the same disk is in use as qemu/",
+		},
 		{"moved disk of a guest of others", []func(){func() { w.addGuest(vmid, "web") }}, move, deleted},
 		{"moved disk with another guest's number", []func(){func() {
 			w.addGuest(vmid, "web")
 			w.sim.EditGuest(vmid, map[string]string{"scsi0": fmt.Sprintf("tank:vm-%d-disk-9", vmid-1)})
 		}}, move, "400 delete: the disk is missing, or has another guest's number"},
 		{"unused disk", []func(){cloned, detach}, drop, deleted},
-		{"disk of a new guest, on a storage without creation times", []func(){func() { create("scsi0=tank:1,discard%3Don") }, detach}, drop, deleted},
+		{
+			"disk of a new guest, on a storage without creation times",
+			[]func(){func() { create("scsi0=tank:1,discard%3Don") }, detach},
+			drop, deleted,
+		},
 		{"added disk", []func(){cloned, config("scsi1=tank:1"), config("delete=scsi1")}, drop, deleted},
 		{"disk added by a task", []func(){cloned, func() {
 			w.finished(w.gateway, w.call(w.gateway, "POST", guest()+"/config", "scsi1=tank:1").text())
 		}, config("delete=scsi1")}, drop, deleted},
 		{"disk after a failed deletion", []func(){cloned, detach, func() {
-			w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)"})
+			w.fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)",
+			})
 			drop()
 		}}, drop, deleted},
 		{"disk after a failed call that also protected the guest", []func(){cloned, detach, func() {
-			w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)"})
+			w.fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)",
+			})
 			config("delete=unused0&protection=1")()
 		}}, drop, deleted},
-		{"disk of an earlier guest", []func(){cloned, func() { w.sim.EditGuest(vmid, map[string]string{"unused0": older()}) }}, drop, asked},
-		{"disk of an earlier guest, attached by the client", []func(){cloned, func() { config("scsi1=" + older() + "&scsi2=tank:1")() }, config("delete=scsi1")}, drop, asked},
+		{
+			"disk of an earlier guest",
+			[]func(){cloned, func() { w.sim.EditGuest(vmid, map[string]string{"unused0": older()}) }},
+			drop, asked,
+		},
+		{
+			"disk of an earlier guest, attached by the client",
+			[]func(){cloned, func() { config("scsi1=" + older() + "&scsi2=tank:1")() }, config("delete=scsi1")},
+			drop, asked,
+		},
 		{"disk of an earlier guest, in a new guest", []func(){func() { create("scsi0=" + older()) }, detach}, drop, asked},
 		{"disk with the name of a deleted one", []func(){cloned, detach, func() {
 			disk := w.value(vmid, "unused0")
@@ -255,9 +280,15 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 		{"PUT", "/cluster/ha/resources/vm:300", "state=disabled", "200 OK"},
 		{"POST", "/cluster/ha/resources", "sid=911&state=stopped", "400 state=stopped stops the guest"},
 		{"POST", "/cluster/ha/resources", "sid=vm:999&state=stopped", "500 "},
-		{"POST", "/nodes/pve1/vzdump", "vmid=911&storage=local&mode=stop&remove=0&compress=gzip", "400 compress: a backup in stop mode of a running guest"},
+		{
+			"POST", "/nodes/pve1/vzdump", "vmid=911&storage=local&mode=stop&remove=0&compress=gzip",
+			"400 compress: a backup in stop mode of a running guest",
+		},
 		// "Does not exist" would look like a success to some tools.
-		{"POST", "/nodes/pve1/qemu", "vmid=310&force=1&storage=local-lvm&archive=local%3Abackup%2Fvzdump-qemu-100-2026_01_01-00_00_00.vma.zst", "400 force: "},
+		{
+			"POST", "/nodes/pve1/qemu",
+			"vmid=310&force=1&storage=local-lvm&archive=local%3Abackup%2Fvzdump-qemu-100-2026_01_01-00_00_00.vma.zst", "400 force: ",
+		},
 	} {
 		if a := w.call(w.gateway, c.method, c.path, c.params); !strings.HasPrefix(a.Status, c.want) {
 			t.Errorf("%s %s %s: got %s, want %s", c.method, c.path, c.params, a.Status, c.want)
@@ -309,7 +340,8 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 	for _, a := range []answer{
 		w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/300"), w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"),
 	} {
-		if !strings.HasPrefix(a.Status, until) || !strings.HasSuffix(a.Status, ": try again after that") || w.value(300, "protection") != "1" {
+		if !strings.HasPrefix(a.Status, until) || !strings.HasSuffix(a.Status, ": try again after that") ||
+			w.value(300, "protection") != "1" {
 			t.Errorf("got %s", a.Status)
 		}
 	}

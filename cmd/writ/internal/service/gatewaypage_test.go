@@ -27,7 +27,9 @@ func (w *gatewayWorld) page(person string) page {
 	w.sim.Grant("/", person+"@pve", "Administrator", true)
 	p := page{w: w, at: w.gateway}
 	var signedIn struct{ Ticket, CSRFPreventionToken string }
-	if err := json.Unmarshal(p.call("POST", "/access/ticket", "username="+person+"&password=correct horse&realm=pve&new-format=1").Data, &signedIn); err != nil {
+	err := json.Unmarshal(p.call("POST", "/access/ticket",
+		"username="+person+"&password=correct horse&realm=pve&new-format=1").Data, &signedIn)
+	if err != nil {
 		w.t.Fatal(err)
 	}
 	p.ticket, p.csrf = signedIn.Ticket, signedIn.CSRFPreventionToken
@@ -48,7 +50,8 @@ func (a pageAnswer) text() string { return answer{Data: a.Data}.text() }
 // call sends a request as the page does.
 func (p page) call(method, path, form string) pageAnswer {
 	p.w.t.Helper()
-	r, err := http.NewRequestWithContext(p.w.t.Context(), method, p.at+"/api2/extjs"+path, strings.NewReader(strings.ReplaceAll(form, " ", "+")))
+	r, err := http.NewRequestWithContext(p.w.t.Context(), method,
+		p.at+"/api2/extjs"+path, strings.NewReader(strings.ReplaceAll(form, " ", "+")))
 	if err != nil {
 		p.w.t.Fatal(err)
 	}
@@ -67,7 +70,8 @@ func (p page) call(method, path, form string) pageAnswer {
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	a := pageAnswer{header: resp.Header, body: string(text)}
-	if err != nil || resp.StatusCode != http.StatusOK || strings.HasPrefix(a.header.Get("Content-Type"), "application/json") && json.Unmarshal(text, &a) != nil {
+	if err != nil || resp.StatusCode != http.StatusOK ||
+		(strings.HasPrefix(a.header.Get("Content-Type"), "application/json") && json.Unmarshal(text, &a) != nil) {
 		p.w.t.Fatalf("%s %s: %s, %q, %v", method, path, resp.Status, text, err)
 	}
 	if method != http.MethodGet {
@@ -109,7 +113,8 @@ func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 	if row := alice.row(upid); row["pid"] != nil || row["pstart"] != nil || row["endtime"] != nil || row["status"] != "WARNINGS: "+waits {
 		t.Errorf("waiting: the row is %v", row)
 	}
-	if status := string(alice.call("GET", task+"/status", "").Data); !strings.Contains(status, `"pid":"none yet, `+waits) || !strings.Contains(status, `"status":"running"`) {
+	status := string(alice.call("GET", task+"/status", "").Data)
+	if !strings.Contains(status, `"pid":"none yet, `+waits) || !strings.Contains(status, `"status":"running"`) {
 		t.Errorf("waiting: the status is %s", status)
 	}
 	if log := string(alice.call("GET", task+"/log?start=0&limit=510", "").Data); !strings.Contains(log, `{"n":1,"t":"`+waits) {
@@ -123,10 +128,12 @@ func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 		t.Errorf("ended: the row is %v", row)
 	}
 	file := alice.call("GET", task+"/log?download=1", "")
-	if kind, name := file.header.Get("Content-Type"), file.header.Get("Content-Disposition"); kind != "text/plain" || !strings.HasPrefix(name, `attachment; filename="task-pve1-qmdestroy-20`) {
+	kind, name := file.header.Get("Content-Type"), file.header.Get("Content-Disposition")
+	if kind != "text/plain" || !strings.HasPrefix(name, `attachment; filename="task-pve1-qmdestroy-20`) {
 		t.Errorf("the downloaded log is %s, %s", kind, name)
 	}
-	if lines := strings.Split(file.body, "\n"); len(lines) < 4 || !strings.HasPrefix(lines[0], waits) || lines[len(lines)-2] != "TASK WARNINGS: 1" {
+	lines := strings.Split(file.body, "\n")
+	if len(lines) < 4 || !strings.HasPrefix(lines[0], waits) || lines[len(lines)-2] != "TASK WARNINGS: 1" {
 		t.Errorf("the downloaded log has %q", file.body)
 	}
 }
@@ -148,10 +155,13 @@ func TestBulkShutdownHasOneTask(t *testing.T) {
 		}
 	}
 	row := alice.row(upid)
-	if status := fmt.Sprint(row["status"]); row["type"] != "stopall" || !strings.HasPrefix(status, "WARNINGS: waiting for approval: writ approve ") || !strings.HasSuffix(status, " and 1 more") {
+	status := fmt.Sprint(row["status"])
+	if row["type"] != "stopall" || !strings.HasPrefix(status, "WARNINGS: waiting for approval: writ approve ") ||
+		!strings.HasSuffix(status, " and 1 more") {
 		t.Errorf("the row is %v", row)
 	}
-	if rows := string(alice.call("GET", "/cluster/tasks", "").Data); strings.Contains(rows, "ui-alice") && strings.Contains(rows, "qmshutdown") {
+	rows := string(alice.call("GET", "/cluster/tasks", "").Data)
+	if strings.Contains(rows, "ui-alice") && strings.Contains(rows, "qmshutdown") {
 		t.Errorf("each guest has a row: %s", rows)
 	}
 	w.approveAll()
@@ -164,7 +174,9 @@ func TestBulkShutdownHasOneTask(t *testing.T) {
 		t.Errorf("at the end, the row is %v", row)
 	}
 	log := string(alice.call("GET", "/nodes/pve1/tasks/"+url.PathEscape(upid)+"/log?start=0&limit=510", "").Data)
-	for _, want := range []string{`"guest 105: waiting for approval: `, `"guest 911: OK"`, `"guest 912: the guest is locked (backup)`, `"TASK ERROR: 1 of 3 guests`} {
+	for _, want := range []string{
+		`"guest 105: waiting for approval: `, `"guest 911: OK"`, `"guest 912: the guest is locked (backup)`, `"TASK ERROR: 1 of 3 guests`,
+	} {
 		if !strings.Contains(log, want) {
 			t.Errorf("the log lacks %s: %s", want, log)
 		}
@@ -218,7 +230,8 @@ func TestRestoreToOwnStorages(t *testing.T) {
 	lost := backUp()
 	w.call(w.host, "PUT", "/nodes/pve1/qemu/911/config", "delete=scsi1&force=1")
 	w.sim.RemoveStorage("attic")
-	if a := restore(lost); a.Success != 0 || !strings.Contains(a.Message, "disks in the backup were on attic, which node pve1 doesn't have any more") {
+	a := restore(lost)
+	if a.Success != 0 || !strings.Contains(a.Message, "disks in the backup were on attic, which node pve1 doesn't have any more") {
 		t.Errorf("a storage is gone: got %+v", a)
 	}
 	w.sim.DropVolume("pve1", lost)
@@ -227,7 +240,8 @@ func TestRestoreToOwnStorages(t *testing.T) {
 	w.call(w.host, "PUT", "/nodes/pve1/qemu/911/config", "name=spoilt")
 	upid := restore(archive).text()
 	open := w.requests()
-	if len(open) != 1 || strings.Contains(string(open[0].Document), `"storage"`) || !strings.Contains(fmt.Sprint(open[0].Plan), "makes scsi0 on local-lvm, scsi1 on local") {
+	if len(open) != 1 || strings.Contains(string(open[0].Document), `"storage"`) ||
+		!strings.Contains(fmt.Sprint(open[0].Plan), "makes scsi0 on local-lvm, scsi1 on local") {
 		t.Fatalf("got the requests %+v", open)
 	}
 	w.approveAll()
@@ -247,17 +261,20 @@ func TestBackupInStopMode(t *testing.T) {
 	w := newGatewayWorld(t)
 	alice := w.page("ui-alice")
 	backUp := func(more string) pageAnswer {
-		return alice.call("POST", "/nodes/pve1/vzdump", "storage=local&vmid=911&mode=stop&remove=0&notification-mode=notification-system&compress=zstd"+more)
+		return alice.call("POST", "/nodes/pve1/vzdump",
+			"storage=local&vmid=911&mode=stop&remove=0&notification-mode=notification-system&compress=zstd"+more)
 	}
 	if a := backUp("&notes-template=by hand"); a.Success != 1 || len(w.requests()) > 0 {
 		t.Errorf("a stopped guest: got %+v and the requests %+v", a, w.requests())
 	}
 	w.sim.PowerGuest(911, true)
-	if a := backUp("&notes-template=by hand"); a.Success != 0 || !strings.HasPrefix(a.Message, "notes-template: a backup in stop mode of a running guest can only have the default options") {
+	if a := backUp("&notes-template=by hand"); a.Success != 0 ||
+		!strings.HasPrefix(a.Message, "notes-template: a backup in stop mode of a running guest can only have the default options") {
 		t.Errorf("with notes: got %+v", a)
 	}
 	a := backUp("&notes-template=%7B%7Bguestname%7D%7D")
-	if open := w.requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"reason":"ui-alice clicked Backup in Proxmox VE, from 127.0.0.1"`) {
+	open := w.requests()
+	if len(open) != 1 || !strings.Contains(string(open[0].Document), `"reason":"ui-alice clicked Backup in Proxmox VE, from 127.0.0.1"`) {
 		t.Fatalf("got %+v and the requests %+v", a, open)
 	}
 	w.approveAll()
@@ -300,7 +317,8 @@ func TestNotesShowPendingApproval(t *testing.T) {
 		t.Errorf("a tool gets %s", tool)
 	}
 	// A browser sends other line ends.
-	saved := carol.call("PUT", config, "digest="+digest+"&description="+url.QueryEscape(strings.ReplaceAll(got, "\n", "\r\n")+" that grows"))
+	saved := carol.call("PUT", config,
+		"digest="+digest+"&description="+url.QueryEscape(strings.ReplaceAll(got, "\n", "\r\n")+" that grows"))
 	if now := w.value(911, "description"); saved.Success != 1 || strings.ReplaceAll(now, "\r", "") != own+" that grows" {
 		t.Errorf("saved: got %+v, and the notes are %q", saved, now)
 	}

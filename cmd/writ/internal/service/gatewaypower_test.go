@@ -52,7 +52,8 @@ func TestPolicyLetsClicksOnPowerButtonsPass(t *testing.T) {
 		}
 		w.finished(w.host, a.text())
 	}
-	if all := w.changes(); w.isRunning(105) || len(all) != 4 || !strings.HasPrefix(all[3], "ui-alice@pve") || !strings.Contains(all[3], "stop") {
+	all := w.changes()
+	if w.isRunning(105) || len(all) != 4 || !strings.HasPrefix(all[3], "ui-alice@pve") || !strings.Contains(all[3], "stop") {
 		t.Errorf("running: %t, with the changes %q; want four on record", w.isRunning(105), all)
 	}
 	w.sim.PowerGuest(100, true)
@@ -77,7 +78,9 @@ func TestBulkShutdownAsksOnlyAboutGuestsThatNeedApproval(t *testing.T) {
 	}
 	upid := alice.call("POST", "/nodes/pve1/stopall?vms=911&vms=105", "force-stop=1").text()
 	w.until("the shutdown of 105, and a request", func() bool { return !w.isRunning(105) && len(w.requests()) > 0 })
-	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !strings.Contains(fmt.Sprint(alice.row(upid)["status"]), "waiting for approval") {
+	open := w.requests()
+	if len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 ||
+		!strings.Contains(fmt.Sprint(alice.row(upid)["status"]), "waiting for approval") {
 		t.Errorf("got the row %v and %d requests, want one for 911", alice.row(upid), len(open))
 	}
 	w.finished(w.host, alice.call("POST", "/nodes/pve1/stopall", "vms=100").text()) // the host's own task
@@ -102,7 +105,8 @@ func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
 	alice.call("POST", path, "vms=100&vms=106&vms=911")
 	w.until("the shutdown of 106, and a request", func() bool { return !w.isRunning(106) && len(w.requests()) > 0 })
 	w.wantRefusal("ui-alice@pve", "writ itself runs in")
-	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !w.isRunning(100) || !w.isRunning(105) || !w.isRunning(911) {
+	open := w.requests()
+	if len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !w.isRunning(100) || !w.isRunning(105) || !w.isRunning(911) {
 		t.Errorf("got %d requests and the changes %q, want only 106 shut down", len(open), w.changes())
 	}
 	w.pageWith("ui-dave", "PVEVMUser", "/vms/105").call("POST", path, "vms=105&vms=911")
@@ -131,7 +135,10 @@ func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
 		{"a guest that it has read", tool, "passes", func(vmid int) { w.addGuest(vmid, "old"); read(vmid) }},
 		{"a number that it has never read", script, "passes", func(vmid int) { w.addGuest(vmid, "old") }},
 		{"such a number with a new guest", script, "waits", create},
-		{"another guest than it has read", tool, "is refused", func(vmid int) { w.addGuest(vmid, "old"); read(vmid); w.sim.DestroyGuest(vmid); w.addGuest(vmid, "new") }},
+		{
+			"another guest than it has read", tool, "is refused",
+			func(vmid int) { w.addGuest(vmid, "old"); read(vmid); w.sim.DestroyGuest(vmid); w.addGuest(vmid, "new") },
+		},
 		{"a number that was taken", tool, "waits", func(vmid int) {
 			w.addGuest(vmid, "foreign")
 			w.call(w.gateway, "POST", "/nodes/pve1/qemu", fmt.Sprint("vmid=", vmid))
@@ -153,7 +160,8 @@ func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
 			w.finished(w.host, a.text())
 		}
 		if got != c.want || w.isRunning(vmid) == (c.want == "passes") {
-			t.Errorf("%s: the stop %s (%s), and the guest is running: %t; want that it %s", c.name, got, a.Status, w.isRunning(vmid), c.want)
+			t.Errorf("%s: the stop %s (%s), and the guest is running: %t; want that it %s",
+				c.name, got, a.Status, w.isRunning(vmid), c.want)
 		}
 	}
 	// People see which guest they click on.

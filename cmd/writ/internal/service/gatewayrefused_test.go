@@ -72,7 +72,8 @@ func TestRefusedAttemptsAreOnRecord(t *testing.T) {
 	if !slices.EqualFunc(got, want, strings.HasPrefix) {
 		t.Errorf("the collector got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	page, err := w.service.changes.List(t.Context(), change.Query{Outcomes: []change.Outcome{change.Refused}, Search: "192.0.2.7", Limit: 100})
+	page, err := w.service.changes.List(t.Context(),
+		change.Query{Outcomes: []change.Outcome{change.Refused}, Search: "192.0.2.7", Limit: 100})
 	if err != nil || len(page.Changes) != len(want)-1 {
 		t.Errorf("the list has %+v, %v", page.Changes, err)
 	}
@@ -87,7 +88,8 @@ func (w *gatewayWorld) wantRefusal(user, reason string) {
 	w.t.Helper()
 	var found []change.Change
 	w.until("the record of the refusal "+reason, func() bool {
-		page, err := w.service.changes.List(w.t.Context(), change.Query{Outcomes: []change.Outcome{change.Refused}, Search: reason, Limit: 100})
+		page, err := w.service.changes.List(w.t.Context(),
+			change.Query{Outcomes: []change.Outcome{change.Refused}, Search: reason, Limit: 100})
 		if err != nil {
 			w.t.Fatal(err)
 		}

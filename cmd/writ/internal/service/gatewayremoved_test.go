@@ -39,7 +39,8 @@ func TestToolWithPasswordStopsSeeingRemovedGuest(t *testing.T) {
 			w.restart()
 		}
 		ansible = w.page("ansible") // each task signs in again
-		if status := ansible.asTool("GET", "/nodes/pve1/qemu/105/status/current").Status; ansible.toolSees("web-3") || !ansible.toolSees("target") || !strings.Contains(status, "does not exist") {
+		status := ansible.asTool("GET", "/nodes/pve1/qemu/105/status/current").Status
+		if ansible.toolSees("web-3") || !ansible.toolSees("target") || !strings.Contains(status, "does not exist") {
 			t.Errorf("restarted: %t; the tool sees the wrong guests, and gets %s", restart, status)
 		}
 	}
@@ -120,7 +121,8 @@ func TestToolReplacesGuestUnderSameNumber(t *testing.T) {
 func TestDeclinedReplacementLeavesGuestInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t, emergencyRole)
-	if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, w.wantsNumber().Nonce, "not yet"); err != nil {
+	_, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, w.wantsNumber().Nonce, "not yet")
+	if err != nil {
 		t.Fatal(err)
 	}
 	got := w.createNext().Status
@@ -146,14 +148,16 @@ func TestToolLearnsWhoKeptGuestAfterItAskedForTheNumber(t *testing.T) {
 			t.Parallel()
 			w := newRecyclingWorld(t, emergencyRole)
 			if r := w.wantsNumber(); declined {
-				if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "alice", Voids: true}, r.Nonce, "not yet"); err != nil {
+				_, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "alice", Voids: true}, r.Nonce, "not yet")
+				if err != nil {
 					t.Fatal(err)
 				}
 			}
 			w.keep(105)
 			w.allowAll()
 			for range 2 {
-				if got := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").Status; !strings.HasPrefix(got, "400 refused by bob: production") {
+				got := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").Status
+				if !strings.HasPrefix(got, "400 refused by bob: production") {
 					t.Errorf("got %s, want bob's reason", got)
 				}
 			}
@@ -168,7 +172,8 @@ func TestOtherToolCannotAskForNumberInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t, emergencyRole)
 	w.remove(105)
-	if got := w.page("other").asTool("POST", "/nodes/pve1/qemu?vmid=105").Status; !strings.Contains(got, "already exists") || len(w.requests()) != 1 {
+	got := w.page("other").asTool("POST", "/nodes/pve1/qemu?vmid=105").Status
+	if !strings.Contains(got, "already exists") || len(w.requests()) != 1 {
 		t.Errorf("got %s and %d requests; want the host's refusal, and no new request", got, len(w.requests()))
 	}
 }
@@ -193,14 +198,17 @@ func TestToolDeletesCloudInitFilesOfRemovedGuest(t *testing.T) {
 	w := newRecyclingWorld(t)
 	goes := map[string]bool{
 		"iso/user-data-105.iso": true, "iso/tf-ci-web.iso": true, "snippets/user.yaml": true,
-		"iso/debian.iso": false, "snippets/shared.yaml": false, "snippets/hook.sh": false, "snippets/unused.yaml": false, "snippets/others.yaml": false,
+		"iso/debian.iso": false, "snippets/shared.yaml": false, "snippets/hook.sh": false,
+		"snippets/unused.yaml": false, "snippets/others.yaml": false,
 	}
 	for name := range goes {
 		w.addFile("local:" + name)
 	}
 	w.sim.EditGuest(105, map[string]string{
-		"ide0": "local:iso/user-data-105.iso,media=cdrom", "ide1": "local:iso/tf-ci-web.iso,media=cdrom", "ide3": "local:iso/debian.iso,media=cdrom",
-		"cicustom": "user=local:snippets/user.yaml,vendor=local:snippets/shared.yaml,meta=local:snippets/others.yaml", "hookscript": "local:snippets/hook.sh",
+		"ide0": "local:iso/user-data-105.iso,media=cdrom",
+		"ide1": "local:iso/tf-ci-web.iso,media=cdrom", "ide3": "local:iso/debian.iso,media=cdrom",
+		"cicustom":   "user=local:snippets/user.yaml,vendor=local:snippets/shared.yaml,meta=local:snippets/others.yaml",
+		"hookscript": "local:snippets/hook.sh",
 	})
 	w.sim.EditGuest(911, map[string]string{"cicustom": "vendor=local:snippets/shared.yaml"})
 	upid := w.remove(105)

@@ -71,7 +71,9 @@ func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
 	w.sim.AddPool("shop", "")
 	w.addJob("nightly", "pool=shop&"+keepThree)
 	// The simulator can't change pools.
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: "/pools", Status: 200, Body: `{"data":null,"success":1}`, Times: -1})
+	w.fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "PUT", Path: "/pools", Status: 200, Body: `{"data":null,"success":1}`, Times: -1,
+	})
 	w.start()
 	alice := w.page("alice")
 	alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
@@ -104,7 +106,8 @@ func TestAddingGuestToJobNeedsProofOfNoBackup(t *testing.T) {
 	w.sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = false })
 
 	elsewhere := pvesim.Volume{
-		VolID: "local:backup/vzdump-qemu-300-2026_01_01-02_00_00.vma.zst", Node: "pve2", VMID: 300, Size: 5, Content: "backup", Format: "vma.zst",
+		VolID: "local:backup/vzdump-qemu-300-2026_01_01-02_00_00.vma.zst",
+		Node:  "pve2", VMID: 300, Size: 5, Content: "backup", Format: "vma.zst",
 	}
 	if err := w.sim.AddVolume(elsewhere); err != nil {
 		t.Fatal(err)
@@ -150,7 +153,8 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 			w.start()
 			upid := w.remove(105)
 			r := w.requests()[0]
-			want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). To stop that, " + c.advice
+			want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). To stop that, " +
+				c.advice
 			if got := r.Plan.PruneWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("approvers read %q, want %q", got, want)
 			}
@@ -165,7 +169,8 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 					t.Fatalf("the advised step: %s", a.Message)
 				}
 			}
-			kept, err := w.service.desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, "needed")
+			kept, err := w.service.desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true},
+				op.Guest{Type: op.QEMU, VMID: 105}, "needed")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -312,7 +317,8 @@ func TestUnlistedDiskIsNotDeleted(t *testing.T) {
 			disk := w.value(201, "unused0")
 			alice.do("PUT", "/storage/tank", "content="+c.content)
 			w.fault(cluster.Fault{
-				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/tank/content", Status: 200, Body: `{"data":[]}`, Times: -1,
+				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/tank/content",
+				Status: 200, Body: `{"data":[]}`, Times: -1,
 			})
 			alice.wantRefused("PUT", config, "delete=unused0", "add that content to the storage")
 			if !w.hasVolume(disk) {
@@ -351,8 +357,11 @@ func TestUnseenGuestDoesNotCountAsStopped(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.sim.PowerGuest(911, true)
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/resources", Status: 200, Body: `{"data":[]}`, Times: -1})
-	if a := w.call(w.gateway, "POST", "/cluster/ha/resources", "sid=vm:911&state=stopped"); !strings.HasPrefix(a.Status, "400 state=stopped stops") {
+	w.fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/resources", Status: 200, Body: `{"data":[]}`, Times: -1,
+	})
+	a := w.call(w.gateway, "POST", "/cluster/ha/resources", "sid=vm:911&state=stopped")
+	if !strings.HasPrefix(a.Status, "400 state=stopped stops") {
 		t.Errorf("got %+v, want a refusal", a)
 	}
 }

@@ -133,7 +133,8 @@ func TestRowShowsThatGuestWasKept(t *testing.T) {
 	}
 	alice.do("PUT", "/nodes/pve1/qemu/105/config", "delete=protection")
 	second := alice.remove(105)
-	if kept, waiting := alice.row(first), alice.row(second); kept["status"] != "WARNINGS: kept by alice, not destroyed" || waiting["status"] != "OK" {
+	kept, waiting := alice.row(first), alice.row(second)
+	if kept["status"] != "WARNINGS: kept by alice, not destroyed" || waiting["status"] != "OK" {
 		t.Errorf("got the rows %v and %v, want only the first one as kept", kept, waiting)
 	}
 	if exit := w.task(first); exit != "OK" {
@@ -155,7 +156,8 @@ func TestClickAfterRefusalGetsNewRow(t *testing.T) {
 	if second.Success != 1 || second.text() == first {
 		t.Fatalf("got %s, want a new task", second.body)
 	}
-	if old, now := fmt.Sprint(alice.row(first)["status"]), fmt.Sprint(alice.row(second.text())["status"]); !strings.Contains(old, "qemu/100") ||
+	old, now := fmt.Sprint(alice.row(first)["status"]), fmt.Sprint(alice.row(second.text())["status"])
+	if !strings.Contains(old, "qemu/100") ||
 		!strings.Contains(now, "waiting for approval") {
 		t.Errorf("the old row says %q, and the new one %q", old, now)
 	}
@@ -171,7 +173,8 @@ func TestApprovedCallsAreNamedByWhatTheyDo(t *testing.T) {
 	w.start()
 	alice := w.page("alice")
 	r := alice.asks("PUT", "/storage/local", form)
-	if rows := alice.call("GET", "/cluster/tasks", "").body; strings.Contains(rows, "host-call") || !strings.Contains(rows, `"type":"`+title+`"`) {
+	rows := alice.call("GET", "/cluster/tasks", "").body
+	if strings.Contains(rows, "host-call") || !strings.Contains(rows, `"type":"`+title+`"`) {
 		t.Errorf("the page lists %s", rows)
 	}
 	w.sign(r)

@@ -75,7 +75,8 @@ type secondDay struct {
 func newSecondDay(t *testing.T) *secondDay {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
-	w.editPolicy(strings.NewReplacer("[local, local-lvm, tank]", `["*"]`, "backup-delete]", "backup-delete, storage-wipe]", "topics: [", "topics: [shell, ").Replace)
+	w.editPolicy(strings.NewReplacer("[local, local-lvm, tank]", `["*"]`, "backup-delete]",
+		"backup-delete, storage-wipe]", "topics: [", "topics: [shell, ").Replace)
 	w.aMinuteAgo(func() {
 		for _, vmid := range []int{101, 104, 108, 122} {
 			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "day", Disks: []string{"local-lvm:1"}})
@@ -141,7 +142,10 @@ func (d *secondDay) clicks() []dayClick {
 	return []dayClick{
 		{"Shell on a node", nil, repeated, reached("POST", "/nodes/pve1/termproxy", 1)},
 		{"Updates: Upgrade", nil, repeated, reached("POST", "/nodes/pve1/termproxy", 2)},
-		{"Remove a replication job", nil, repeated, func() bool { return !strings.Contains(d.alice.call("GET", "/cluster/replication", "").body, "104-0") }},
+		{
+			"Remove a replication job", nil, repeated,
+			func() bool { return !strings.Contains(d.alice.call("GET", "/cluster/replication", "").body, "104-0") },
+		},
 		{"Backup now with Prune ticked", nil, atOnce, backups(3)},
 		{"The same with Prune unticked", nextSecond, atOnce, backups(4)},
 		{"A script backs up", nextSecond, atOnce, backups(5)},

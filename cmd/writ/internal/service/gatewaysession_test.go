@@ -73,7 +73,7 @@ func TestRecordedPage(t *testing.T) {
 		}
 		a := alice.call(x.Method, path, body)
 		clicks++
-		if want := refusedClicks[path]; a.Success == 0 && (want == "" || a.Message != want+"\n") || a.Success == 1 && want != "" {
+		if want := refusedClicks[path]; (a.Success == 0 && (want == "" || a.Message != want+"\n")) || (a.Success == 1 && want != "") {
 			t.Errorf("%s: %s %s %s: got %+v", x.Run, x.Method, path, body, a)
 		}
 		if _, err := gateway.ParseUPID(a.text()); err == nil {
@@ -131,7 +131,8 @@ func (w *gatewayWorld) guestFor(kind, number string) int {
 		w.t.Fatal(err)
 	}
 	if _, there := w.sim.Guest(vmid); !there {
-		if _, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.Kind(kind), VMID: vmid, Name: "ui-" + number, Disks: []string{"local-lvm:1"}}); err != nil {
+		_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.Kind(kind), VMID: vmid, Name: "ui-" + number, Disks: []string{"local-lvm:1"}})
+		if err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -146,7 +147,8 @@ func (w *gatewayWorld) arrange(path, body string) string {
 	w.t.Helper()
 	if m := guestInPath.FindStringSubmatch(path); m != nil {
 		vmid := w.guestFor(m[1], m[2])
-		w.sim.PowerGuest(vmid, strings.Contains(path, "/status/") && !strings.HasSuffix(path, "/start") || strings.HasSuffix(path, "vncproxy"))
+		w.sim.PowerGuest(vmid, (strings.Contains(path, "/status/") && !strings.HasSuffix(path, "/start")) ||
+			strings.HasSuffix(path, "vncproxy"))
 		if s := snapshotInPath.FindStringSubmatch(path); s != nil {
 			w.sim.AddSnapshot(vmid, s[1], "")
 		} else if s := snapshotInBody.FindStringSubmatch(body); s != nil {

@@ -210,7 +210,8 @@ func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 			t.Errorf("older versions can't read %s: %v", e.Data, err)
 		}
 	}
-	alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot", "add the topic node-reboot to the policy, by hand or with sudo writ setup")
+	alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot",
+		"add the topic node-reboot to the policy, by hand or with sudo writ setup")
 	if n := w.sent("POST", shellOnPVE1); n != 0 {
 		t.Errorf("the host got %d calls for a shell", n)
 	}

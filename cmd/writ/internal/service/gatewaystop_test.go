@@ -232,7 +232,8 @@ func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
 			if a := w.service.engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || w.isRunning(110) {
 				t.Fatalf("the stop: got %+v", a)
 			}
-			if a := w.service.engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed || !strings.Contains(a.Detail, "a stop overruled that") {
+			if a := w.service.engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed ||
+				!strings.Contains(a.Detail, "a stop overruled that") {
 				t.Errorf("the shutdown: got %+v, want it to have ended", a)
 			}
 			w.wantSound()

@@ -72,7 +72,8 @@ func (a ansible) run(module string, args map[string]any) ansibleResult {
 	t := a.w.t
 	t.Helper()
 	all := map[string]any{
-		"api_host": strings.TrimPrefix(a.w.gateway, "https://"), "api_user": "terraform@pve", "api_token_id": "tf", "api_token_secret": "secret",
+		"api_host": strings.TrimPrefix(a.w.gateway, "https://"),
+		"api_user": "terraform@pve", "api_token_id": "tf", "api_token_secret": "secret",
 		"validate_certs": false, "node": "pve1", "proxmox_default_behavior": "no_defaults",
 	}
 	for name, value := range args {
@@ -82,7 +83,8 @@ func (a ansible) run(module string, args map[string]any) ansibleResult {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), a.python, "-W", "ignore", "-m", "ansible_collections.community.general.plugins.modules."+module, writtest.File(t, "args.json", string(text)))
+	cmd := exec.CommandContext(t.Context(), a.python, "-W", "ignore", "-m",
+		"ansible_collections.community.general.plugins.modules."+module, writtest.File(t, "args.json", string(text)))
 	out, err := cmd.Output()
 	var r ansibleResult
 	if bad := json.Unmarshal(out, &r); bad != nil {
@@ -96,7 +98,8 @@ func (a ansible) run(module string, args map[string]any) ansibleResult {
 func TestWithAnsible(t *testing.T) {
 	writtest.OtherPrograms(t)
 	t.Parallel()
-	python := systemPython(t, "ansible_collections.community.general.plugins.modules.proxmox_kvm, proxmoxer", "ansible and python3-proxmoxer")
+	python := systemPython(t, "ansible_collections.community.general.plugins.modules.proxmox_kvm, proxmoxer",
+		"ansible and python3-proxmoxer")
 	w := newToolWorld(t)
 	a := ansible{w, python}
 	template := pvesim.Volume{VolID: "local:vztmpl/bb_1.0_amd64.tar.gz", Node: "pve1", Size: 1 << 20}
@@ -110,7 +113,9 @@ func TestWithAnsible(t *testing.T) {
 		{"proxmox_kvm", map[string]any{"vmid": 910, "name": "ci", "memory": 64}, map[string]any{"vmid": 910}},
 		{
 			"proxmox",
-			map[string]any{"vmid": 920, "hostname": "ct", "ostemplate": "local:vztmpl/bb_1.0_amd64.tar.gz", "disk": "local:1", "password": "secret"},
+			map[string]any{
+				"vmid": 920, "hostname": "ct", "ostemplate": "local:vztmpl/bb_1.0_amd64.tar.gz", "disk": "local:1", "password": "secret",
+			},
 			map[string]any{"vmid": 920},
 		},
 	} {
@@ -144,11 +149,14 @@ func TestWithAnsible(t *testing.T) {
 	}
 	// The module waits for a task that has ended as OK, and for no other.
 	w.stick("*vm-913-*")
-	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "name": "ci", "memory": 64, "scsi": map[string]any{"scsi0": "local-lvm:1"}, "state": "present"}); r.Failed {
+	if r := a.run("proxmox_kvm", map[string]any{
+		"vmid": 913, "name": "ci", "memory": 64, "scsi": map[string]any{"scsi0": "local-lvm:1"}, "state": "present",
+	}); r.Failed {
 		t.Fatalf("%+v", r)
 	}
 	gone := w.destroyed()
-	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent", "timeout": 3}); !r.Failed || !strings.Contains(r.Msg, "Reached timeout") {
+	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent", "timeout": 3}); !r.Failed ||
+		!strings.Contains(r.Msg, "Reached timeout") {
 		t.Errorf("a task that ends with warnings: %+v", r)
 	}
 	w.until("the destroy, which can outlast the module's timeout", func() bool { return w.destroyed() == gone+1 })
@@ -172,7 +180,8 @@ func TestWithProxmoxer(t *testing.T) {
 	python := systemPython(t, "proxmoxer, requests", "python3-proxmoxer")
 	w := newToolWorld(t)
 	w.stick("*vm-105-*")
-	cmd := exec.CommandContext(t.Context(), python, "-W", "ignore", filepath.Join("testdata", "tools", "script.py"), strings.TrimPrefix(w.gateway, "https://"))
+	cmd := exec.CommandContext(t.Context(), python, "-W", "ignore",
+		filepath.Join("testdata", "tools", "script.py"), strings.TrimPrefix(w.gateway, "https://"))
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	in, err := cmd.StdinPipe()
@@ -256,7 +265,8 @@ func newCapmox(w *gatewayWorld) (c *proxmox.Client, made func() int) {
 	t := w.t
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	t.Cleanup(transport.CloseIdleConnections)
-	c = proxmox.NewClient(w.gateway+"/api2/json", proxmox.WithHTTPClient(&http.Client{Transport: transport}), proxmox.WithAPIToken("terraform@pve!tf", "secret"))
+	c = proxmox.NewClient(w.gateway+"/api2/json", proxmox.WithHTTPClient(&http.Client{Transport: transport}),
+		proxmox.WithAPIToken("terraform@pve!tf", "secret"))
 	return c, func() int {
 		t.Helper()
 		node, err := c.Node(t.Context(), "pve1")
@@ -371,7 +381,8 @@ func TestClusterAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.replace911("911 a stranger's machine")
-	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "was shown target") || errors.Is(err, proxmox.ErrNotFound) {
+	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "was shown target") ||
+		errors.Is(err, proxmox.ErrNotFound) {
 		t.Errorf("a late round with another guest at the VMID: %v", err)
 	}
 }

@@ -66,7 +66,8 @@ func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
 	w := newCallSite(t)
 	w.upgradeHost()
 	w.makeContainer(w.host)
-	if _, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "db", Disks: []string{"local-lvm:1", "local-lvm:1"}}); err != nil {
+	_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "db", Disks: []string{"local-lvm:1", "local-lvm:1"}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.start()

@@ -74,7 +74,9 @@ func newWorkingDay(t *testing.T) *workingDay {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
 	w.editPolicy(func(text string) string { return strings.Replace(text, "tank]", "tank, shared, second]", 1) })
-	for id, content := range map[string]string{"shared": "iso,backup,images,rootdir", "second": "images", "pg-keep": "backup", "pg-iso": "iso"} {
+	for id, content := range map[string]string{
+		"shared": "iso,backup,images,rootdir", "second": "images", "pg-keep": "backup", "pg-iso": "iso",
+	} {
 		s := pvesim.Storage{ID: id, Type: "dir", Path: "/mnt/" + id, Content: strings.Split(content, ","), Shared: id == "shared"}
 		if id == "pg-keep" {
 			s.PruneBackups = "keep-last=3"
@@ -105,7 +107,9 @@ func newWorkingDay(t *testing.T) *workingDay {
 	d.alice = w.page("pg-alice")
 	d.direct = d.alice
 	d.direct.at = w.host
-	for _, job := range []string{"pg-plain&mode=snapshot", "pg-nightly&mode=snapshot&prune-backups=keep-weekly%3D4,keep-daily%3D7", "pg-stopmode&mode=stop"} {
+	for _, job := range []string{
+		"pg-plain&mode=snapshot", "pg-nightly&mode=snapshot&prune-backups=keep-weekly%3D4,keep-daily%3D7", "pg-stopmode&mode=stop",
+	} {
 		d.direct.do("POST", "/cluster/backup", "storage=shared&schedule=21:00&vmid=500&enabled=0&id="+job)
 	}
 	return d
@@ -139,16 +143,29 @@ func (d *workingDay) clicks() []dayClick {
 		{"Run now", nil, atOnce, func() bool { return d.backups(500) == 2 }},
 		{"Edit a storage that has retention", nil, atOnce, shows("/storage/pg-keep", "iso")},
 		{"Remove an empty storage", nil, repeated, func() bool { return !d.hasStorage("pg-iso") }},
-		{"Untick Protection that the same user", func() { d.alice.do("PUT", "/nodes/pve1/qemu/504/config", "protection=1") }, atOnce, func() bool { return d.value(504, "protection") == "" }},
+		{
+			"Untick Protection that the same user", func() {
+				d.alice.do("PUT", "/nodes/pve1/qemu/504/config", "protection=1")
+			}, atOnce, func() bool { return d.value(504, "protection") == "" },
+		},
 		{"Remove an unused disk; another disk", moved(504), approved, sourceGone},
 		{"Move a disk with Delete source", func() {
 			d.direct.do("POST", "/nodes/pve1/qemu/504/move_disk", "storage=local&disk=scsi0&delete=1")
 			source, _, _ = strings.Cut(d.value(504, "scsi0"), ",")
 		}, atOnce, sourceGone},
-		{"Reassign a disk", func() { d.place("pve1", 500) }, repeated, func() bool { return d.value(500, "scsi1") != "" && d.value(510, "scsi1") == "" }},
-		{"Remove the protection of a backup", func() { d.direct.do("PUT", backup, "protected=1") }, repeated, not(shows(backup, `"protected":1`))},
+		{
+			"Reassign a disk", func() { d.place("pve1", 500) }, repeated,
+			func() bool { return d.value(500, "scsi1") != "" && d.value(510, "scsi1") == "" },
+		},
+		{
+			"Remove the protection of a backup", func() { d.direct.do("PUT", backup, "protected=1") },
+			repeated, not(shows(backup, `"protected":1`)),
+		},
 		{"Restore over a guest with Start", nil, approved, func() bool { return d.running(506) }},
-		{"Migrate a running container", func() { d.sim.PowerGuest(503, true) }, repeated, func() bool { return on(503, "pve2") && d.running(503) }},
+		{
+			"Migrate a running container", func() { d.sim.PowerGuest(503, true) },
+			repeated, func() bool { return on(503, "pve2") && d.running(503) },
+		},
 		// The migration has to be as long past as the next move.
 		{"Bulk Migrate", func() { d.behind.Store(int64(time.Minute)) }, atOnce, func() bool { return on(505, "pve2") && on(506, "pve2") }},
 		{"Remove the source after Move disk", moved(505), approved, sourceGone},

@@ -170,10 +170,11 @@ func (s loadSite) click(gateway http.Handler, vmid int) (first, all int) {
 	}
 	first, _ = s.calls()
 	ready := func(r request.Request) bool {
-		return r.Plan.Target.Guest.VMID == vmid && (r.SetAside == "" || r.Wait != nil && r.Wait.State == bin.StateWaiting)
+		return r.Plan.Target.Guest.VMID == vmid && (r.SetAside == "" || (r.Wait != nil && r.Wait.State == bin.StateWaiting))
 	}
 	for range 600 {
-		page, err := s.service.desk.List(ctx, request.Caller{Name: "test", ReadsAll: true}, request.Query{State: request.StateOpen, Limit: request.MaxPage})
+		page, err := s.service.desk.List(ctx, request.Caller{Name: "test", ReadsAll: true},
+			request.Query{State: request.StateOpen, Limit: request.MaxPage})
 		if s.must(err); slices.ContainsFunc(page.Requests, ready) {
 			rest, _ := s.calls()
 			return first, first + rest

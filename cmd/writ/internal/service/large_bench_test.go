@@ -41,7 +41,8 @@ import (
 )
 
 var (
-	largeOps = flag.Int("ops", 10_000, "the largest ledger of BenchmarkLargeLedger, in ops; each power of ten from 10000 on comes before it")
+	largeOps = flag.Int("ops", 10_000,
+		"the largest ledger of BenchmarkLargeLedger, in ops; each power of ten from 10000 on comes before it")
 	largeDir = flag.String("ledger", "", "folder for its ledgers, which are kept, and finished by the next run (default: a temporary one)")
 )
 
@@ -259,7 +260,9 @@ func benchLargeReport(b *testing.B, l *largeLedger) {
 	before, beforeCPU := measure(verify)
 	page, csv := new(bytes.Buffer), new(bytes.Buffer)
 	took, cpu := measure(func() error {
-		r, err := period.Build(b.Context(), audit.NewStoreReader(store), func(context.Context, io.Writer) error { return nil }, period.Scope{}, audit.Options{})
+		r, err := period.Build(b.Context(), audit.NewStoreReader(store), func(context.Context, io.Writer) error {
+			return nil
+		}, period.Scope{}, audit.Options{})
 		if err != nil || len(r.Operations) < l.ops*9/10 {
 			return errors.Join(err, errors.New("the report lacks ops"))
 		}
@@ -437,7 +440,9 @@ func benchLargeSigned(b *testing.B, l *largeLedger) {
 			s := l.story(next)
 			next++
 			d := s.document()
-			d.Expect = signedop.Expect{Name: "web-3", SMBIOSUUID: instantHost{}.seen(d.Target).SMBIOSUUID, Volumes: instantHost{}.seen(d.Target).Volumes}
+			d.Expect = signedop.Expect{
+				Name: "web-3", SMBIOSUUID: instantHost{}.seen(d.Target).SMBIOSUUID, Volumes: instantHost{}.seen(d.Target).Volumes,
+			}
 			d.NotBefore = time.Now().UTC().Truncate(time.Second).Add(-time.Minute)
 			d.ExpiresAt = d.NotBefore.Add(time.Hour)
 			payload, err := d.Encode()

@@ -207,7 +207,7 @@ func (c pastClock) Wait(ctx context.Context, _ time.Duration) error {
 // an existing event again changes nothing.
 func (l *largeLedger) fill(tb testing.TB, store *pebblestore.Store, now *atomic.Int64, upTo int) bool {
 	tb.Helper()
-	if mark, found, err := l.mark().Seen(tb.Context()); err != nil || found && mark.Position > 0 { // it is whole
+	if mark, found, err := l.mark().Seen(tb.Context()); err != nil || (found && mark.Position > 0) { // it is whole
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -361,7 +361,8 @@ func (s *largeStory) happen(e op.Event) {
 		panic(err)
 	}
 	s.op, s.at = next, s.at.Add(100*time.Millisecond)
-	s.proposed = append(s.proposed, eventstore.Proposed{ID: eventstore.EventID(rec.ID), Type: rec.Type, Data: rec.Data, Metadata: rec.Metadata})
+	s.proposed = append(s.proposed,
+		eventstore.Proposed{ID: eventstore.EventID(rec.ID), Type: rec.Type, Data: rec.Data, Metadata: rec.Metadata})
 }
 
 func (s *largeStory) header() op.Header {
@@ -416,7 +417,8 @@ func largeSeal(payload []byte, s signedop.Signer) []byte {
 	b64 := base64.StdEncoding
 	raw := append(make([]byte, 0, 2048), `{"payload":"`...)
 	raw = b64.AppendEncode(raw, payload)
-	raw = append(raw, `","payloadType":"`+signedop.PayloadType+`","signatures":[{"keyid":"`+ssh.FingerprintSHA256(s.Key().Public)+`","sig":"`...)
+	raw = append(raw, `","payloadType":"`+signedop.PayloadType+`","signatures":[{"keyid":"`+
+		ssh.FingerprintSHA256(s.Key().Public)+`","sig":"`...)
 	return append(b64.AppendEncode(raw, sig), `"}]}`...)
 }
 
@@ -449,7 +451,8 @@ func (s *largeStory) succeeded() {
 
 func (s *largeStory) failed(kind op.FailureKind, effect op.Effect) {
 	s.happen(&op.Failed{
-		Header: s.header(), Kind: kind, Effect: effect, Message: "the guest is not as the writ expects it: status running, expected stopped",
+		Header: s.header(), Kind: kind, Effect: effect,
+		Message:  "the guest is not as the writ expects it: status running, expected stopped",
 		Evidence: &op.Evidence{Effect: effect, Reasons: []string{"its configuration was read right before"}},
 	})
 }

@@ -34,7 +34,10 @@ type servingProcess struct {
 func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.Duration) {
 	b.Helper()
 	dir := b.TempDir()
-	sim := simcluster.Options{Listen: "127.0.0.1:0", Nodes: []string{"pve1", "pve2", "pve3"}, Guests: 1, Seed: 1, PlainHTTP: true, TaskTime: time.Millisecond, AuthDelay: time.Millisecond}
+	sim := simcluster.Options{
+		Listen: "127.0.0.1:0", Nodes: []string{"pve1", "pve2", "pve3"}, Guests: 1, Seed: 1,
+		PlainHTTP: true, TaskTime: time.Millisecond, AuthDelay: time.Millisecond,
+	}
 	host, stop, err := sim.Start(dir)
 	if err != nil {
 		b.Fatal(err)
@@ -62,7 +65,8 @@ func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.
 	p.cmd.Stderr = logFile
 	p.cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "WRIT_LISTEN=" + addr, "WRIT_INSTANCE=writ-2", "WRIT_LIMITS_REQUESTS_PER_SECOND=100000",
-		"WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=" + host.TokenID, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + host.SecretFile,
+		"WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=" + host.TokenID,
+		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + host.SecretFile,
 		"WRIT_HOST_PROXMOX_USER=" + host.User, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + host.PasswordFile,
 	}
 	if cold {

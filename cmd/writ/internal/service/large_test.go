@@ -20,7 +20,9 @@ func TestLargeLedgerHasValidWrits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &largeLedger{ops: 100, id: benchLedger, from: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC), signers: []signedop.Signer{s, s, s, s}}
+	l := &largeLedger{
+		ops: 100, id: benchLedger, from: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC), signers: []signedop.Signer{s, s, s, s},
+	}
 	d := l.story(50).document()
 	want, err := signedop.Seal(d, s)
 	if err != nil {
@@ -71,7 +73,8 @@ func TestLargeLedgerIsCompletedAfterInterruption(t *testing.T) {
 	}
 	got := r.Counts.Ops
 	if got.Succeeded != ops*90/100 || got.Voided != ops*2/100 || got.InFlight != largeInFlight || r.Counts.Policies != 1 {
-		t.Errorf("got %+v, want %d ops of which 90 %% succeeded and 2 %% were voided, %d in flight, one policy", r.Counts, ops, largeInFlight)
+		t.Errorf("got %+v, want %d ops of which 90 %% succeeded and 2 %% were voided, %d in flight, one policy",
+			r.Counts, ops, largeInFlight)
 	}
 	mark, found, err := l.mark().Seen(t.Context())
 	if err != nil || !found || uint64(mark.Position) != r.Counts.Events {

@@ -62,7 +62,9 @@ func TestConcurrentDestroysInLargeSlowCluster(t *testing.T) {
 			for range r.destroys {
 				w.guest, _ = w.sim.Guest(next)
 				w.sealAs(op.Nonce(fmt.Sprintf("%032x", next)))
-				orders = append(orders, job.Submission{Intent: op.Intent{Class: op.GuestDestroy, Target: w.target()}, Envelope: w.writ, SubmittedBy: "controller"})
+				orders = append(orders, job.Submission{
+					Intent: op.Intent{Class: op.GuestDestroy, Target: w.target()}, Envelope: w.writ, SubmittedBy: "controller",
+				})
 				next++
 			}
 			w.sim.SetLoad(cluster.Load{Request: request, Image: 100 * time.Millisecond})

@@ -118,7 +118,9 @@ func TestCertificatesOfServiceAndNodesAreMeasured(t *testing.T) {
 
 	var pair config.TLS
 	pair.CertFile, pair.KeyFile = writtest.Certificate(t)
-	own := &config.Config{TLS: pair, Notify: []config.Notify{{Name: "siem", CertFile: pair.CertFile, KeyFile: pair.KeyFile}, {Name: "chat"}}}
+	own := &config.Config{
+		TLS: pair, Notify: []config.Notify{{Name: "siem", CertFile: pair.CertFile, KeyFile: pair.KeyFile}, {Name: "chat"}},
+	}
 	own.Serve.ProxmoxTLS, own.Serve.EventsTLS = pair, pair
 	var names []string
 	for _, cert := range (&Service{opts: Options{Config: own}}).certificates() {

@@ -29,7 +29,8 @@ func TestAuditFindsGuestMovedWithoutDisks(t *testing.T) {
 				if seen.Disks == nil {
 					t.Fatal("the adapter did not look for the disks")
 				}
-				return fmt.Sprint(launch.UnmetVolumes(signedop.Expect{}, in, &op.Launching{Node: seen.Node, Observed: seen}, &op.VolumesSeen{Node: seen.Node, DisksSeen: *seen.Disks}, nil))
+				return fmt.Sprint(launch.UnmetVolumes(signedop.Expect{}, in,
+					&op.Launching{Node: seen.Node, Observed: seen}, &op.VolumesSeen{Node: seen.Node, DisksSeen: *seen.Disks}, nil))
 			}
 			if got := unmet(); got != "[]" {
 				t.Errorf("before the move: got %s, want no finding", got)

@@ -66,7 +66,8 @@ func TestServiceSendsNotices(t *testing.T) {
 		if err := json.Unmarshal(body, &m); err != nil {
 			t.Errorf("%s: %v", body, err)
 		}
-		if d := m.Data.Details; m.Type == "request.waiting" && (len(d["request"]) != 8 || d["asked_by"] != "agent" || d["by_agent"] != "false") {
+		d := m.Data.Details
+		if m.Type == "request.waiting" && (len(d["request"]) != 8 || d["asked_by"] != "agent" || d["by_agent"] != "false") {
 			t.Errorf("got the details %q", d)
 		}
 		got <- message{strings.Trim(r.URL.Path, "/"), m.Type, m.Data.Title + "\n" + m.Data.Text, m.Data.Link}
@@ -75,7 +76,8 @@ func TestServiceSendsNotices(t *testing.T) {
 	secret := writtest.File(t, "hook.secret", webhookSecret+"\n")
 	c, bob := oneSignerSite(t, "WRIT_NOTIFY=["+
 		"{name: bob, type: webhook, people: [bob], secret_file: "+secret+", url_file: "+writtest.File(t, "bob", hooks.URL+"/bob\n")+"},"+
-		"{name: carol, type: webhook, people: [carol], secret_file: "+secret+", url_file: "+writtest.File(t, "carol", hooks.URL+"/carol\n")+"}]")
+		"{name: carol, type: webhook, people: [carol], secret_file: "+secret+", url_file: "+writtest.File(t,
+		"carol", hooks.URL+"/carol\n")+"}]")
 	c.Serve.URL = "https://writ.example.org"
 	s, err := startTest(t, c)
 	if err != nil {
@@ -97,7 +99,8 @@ func TestServiceSendsNotices(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := next()
-	if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "Destroy web-3? No backup.") || !strings.Contains(m.text, "writ approve "+string(r.Nonce[:8])) {
+	if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "Destroy web-3? No backup.") ||
+		!strings.Contains(m.text, "writ approve "+string(r.Nonce[:8])) {
 		t.Errorf("got %+v, want bob notified, with the command to approve", m)
 	}
 	if strings.Contains(m.text, string(r.Nonce)) {

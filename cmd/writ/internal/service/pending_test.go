@@ -45,7 +45,8 @@ func TestTakeoverSeesOpsThatViewLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		m := storetest.NewMemory("3f9c2ab41d6e4a70")
-		feed := projections.New(lateFeed{m, 300 * time.Millisecond}, "memory", viewtest.NewMemory(), &recoveryqueue.Queue{}, slog.New(slog.DiscardHandler))
+		feed := projections.New(lateFeed{m, 300 * time.Millisecond}, "memory",
+			viewtest.NewMemory(), &recoveryqueue.Queue{}, slog.New(slog.DiscardHandler))
 		ended := make(chan struct{})
 		go func() { defer close(ended); _ = feed.Run(ctx) }()
 		pending := inFlightOf(m, feed)
@@ -57,8 +58,12 @@ func TestTakeoverSeesOpsThatViewLacks(t *testing.T) {
 		target := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 		var claim op.Claim
 		rec, _, err := o.Propose(&op.Started{
-			Header: op.Header{OpID: op.OpID(n, 1, claim), Nonce: n, Attempt: 1, Class: op.GuestDestroy, Target: target, Agent: "lab", Instance: "a", Epoch: 1, At: time.Now().UTC()},
-			Claim:  claim, Intent: op.Intent{Class: op.GuestDestroy, Target: target}, Envelope: []byte("x"), PayloadSHA256: op.DigestOf([]byte("x")), Role: "operator", Signers: nil, PolicySerial: 1,
+			Header: op.Header{
+				OpID: op.OpID(n, 1, claim), Nonce: n, Attempt: 1, Class: op.GuestDestroy,
+				Target: target, Agent: "lab", Instance: "a", Epoch: 1, At: time.Now().UTC(),
+			},
+			Claim: claim, Intent: op.Intent{Class: op.GuestDestroy, Target: target}, Envelope: []byte("x"),
+			PayloadSHA256: op.DigestOf([]byte("x")), Role: "operator", Signers: nil, PolicySerial: 1,
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -43,7 +43,8 @@ func TestUnsignedOpsLeaveOneToken(t *testing.T) {
 
 		most := 0
 		for range *benignOps {
-			a := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: op.Intent{Class: op.GuestStart, Target: w.target()}, SubmittedBy: "ci"})
+			a := w.engine.RunSignedJob(t.Context(),
+				job.Submission{Intent: op.Intent{Class: op.GuestStart, Target: w.target()}, SubmittedBy: "ci"})
 			if a = w.engine.Wait(t.Context(), a.Nonce); a.Outcome != job.Succeeded {
 				t.Fatalf("got %s: %s", a.Outcome, a.Detail)
 			}
@@ -54,7 +55,8 @@ func TestUnsignedOpsLeaveOneToken(t *testing.T) {
 		text := w.sim.UserConfig()
 		left := strings.Count(text, "\ntoken:"+launcher+"!w-")
 		if named := strings.Count(text, launcher+"!w-"); left != 1 || named > 2 {
-			t.Errorf("after %d ops: got %d tokens, named %d times in user.cfg, want one, with its rights:\n%s", *benignOps, left, named, text)
+			t.Errorf("after %d ops: got %d tokens, named %d times in user.cfg, want one, with its rights:\n%s",
+				*benignOps, left, named, text)
 		}
 		if after := w.sim.UserConfigSize(); after > before+400 || most > access.UserConfigWarn {
 			t.Errorf("user.cfg: got %d bytes before, %d after, and %d at most", before, after, most)
@@ -75,7 +77,8 @@ func TestTokensOfOlderReleaseAreRemoved(t *testing.T) {
 		w.sim.AddRole("WritAttempt-VM.PowerMgmt", "VM.PowerMgmt")
 		w.sim.AddRole("WritService", "VM.Allocate", "VM.Config.Options", "VM.PowerMgmt")
 		start := func() job.Answer {
-			a := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: op.Intent{Class: op.GuestStart, Target: w.target()}, SubmittedBy: "ci"})
+			a := w.engine.RunSignedJob(t.Context(),
+				job.Submission{Intent: op.Intent{Class: op.GuestStart, Target: w.target()}, SubmittedBy: "ci"})
 			if a.Outcome == job.InFlight {
 				a = w.engine.Wait(t.Context(), a.Nonce)
 			}
@@ -152,7 +155,10 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),
 		Clock: clock.System{}, Draw: newClaim, Log: log, Pending: w.pending,
-		RollbackDetection: leader.Detection{Register: host.Register(), Announced: s.announcedAt, Foreign: s.foreignAttempts, HostTime: host.Time, HostFull: s.checkUserConfig},
+		RollbackDetection: leader.Detection{
+			Register: host.Register(), Announced: s.announcedAt,
+			Foreign: s.foreignAttempts, HostTime: host.Time, HostFull: s.checkUserConfig,
+		},
 	}
 	for _, f := range change {
 		f(&c)

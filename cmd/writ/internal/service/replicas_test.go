@@ -67,7 +67,8 @@ func TestStandbyGatewayRejectsOrders(t *testing.T) {
 	defer stopTest(t, follower)
 	w.gateway = follower.GatewayURL
 	for _, path := range []string{"/nodes/pve1/qemu/105", "/nodes/pve1/qemu/911/?purge=1"} {
-		if a := w.call(w.gateway, "DELETE", path); !strings.HasPrefix(a.Status, "500 this instance of writ is not the leader") || string(a.Data) != "null" {
+		a := w.call(w.gateway, "DELETE", path)
+		if !strings.HasPrefix(a.Status, "500 this instance of writ is not the leader") || string(a.Data) != "null" {
 			t.Errorf("DELETE %s: got %+v", path, a)
 		}
 	}

@@ -43,7 +43,9 @@ func oneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 	if _, err := sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 105, Name: "web-3", Disks: []string{"local-lvm:1"}, MACs: []string{""}}); err != nil {
+	if _, err := sim.AddGuest(pvesim.Guest{
+		Kind: pvesim.QEMU, VMID: 105, Name: "web-3", Disks: []string{"local-lvm:1"}, MACs: []string{""},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
@@ -73,7 +75,8 @@ func oneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 
 func destroy105() request.Spec {
 	return request.Spec{
-		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}, Reason: "no longer needed",
+		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}},
+		Reason: "no longer needed",
 	}
 }
 
@@ -101,7 +104,8 @@ func sign(tb testing.TB, s *Service, signer signedop.Signer, r request.Request) 
 	if err != nil {
 		tb.Fatal(err)
 	}
-	r, err = s.desk.Approve(tb.Context(), request.Caller{Name: "bob"}, r.Nonce, request.Signature{Key: signer.Key().Fingerprint, Signature: sig})
+	r, err = s.desk.Approve(tb.Context(), request.Caller{Name: "bob"}, r.Nonce,
+		request.Signature{Key: signer.Key().Fingerprint, Signature: sig})
 	if err != nil {
 		tb.Fatal(err)
 	}

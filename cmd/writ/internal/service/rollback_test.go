@@ -36,7 +36,8 @@ func TestFullDiskStopsNewOps(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Limits.DiskReserve = 1 << 60
-	if err := room(); err == nil || !strings.Contains(err.Error(), "limits.disk_reserve") || !strings.Contains(err.Error(), c.Store.Embedded.Path) {
+	if err := room(); err == nil || !strings.Contains(err.Error(), "limits.disk_reserve") ||
+		!strings.Contains(err.Error(), c.Store.Embedded.Path) {
 		t.Errorf("full disk: got %v, want the key and the folder", err)
 	}
 	if got := checks(); !strings.Contains(got["disk"], "limits.disk_reserve") || got["ledger"] != "ok" {

@@ -101,7 +101,8 @@ func TestFailedReloadKeepsPolicy(t *testing.T) {
 	if err := os.WriteFile(c.Policy.Path, []byte("version: 1\npeople: {}\nroles: {}\nclock_skew: 10s\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.ReloadPolicyFile(t.Context(), op.DigestOf([]byte("another file"))); err == nil || !strings.Contains(err.Error(), "has changed") {
+	if _, err := s.ReloadPolicyFile(t.Context(), op.DigestOf([]byte("another file"))); err == nil ||
+		!strings.Contains(err.Error(), "has changed") {
 		t.Errorf("reload another file: %v", err)
 	}
 	if p, err := s.ReloadPolicy(t.Context()); err != nil || p.Serial() != 2 {
@@ -135,7 +136,8 @@ func TestServiceRecoversOpsAtStart(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("recovery has not finished")
 	}
-	if a := s.engine.Wait(t.Context(), claimed.Op.Nonce); a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
+	a := s.engine.Wait(t.Context(), claimed.Op.Nonce)
+	if a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
 		t.Errorf("claimed op: got %+v, want it interrupted without effect", a)
 	}
 	var list ops.Recovery

@@ -62,7 +62,9 @@ func newLeaderAndStandby(t *testing.T) (w *gatewayWorld, standby *Service) {
 func (w *gatewayWorld) fillLedger() (nonces []string) {
 	t, desk := w.t, w.service.desk
 	ask := func(class op.Class, vmid int) request.Request {
-		guest := pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("app-", vmid), Disks: []string{"local-lvm:1"}, MACs: []string{""}}
+		guest := pvesim.Guest{
+			Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("app-", vmid), Disks: []string{"local-lvm:1"}, MACs: []string{""},
+		}
 		_, err := w.sim.AddGuest(guest)
 		noError(t, err)
 		w.sim.PowerGuest(vmid, class == op.GuestStop)

@@ -57,7 +57,8 @@ func newCollector(t *testing.T) *testCollector {
 
 // ServeHTTP implements http.Handler.
 func (c *testCollector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodPost || r.URL.String() != "/v1/traces" || r.Header.Get("Content-Type") != "application/x-protobuf" || r.Header.Get("Content-Encoding") != "gzip" {
+	if r.Method != http.MethodPost || r.URL.String() != "/v1/traces" ||
+		r.Header.Get("Content-Type") != "application/x-protobuf" || r.Header.Get("Content-Encoding") != "gzip" {
 		c.t.Errorf("unexpected request: %s %s with %v", r.Method, r.URL, r.Header)
 	}
 	packed, err := gzip.NewReader(r.Body)
@@ -123,7 +124,7 @@ func tree(all []*spans.Span, root *spans.Span) string {
 		fmt.Fprintf(&b, "%s%s", indent, s.Name)
 		of := attributesOf(s)
 		for _, k := range slices.Sorted(maps.Keys(of)) {
-			if indent == "" || strings.Contains(s.Name, "/") && k != "http.request.method" {
+			if indent == "" || (strings.Contains(s.Name, "/") && k != "http.request.method") {
 				fmt.Fprintf(&b, " %s=%s", k, of[k])
 			}
 		}
@@ -252,7 +253,8 @@ func TestTraceOfOp(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
 	t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
 	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL, "WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
+	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
+		"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
 	token := "let-me-in-let-me-in-let-me-in-let-me-in"
 	site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
 	s, err := startTest(t, site.conf)
@@ -285,7 +287,8 @@ func TestTraceOfOp(t *testing.T) {
 	if len(site.secrets) < 2 {
 		t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
 	}
-	for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce), doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
+	for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
+		doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
 		if bytes.Contains(c.raw, []byte(secret)) {
 			t.Errorf("the collector was sent %q", secret)
 		}
@@ -406,7 +409,8 @@ func TestTraceOfRecovery(t *testing.T) {
 	defer stopTest(t, s)
 	all, root := c.trace("recovery")
 	of := attributesOf(root)
-	if of["writ.nonce"] != claimed.Op.Nonce.Short() || of["writ.op_id"] == "" || of["writ.outcome"] != "failed" || of["writ.effect"] != "none" {
+	if of["writ.nonce"] != claimed.Op.Nonce.Short() || of["writ.op_id"] == "" ||
+		of["writ.outcome"] != "failed" || of["writ.effect"] != "none" {
 		t.Errorf("got %v", of)
 	}
 	if len(root.ParentSpanId) != 0 || len(root.Links) != 0 || !strings.Contains(tree(all, root), "\n  end\n    append OpFailed\n") {

@@ -49,7 +49,8 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		w.sim.FillUserConfig(200_000)
 		for n := range 2 {
 			err := s.checkUserConfig(t.Context())
-			if err == nil || !strings.Contains(err.Error(), "/etc/pve/user.cfg") || !strings.Contains(err.Error(), "remove unused users, API tokens") ||
+			if err == nil || !strings.Contains(err.Error(), "/etc/pve/user.cfg") ||
+				!strings.Contains(err.Error(), "remove unused users, API tokens") ||
 				!strings.Contains(err.Error(), "no token whose comment begins with writ") {
 				t.Errorf("nearly full: got %v, want the file, the remedy, and what to leave alone", err)
 			}
@@ -71,7 +72,8 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 			_, err := w.sim.AddToken(fmt.Sprintf("%s!w-%040x-1", launcher, n), pvesim.Token{Expire: 1, Comment: strings.Repeat("x", 150)})
 			w.must(err)
 		}
-		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "removed automatically") || !strings.Contains(err.Error(), "3800 tokens of attempts") {
+		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "removed automatically") ||
+			!strings.Contains(err.Error(), "3800 tokens of attempts") {
 			t.Errorf("full of tokens: got %v, want writ's own tokens named", err)
 		}
 	})

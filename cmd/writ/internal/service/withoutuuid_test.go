@@ -24,13 +24,17 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, meanwhile map[string]string // changes before and after the request
 	}{
-		"by its generation id":  {},
-		"by its MAC address":    {before: map[string]string{"vmgenid": ""}},
-		"by its creation time":  {before: map[string]string{"vmgenid": "", "net0": ""}},
-		"another creation time": {before: map[string]string{"vmgenid": "", "net0": ""}, meanwhile: map[string]string{"meta": "ctime=1700000000"}},
+		"by its generation id": {},
+		"by its MAC address":   {before: map[string]string{"vmgenid": ""}},
+		"by its creation time": {before: map[string]string{"vmgenid": "", "net0": ""}},
+		"another creation time": {
+			before: map[string]string{"vmgenid": "", "net0": ""}, meanwhile: map[string]string{"meta": "ctime=1700000000"},
+		},
 		"another generation id": {meanwhile: map[string]string{"vmgenid": other}},
-		"another MAC address":   {before: map[string]string{"vmgenid": ""}, meanwhile: map[string]string{"net0": "virtio=BC:24:11:00:00:99"}},
-		"a UUID by now":         {meanwhile: map[string]string{"smbios1": "uuid=" + other}},
+		"another MAC address": {
+			before: map[string]string{"vmgenid": ""}, meanwhile: map[string]string{"net0": "virtio=BC:24:11:00:00:99"},
+		},
+		"a UUID by now": {meanwhile: map[string]string{"smbios1": "uuid=" + other}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,7 +104,9 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	w.service, err = Start(t.Context(), Options{Config: w.conf, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Version: "test"})
+	w.service, err = Start(t.Context(), Options{
+		Config: w.conf, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Version: "test",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +114,8 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 	<-w.service.Ready()
 	for _, vmid := range []int{100, 911} {
 		w.sim.EditGuest(vmid, map[string]string{
-			"smbios1": "serial=hunter2", "description": "hunter2", "args": "-fw_cfg string=hunter2", "ciuser": "hunter2", "sshkeys": "hunter2",
+			"smbios1": "serial=hunter2", "description": "hunter2",
+			"args": "-fw_cfg string=hunter2", "ciuser": "hunter2", "sshkeys": "hunter2",
 		})
 	}
 	w.sim.EditGuest(100, map[string]string{"vmgenid": "", "net0": "", "meta": ""})
@@ -116,7 +123,9 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 		t.Errorf("a machine without any identity: got %+v, want a refusal", a)
 	}
 	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/911/config", "smbios1=serial%3Dhunter2b&description=hunter2b")
-	w.fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 911, Text: "command '/usr/bin/kvm -id 911 -smbios 'type=1,serial=hunter2'' failed: exit code 1"})
+	w.fault(cluster.Fault{
+		Kind: cluster.TaskFail, VMID: 911, Text: "command '/usr/bin/kvm -id 911 -smbios 'type=1,serial=hunter2'' failed: exit code 1",
+	})
 	upid := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/911").text()
 	if ended := w.approved(w.requests()[0], upid); !strings.Contains(ended, "exit code 1") {
 		t.Errorf("the task ended with %s, want the host's error", ended)

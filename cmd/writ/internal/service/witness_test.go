@@ -33,7 +33,10 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 			w.must(err)
 		}
 		ledgerWith := func(events ...string) *Service {
-			s := &Service{host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)}, announcedAttempts: attempts.New(viewtest.NewMemory())}
+			s := &Service{
+				host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
+				announcedAttempts: attempts.New(viewtest.NewMemory()),
+			}
 			for event := range slices.Chunk(events, 2) {
 				record(s, event[0], event[1])
 			}

@@ -94,7 +94,8 @@ func (w *gatewayWorld) replace911(who string) {
 		return
 	}
 	g := pvesim.Guest{
-		Kind: pvesim.QEMU, VMID: 911, Name: "strangers", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: strings.HasSuffix(who, " runs"),
+		Kind: pvesim.QEMU, VMID: 911, Name: "strangers", Disks: []string{"local-lvm:1"},
+		MACs: []string{""}, Running: strings.HasSuffix(who, " runs"),
 	}
 	if strings.Contains(who, "target") {
 		g.Name = "target"
@@ -131,7 +132,7 @@ func (w *gatewayWorld) finished(at, upid string) {
 	node := strings.Split(upid, ":")[1]
 	for {
 		a := w.call(at, "GET", "/nodes/"+node+"/tasks/"+upid+"/status")
-		if !strings.Contains(string(a.Data), `"running"`) || at == w.gateway && len(w.requests()) > 0 {
+		if !strings.Contains(string(a.Data), `"running"`) || (at == w.gateway && len(w.requests()) > 0) {
 			return
 		}
 		if err := (clock.System{}).Wait(w.t.Context(), 10*time.Millisecond); err != nil {

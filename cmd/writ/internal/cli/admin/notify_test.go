@@ -61,7 +61,8 @@ func serveTCP(t *testing.T, handle func(net.Conn)) string {
 func TestNotifyTestReportsClosedConnection(t *testing.T) {
 	t.Parallel()
 	address := serveTCP(t, func(c net.Conn) { _, _ = c.Read(make([]byte, 1)) })
-	if code, said := runNotifyTest(t, "type: syslog", map[string]string{"url": "tcp://" + address}); code != 1 || !strings.Contains(said, "has closed the connection") {
+	code, said := runNotifyTest(t, "type: syslog", map[string]string{"url": "tcp://" + address})
+	if code != 1 || !strings.Contains(said, "has closed the connection") {
 		t.Errorf("got %d and %q", code, said)
 	}
 }
@@ -75,7 +76,10 @@ func TestCollectorsGetClientCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	demands := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
+	demands := &tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert,
+		ClientCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13,
+	}
 	demands.ClientCAs.AddCert(pair.Leaf)
 	syslog := serveTCP(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, tls.Server(c, demands)) })
 	web := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -107,7 +111,9 @@ func TestNotifyTestHasLinkAndDetailsLikeRealNotices(t *testing.T) {
 		got <- body
 	}))
 	t.Cleanup(hook.Close)
-	if code, said := runNotifyTest(t, "type: webhook, secret_file: secret", map[string]string{"url": hook.URL, "secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"}); code != 0 {
+	code, said := runNotifyTest(t, "type: webhook, secret_file: secret",
+		map[string]string{"url": hook.URL, "secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"})
+	if code != 0 {
 		t.Fatal(said)
 	}
 	if body := string(<-got); !strings.Contains(body, `"link":"https://writ.example.org/#/"`) || !strings.Contains(body, `"details":{`) {

@@ -26,7 +26,8 @@ IN DROP -p tcp -dport 8006`
 	if len(f.Missing) != 1 || !strings.Contains(f.Missing[0], "node pve3") {
 		t.Errorf("got %q, want only the node without an address", f.Missing)
 	}
-	if got := strings.Join(newFirewall(nil, nil, netip.Addr{}).Missing, "\n"); !strings.Contains(got, "from which writ reaches") || !strings.Contains(got, "--emergency") {
+	if got := strings.Join(newFirewall(nil, nil, netip.Addr{}).Missing,
+		"\n"); !strings.Contains(got, "from which writ reaches") || !strings.Contains(got, "--emergency") {
 		t.Errorf("without addresses: got %q", got)
 	}
 }
@@ -34,7 +35,8 @@ IN DROP -p tcp -dport 8006`
 func TestEmergencyIsOneAddress(t *testing.T) {
 	t.Parallel()
 	for typed, valid := range map[string]bool{
-		"": true, " 192.0.2.10 ": true, "2001:db8::1": true, "192.0.2.0/24": false, "laptop": false, "0.0.0.0": false, "127.0.0.1": false, "192.0.2.10:8006": false,
+		"": true, " 192.0.2.10 ": true, "2001:db8::1": true, "192.0.2.0/24": false,
+		"laptop": false, "0.0.0.0": false, "127.0.0.1": false, "192.0.2.10:8006": false,
 	} {
 		if _, err := parseEmergency(typed); (err == nil) != valid {
 			t.Errorf("%q: got %v, want valid: %t", typed, err, valid)

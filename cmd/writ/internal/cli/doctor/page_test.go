@@ -50,7 +50,9 @@ func TestOwnCertificateExpires(t *testing.T) {
 
 func TestPageMustLeadToWrit(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, map[string]string{"/healthz": `{"status":"ok"}`, "/readyz": `{"ready":true,"checks":{"ledger":"ok"}}`}[r.URL.Path])
+		_, _ = io.WriteString(w, map[string]string{
+			"/healthz": `{"status":"ok"}`, "/readyz": `{"ready":true,"checks":{"ledger":"ok"}}`,
+		}[r.URL.Path])
 	}))
 	defer service.Close()
 	other, untrusted := httptest.NewServer(http.NotFoundHandler()), httptest.NewTLSServer(service.Config.Handler)
@@ -68,7 +70,8 @@ func TestPageMustLeadToWrit(t *testing.T) {
 		{service, untrusted, Warn, "certificate"},
 		{closed, service, Warn, "while the service doesn't answer"},
 	} {
-		dr := newDoctor(t, "listen: "+strings.TrimPrefix(c.listen.URL, "http://")+"\nserve: {url: "+strings.Replace(c.page.URL, "127.0.0.1", "localhost", 1)+"}\n")
+		dr := newDoctor(t, "listen: "+strings.TrimPrefix(c.listen.URL, "http://")+"\nserve: {url: "+
+			strings.Replace(c.page.URL, "127.0.0.1", "localhost", 1)+"}\n")
 		dr.checkPage(t.Context())
 		wantFinding(t, dr, c.state, c.found)
 	}

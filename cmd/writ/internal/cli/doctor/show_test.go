@@ -10,7 +10,9 @@ import (
 // There are colours, but no control characters from the host or policy.
 func TestTextOnTerminal(t *testing.T) {
 	var out bytes.Buffer
-	d := Diagnosis{Checks: []Finding{{"api", Fail, "answered \x1b[2J\r", "look\nthere"}}, Commands: []string{"pveum role add X --privs 'VM.Audit'"}}
+	d := Diagnosis{
+		Checks: []Finding{{"api", Fail, "answered \x1b[2J\r", "look\nthere"}}, Commands: []string{"pveum role add X --privs 'VM.Audit'"},
+	}
 	d.text(console.SafeWriter{W: &out}, palette(true))
 	want := "\x1b[31;1mfail\x1b[0m  api  answered ·[2J·\n           -> look\n              there\n\n" +
 		"Run these commands as root on any node.\nThey give writ only the rights that it needs for the policy.\n\n" +

@@ -9,9 +9,13 @@ import (
 
 func TestRefusedAttemptsShowUserAddressAndReason(t *testing.T) {
 	for want, c := range map[string]ops.ChangeItem{
-		"ben@pve from 192.0.2.7 via ::1\trefused\tPOST /x: no shells": {User: "ben@pve", Address: "::1", ForwardedFor: "192.0.2.7", Method: "POST", Path: "/x", Reason: "no shells"},
-		"unknown user from ::1\trefused\tPOST /x: sign-in failed":     {Address: "::1", Method: "POST", Path: "/x", Reason: "sign-in failed"},
-		"-\trefused\t7 more attempts":                                 {Count: 7, Reason: "7 more attempts"},
+		"ben@pve from 192.0.2.7 via ::1\trefused\tPOST /x: no shells": {
+			User: "ben@pve", Address: "::1", ForwardedFor: "192.0.2.7", Method: "POST", Path: "/x", Reason: "no shells",
+		},
+		"unknown user from ::1\trefused\tPOST /x: sign-in failed": {
+			Address: "::1", Method: "POST", Path: "/x", Reason: "sign-in failed",
+		},
+		"-\trefused\t7 more attempts": {Count: 7, Reason: "7 more attempts"},
 	} {
 		c.Outcome = "refused"
 		if got := activityRow(ops.ActivityItem{Change: &c}); !strings.HasSuffix(got, want) {

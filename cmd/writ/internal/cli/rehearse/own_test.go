@@ -84,7 +84,8 @@ func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 func (w *world) addCopy(of pvesim.Guest, vmid int) pvesim.Guest {
 	w.t.Helper()
 	g, err := w.sim.AddGuest(pvesim.Guest{
-		Kind: of.Kind, VMID: vmid, Node: of.Node, Name: of.Name, Description: guestNotes, Disks: []string{"local-lvm:1"}, MACs: []string{""},
+		Kind: of.Kind, VMID: vmid, Node: of.Node, Name: of.Name,
+		Description: guestNotes, Disks: []string{"local-lvm:1"}, MACs: []string{""},
 	})
 	if err != nil {
 		w.t.Errorf("add a copy of %d: %v", of.VMID, err)
@@ -111,7 +112,9 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 	for name, prepare := range map[string]func(w *world, own pvesim.Guest) (other pvesim.Guest){
 		"a clone": func(w *world, own pvesim.Guest) pvesim.Guest { return w.addCopy(own, own.VMID+1) },
 		"a restored copy": func(w *world, own pvesim.Guest) pvesim.Guest {
-			g, err := w.sim.AddGuest(pvesim.Guest{Kind: own.Kind, VMID: own.VMID + 1, Name: own.Name, MACs: own.MACs, UUID: own.UUID, Description: guestNotes})
+			g, err := w.sim.AddGuest(pvesim.Guest{
+				Kind: own.Kind, VMID: own.VMID + 1, Name: own.Name, MACs: own.MACs, UUID: own.UUID, Description: guestNotes,
+			})
 			must(w.t, err)
 			return g
 		},

@@ -132,7 +132,11 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 		{stepKeep, cluster.GuestKept, edit("protection", "1"), "still protected"},
 		{stepKeep, cluster.GuestKept, edit("description", ""), "didn't get its notes back"},
 		{stepKeep, cluster.GuestKept, dropDisk, "doesn't list the guest's disk"},
-		{stepSnapshot, cluster.SnapshotCreated, func(sim *pvesim.Sim, g pvesim.Guest) { sim.DropSnapshot(g.VMID, snapshotName) }, "doesn't list the snapshot"},
+		{
+			stepSnapshot, cluster.SnapshotCreated, func(sim *pvesim.Sim, g pvesim.Guest) {
+				sim.DropSnapshot(g.VMID, snapshotName)
+			}, "doesn't list the snapshot",
+		},
 		{stepRollback, cluster.GuestRolledBack, edit("memory", memoryAfterwards), "not that of the snapshot"},
 		{stepRollback, cluster.GuestRolledBack, dropDisk, "doesn't list the guest's disk"},
 		{stepDestroy, cluster.GuestDestroyed, func(sim *pvesim.Sim, g pvesim.Guest) {
@@ -402,7 +406,8 @@ func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 	restart := func() { w.stop(); w.start() }
 	awaitEvent := func(stream string, revision eventstore.Revision) {
 		t.Helper()
-		for n, err := range w.service.Store.Subscribe(t.Context(), eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{stream}}) {
+		for n, err := range w.service.Store.Subscribe(t.Context(),
+			eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{stream}}) {
 			if must(t, err); n.Kind == eventstore.NewEvent && n.Event.Revision == revision {
 				return
 			}

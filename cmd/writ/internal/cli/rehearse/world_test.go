@@ -93,7 +93,8 @@ func newWorld(t *testing.T, release string, options map[string]string) *world {
 
 	w.writ("keygen", "--out", w.at("alice"), "--person", "alice", "--no-passphrase")
 	w.writ("setup", "--config", w.at("site/writ.yaml"), "--url", server.URL, "--person", "alice", "--key", w.at("alice.pub"),
-		"--admin-password-file", w.at("password"), "--yes", "--no-guest", "--recycle-bin", "14d", "--approve-stop", "no", "--complete-policy", "yes")
+		"--admin-password-file", w.at("password"), "--yes", "--no-guest",
+		"--recycle-bin", "14d", "--approve-stop", "no", "--complete-policy", "yes")
 	w.conf, err = config.Load(w.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0"})
 	must(t, err)
 	w.start()

@@ -36,10 +36,13 @@ func TestBinShowsRecordedState(t *testing.T) {
 	} {
 		var text strings.Builder
 		binText(&text, requests.RecycledList{
-			Guests:   []requests.RecycledGuest{{State: "open", Target: web1, DestroyedAt: day, Wait: requests.GuestWait{State: c.state}, Why: c.why}},
+			Guests: []requests.RecycledGuest{
+				{State: "open", Target: web1, DestroyedAt: day, Wait: requests.GuestWait{State: c.state}, Why: c.why},
+			},
 			Storages: []requests.StorageSpace{{Storage: "ceph", Size: 3 << 30}},
 		})
-		if want := c.state + " +" + c.want + " (?s:.*)" + c.why + "(?s:.*)\nceph +3(.0)? GiB"; !regexp.MustCompile(want).MatchString(text.String()) {
+		want := c.state + " +" + c.want + " (?s:.*)" + c.why + "(?s:.*)\nceph +3(.0)? GiB"
+		if !regexp.MustCompile(want).MatchString(text.String()) {
 			t.Errorf("got\n%swant %q", text.String(), want)
 		}
 	}
@@ -80,9 +83,20 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 		says string
 	}{
 		{requests.GuestWait{State: "kept", Why: request.NoReason}, 0, "^kept: qemu 100 on pve1\n$"},
-		{requests.GuestWait{State: "kept", Why: "it is needed; its storage has lost local:snippets/a.yaml"}, 0, "^kept: .*\n.*lost local:snippets/a.yaml"},
-		{requests.GuestWait{State: "leaving", ProtectedUntil: day}, 0, "stays protected until 2027-01-06 09:00 UTC, because a lost request"},
-		{requests.GuestWait{State: "leaving", Why: "the guest is locked"}, 8, "^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked"},
+		{
+			requests.GuestWait{State: "kept", Why: "it is needed; its storage has lost local:snippets/a.yaml"},
+			0, "^kept: .*\n.*lost local:snippets/a.yaml",
+		},
+		{
+			requests.GuestWait{State: "leaving", ProtectedUntil: day},
+			0,
+			"stays protected until 2027-01-06 09:00 UTC, because a lost request",
+		},
+		{
+			requests.GuestWait{State: "leaving", Why: "the guest is locked"},
+			8,
+			"^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked",
+		},
 		{requests.GuestWait{State: "waiting"}, 8, "^waiting: "},
 	} {
 		out, code := keepAt(t, map[string]any{"POST /v1/bin/qemu/100/keep": requests.OpRequest{Target: web1, Wait: &c.wait}})
@@ -103,7 +117,10 @@ func TestKeepWorksWithOlderService(t *testing.T) {
 }
 
 func TestApproverReadsTheRealDay(t *testing.T) {
-	r := requests.OpRequest{State: "open", SetAside: nonce, Target: web1, NotBefore: day, RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"}}
+	r := requests.OpRequest{
+		State: "open", SetAside: nonce, Target: web1, NotBefore: day,
+		RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"},
+	}
 	var text strings.Builder
 	if signersText(&text, &r); !strings.Contains(text.String(), "on 2027-01-07 09:00 UTC at the earliest") {
 		t.Errorf("got %q, want the day after not_before", text.String())

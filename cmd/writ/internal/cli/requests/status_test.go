@@ -60,7 +60,9 @@ func TestSuggestionIsNoProblem(t *testing.T) {
 
 func TestTerminalMarksRequestsWithoutUndo(t *testing.T) {
 	for _, noUndo := range []bool{true, false} {
-		r := requests.OpRequest{Nonce: strings.Repeat("a", 32), State: "open", NoUndo: noUndo, MaySign: []string{"ben"}, ExpiresAt: time.Now()}
+		r := requests.OpRequest{
+			Nonce: strings.Repeat("a", 32), State: "open", NoUndo: noUndo, MaySign: []string{"ben"}, ExpiresAt: time.Now(),
+		}
 		var inStatus, inList, inRequest strings.Builder
 		(&status{ToApprove: []requests.OpRequest{r}}).text(&inStatus)
 		requestsText(&inList, requests.OpRequestList{Requests: []requests.OpRequest{r}}, time.Now())
@@ -78,26 +80,36 @@ func TestStatusFitsOneScreen(t *testing.T) {
 		{Level: "suggestion", Text: "Proxmox VE is now at 10.0", Remedy: "To check that writ works with it: sudo writ rehearse"},
 	}}
 	for i := range 100 {
-		target, name := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100 + i}}, fmt.Sprintf("runner-%d.build.example.org", i)
+		target, name := ops.Target{
+			Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100 + i},
+		}, fmt.Sprintf("runner-%d.build.example.org", i)
 		s.problem("The outcome of guest-destroy of %s is unknown. See writ recovery show 6f1c9a0e", shortTarget(target, name))
-		r := requests.OpRequest{Nonce: "6f1c9a0e5d", Class: "snapshot-rollback", Target: target, Name: name, RequestedBy: "terraform@pve!production", Missing: "1 more"}
+		r := requests.OpRequest{
+			Nonce: "6f1c9a0e5d", Class: "snapshot-rollback", Target: target,
+			Name: name, RequestedBy: "terraform@pve!production", Missing: "1 more",
+		}
 		mine := r
 		mine.MaySign = []string{"ben"}
 		s.addRequests([]requests.OpRequest{r, mine})
-		s.Bin = append(s.Bin, requests.RecycledGuest{Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true})
+		s.Bin = append(s.Bin, requests.RecycledGuest{
+			Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true,
+		})
 	}
 	var screen writtest.Screen
 	s.text(&screen)
 	screen.CheckWidth(t, "status")
 	text := screen.String()
-	if strings.Count(text, "\n") > 24 || !strings.Contains(text, "100 requests wait for your approval") || !strings.Contains(text, "and 96 more: writ bin") {
+	if strings.Count(text, "\n") > 24 || !strings.Contains(text, "100 requests wait for your approval") ||
+		!strings.Contains(text, "and 96 more: writ bin") {
 		t.Errorf("want at most 24 lines that count everything:\n%s", text)
 	}
 }
 
 func TestRequestsShowThePresentNodeOfAGuestThatWaits(t *testing.T) {
 	target := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
-	r := requests.OpRequest{Nonce: strings.Repeat("a", 32), State: "open", Target: target, Wait: &requests.GuestWait{State: "waiting", Node: "pve2"}}
+	r := requests.OpRequest{
+		Nonce: strings.Repeat("a", 32), State: "open", Target: target, Wait: &requests.GuestWait{State: "waiting", Node: "pve2"},
+	}
 	var text strings.Builder
 	requestsText(&text, requests.OpRequestList{Requests: []requests.OpRequest{r}}, time.Now())
 	if !strings.Contains(text.String(), "qemu 100 on pve2") {

@@ -75,14 +75,16 @@ func (s site) serveRequest(r requests.OpRequest) {
 	must(s.t, os.MkdirAll(filepath.Dir(path), 0o700))
 	socket, err := net.Listen("unix", path)
 	must(s.t, err)
-	server := &httptest.Server{Listener: socket, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, call *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		var answer any = struct{}{}
-		if call.URL.Path == "/v1/requests" {
-			answer = requests.OpRequestList{Requests: []requests.OpRequest{r}}
-		}
-		_ = json.NewEncoder(w).Encode(answer)
-	})}}
+	server := &httptest.Server{
+		Listener: socket, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, call *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			var answer any = struct{}{}
+			if call.URL.Path == "/v1/requests" {
+				answer = requests.OpRequestList{Requests: []requests.OpRequest{r}}
+			}
+			_ = json.NewEncoder(w).Encode(answer)
+		})},
+	}
 	server.Start()
 	s.t.Cleanup(server.Close)
 }

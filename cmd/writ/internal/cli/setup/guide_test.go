@@ -47,7 +47,8 @@ func newSite(t *testing.T) site {
 	t.Cleanup(func() { _ = stop() })
 	s := site{t: t, dir: t.TempDir()}
 	s.flags = []string{
-		"setup", "--config", s.path("writ.yaml"), "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", newAlice(t).line,
+		"setup", "--config", s.path("writ.yaml"), "--url", ready.URL,
+		"--fingerprint", ready.Fingerprints["pve1"], "--key", newAlice(t).line,
 		"--person", "alice", "--admin-password-file", ready.RootFile, "--no-guest",
 	}
 	return s
@@ -113,7 +114,8 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "All is set up.", "--yes")
-	if c := s.config(); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" || config.PolicyInForce(c.Policy.Path).Document().HasUndo() {
+	if c := s.config(); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" ||
+		config.PolicyInForce(c.Policy.Path).Document().HasUndo() {
 		t.Fatalf("with the flags of earlier versions:\n%s", s.files())
 	}
 	before := s.files()
@@ -124,7 +126,8 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 		t.Fatalf("the files have changed:\n%s", s.files())
 	}
 	s.setup(0, "pveum role", "--yes", "--recycle-bin", "30 days")
-	if c, doc := s.config(), config.PolicyInForce(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" || !doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
+	if c, doc := s.config(), config.PolicyInForce(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
+		!doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
 		t.Fatalf("after --recycle-bin:\n%s", s.files())
 	}
 	s.setup(0, "guest-reboot", "--yes", "--complete-policy", "yes", "--approve-stop", "no")
@@ -137,7 +140,8 @@ func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
 	s.setup(0, "To add the phone later", "--yes", "--certificate", "none")
 	c := s.config()
 	doc := config.PolicyInForce(c.Policy.Path).Document()
-	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
+	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") ||
+		!strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
 		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 2 {
 		t.Errorf("got\n%s", s.files())
 	}
@@ -151,7 +155,8 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 	s.setup(2, "--name is required", "--yes", "--certificate", newCertificate(t, stem, first, "*.example.org"))
 	s.setup(2, "not writ.example.com", "--yes", "--certificate", stem+".crt", "--name", "writ.example.com")
 	s.setup(0, "doesn't trust the certificate", "--yes", "--certificate", stem+".crt", "--name", "Writ.example.org")
-	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://writ.example.org:") || !strings.HasPrefix(c.Host.Proxmox.WebURL, "https://writ.example.org:") {
+	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://writ.example.org:") ||
+		!strings.HasPrefix(c.Host.Proxmox.WebURL, "https://writ.example.org:") {
 		t.Errorf("got\n%s", s.files())
 	}
 	s.copyExpires(first)
@@ -163,7 +168,8 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 	s.copyExpires(second)
 
 	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
-	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" || !strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(copyName)) {
+	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||
+		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(copyName)) {
 		t.Errorf("behind a proxy:\n%s", s.files())
 	}
 }
@@ -183,7 +189,8 @@ esac
 	defer func(command string) { machine.Tailscale = command }(machine.Tailscale)
 	machine.Tailscale = filepath.Join(dir, "tailscale")
 	status := func(state, domains string) {
-		must(t, os.WriteFile(filepath.Join(dir, "status"), fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, "status"),
+			fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))
 	}
 	status("NeedsLogin", "null")
 	s.setup(2, "Tailscale is not running", "--yes", "--certificate", "tailscale")
@@ -194,7 +201,8 @@ esac
 		t.Errorf("the default is %s", found)
 	}
 	s.setup(0, "All is set up.", "--yes", "--certificate", "tailscale")
-	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://pve1.tail1234.ts.net:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.7:") {
+	c := s.config()
+	if !strings.HasPrefix(c.Serve.URL, "https://pve1.tail1234.ts.net:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.7:") {
 		t.Errorf("got\n%s", s.files())
 	}
 	newCertificate(t, filepath.Join(dir, "ts"), until.Add(time.Hour), "pve1.tail1234.ts.net")
@@ -246,7 +254,8 @@ func TestSetupSendsTestNotice(t *testing.T) {
 		t.Errorf("got the notice %s, and\n%s", body, s.files())
 	}
 	ntfy.Close() // no mail server is there either
-	s.setup(1, "the test notice was not sent", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
+	s.setup(1, "the test notice was not sent", "--yes", "--notices",
+		"Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
 	if n := s.config().Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.path("mail-password")) {
 		t.Errorf("got %+v, want the recipient that works", n)
@@ -290,7 +299,8 @@ func TestSetupFindsGuestByMACAddress(t *testing.T) {
 	root, err := access.AdministratorWithPassword(t.Context(), server.URL, nil, "root@pam", "secret")
 	must(t, err)
 	for last, want := range []string{"qemu/100", "lxc/101", ""} {
-		got, err := (&setupSession{Administrator: root}).guestsWith(t.Context(), []net.Interface{{}, {HardwareAddr: net.HardwareAddr{0xbc, 0x24, 0x11, 0, 10, byte(last)}}})
+		got, err := (&setupSession{Administrator: root}).guestsWith(t.Context(),
+			[]net.Interface{{}, {HardwareAddr: net.HardwareAddr{0xbc, 0x24, 0x11, 0, 10, byte(last)}}})
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}

@@ -29,8 +29,10 @@ func TestLostToken(t *testing.T) {
 			Users: map[string]access.User{"writ@pve": {Tokens: map[string]access.Token{"look": {}}}, "launch@pve": {}},
 			ACL:   []access.Entry{{Path: "/", Kind: "token", Who: "writ@pve!look", Role: "Look"}},
 		}
-		steps, err := lostToken(config.Proxmox{TokenID: "writ@pve!look", TokenSecretFile: c.secret, User: "launch@pve", PasswordFile: c.password}, have)
-		if len(steps) != c.steps || (err != nil) != (c.refuses != "") || err != nil && !strings.Contains(err.Error(), c.refuses) {
+		steps, err := lostToken(config.Proxmox{
+			TokenID: "writ@pve!look", TokenSecretFile: c.secret, User: "launch@pve", PasswordFile: c.password,
+		}, have)
+		if len(steps) != c.steps || (err != nil) != (c.refuses != "") || (err != nil && !strings.Contains(err.Error(), c.refuses)) {
 			t.Errorf("%s: got %v, %v; want %d steps, and %q", name, steps, err, c.steps, c.refuses)
 		}
 		if _, kept := have.Users["writ@pve"].Tokens["look"]; kept != (c.steps == 0) || kept != (len(have.ACL) == 1) {

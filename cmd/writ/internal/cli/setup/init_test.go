@@ -25,7 +25,8 @@ func exampleIsTrue(t *testing.T, db config.EventStoreDB) {
 	t.Helper()
 	fill := initFlags{agent: "lab", db: db}.fill("0123456789abcdef")
 	plain := fill.Replace(initConfig)
-	if c, err := config.Load(writtest.File(t, "writ.yaml", plain), nil); err != nil || c.Host.Proxmox.User != "writ-01234567@pve" || c.Host.Proxmox.PasswordFile == "" {
+	if c, err := config.Load(writtest.File(t, "writ.yaml", plain), nil); err != nil ||
+		c.Host.Proxmox.User != "writ-01234567@pve" || c.Host.Proxmox.PasswordFile == "" {
 		t.Errorf("as written: %v, %+v, want a service user", err, c)
 	}
 	shared := initFlags{agent: "lab", db: db, sharedToken: true}.fill("0123456789abcdef").Replace(initConfig)
@@ -46,7 +47,8 @@ func exampleIsTrue(t *testing.T, db config.EventStoreDB) {
 	if _, err := files.ParseYAML("example", []byte(strings.Join(all, "")), &c); err != nil {
 		t.Errorf("with every example: %v\n%s", err, strings.Join(all, ""))
 	}
-	if c.Store.Remote() != (db.Connection != "") || len(c.Tokens) != 1 || c.Limits.Queue != 1024 || c.Log.Format != "text" || c.Host.Proxmox.Nodes["pve1"] == "" || time.Duration(c.Host.Proxmox.Timeouts.Launch) != 2*time.Minute {
+	if c.Store.Remote() != (db.Connection != "") || len(c.Tokens) != 1 || c.Limits.Queue != 1024 || c.Log.Format != "text" ||
+		c.Host.Proxmox.Nodes["pve1"] == "" || time.Duration(c.Host.Proxmox.Timeouts.Launch) != 2*time.Minute {
 		t.Errorf("with every example: %+v, want the examples in it", c)
 	}
 	policy := writtest.File(t, "policy.yaml", fill.Replace(initPolicy))
@@ -89,7 +91,8 @@ func TestInitFillsPackagedFiles(t *testing.T) {
 		t.Fatalf("a file that somebody has changed was overwritten:\n%s", out)
 	}
 	write(config.Shipped + "# a note of mine\n")
-	if _, err := config.Load(filepath.Join(etc, "writ.yaml"), nil); err == nil || !strings.Contains(err.Error(), "move it away, then run writ setup") {
+	if _, err := config.Load(filepath.Join(etc, "writ.yaml"), nil); err == nil ||
+		!strings.Contains(err.Error(), "move it away, then run writ setup") {
 		t.Errorf("serving with comments alone: %v", err)
 	}
 	write(config.Shipped)

@@ -68,7 +68,8 @@ func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
 }
 
 func TestPolicyForSomeGuestsGrantsNoStorage(t *testing.T) {
-	if p := defaultPolicy(t, "100-199"); allows(p.text, op.BackupDelete) || !allows(p.text, op.GuestReboot) || strings.Contains(p.text, allGuests) {
+	p := defaultPolicy(t, "100-199")
+	if allows(p.text, op.BackupDelete) || !allows(p.text, op.GuestReboot) || strings.Contains(p.text, allGuests) {
 		t.Errorf("got\n%s\nwant only these guests", p.text)
 	}
 }
@@ -109,7 +110,7 @@ func TestParseStay(t *testing.T) {
 		"14": 14 * day, "14d": 14 * day, "2 Weeks": 14 * day, "1 day": day, "12h": 12 * time.Hour, "none": 0, "0": 0,
 		"1 month": wrong, "-1h": wrong, "400": wrong, "yes": wrong, "1ms": wrong,
 	} {
-		if got, err := parseStay(typed); (err != nil) != (want == wrong) || err == nil && got != want {
+		if got, err := parseStay(typed); (err != nil) != (want == wrong) || (err == nil && got != want) {
 			t.Errorf("%q: got %s, %v, want %s", typed, got, err, want)
 		}
 	}
@@ -149,7 +150,8 @@ func allows(policy string, class op.Class) bool {
 func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
 	var said strings.Builder
 	e := enrolment{app: &app{&console.Console{Err: &said}}, policy: defaultPolicy(t, allGuests), person: "alice"}
-	if role, err := e.addHolder(""); err != nil || role != "" || !strings.Contains(said.String(), "can approve as operator, owner, resolver") {
+	role, err := e.addHolder("")
+	if err != nil || role != "" || !strings.Contains(said.String(), "can approve as operator, owner, resolver") {
 		t.Errorf("got %q, %v, and the output %q", role, err, said.String())
 	}
 }

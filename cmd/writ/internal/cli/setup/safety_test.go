@@ -49,7 +49,9 @@ func (s site) mayWipe(want bool) {
 		}
 	}
 	for _, e := range have.ACL {
-		if e.Who == c.Host.Proxmox.TokenID && slices.ContainsFunc(have.Roles[e.Role], func(p string) bool { return !strings.HasSuffix(p, ".Audit") }) {
+		if e.Who == c.Host.Proxmox.TokenID && slices.ContainsFunc(have.Roles[e.Role], func(p string) bool {
+			return !strings.HasSuffix(p, ".Audit")
+		}) {
 			s.t.Errorf("%s has %v on %s, want only audit rights", e.Who, have.Roles[e.Role], e.Path)
 		}
 	}
@@ -58,11 +60,13 @@ func (s site) mayWipe(want bool) {
 	}
 	const command = "writ setup --wipe-rights yes"
 	var out strings.Builder
-	err = doctor.Run(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true}, doctor.Options{Config: s.path("writ.yaml")})
+	err = doctor.Run(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true},
+		doctor.Options{Config: s.path("writ.yaml")})
 	if said := out.String(); err != nil || strings.Contains(said, "pveum") || strings.Contains(said, command) == want {
 		s.t.Errorf("doctor: %v\n%s", err, said)
 	}
-	plan, err := host.Plan(s.t.Context(), op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}})
+	plan, err := host.Plan(s.t.Context(),
+		op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}})
 	if err != nil || strings.Contains(plan.Obstacles.String(), command) == want {
 		s.t.Errorf("the plan has the obstacles %q, %v", plan.Obstacles, err)
 	}
@@ -162,11 +166,16 @@ func TestPageCheckWithTailscaleNeedsNoDNS(t *testing.T) {
 	stem := filepath.Join(t.TempDir(), "ts")
 	pair, err := files.ReadKeyPair(newCertificate(t, stem, inDays(90), "pve1.invalid"), stem+".key")
 	must(t, err)
-	page := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"checks": {"ledger": "ok"}}`) }))
+	page := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"checks": {"ledger": "ok"}}`)
+	}))
 	page.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	page.StartTLS()
 	defer page.Close()
-	g := guide{app: &app{&console.Console{Now: time.Now}}, conf: &config.Config{Listen: page.Listener.Addr().String()}, route: &pageRoute{source: new(certificateSource), pair: pair}}
+	g := guide{
+		app: &app{&console.Console{Now: time.Now}}, conf: &config.Config{Listen: page.Listener.Addr().String()},
+		route: &pageRoute{source: new(certificateSource), pair: pair},
+	}
 	for name, valid := range map[string]bool{"pve1.invalid": true, "other.invalid": false} {
 		g.conf.Serve.URL = "https://" + name + ":7420"
 		if err := g.checkPage(t.Context()); (err == nil) != valid {
@@ -242,9 +251,11 @@ func TestInviteRejectsNameOfAnothersToken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--certificate", "none")
-	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) + ", created: 2026-01-01T00:00:00Z}\n"
+	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) +
+		", created: 2026-01-01T00:00:00Z}\n"
 	must(t, files.Replace(s.config().TokensFile, []byte(tokens)))
-	if code, said := writtest.Run(t, Commands, "invite", "ben", "--config", s.path("writ.yaml")); code != 2 || !strings.Contains(said, "belongs to alice") {
+	code, said := writtest.Run(t, Commands, "invite", "ben", "--config", s.path("writ.yaml"))
+	if code != 2 || !strings.Contains(said, "belongs to alice") {
 		t.Errorf("exit code %d:\n%s", code, said)
 	}
 }

@@ -40,7 +40,8 @@ func TestSecondPersonEndsShellsWithoutApproval(t *testing.T) {
 	}{{"", true, "yes"}, {"no", true, "no"}, {"", false, ""}, {"yes", false, "yes"}} {
 		e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: defaultPolicy(t, allGuests)}
 		e.policy.setShellsPass(true)
-		if got, err := e.askShells(t.Context(), c.given, c.secondIsNew); err != nil || got != c.want || e.policy.shellsPass() == (got == "yes") {
+		got, err := e.askShells(t.Context(), c.given, c.secondIsNew)
+		if err != nil || got != c.want || e.policy.shellsPass() == (got == "yes") {
 			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.text)
 		}
 	}
@@ -59,7 +60,8 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	p.setShellsPass(false)
 	p.text = strings.Replace(p.text, yamlList(class.Topics()), "[retention]", 1)
 	must(t, p.write())
-	if code, said = s.run("--yes"); code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.path) != p.text {
+	code, said = s.run("--yes")
+	if code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.path) != p.text {
 		t.Errorf("an older policy: exit code %d, want no change, and doctor's advice:\n%s", code, said)
 	}
 	s.setup(0, "vmid-reuse", "--yes", "--complete-policy", "yes")

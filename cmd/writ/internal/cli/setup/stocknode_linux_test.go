@@ -62,7 +62,9 @@ func playStockNode(t *testing.T) (host string) {
 	must(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	must(t, err)
-	for name, block := range map[string]*pem.Block{"pve-ssl.pem": {Type: "CERTIFICATE", Bytes: cert}, "pve-ssl.key": {Type: "PRIVATE KEY", Bytes: private}} {
+	for name, block := range map[string]*pem.Block{
+		"pve-ssl.pem": {Type: "CERTIFICATE", Bytes: cert}, "pve-ssl.key": {Type: "PRIVATE KEY", Bytes: private},
+	} {
 		must(t, os.WriteFile(filepath.Join(machine.NodeFolder, name), pem.EncodeToMemory(block), 0o600))
 	}
 	return host
@@ -125,7 +127,10 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
 	screen := pressEnter(t, s.without("--key")[1:])
-	for _, want := range []string{"Certificate [own]", "Phones can't make passkeys", "to make one [new]", "Without a passphrase", "IN ACCEPT -p tcp", "All is set up."} {
+	for _, want := range []string{
+		"Certificate [own]", "Phones can't make passkeys", "to make one [new]",
+		"Without a passphrase", "IN ACCEPT -p tcp", "All is set up.",
+	} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)
 		}
@@ -149,7 +154,8 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_alice")
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
-	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) || files.Stat(key).Mode().Perm() != 0o600 {
+	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) ||
+		files.Stat(key).Mode().Perm() != 0o600 {
 		t.Errorf("the new key has the mode %s, or isn't in\n%s", files.Stat(key).Mode(), s.files())
 	}
 }

@@ -35,7 +35,8 @@ func TestUndoKeepsWhatAnOperationNeeds(t *testing.T) {
 	}
 	// The host of this configuration can't be reached: it isn't asked.
 	code, said := writtest.Run(t, Commands, "setup", "--undo", "--config", path)
-	if code == 0 || !strings.Contains(said, viewtest.Nonce(1).Short()) || !strings.Contains(said, viewtest.Nonce(2).Short()) || !strings.Contains(said, "nothing was removed") {
+	if code == 0 || !strings.Contains(said, viewtest.Nonce(1).Short()) ||
+		!strings.Contains(said, viewtest.Nonce(2).Short()) || !strings.Contains(said, "nothing was removed") {
 		t.Errorf("with an operation in flight and a fence: exit code %d\n%s", code, said)
 	}
 }
@@ -55,18 +56,25 @@ func TestUndoLeavesWhatOthersUse(t *testing.T) {
 		want   []string
 	}{
 		"alone": {map[string]access.Token{"look-3f9c2ab4": look}, nil, []string{
-			"pveum user delete writ-3f9c2ab4@pve", "pveum user delete writ@pve", "pveum role delete Writ-3f9c2ab4-Look", "pveum role delete Writ-3f9c2ab4-Service",
-		}},
-		"beside another ledger": {map[string]access.Token{"look-3f9c2ab4": look, "look-ffffffff": look}, nil, []string{
-			"pveum user delete writ-3f9c2ab4@pve", "pveum user token remove writ@pve look-3f9c2ab4", "pveum acl delete / --users writ@pve --roles Writ-3f9c2ab4-Look",
+			"pveum user delete writ-3f9c2ab4@pve", "pveum user delete writ@pve",
 			"pveum role delete Writ-3f9c2ab4-Look", "pveum role delete Writ-3f9c2ab4-Service",
 		}},
-		"a role that people use": {map[string]access.Token{"look-3f9c2ab4": look}, []access.Entry{{Path: "/vms", Kind: "group", Who: "admins", Role: "Writ-3f9c2ab4-Service"}}, []string{
-			"pveum user delete writ-3f9c2ab4@pve", "pveum user delete writ@pve", "pveum role delete Writ-3f9c2ab4-Look",
+		"beside another ledger": {map[string]access.Token{"look-3f9c2ab4": look, "look-ffffffff": look}, nil, []string{
+			"pveum user delete writ-3f9c2ab4@pve", "pveum user token remove writ@pve look-3f9c2ab4",
+			"pveum acl delete / --users writ@pve --roles Writ-3f9c2ab4-Look",
+			"pveum role delete Writ-3f9c2ab4-Look", "pveum role delete Writ-3f9c2ab4-Service",
 		}},
+		"a role that people use": {
+			map[string]access.Token{"look-3f9c2ab4": look},
+			[]access.Entry{{Path: "/vms", Kind: "group", Who: "admins", Role: "Writ-3f9c2ab4-Service"}},
+			[]string{
+				"pveum user delete writ-3f9c2ab4@pve", "pveum user delete writ@pve", "pveum role delete Writ-3f9c2ab4-Look",
+			},
+		},
 	} {
 		have := &access.Access{
-			Users: map[string]access.User{"writ@pve": {Tokens: c.tokens}, "writ-3f9c2ab4@pve": {}, "root@pam": {}}, Roles: roles, ACL: slices.Concat(own, c.more),
+			Users: map[string]access.User{"writ@pve": {Tokens: c.tokens}, "writ-3f9c2ab4@pve": {}, "root@pam": {}},
+			Roles: roles, ACL: slices.Concat(own, c.more),
 		}
 		var got []string
 		for _, step := range undoSteps(names, have) {
