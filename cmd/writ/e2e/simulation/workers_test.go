@@ -19,6 +19,9 @@ import (
 // chunkSeeds is how many histories a process plays. Small processes limit what a history can do to later ones.
 const chunkSeeds = 250
 
+// chunkRequestedSeeds is lower, because those histories are slow. A process must meet its timeout on a busy machine too.
+const chunkRequestedSeeds = 20
+
 // gathered are figures of several runs.
 type gathered struct {
 	First uint64          `json:"first_seed"`
@@ -83,6 +86,9 @@ func share(t *testing.T) {
 
 func chunksOf(all histories) []histories {
 	size := min(chunkSeeds, max(1, (all.count+2*runtime.NumCPU()-1)/(2*runtime.NumCPU())))
+	if all.kind == requestedKind {
+		size = min(size, chunkRequestedSeeds)
+	}
 	var chunks []histories
 	for done := 0; done < all.count; done += size {
 		chunks = append(chunks, histories{all.kind, all.first + uint64(done), min(size, all.count-done)})
