@@ -105,7 +105,7 @@ func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) 
 		return time.Time{}, err
 	}
 	if answer.Time < 1e9 || answer.Time > 1e11 {
-		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: %d is not a plausible time", node, answer.Time)
+		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: the clock shows %d, which is not plausible", node, answer.Time)
 	}
 	return time.Unix(answer.Time, 0).UTC(), nil
 }
