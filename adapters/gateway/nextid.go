@@ -91,7 +91,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 }
 
 func (g *Gateway) wasUsed(ctx context.Context, vmid int) (bool, error) {
-	had, err := g.cfg.Book.Had(ctx, vmid)
+	had, err := g.cfg.Book.VMIDWasUsed(ctx, vmid)
 	if had || err != nil {
 		return had, err
 	}

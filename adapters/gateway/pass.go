@@ -130,7 +130,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":
-			g.cfg.TaskWatcher.Begun(who.Client, making, upid, client.Creation{NewDisks: v.Makes.NewDisks, Live: v.Makes.Live})
+			g.cfg.TaskWatcher.WatchCreation(who.Client, making, upid, client.Creation{NewDisks: v.Makes.NewDisks, Live: v.Makes.Live})
 		case strings.Contains(a.Reason, takenWords) || strings.Contains(string(a.Body), takenWords):
 			g.foundTaken(r.Context(), who.Client, v.Makes.Guest.VMID)
 		}

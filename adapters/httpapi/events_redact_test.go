@@ -195,7 +195,7 @@ func TestBatchSignaturesAreAlwaysWithheld(t *testing.T) {
 	}
 	asked.Append(&request.Approved{
 		Header: asked.Header(), Person: "alice", Key: signer.Key().Fingerprint,
-		Signature: sig, Batch: u.Signatures()[0].Batch, HandedInBy: "desk", PolicySerial: 1,
+		Signature: sig, Batch: u.Signatures()[0].Batch, SubmittedBy: "desk", PolicySerial: 1,
 	})
 	story := viewtest.NewStory(t, s.store, nonce)
 	claim(story, together[0])

@@ -179,8 +179,8 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 	if failed < 10 {
 		t.Errorf("%d changes failed a backup, want at least 10", failed)
 	}
-	if s.Why() != nil {
-		t.Errorf("the ledger has halted: %v", s.Why())
+	if s.HaltReason() != nil {
+		t.Errorf("the ledger has halted: %v", s.HaltReason())
 	}
 }
 

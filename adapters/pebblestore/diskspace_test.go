@@ -92,7 +92,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		disk.make(room)
 		acks, failed := crowd(t, s)
 		if !failed {
-			if s.Why() == nil && s.Close() == nil {
+			if s.HaltReason() == nil && s.Close() == nil {
 				break
 			}
 			continue // it filled up after the last append
@@ -100,8 +100,8 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		filled++
 		<-s.Halted()
 		_, err := s.Append(t.Context(), "op-later", eventstore.NoStream(), proposal("op-later", 0, 1, 10)...)
-		if !errors.Is(err, syscall.ENOSPC) || eventstore.Definite(err) || !errors.Is(s.Why(), syscall.ENOSPC) {
-			t.Errorf("room for %d bytes: a later append got %v, health %v, want ENOSPC", room, err, s.Why())
+		if !errors.Is(err, syscall.ENOSPC) || eventstore.Definite(err) || !errors.Is(s.HaltReason(), syscall.ENOSPC) {
+			t.Errorf("room for %d bytes: a later append got %v, health %v, want ENOSPC", room, err, s.HaltReason())
 		}
 		if err := survived(s, acks); err != nil {
 			t.Errorf("room for %d bytes: reading on: %v", room, err)
@@ -234,8 +234,8 @@ func TestCompactionsWaitForDiskSpace(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if n := pebblestore.Sublevels(s); n <= 12 || s.Why() != nil {
-			t.Fatalf("without space: %d sublevels, halted for %v", n, s.Why())
+		if n := pebblestore.Sublevels(s); n <= 12 || s.HaltReason() != nil {
+			t.Fatalf("without space: %d sublevels, halted for %v", n, s.HaltReason())
 		}
 		disk.make(1 << 30)
 		time.Sleep(time.Minute)
@@ -261,8 +261,8 @@ func TestStalledAppendsHaltWithoutDiskSpace(t *testing.T) {
 	}
 	disk.short()
 	err := scatter(t, s, 4000, 10_000)
-	if !errors.Is(err, syscall.ENOSPC) || eventstore.Definite(err) || !errors.Is(s.Why(), syscall.ENOSPC) {
-		t.Errorf("got %v, halted for %v, want ENOSPC", err, s.Why())
+	if !errors.Is(err, syscall.ENOSPC) || eventstore.Definite(err) || !errors.Is(s.HaltReason(), syscall.ENOSPC) {
+		t.Errorf("got %v, halted for %v, want ENOSPC", err, s.HaltReason())
 	}
 	if free := disk.free(); free < reserve/2 {
 		t.Errorf("%d bytes are left, want the reserve", free)

@@ -81,7 +81,7 @@ func script(t *testing.T, disk vfs.FS) (acks []acknowledged, failed bool) {
 			stopped = err
 			select {
 			case <-s.Halted():
-				if s.Why() == nil {
+				if s.HaltReason() == nil {
 					t.Error("the store has halted without a reason")
 				}
 			default:

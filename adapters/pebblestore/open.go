@@ -192,7 +192,7 @@ func (s *Store) start(ctx context.Context, o Options) (unread []table, err error
 
 // Halted is closed after a failed write or sync, or when damage was found. From then on
 // every append fails, and reads return what is durable and undamaged. To continue, restart
-// the process. Why returns the reason.
+// the process. HaltReason returns the cause.
 func (s *Store) Halted() <-chan struct{} { return s.fs.Halted() }
 
 // SyncTimes returns a histogram of the log's fsyncs; see [failstop.FS.SyncTimes].
@@ -200,9 +200,9 @@ func (s *Store) SyncTimes() (count uint64, within map[float64]uint64, sum float6
 	return s.fs.SyncTimes()
 }
 
-// Why returns the reason why the store has halted; nil if it hasn't. If the ledger is damaged, it
+// HaltReason returns why the store has halted, or nil. If the ledger is damaged, the error
 // is an *eventstore.CorruptError.
-func (s *Store) Why() error { return s.fs.Reason() }
+func (s *Store) HaltReason() error { return s.fs.Reason() }
 
 // openPebble opens the database. Its errors hold no pebble types.
 func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options)) (*pebble.DB, error) {

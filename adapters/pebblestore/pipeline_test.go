@@ -214,7 +214,7 @@ func TestNoAppendIsAnsweredAfterFailedSync(t *testing.T) {
 			b.syncs.verdict <- errorfs.ErrInjected
 			for _, c := range unknown {
 				<-c.over
-				if c.err == nil || eventstore.Definite(c.err) || !errors.Is(c.err, b.Why()) {
+				if c.err == nil || eventstore.Definite(c.err) || !errors.Is(c.err, b.HaltReason()) {
 					t.Errorf("%s: got %v, %v, want an indefinite error with the reason", c.name, c.answer, c.err)
 				}
 			}
@@ -360,7 +360,7 @@ func crowd(t *testing.T, s *pebblestore.Store) (acks []acknowledged, failed bool
 				}
 				mu.Unlock()
 				if err != nil {
-					if eventstore.Definite(err) || !errors.Is(err, s.Why()) {
+					if eventstore.Definite(err) || !errors.Is(err, s.HaltReason()) {
 						t.Errorf("got %v, want an indefinite error with the reason", err)
 					}
 					return

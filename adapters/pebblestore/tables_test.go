@@ -191,8 +191,8 @@ func haltsForDamage(t *testing.T, what string, s *pebblestore.Store, o pebblesto
 	case <-time.After(20 * time.Second):
 		t.Fatalf("%s: the store has not halted", what)
 	}
-	if !corrupt(s.Why()) {
-		t.Errorf("%s: halted for %v, want a *CorruptError", what, s.Why())
+	if !corrupt(s.HaltReason()) {
+		t.Errorf("%s: halted for %v, want a *CorruptError", what, s.HaltReason())
 	}
 	_, err := s.Append(context.Background(), "op-new", eventstore.NoStream(), proposal("op-new", 0, 1, 10)...)
 	if !corrupt(err) || eventstore.Definite(err) {

@@ -105,9 +105,9 @@ func (h *Host) observe(ctx context.Context, in op.Intent) (op.Observed, error) {
 	return x.Observe(ctx, host.Attempt{Intent: in})
 }
 
-// Unable returns the obstacles that come from how this service is set up. They only inform people: the op fails without
+// SetupObstacles returns the obstacles that come from how this service is set up. They only inform people: the op fails without
 // an effect anyway.
-func (h *Host) Unable(ctx context.Context, in op.Intent) op.Obstacles {
+func (h *Host) SetupObstacles(ctx context.Context, in op.Intent) op.Obstacles {
 	switch {
 	case in.Class != op.StorageWipe:
 	case in.Target.Disk != "":

@@ -40,8 +40,8 @@ func (h *Host) PresentGuests(ctx context.Context) ([]outside.Guest, error) {
 	return all, err
 }
 
-// Taken implements outside.Host.
-func (h *Host) Taken(ctx context.Context, vmid int) (bool, error) {
+// IsVMIDTaken implements outside.Host.
+func (h *Host) IsVMIDTaken(ctx context.Context, vmid int) (bool, error) {
 	status, err := h.VMIDStatus(ctx, vmid)
 	if err == nil && !status.Quorate {
 		err = errors.New("no node of a quorate cluster can say whether a guest still exists")
@@ -101,7 +101,7 @@ var destroyers = sync.OnceValue(func() map[string]destroyer {
 	all := make(map[string]destroyer)
 	for _, d := range class.All() {
 		switch d.Takes {
-		case class.TakesGuest, class.TakesGuestsStead, class.TakesVolume, class.TakesPool, class.TakesContent:
+		case class.TakesGuest, class.TakesGuestByRestore, class.TakesVolume, class.TakesPool, class.TakesContent:
 			for kind, r := range d.Requests {
 				all[r.Task] = destroyer{op.Class(d.Name), kind}
 			}

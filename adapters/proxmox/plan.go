@@ -51,7 +51,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if half {
 		p.Obstacles = append(p.Obstacles, op.Obstacle{Text: unsettled.Error()})
 	}
-	p.Obstacles = append(p.Obstacles, h.Unable(ctx, in)...)
+	p.Obstacles = append(p.Obstacles, h.SetupObstacles(ctx, in)...)
 	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
 		p.Obstacles = append(p.Obstacles, op.Obstaclef("identity", "%s", lacks))
 	}
@@ -183,7 +183,7 @@ func (x *planner) readLosses(ctx context.Context) {
 		if x.purges() {
 			x.services(ctx, x.addLoss, x.unreadLoss)
 		}
-	case class.TakesGuestsStead:
+	case class.TakesGuestByRestore:
 		x.loseGuest(ctx)
 	case class.TakesSince:
 		x.loseChanges(ctx)
@@ -218,7 +218,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 		if !x.purges() {
 			x.services(ctx, x.addRemainingService, x.unread)
 		}
-	case class.TakesGuestsStead:
+	case class.TakesGuestByRestore:
 		x.services(ctx, x.addInherited, x.unread)
 		x.memberships(ctx, x.addInherited, x.unread)
 	case class.TakesVolume:

@@ -52,10 +52,10 @@ func (x *planner) describeBackups(ctx context.Context) {
 	default:
 		x.readArchives(ctx, []*backup{subject})
 		addNote(&subject.PlanItem, "this one is restored")
-		if goes := subject.archive.Goes; x.in.Params.Storage == "" && len(goes) > 0 {
+		if defaults := subject.archive.DefaultStorages; x.in.Params.Storage == "" && len(defaults) > 0 {
 			var disks []string
-			for _, drive := range slices.Sorted(maps.Keys(goes)) {
-				disks = append(disks, drive+" on "+goes[drive])
+			for _, drive := range slices.Sorted(maps.Keys(defaults)) {
+				disks = append(disks, drive+" on "+defaults[drive])
 			}
 			addNote(&subject.PlanItem, "makes "+strings.Join(disks, ", "))
 		}

@@ -74,7 +74,7 @@ var errChanged = errors.New("the guest's configuration was changed while it was 
 // QemuServer.pm#destroy_vm, pve-container LXC.pm#destroy_lxc_container).
 func (x *planner) loseGuest(ctx context.Context) {
 	with := "with notes, tags and firewall rules"
-	if x.in.About().Takes == class.TakesGuestsStead {
+	if x.in.About().Takes == class.TakesGuestByRestore {
 		with = "with notes and tags; firewall rules stay, and apply to what is restored, unless the backup has its own"
 	}
 	x.addLoss(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Note: with})
@@ -172,7 +172,7 @@ func (x *planner) loseVolumes(ctx context.Context, owned map[string]string, size
 			continue
 		}
 		x.disks = append(x.disks, volid)
-		if x.in.About().Takes == class.TakesGuestsStead && x.seen.Type == op.QEMU {
+		if x.in.About().Takes == class.TakesGuestByRestore && x.seen.Type == op.QEMU {
 			item.Note += "; stays, unattached, if the backup has no such drive"
 		}
 		if n, ok := sizes[volid]; x.seen.IsMissing(volid) {

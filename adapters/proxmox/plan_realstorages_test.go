@@ -67,7 +67,7 @@ func TestPlanSaysZFSOnlyRollsBackToNewestSnapshot(t *testing.T) {
 	wantObstacle(t, r, in, "local-zfs:vm-107-disk-0: ZFS only rolls back to the newest snapshot; first delete the newer ones: newer, newest")
 	in.Params.Snapshot = "newest"
 	wantObstacle(t, r, in, "")
-	if got := proxmoxtest.Told(r.Plan(in)); !strings.Contains(got, "ZFS only rolls back to the newest snapshot, even if") {
+	if got := proxmoxtest.FormatPlan(r.Plan(in)); !strings.Contains(got, "ZFS only rolls back to the newest snapshot, even if") {
 		t.Errorf("got %s, want a note about ZFS", got)
 	}
 }
@@ -75,7 +75,7 @@ func TestPlanSaysZFSOnlyRollsBackToNewestSnapshot(t *testing.T) {
 func TestThinVolumesRollBackToAnySnapshot(t *testing.T) {
 	r, in := proxmoxtest.NewClassRig(t, true), proxmoxtest.GuestIntent(op.SnapshotRollback, pvesim.QEMU)
 	r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Snapshots = []string{proxmoxtest.Before, "newer"} })
-	if got := proxmoxtest.Told(r.Plan(in)); strings.Contains(got, "ZFS") || strings.Contains(got, "obstacle") {
+	if got := proxmoxtest.FormatPlan(r.Plan(in)); strings.Contains(got, "ZFS") || strings.Contains(got, "obstacle") {
 		t.Errorf("got %s, want no obstacle, and nothing about ZFS", got)
 	}
 }
@@ -98,7 +98,7 @@ func TestWipeOfThinPoolShowsUnlistedVolumes(t *testing.T) {
 			}))
 			in := proxmoxtest.WipeOf(op.Pool{Kind: op.LVMThin, VolumeGroup: "vg2", Name: "thin2"})
 			wantObstacle(t, r, in, c.obstacle)
-			if got := proxmoxtest.Told(r.Plan(in)); strings.Contains(got, "unknown which other logical volumes of vg2") != (c.volumes > 0) {
+			if got := proxmoxtest.FormatPlan(r.Plan(in)); strings.Contains(got, "unknown which other logical volumes of vg2") != (c.volumes > 0) {
 				t.Errorf("with %d unlisted volumes: got %s", c.volumes, got)
 			}
 		})

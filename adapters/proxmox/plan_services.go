@@ -50,7 +50,7 @@ func (x *planner) membership(ctx context.Context, entries []access.Entry) (strin
 	if err != nil {
 		return "", err
 	}
-	if passedOn, all := held["/pool"]["Pool.Audit"]; !all || !bool(passedOn) {
+	if propagates, all := held["/pool"]["Pool.Audit"]; !all || !bool(propagates) {
 		return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on /pool, with propagate", x.host.TokenID)
 	}
 	for _, e := range entries {

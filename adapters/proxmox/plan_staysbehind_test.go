@@ -49,7 +49,7 @@ func TestDisksOnUnusableStorage(t *testing.T) {
 				p := r.Plan(in)
 				if proxmoxtest.TakesAway(p, stays) || !proxmoxtest.TakesAway(p, g.Disks[0]) ||
 					!strings.Contains(proxmoxtest.Remains(p, stays), "left behind: "+c.says) {
-					t.Errorf("plan: got %s, want %s left behind, as %s", proxmoxtest.Told(p), stays, c.says)
+					t.Errorf("plan: got %s, want %s left behind, as %s", proxmoxtest.FormatPlan(p), stays, c.says)
 				}
 				if digestOf(t, p) == whole {
 					t.Error("digest: got that of the plan in which the disk is taken away")

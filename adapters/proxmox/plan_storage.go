@@ -115,7 +115,7 @@ func (x *planner) contentOf(ctx context.Context, storage string) {
 		return
 	case !held["Datastore.Allocate"]:
 		// The host silently leaves out what the reader may not see.
-		x.addGap(what, "not all of it is listed: "+x.host.Grant(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
+		x.addGap(what, "not all of it is listed: "+x.host.GrantAdvice(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
 	}
 	rows, err := x.host.ListVolumes(ctx, x.seen.Node, storage)
 	if err != nil {

@@ -41,13 +41,13 @@ func TestPlanOfEveryClass(t *testing.T) {
 			}
 			r := proxmoxtest.NewClassRig(t, true, atPlanNow)
 			in := r.Rich(class, kind)
-			b.WriteString(proxmoxtest.Told(r.Plan(in)))
+			b.WriteString(proxmoxtest.FormatPlan(r.Plan(in)))
 			if class != op.GuestDestroy {
 				continue
 			}
 			r.Sim.SetHA(107, "started")
 			in.Params.Purge = &yes
-			b.WriteString("with purge, and under HA: " + proxmoxtest.Told(r.Plan(in)))
+			b.WriteString("with purge, and under HA: " + proxmoxtest.FormatPlan(r.Plan(in)))
 		}
 	}
 	golden.Compare(t, "testdata/plan/classes.txt", b.String())
@@ -70,16 +70,16 @@ func TestPlanOfPools(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b.WriteString(proxmoxtest.Told(r.Plan(proxmoxtest.WipeOf(p, proxmoxtest.WithCleanup))))
+		b.WriteString(proxmoxtest.FormatPlan(r.Plan(proxmoxtest.WipeOf(p, proxmoxtest.WithCleanup))))
 	}
 	for _, change := range []func(*pvesim.Disk){proxmoxtest.Partitions, func(d *pvesim.Disk) { d.Used = "mounted" }} {
 		r := proxmoxtest.NewClassRig(t, true, atPlanNow)
 		r.WithDisk(change)
-		b.WriteString(proxmoxtest.Told(r.Plan(proxmoxtest.WipeDisk())))
+		b.WriteString(proxmoxtest.FormatPlan(r.Plan(proxmoxtest.WipeDisk())))
 	}
 	r := proxmoxtest.NewClassRig(t, true, atPlanNow)
 	r.Plug()
-	b.WriteString("without the password of root: " + proxmoxtest.Told(r.Plan(proxmoxtest.WipeDisk())))
+	b.WriteString("without the password of root: " + proxmoxtest.FormatPlan(r.Plan(proxmoxtest.WipeDisk())))
 	golden.Compare(t, "testdata/plan/pools.txt", b.String())
 }
 
@@ -91,8 +91,8 @@ func TestPlanOfVolumeGroupWithInactiveImage(t *testing.T) {
 	r.Sim.AddStorage(s)
 	r.Volume(pvesim.Volume{VolID: s.ID + ":vm-300-disk-0.qcow2", VMID: 300, Format: "qcow2"})
 	p := r.Plan(proxmoxtest.WipeOf(proxmoxtest.LVMPool))
-	if len(p.Unknown) > 0 || !strings.Contains(proxmoxtest.Told(p), "vm-300-disk-0.qcow2 size=4194304") {
-		t.Errorf("got %s", proxmoxtest.Told(p))
+	if len(p.Unknown) > 0 || !strings.Contains(proxmoxtest.FormatPlan(p), "vm-300-disk-0.qcow2 size=4194304") {
+		t.Errorf("got %s", proxmoxtest.FormatPlan(p))
 	}
 }
 
@@ -168,7 +168,7 @@ func TestPlanOnlyReads(t *testing.T) {
 	in := r.Rich(op.GuestDestroy, pvesim.QEMU)
 	asked := len(r.Sim.Requests())
 	effects := len(r.Sim.Effects())
-	first := proxmoxtest.Told(r.Plan(in))
+	first := proxmoxtest.FormatPlan(r.Plan(in))
 	for _, q := range r.Sim.Requests()[asked:] {
 		if q.Method != "GET" {
 			t.Errorf("request: got %s %s, want GET alone", q.Method, q.Path)
@@ -178,7 +178,7 @@ func TestPlanOnlyReads(t *testing.T) {
 		t.Errorf("effects: got %d, want %d", got, effects)
 	}
 	r.Host = proxmoxtest.NewHost(t, r.Conf)
-	if again := proxmoxtest.Told(r.Plan(in)); again != first {
+	if again := proxmoxtest.FormatPlan(r.Plan(in)); again != first {
 		t.Errorf("with a shared token: got\n%swant\n%s", again, first)
 	}
 }

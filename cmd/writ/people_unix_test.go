@@ -146,7 +146,7 @@ func (m *team) do(line string, code int, texts ...string) string {
 }
 
 func (m *team) policy() gate.PolicyDocument {
-	return config.PolicyInForce(m.conf.Policy.Path).Document()
+	return config.PolicyOrNil(m.conf.Policy.Path).Document()
 }
 
 // A device is a browser with a passkey.

@@ -123,7 +123,7 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 		return err
 	}
 	service.ReportReady(log)
-	go service.RunWatchdog(ctx, log, s.Answers)
+	go service.RunWatchdog(ctx, log, s.Ping)
 	for {
 		select {
 		case <-ctx.Done():

@@ -85,7 +85,7 @@ func (g Guest) HoldRefusal(doc signedop.Document) string {
 
 // VolumeStreams returns the streams of the volumes that an op would take along with their guest.
 func VolumeStreams(in op.Intent, volumes []string) []string {
-	if takes := in.About().Takes; takes != class.TakesGuest && takes != class.TakesGuestsStead {
+	if takes := in.About().Takes; takes != class.TakesGuest && takes != class.TakesGuestByRestore {
 		return nil
 	}
 	var streams []string

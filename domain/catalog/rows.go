@@ -52,7 +52,7 @@ var rows = []Row{
 		return fmt.Sprintf("task %s belongs to op %s", e.UPID, e.OpID)
 	}),
 	row(settlement.TypeSigned, settlement.StreamPrefix, func(e *settlement.Signed) string {
-		return e.HandedInBy + " signed what became of the op; more people must sign"
+		return e.SubmittedBy + " signed what became of the op; more people must sign"
 	}, collect(notice.Approval)),
 
 	// Requests. Enough signatures make an envelope.
@@ -64,7 +64,7 @@ var rows = []Row{
 	}),
 	row(request.TypeMade, request.StreamPrefix, requestMade, collect(notice.Approval)),
 	row(request.TypeApproved, request.StreamPrefix, func(e *request.Approved) string {
-		return fmt.Sprintf("signed by %s; submitted by %s", e.Person, e.HandedInBy)
+		return fmt.Sprintf("signed by %s; submitted by %s", e.Person, e.SubmittedBy)
 	}, collect(notice.Approval), withhold("signature", func(e *request.Approved) { e.Signature = nil })),
 	row(request.TypeSubmitted, request.StreamPrefix, func(e *request.Submitted) string {
 		return "enough people have signed: op " + e.OpID
@@ -116,7 +116,7 @@ var rows = []Row{
 
 	// Standing orders. Their envelopes are shown, because submitting one again has no effect.
 	row(standing.TypeMade, standing.StreamPrefix, func(e *standing.Made) string {
-		return "standing order signed; submitted by " + e.HandedInBy
+		return "standing order signed; submitted by " + e.SubmittedBy
 	}, collect(notice.Approval)),
 	row(standing.TypeUsed, standing.StreamPrefix, func(e *standing.Used) string {
 		return fmt.Sprintf("op %s is counted", e.Nonce.Short())
@@ -131,7 +131,7 @@ var rows = []Row{
 		return fmt.Sprintf("all standing orders are frozen by %s: %s", e.By, e.Reason)
 	}, collect(notice.Approval)),
 	row(standing.TypeUnfrozen, standing.Register, func(e *standing.Unfrozen) string {
-		return fmt.Sprintf("freeze %d has ended; submitted by %s", e.Freeze, e.HandedInBy)
+		return fmt.Sprintf("freeze %d has ended; submitted by %s", e.Freeze, e.SubmittedBy)
 	}, collect(notice.Approval)),
 
 	// Clients of the gateway.

@@ -37,7 +37,7 @@ var restoreOverwrite = Description{
 	},
 	Expects:       ArchiveThere,
 	Needs:         []Condition{Unprotected, Unlocked, Stopped, OutsideHA, NoClones, DisksNotShared, DisksRemovable, DisksInPlace},
-	Takes:         TakesGuestsStead,
+	Takes:         TakesGuestByRestore,
 	ChangesConfig: true,
 	// Reading a backup requires VM.Allocate on the restored guest if the backup is its own, and otherwise
 	// VM.Backup on the backup's guest. If the name doesn't show the guest, it requires Datastore.Allocate

@@ -68,10 +68,10 @@ type Loss uint8
 
 // The losses.
 const (
-	TakesNothing     Loss = iota
-	TakesGuest            // with its volumes, snapshots and rights
-	TakesGuestsStead      // the guest; its replacement keeps its rights, jobs and pools
-	TakesSince            // all changes to a guest since a snapshot
+	TakesNothing        Loss = iota
+	TakesGuest               // with its volumes, snapshots and rights
+	TakesGuestByRestore      // the guest; its replacement keeps its rights, jobs and pools
+	TakesSince               // all changes to a guest since a snapshot
 	TakesSnapshot
 	TakesVolume
 	TakesPool
@@ -81,7 +81,7 @@ const (
 // Whole reports whether nothing remains by which the target could be identified.
 func (l Loss) Whole() bool {
 	switch l {
-	case TakesGuest, TakesGuestsStead, TakesVolume, TakesPool:
+	case TakesGuest, TakesGuestByRestore, TakesVolume, TakesPool:
 		return true
 	case TakesNothing, TakesSince, TakesSnapshot, TakesContent:
 	}

@@ -252,8 +252,8 @@ func (b *Book) Record(ctx context.Context, client string, decide func(*History) 
 	return b.record(ctx, p, decide)
 }
 
-// Had reports whether any client was ever shown a guest under a number, or made one.
-func (b *Book) Had(ctx context.Context, vmid int) (bool, error) {
+// VMIDWasUsed reports whether any client was ever shown a guest with the VMID, or created one.
+func (b *Book) VMIDWasUsed(ctx context.Context, vmid int) (bool, error) {
 	p := b.cacheOf(Everybody)
 	p.mu.RLock()
 	had := p.h.Used(vmid) || slices.ContainsFunc(p.unrecorded, func(g Guest) bool { return g.VMID == vmid })

@@ -86,8 +86,8 @@ type Creation struct {
 	Live     bool // the guest runs while the task fills its disks
 }
 
-// Begun says that the host has started a task that makes a guest for a client.
-func (m *TaskWatcher) Begun(client string, at op.Target, upid string, how Creation) {
+// WatchCreation follows a task that the host has started to create a guest for a client.
+func (m *TaskWatcher) WatchCreation(client string, at op.Target, upid string, how Creation) {
 	vmid := at.Guest.VMID
 	record := func(ctx context.Context, seen op.Observed, err error) error {
 		if err != nil {

@@ -79,7 +79,7 @@ func TestMadeGuestIsRecordedOnlyIfReadInTime(t *testing.T) {
 				n := &node{guest: made}
 				m := client.NewTaskWatcher(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 				defer m.Stop()
-				m.Begun("terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}},
+				m.WatchCreation("terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}},
 					"UPID:1", client.Creation{NewDisks: true})
 				pass(time.Minute) // a clone takes its time
 				if c.ledger > 0 {

@@ -77,7 +77,7 @@ func TestProbeWaitsWhileTargetIsBeingChanged(t *testing.T) {
 				w.host.OnProbe = func(string) {
 					looks++
 					w.host.Finding = &host.Finding{
-						Passing: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}},
+						Transient: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}},
 					}
 					if looks >= tt.looks {
 						w.host.Finding = found(op.EffectDone, "another guest")

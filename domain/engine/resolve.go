@@ -36,7 +36,7 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 		// op.
 		why := "this instance is still taking up what is in flight"
 		if s := e.Leadership(); !s.Leads {
-			why = "this instance is not the leader (" + s.WhoLeads() + ")"
+			why = "this instance is not the leader (" + s.DescribeLeader() + ")"
 		}
 		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, submit the resolution again"}
 	}

@@ -19,8 +19,8 @@ type LeadershipStatus struct {
 	Leader    string // the other instance that leads, if one is known
 }
 
-// WhoLeads names the leader in a standby's refusal.
-func (s LeadershipStatus) WhoLeads() string { return leader.WhoLeads(s.Leader) }
+// DescribeLeader names the leader in a standby's refusal.
+func (s LeadershipStatus) DescribeLeader() string { return leader.DescribeLeader(s.Leader) }
 
 // Leadership returns whether this instance leads.
 func (e *Engine) Leadership() LeadershipStatus {

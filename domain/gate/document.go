@@ -54,8 +54,9 @@ type PolicyDocument struct {
 	// person, and is listed once.
 	People map[string]Person `json:"people" yaml:"people"`
 	// Roles are the roles that signed documents name, by name. Names of people
-	// and roles are 1 to 64 lower-case letters, digits and . _ - @ and begin
-	// with a letter or digit.
+	// and roles are 1 to 64 ASCII letters, digits and . _ - @ and begin with a
+	// letter or digit. They are case-sensitive, but two people, or two roles,
+	// must differ in more than case.
 	Roles map[string]Role `json:"roles" yaml:"roles"`
 	// Benign are the rules that allow benign classes without a signature. Without
 	// rules none is allowed.

@@ -71,7 +71,7 @@ func (r StandingRecord) With(u StandingUse) StandingRecord {
 // returns an error if the document does not identify the guest beyond its VMID.
 func Destroyed(doc signedop.Document) (*signedop.GuestIdentity, error) {
 	switch doc.Intent().About().Takes { //nolint:exhaustive // all others leave the guest
-	case class.TakesGuest, class.TakesGuestsStead:
+	case class.TakesGuest, class.TakesGuestByRestore:
 		id, err := doc.IdentityExpected()
 		return &id, err
 	}

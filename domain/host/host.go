@@ -73,8 +73,8 @@ type Finding struct {
 	// Looked is when the target was last read before the request was sent, by the node's clock, if that is
 	// known to be later than the announcement says.
 	Looked time.Time
-	// Passing: the target is being changed right now, so another probe soon may decide.
-	Passing bool
+	// Transient: the target is being changed right now, so another probe soon may decide.
+	Transient bool
 	// NeverStarted: the host lists a task that it could not start.
 	NeverStarted bool
 	// MayStillAct: something that the ended task began may still be running, such as a child of a killed

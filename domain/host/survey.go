@@ -16,8 +16,8 @@ func ShareSurveys(ctx context.Context, since time.Time) context.Context {
 // SharedSince returns the time from which a survey may reuse the reads of others. It is no later than the survey's start.
 func SharedSince(ctx context.Context, start time.Time) time.Time {
 	if since, ok := ctx.Value(sharedSinceKey{}).(time.Time); ok && !since.IsZero() && since.Before(start) {
-		// The service's clock has no monotonic reading, so the result takes that of start. Otherwise old reads would look new after
-		// the clock was set back.
+		// since may lack a monotonic reading, as the request desk's times do, so derive the result from start. Otherwise old reads
+		// would look new after the clock was set back.
 		return start.Add(since.Sub(start))
 	}
 	return start

@@ -77,7 +77,7 @@ type Host struct {
 	NodeOff        bool         // the cluster lists pve2 as off
 	Pool           string       // of all guests
 	Losses         op.Plan      // the plan of every op
-	SetupObstacles op.Obstacles // see Unable
+	Misconfigured  op.Obstacles // see SetupObstacles
 	VolumesGone    bool         // they were deleted outside writ
 	Reads, Surveys int          // calls of ReadGuest and Observe
 	History        TaskHistory
@@ -176,11 +176,11 @@ func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 	return facts, cmp.Or(h.Unreachable, h.fail("Facts"))
 }
 
-// Unable implements request.Host.
-func (h *Host) Unable(context.Context, op.Intent) op.Obstacles {
+// SetupObstacles implements request.Host.
+func (h *Host) SetupObstacles(context.Context, op.Intent) op.Obstacles {
 	h.Lock()
 	defer h.Unlock()
-	return h.SetupObstacles
+	return h.Misconfigured
 }
 
 // MissingFiles implements request.Host.

@@ -43,8 +43,8 @@ type Host interface {
 	TasksAfter(ctx context.Context, node string, after *Mark) (Tasks, error)
 	// PresentGuests lists all guests that the API token may see.
 	PresentGuests(ctx context.Context) ([]Guest, error)
-	// Taken reports whether a guest has a VMID, even if the API token may not see it.
-	Taken(ctx context.Context, vmid int) (bool, error)
+	// IsVMIDTaken reports whether a guest has a VMID, even if the API token may not see it.
+	IsVMIDTaken(ctx context.Context, vmid int) (bool, error)
 }
 
 // Tasks are ended tasks of a node.
@@ -313,7 +313,7 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			continue
 		}
 		lookups++
-		taken, err := w.cfg.Host.Taken(ctx, vmid)
+		taken, err := w.cfg.Host.IsVMIDTaken(ctx, vmid)
 		if err != nil {
 			return err
 		}

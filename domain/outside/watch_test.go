@@ -85,7 +85,7 @@ func (w *world) PresentGuests(context.Context) ([]outside.Guest, error) {
 	}), nil
 }
 
-func (w *world) Taken(_ context.Context, vmid int) (bool, error) {
+func (w *world) IsVMIDTaken(_ context.Context, vmid int) (bool, error) {
 	_, taken := w.guests[vmid]
 	return taken, nil
 }

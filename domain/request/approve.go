@@ -87,7 +87,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 	if err != nil {
 		return nil, err
 	}
-	approved.Header, approved.HandedInBy = d.header(h, h.Made.Nonce, epoch), by.Name
+	approved.Header, approved.SubmittedBy = d.header(h, h.Made.Nonce, epoch), by.Name
 	return approved, nil
 }
 

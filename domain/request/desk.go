@@ -29,8 +29,8 @@ type Host interface {
 	TargetReader
 	keeper.Host
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
-	// Unable returns the obstacles that come from how the service is set up, such as missing rights.
-	Unable(ctx context.Context, in op.Intent) op.Obstacles
+	// SetupObstacles returns the obstacles that come from how the service is set up, such as missing rights.
+	SetupObstacles(ctx context.Context, in op.Intent) op.Obstacles
 }
 
 // A Lister lists requests. It may lag behind the ledger.
@@ -164,7 +164,7 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	if !s.Leads {
 		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; "+
-			"nothing was done", s.WhoLeads())
+			"nothing was done", s.DescribeLeader())
 	}
 	return s.Epoch, nil
 }

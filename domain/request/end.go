@@ -262,7 +262,7 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 		return job.Answer{}, err
 	}
 	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{
-		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy, BatchBegan: batchBegan(ctx, h),
+		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].SubmittedBy, BatchBegan: batchBegan(ctx, h),
 	})
 	if a.Outcome == job.RefusedByGate && !isTemporary(a.Reason) {
 		err = d.voidRefused(ctx, h.Made.Nonce, a)

@@ -79,7 +79,7 @@ type Approved struct {
 	// Batch is what was signed in place of the document. Its signature is always withheld, because it may still be
 	// valid for other documents.
 	Batch        []byte `json:"batch,omitempty"`
-	HandedInBy   string `json:"handed_in_by"` // the caller
+	SubmittedBy  string `json:"handed_in_by"` // the caller
 	PolicySerial uint64 `json:"policy_serial"`
 }
 

@@ -80,7 +80,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}
 	}
-	return append(found, d.cfg.Host.Unable(ctx, doc.Intent())...)
+	return append(found, d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
 }
 
 // observeFor surveys the target of a document, and returns what would prevent its op. Plan is what its approvers see.

@@ -135,7 +135,7 @@ func TestObstaclesIncludeMissingRights(t *testing.T) {
 		w.runs(105, 4711)
 		r := w.requestClass(op.GuestShutdown, 105)
 		w.host.Lock()
-		w.host.SetupObstacles = op.Obstacles{{Field: "rights", Text: "grant them"}}
+		w.host.Misconfigured = op.Obstacles{{Field: "rights", Text: "grant them"}}
 		w.host.Unlock()
 		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 || got[0] != "rights: grant them" {
 			t.Errorf("got %q", got)

@@ -238,7 +238,7 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	for i, a := range h.Approvals {
 		// After the end, all signatures are shown that counted then.
 		if h.End != nil || err != nil || count.Signatures[i].Fault == "" {
-			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.HandedInBy})
+			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.SubmittedBy})
 		}
 	}
 	switch e := h.End.(type) {

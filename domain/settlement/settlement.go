@@ -31,10 +31,10 @@ const maxEvents = 100
 
 // A Signed says that people have signed a resolution.
 type Signed struct {
-	Envelope   []byte    `json:"envelope"` // the resolution, with the signatures that were submitted
-	HandedInBy string    `json:"handed_in_by"`
-	Instance   string    `json:"instance"`
-	At         time.Time `json:"at"`
+	Envelope    []byte    `json:"envelope"` // the resolution, with the signatures that were submitted
+	SubmittedBy string    `json:"handed_in_by"`
+	Instance    string    `json:"instance"`
+	At          time.Time `json:"at"`
 }
 
 // Type implements journal.Event.
@@ -110,7 +110,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 				"%d signatures for this operation are on record, and none of them settled it: "+
 					"submit the resolution with all its signatures", maxEvents))
 		}
-		return Signed{Envelope: envelope, HandedInBy: caller, Instance: b.cfg.Identity.Instance, At: now.UTC()}, nil
+		return Signed{Envelope: envelope, SubmittedBy: caller, Instance: b.cfg.Identity.Instance, At: now.UTC()}, nil
 	})
 	if err != nil {
 		return Resolution{}, err

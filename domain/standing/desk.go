@@ -70,7 +70,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	switch {
 	case !s.Leads:
-		return 0, unavailable("this instance is not the leader (%s), so it doesn't accept this; nothing was done", s.WhoLeads())
+		return 0, unavailable("this instance is not the leader (%s), so it doesn't accept this; nothing was done", s.DescribeLeader())
 	case s.Suspended != nil:
 		return 0, unavailable("launching is stopped: %v; nothing was done", s.Suspended)
 	}

@@ -65,7 +65,7 @@ type Made struct {
 	// Signers are those whose signatures counted then. Ops are decided by the newest policy.
 	Signers      []op.Signer `json:"signers"`
 	PolicySerial uint64      `json:"policy_serial"`
-	HandedInBy   string      `json:"handed_in_by"` // the caller
+	SubmittedBy  string      `json:"handed_in_by"` // the caller
 }
 
 // Used counts an op under a standing order, before the op is claimed.
@@ -125,7 +125,7 @@ type Unfrozen struct {
 	Envelope     []byte      `json:"envelope"` // signed by people; base64 in the stored JSON
 	Signers      []op.Signer `json:"signers"`
 	PolicySerial uint64      `json:"policy_serial"`
-	HandedInBy   string      `json:"handed_in_by"`
+	SubmittedBy  string      `json:"handed_in_by"`
 }
 
 // Type implements Event.

@@ -19,7 +19,7 @@ func TestEventsAsStored(t *testing.T) {
 	signers := []op.Signer{{Person: "alice", Key: "SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA"}}
 	guest := signedop.GuestIdentity{Type: op.QEMU, VMID: 105, SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e"}
 	for _, e := range []standing.Event{
-		&standing.Made{Header: h, Order: nonce, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, HandedInBy: "laptop"},
+		&standing.Made{Header: h, Order: nonce, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, SubmittedBy: "laptop"},
 		&standing.Used{
 			Header: h, Nonce: other, Document: []byte("{}"), DocumentSHA256: op.DigestOf([]byte("{}")),
 			Own: &standing.OwnEvidence{Stream: "client-terraform", Revision: 4, Guest: guest}, DestroyedHere: &destroyed, PolicySerial: 7,
@@ -27,7 +27,7 @@ func TestEventsAsStored(t *testing.T) {
 		&standing.Voided{Header: h, Order: nonce, By: "desk", Reason: "not needed"},
 		&standing.Listed{Header: h, Order: nonce, Client: "terraform"},
 		&standing.Frozen{Header: h, Freeze: 2, By: "desk", Reason: "an incident"},
-		&standing.Unfrozen{Header: h, Freeze: 2, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, HandedInBy: "laptop"},
+		&standing.Unfrozen{Header: h, Freeze: 2, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, SubmittedBy: "laptop"},
 	} {
 		data, err := op.Marshal(e)
 		if err != nil {

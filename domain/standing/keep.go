@@ -58,7 +58,7 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 			}
 			return &Made{
 				Header: d.header(epoch, h.at), Order: u.Nonce(), Envelope: envelope,
-				Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
+				Signers: accepted.Signers, PolicySerial: p.Serial(), SubmittedBy: by,
 			}, nil
 		})
 	}
@@ -151,7 +151,7 @@ func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze
 		}
 		return &Unfrozen{
 			Header: d.header(epoch, r.at), Freeze: ends, Envelope: envelope,
-			Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
+			Signers: accepted.Signers, PolicySerial: p.Serial(), SubmittedBy: by,
 		}, nil
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 // Order counts an op under a standing order of the client that covers it, and submits it. Called again
 // with the same nonce, it returns the op's state, or submits the document that was counted.
-func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
+func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	epoch, err := d.checkAccepting()
 	if err != nil {
 		return job.Answer{}, err
@@ -108,7 +108,7 @@ func (d *Desk) liftsAll(ctx context.Context, h History, keeps []Kept) (bool, err
 
 // A candidate is an op that a client wants, and what was read to decide on it.
 type candidate struct {
-	Asked
+	ClientOp
 
 	epoch  uint64
 	own    *OwnEvidence
@@ -116,8 +116,8 @@ type candidate struct {
 	facts  op.Facts
 }
 
-func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a Asked) (candidate, error) {
-	w := candidate{Asked: a, epoch: epoch}
+func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a ClientOp) (candidate, error) {
+	w := candidate{ClientOp: a, epoch: epoch}
 	w.Intent = a.Intent.Clone()
 	if a.Seen.Node != "" {
 		w.Intent.Target.Node = a.Seen.Node

@@ -47,7 +47,7 @@ func in(t *testing.T, test func(*site), change ...func(*signedop.StandingOrder))
 }
 
 // guest makes a guest as the client, and returns the order to destroy it.
-func (s *site) guest(vmid int) standing.Asked {
+func (s *site) guest(vmid int) standing.ClientOp {
 	s.t.Helper()
 	own, err := s.Make(s.Service, vmid)
 	if err != nil {
@@ -57,7 +57,7 @@ func (s *site) guest(vmid int) standing.Asked {
 }
 
 // want orders an op, and compares its outcome, or why no standing order covers it.
-func (s *site) want(a standing.Asked, outcome job.Outcome, why string) {
+func (s *site) want(a standing.ClientOp, outcome job.Outcome, why string) {
 	s.t.Helper()
 	answer, err := s.Desk.Order(context.Background(), a)
 	if why != "" {
@@ -107,17 +107,17 @@ func TestOrderRejectsUncoveredOps(t *testing.T) {
 	in(t, func(s *site) {
 		a := s.guest(105)
 		for name, c := range map[string]struct {
-			change func(*standing.Asked)
+			change func(*standing.ClientOp)
 			why    string
 		}{
-			"a guest that it did not make": {func(a *standing.Asked) { a.Own = nil }, "was not made by"},
-			"another client":               {func(a *standing.Asked) { a.Client = "ansible" }, "there is none for ansible"},
-			"a class that is not named":    {func(a *standing.Asked) { a.Intent.Class = op.GuestStop }, "not for guest-stop"},
-			"one that took the place of its own": {func(a *standing.Asked) {
+			"a guest that it did not make": {func(a *standing.ClientOp) { a.Own = nil }, "was not made by"},
+			"another client":               {func(a *standing.ClientOp) { a.Client = "ansible" }, "there is none for ansible"},
+			"a class that is not named":    {func(a *standing.ClientOp) { a.Intent.Class = op.GuestStop }, "not for guest-stop"},
+			"one that took the place of its own": {func(a *standing.ClientOp) {
 				*a = s.guest(106)
 				a.Seen = s.Host.Make(106)
 			}, "was replaced since"},
-			"a number that it destroyed at of late": {func(a *standing.Asked) {
+			"a number that it destroyed at of late": {func(a *standing.ClientOp) {
 				at := time.Now().Add(-time.Minute)
 				a.DestroyedHere = &at
 			}, "within the last hour"},
@@ -252,7 +252,7 @@ func TestVoidBeforeTheLaunch(t *testing.T) {
 }
 
 // crashBeforeClaim orders an op, crashes the service once the op is counted, and starts the next one.
-func (s *site) crashBeforeClaim(a standing.Asked) {
+func (s *site) crashBeforeClaim(a standing.ClientOp) {
 	s.t.Helper()
 	dead := s.Service
 	dead.Store.Change(func(f *storetest.Faulty) {

@@ -95,7 +95,7 @@ func (d *Desk) show(order op.Nonce, h History, r Registry, p *gate.Policy, unkno
 	doc := h.Order.Unverified()
 	s := Shown{
 		Nonce: order, State: StateActive, Order: doc, Digest: h.Order.Digest(), Envelope: h.Order.Raw(),
-		Signers: h.Made.Signers, AddedAt: h.Made.At, AddedBy: h.Made.HandedInBy, Used: len(h.Uses),
+		Signers: h.Made.Signers, AddedAt: h.Made.At, AddedBy: h.Made.SubmittedBy, Used: len(h.Uses),
 	}
 	if len(h.Uses) > 0 {
 		s.LastUsed = h.Uses[len(h.Uses)-1].At

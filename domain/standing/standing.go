@@ -32,8 +32,8 @@ import (
 	"github.com/writ-pve/writ/domain/refusal"
 )
 
-// An Asked is an op that a client wants to order on its own.
-type Asked struct {
+// A ClientOp is an op that a client wants to order on its own.
+type ClientOp struct {
 	Client string
 	Nonce  op.Nonce // the op's. The same nonce means the same op
 	Intent op.Intent
@@ -96,5 +96,5 @@ type RefusedError = refusal.RefusedError
 // An Orderer submits ops that a standing order covers; a *Desk does. Its errors are ErrNotCovered,
 // wrapped, a *NotReadyError or an *UnavailableError.
 type Orderer interface {
-	Order(ctx context.Context, a Asked) (job.Answer, error)
+	Order(ctx context.Context, a ClientOp) (job.Answer, error)
 }

@@ -22,26 +22,26 @@ type AlarmReader struct {
 
 // An alarmStream is what has been read of one stream.
 type alarmStream struct {
-	News
+	Highlights
 
 	next eventstore.Revision
 }
 
 // Read returns the number of alarms on record, and the newest ones.
-func (r *AlarmReader) Read(ctx context.Context, ledger eventstore.Reader) (News, error) {
+func (r *AlarmReader) Read(ctx context.Context, ledger eventstore.Reader) (Highlights, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := News{Newest: []Item{}}
+	all := Highlights{Newest: []Item{}}
 	for i, name := range []eventstore.StreamID{notice.AlarmStream, outside.Stream} {
 		s := &r.streams[i]
 		if err := s.catchUp(ctx, ledger, name); err != nil {
-			return News{}, fmt.Errorf("read the stream %s: %w", name, err)
+			return Highlights{}, fmt.Errorf("read the stream %s: %w", name, err)
 		}
 		all.Count += s.Count
 		all.Newest = append(all.Newest, s.Newest...)
 	}
 	slices.SortStableFunc(all.Newest, func(x, y Item) int { return x.At.Compare(y.At) })
-	all.Newest = all.Newest[max(0, len(all.Newest)-maxNews):]
+	all.Newest = all.Newest[max(0, len(all.Newest)-maxHighlights):]
 	return all, nil
 }
 
@@ -66,11 +66,11 @@ func (s *alarmStream) catchUp(ctx context.Context, ledger eventstore.Reader, nam
 }
 
 // addOutside adds an event about what was destroyed without an op, if it is an alarm.
-func (n *News) addOutside(event any) {
+func (h *Highlights) addOutside(event any) {
 	if d, ok := event.(*outside.Destroyed); ok && !d.Expected {
-		n.add(d.At, d.String())
+		h.add(d.At, d.String())
 	}
 	if t, ok := event.(*outside.TasksRead); ok && len(t.Missed) > 0 {
-		n.add(t.At, outside.Missed(t.Missed))
+		h.add(t.At, outside.Missed(t.Missed))
 	}
 }

@@ -45,7 +45,7 @@ type auditor struct {
 	observe               func(Observed)
 	observed              Observed // the present event
 	prepared              prepared // of the present event
-	alarms, policyChanges News
+	alarms, policyChanges Highlights
 	instances             instanceSet // those that events of standbys name
 
 	policies    chain

@@ -77,7 +77,7 @@ func TestAuditChecksBatches(t *testing.T) {
 			}
 			f.tell(&request.Approved{
 				Header: f.header(), Person: "bob", Key: signer("bob").Key().Fingerprint, OffWeb: true,
-				Signature: sig, Batch: payload, HandedInBy: "desk", PolicySerial: f.serial,
+				Signature: sig, Batch: payload, SubmittedBy: "desk", PolicySerial: f.serial,
 			})
 			want := map[audit.Kind]int{audit.ApprovalDiffers: 1}
 			if listed {

@@ -36,8 +36,8 @@ type Report struct {
 	// Rollbacks lists when people accepted an older copy of the ledger.
 	Rollbacks []Rollback `json:"rollbacks"`
 	// Alarms and PolicyChanges don't make the record unsound.
-	Alarms        News `json:"alarms"`
-	PolicyChanges News `json:"policy_changes"`
+	Alarms        Highlights `json:"alarms"`
+	PolicyChanges Highlights `json:"policy_changes"`
 	// Others counts events in streams that writ doesn't write, by the beginning of the stream's name.
 	Others map[string]int `json:"others"`
 

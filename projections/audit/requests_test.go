@@ -77,7 +77,7 @@ func (f *filed) approved(person, by string) *request.Approved {
 	}
 	return &request.Approved{
 		Header: f.header(), Person: person, Key: signer(by).Key().Fingerprint,
-		OffWeb: true, Signature: sig, HandedInBy: "desk", PolicySerial: f.serial,
+		OffWeb: true, Signature: sig, SubmittedBy: "desk", PolicySerial: f.serial,
 	}
 }
 

@@ -324,7 +324,7 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 		case *request.Approved:
 			people++
 			text = fmt.Sprintf("%s approved it, with key %s.", ev.Person, ev.Key)
-			details = []string{"submitted by " + orUnknown(ev.HandedInBy), fmt.Sprintf("judged by policy %d", ev.PolicySerial)}
+			details = []string{"submitted by " + orUnknown(ev.SubmittedBy), fmt.Sprintf("judged by policy %d", ev.PolicySerial)}
 			headline = fmt.Sprintf("it was requested, and needs more than its %s", plural(uint64(people), "approval", "approvals"))
 		case *request.Submitted:
 			text = "Enough people had approved it, and the writ was submitted."

@@ -130,7 +130,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	}
 	admit, cancel := context.WithTimeout(ctx, ClaimTimeout)
 	defer cancel()
-	if a.ContinueTrace != nil && in.Traceparent != "" && route.CallerFrom(ctx).By != route.ByNothing {
+	if a.ContinueTrace != nil && in.Traceparent != "" && route.CallerFrom(ctx).By != route.ByNoCredential {
 		admit = a.ContinueTrace(admit, in.Traceparent)
 	}
 	ans := a.Engine.RunSignedJob(admit, job.Submission{

@@ -183,7 +183,7 @@ func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	if person == "" {
 		person = caller.Name
 	}
-	if caller.By == route.ByNothing {
+	if caller.By == route.ByNoCredential {
 		person = in.Body.Person
 	}
 	refused := func(format string, args ...any) (*output, error) {

@@ -84,11 +84,11 @@ type Caller struct {
 
 // Methods of authentication.
 const (
-	ByToken       = "token"
-	ByCertificate = "certificate"
-	BySignIn      = "sign-in" // by a browser's cookie
-	BySocket      = "socket"  // by the permissions of the socket's file
-	ByNothing     = "local"
+	ByToken        = "token"
+	ByCertificate  = "certificate"
+	BySignIn       = "sign-in" // by a browser's cookie
+	BySocket       = "socket"  // by the permissions of the socket's file
+	ByNoCredential = "local"
 )
 
 // May reports whether the caller has a scope.
@@ -127,7 +127,7 @@ func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *Pr
 		}
 	}
 	if !a.Identified() {
-		return Caller{Name: localCaller, Scopes: Scopes(), By: ByNothing}, nil
+		return Caller{Name: localCaller, Scopes: Scopes(), By: ByNoCredential}, nil
 	}
 	c, p := a.identify(r)
 	if p != nil {

@@ -72,11 +72,11 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 
 // unmetBy says why some privileges on the need's object don't meet it; empty if they do.
 func (x Need) unmetBy(privileges api.Privileges) string {
-	passedOn, held := privileges[x.Privilege]
-	alternativePassedOn, hasAlternative := privileges[x.Instead]
+	propagates, held := privileges[x.Privilege]
+	alternativePropagates, hasAlternative := privileges[x.Instead]
 	hasAlternative = hasAlternative && x.Instead != ""
-	suffices := held && (bool(passedOn) || !x.PassedOn)
-	alternativeSuffices := hasAlternative && (bool(alternativePassedOn) || !x.PassedOn)
+	suffices := held && (bool(propagates) || !x.Propagates)
+	alternativeSuffices := hasAlternative && (bool(alternativePropagates) || !x.Propagates)
 	switch {
 	case suffices, alternativeSuffices:
 		return ""
@@ -94,7 +94,7 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 		if x.Launch {
 			who = h.Service.User
 		}
-		if _, met := a.Privileges(who, x.Object)[x.Privilege]; !met || !x.PassedOn {
+		if _, met := a.Privileges(who, x.Object)[x.Privilege]; !met || !x.Propagates {
 			continue
 		}
 		for _, object := range a.objects() {
@@ -169,7 +169,7 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 
 // covers reports whether the need explains a privilege on the object.
 func (x Need) covers(object string) bool {
-	inherited := x.PassedOn && isBelow(object, x.Object)
+	inherited := x.Propagates && isBelow(object, x.Object)
 	if x.Object == object || inherited {
 		return true
 	}

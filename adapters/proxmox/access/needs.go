@@ -25,10 +25,10 @@ type Reach struct {
 type Need struct {
 	// Launch means that the service user needs it: to grant it to attempts' tokens, to fence, or for reads that take more
 	// than audit rights. Otherwise the API token does.
-	Launch    bool   `json:"launch,omitzero"`
-	Object    string `json:"object"`
-	Privilege string `json:"privilege"`
-	PassedOn  bool   `json:"passed_on"` // to what is below the object, too
+	Launch     bool   `json:"launch,omitzero"`
+	Object     string `json:"object"`
+	Privilege  string `json:"privilege"`
+	Propagates bool   `json:"passed_on"` // also applies below the object
 	// Must means that the classes can't run without it. Otherwise some operations are refused or need a person to
 	// decide.
 	Must    bool       `json:"must"`
@@ -52,15 +52,15 @@ type needs struct {
 func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	n := &needs{own: mode == ModeAttempt}
 	pools := Need{
-		Object: "/pool", Privilege: "Pool.Audit", PassedOn: true,
+		Object: "/pool", Privilege: "Pool.Audit", Propagates: true,
 		Why: "see a guest's pool, which policy rules for pools need",
 	}
 	for _, x := range []Need{
-		{Object: "/", Privilege: "Sys.Audit", PassedOn: true, Must: true, Why: "see quorum, clocks and all tasks"},
+		{Object: "/", Privilege: "Sys.Audit", Propagates: true, Must: true, Why: "see quorum, clocks and all tasks"},
 		{Launch: n.own, orToken: n.own, Object: "/", Privilege: "Sys.Syslog", Why: "find tasks that never got into a list"},
-		{Object: "/vms", Privilege: "VM.Audit", PassedOn: true, Must: true, Why: "see all guests, and what they refer to"},
+		{Object: "/vms", Privilege: "VM.Audit", Propagates: true, Must: true, Why: "see all guests, and what they refer to"},
 		{
-			Object: "/storage", Privilege: "Datastore.Audit", PassedOn: true, Must: true,
+			Object: "/storage", Privilege: "Datastore.Audit", Propagates: true, Must: true,
 			Why: "see all storages and volumes", Instead: "Datastore.Allocate",
 		},
 		pools,
@@ -84,7 +84,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 		}
 	}
 	slices.SortStableFunc(n.list, func(x, y Need) int {
-		return cmp.Or(compareBool(x.Launch, y.Launch), strings.Compare(x.Object, y.Object), -compareBool(x.PassedOn, y.PassedOn),
+		return cmp.Or(compareBool(x.Launch, y.Launch), strings.Compare(x.Object, y.Object), -compareBool(x.Propagates, y.Propagates),
 			strings.Compare(x.Privilege, y.Privilege))
 	})
 	return n.list
@@ -132,10 +132,10 @@ func (n *needs) addContainerReads(d *class.Description, reach Reach) {
 	} else if !c.ActsOnGuest() {
 		return
 	}
-	for object, passedOn := range reach.guestObjects() {
-		n.addOptional(need(object, "VM.Config.Options", passedOn, why), c)
+	for object, propagates := range reach.guestObjects() {
+		n.addOptional(need(object, "VM.Config.Options", propagates, why), c)
 		if n.own {
-			n.addOptional(need(object, "VM.Audit", passedOn, why), c)
+			n.addOptional(need(object, "VM.Audit", propagates, why), c)
 		}
 	}
 }
@@ -144,8 +144,8 @@ func (n *needs) addContainerReads(d *class.Description, reach Reach) {
 func (n *needs) addActions(d *class.Description, reach Reach) {
 	c := op.Class(d.Name)
 	if !d.Benign && c.ActsOnGuest() {
-		for object, passedOn := range reach.guestObjects() {
-			n.addOptional(need(object, "VM.Config.Options", passedOn, "mark guests (writ enrol)"), c)
+		for object, propagates := range reach.guestObjects() {
+			n.addOptional(need(object, "VM.Config.Options", propagates, "mark guests (writ enrol)"), c)
 		}
 	}
 	for _, r := range d.Rights {
@@ -167,8 +167,8 @@ func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 			n.onGuests(c, reach, r.Privilege)
 			return
 		}
-		for object, passedOn := range reach.guestObjects() {
-			n.addOptional(requestNeed(object, r.Privilege, passedOn, r.Why), c)
+		for object, propagates := range reach.guestObjects() {
+			n.addOptional(requestNeed(object, r.Privilege, propagates, r.Why), c)
 		}
 	case class.OnBackedUp:
 		if r.Why == "" {
@@ -209,13 +209,13 @@ func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 	}
 }
 
-func need(object, privilege string, passedOn bool, why string) Need {
-	return Need{Object: object, Privilege: privilege, PassedOn: passedOn, Why: why}
+func need(object, privilege string, propagates bool, why string) Need {
+	return Need{Object: object, Privilege: privilege, Propagates: propagates, Why: why}
 }
 
 // requestNeed is a need of the request itself.
-func requestNeed(object, privilege string, passedOn bool, why string) Need {
-	x := need(object, privilege, passedOn, why)
+func requestNeed(object, privilege string, propagates bool, why string) Need {
+	x := need(object, privilege, propagates, why)
 	x.request = true
 	return x
 }
@@ -223,10 +223,10 @@ func requestNeed(object, privilege string, passedOn bool, why string) Need {
 // onGuests adds a privilege on guests. Granting rights on a guest needs VM.Allocate (pve-access-control
 // RPCEnvironment.pm#check_perm_modify).
 func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
-	for object, passedOn := range reach.guestObjects() {
-		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), c)
+	for object, propagates := range reach.guestObjects() {
+		n.addRequired(requestNeed(object, privilege, propagates, "the request"), c)
 		if n.own {
-			x := need(object, "VM.Allocate", passedOn, "grant rights on guests to an attempt's token")
+			x := need(object, "VM.Allocate", propagates, "grant rights on guests to an attempt's token")
 			x.Instead = "Permissions.Modify"
 			n.addRequired(x, c)
 		}
@@ -235,8 +235,8 @@ func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 
 // protect is for classes whose requests a fence can stop.
 func (n *needs) protect(c op.Class, reach Reach) {
-	for object, passedOn := range reach.guestObjects() {
-		n.addRequired(need(object, "VM.Config.Options", passedOn, "protect a guest against a late request"), c)
+	for object, propagates := range reach.guestObjects() {
+		n.addRequired(need(object, "VM.Config.Options", propagates, "protect a guest against a late request"), c)
 	}
 }
 
@@ -253,11 +253,11 @@ func (r Reach) guestObjects() map[string]bool {
 }
 
 func (n *needs) onStorages(class op.Class, storages []string, privilege string) {
-	passedOn := len(storages) == 0
+	propagates := len(storages) == 0
 	for _, object := range storageObjects(storages) {
-		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), class)
+		n.addRequired(requestNeed(object, privilege, propagates, "the request"), class)
 		if n.own {
-			x := need(object, "Datastore.Allocate", passedOn, "grant rights on storages to an attempt's token")
+			x := need(object, "Datastore.Allocate", propagates, "grant rights on storages to an attempt's token")
 			x.Instead = "Permissions.Modify"
 			n.addRequired(x, class)
 		}
@@ -297,7 +297,7 @@ func (n *needs) addOptional(x Need, class op.Class) {
 // add keeps one need per privilege and object, the stricter one.
 func (n *needs) add(x Need, classes ...op.Class) {
 	i := slices.IndexFunc(n.list, func(y Need) bool {
-		samePath := x.Object == y.Object && x.PassedOn == y.PassedOn
+		samePath := x.Object == y.Object && x.Propagates == y.Propagates
 		return samePath && x.Launch == y.Launch && x.Privilege == y.Privilege
 	})
 	if i < 0 {

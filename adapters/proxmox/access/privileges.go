@@ -59,8 +59,8 @@ type Grant struct {
 
 // Held is a privilege on an object.
 type Held struct {
-	PassedOn bool    // to what is below the object, too
-	By       []Grant // sorted; several if several roles hold it
+	Propagates bool    // also applies below the object
+	By         []Grant // sorted; several if several roles hold it
 }
 
 // superuser has all rights, but its tokens don't.
@@ -91,7 +91,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 	if who == superuser {
 		all := make(map[string]Held)
 		for _, p := range a.Roles[administrator] {
-			all[p] = Held{PassedOn: true, By: []Grant{{Path: "/", Role: administrator}}}
+			all[p] = Held{Propagates: true, By: []Grant{{Path: "/", Role: administrator}}}
 		}
 		return all
 	}
@@ -109,7 +109,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 	for _, r := range a.roles(who, object) {
 		for _, p := range a.Roles[r.by.Role] {
 			h := held[p]
-			h.PassedOn = h.PassedOn || r.passedOn
+			h.Propagates = h.Propagates || r.propagates
 			if !slices.Contains(h.By, r.by) {
 				h.By = append(h.By, r.by)
 			}
@@ -125,7 +125,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 				delete(held, p)
 				continue
 			}
-			h.PassedOn = h.PassedOn && o.PassedOn
+			h.Propagates = h.Propagates && o.Propagates
 			held[p] = h
 		}
 	}
@@ -134,8 +134,8 @@ func (a *Access) compute(who, object string) map[string]Held {
 
 // givenRole is a role on an object.
 type givenRole struct {
-	by       Grant
-	passedOn bool
+	by         Grant
+	propagates bool
 }
 
 // roles returns the roles from the access control list and from the object's pools. Those from pools don't propagate,
@@ -149,7 +149,7 @@ func (a *Access) roles(who, object string) []givenRole {
 	var added []givenRole
 	for _, pool := range a.memberOf[object] {
 		for _, r := range a.listed(who, "/pool/"+pool) {
-			r.passedOn = false
+			r.propagates = false
 			added = append(added, r)
 		}
 	}
@@ -185,7 +185,7 @@ func (a *Access) listed(who, object string) []givenRole {
 			if !last && !e.Propagate {
 				continue
 			}
-			r := givenRole{by: Grant{Path: at, Role: e.Role}, passedOn: e.Propagate}
+			r := givenRole{by: Grant{Path: at, Role: e.Role}, propagates: e.Propagate}
 			switch {
 			case e.Kind == own && e.Who == who:
 				direct = append(direct, r)

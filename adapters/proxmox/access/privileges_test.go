@@ -129,7 +129,7 @@ func TestPrivileges(t *testing.T) {
 			held := accessOf(c.acl).Privileges(c.who, c.object)
 			for _, p := range slices.Sorted(maps.Keys(held)) {
 				mark := ""
-				if held[p].PassedOn {
+				if held[p].Propagates {
 					mark = "+"
 				}
 				got = append(got, p+mark)

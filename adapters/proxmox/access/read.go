@@ -221,8 +221,8 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 		if err != nil {
 			return nil, err
 		}
-		passedOn, held := byPath[object]["Pool.Audit"]
-		missesPools := object == "/pool" && !bool(passedOn)
+		propagates, held := byPath[object]["Pool.Audit"]
+		missesPools := object == "/pool" && !bool(propagates)
 		if !held || missesPools {
 			hidden = append(hidden, object)
 		}

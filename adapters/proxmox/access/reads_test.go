@@ -77,7 +77,7 @@ func TestServiceKeepsReadingWhileRightsMove(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		p := r.Plan(proxmoxtest.OfVM)
-		text := proxmoxtest.Told(p)
+		text := proxmoxtest.FormatPlan(p)
 		if len(p.Obstacles)+len(p.Unknown) > 0 || strings.Contains(text, "missing") ||
 			!strings.Contains(proxmoxtest.Remains(p, backup), "of this guest") {
 			t.Errorf("%s: got %s", when, text)
@@ -167,7 +167,7 @@ func TestUnreadableContainerIsNamed(t *testing.T) {
 		if seen, why := r.Look(in); why != "" || fmt.Sprint(seen.Unread) != "["+name+"]" {
 			t.Errorf("%s: got %q, and %q unread; want no obstacle, and the container", in.Class, why, seen.Unread)
 		}
-		text := proxmoxtest.Told(r.Plan(in))
+		text := proxmoxtest.FormatPlan(r.Plan(in))
 		if !strings.Contains(text, "unknown whether its disks are used by "+name) || strings.Contains(text, "no digest") {
 			t.Errorf("got %s, want a plan that can be signed and names the container", text)
 		}

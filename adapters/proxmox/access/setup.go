@@ -53,15 +53,15 @@ func (h *Reader) Setup(classes map[op.Class]Reach) Setup {
 
 // aclPath is an object and whether entries on it propagate.
 type aclPath struct {
-	object   string
-	passedOn bool
+	object     string
+	propagates bool
 }
 
 // addRoles makes a role for each path with a need. Entries on an object hide those above, so it repeats these.
 func (s *Setup) addRoles(launch bool, list []Need) {
 	at := make(map[aclPath]map[string]bool)
 	for _, x := range list {
-		k := aclPath{x.Object, x.PassedOn}
+		k := aclPath{x.Object, x.Propagates}
 		if at[k] == nil {
 			at[k] = make(map[string]bool)
 		}
@@ -69,13 +69,13 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 	}
 	for k, privileges := range at {
 		for _, x := range list {
-			if x.PassedOn && x.Object != "/" && isBelow(k.object, x.Object) {
+			if x.Propagates && x.Object != "/" && isBelow(k.object, x.Object) {
 				privileges[x.Privilege] = true
 			}
 		}
 	}
 	for k, privileges := range at {
-		if !k.passedOn {
+		if !k.propagates {
 			wide := at[aclPath{k.object, true}]
 			maps.DeleteFunc(privileges, func(p string, _ bool) bool { return wide[p] })
 		}
@@ -99,7 +99,7 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 			if strings.Contains(who, "!") {
 				kind = "token"
 			}
-			s.Entries = append(s.Entries, Entry{Path: k.object, Kind: kind, Who: who, Role: role, Propagate: k.passedOn})
+			s.Entries = append(s.Entries, Entry{Path: k.object, Kind: kind, Who: who, Role: role, Propagate: k.propagates})
 		}
 	}
 	slices.SortFunc(s.Entries, compareEntries)
@@ -118,7 +118,7 @@ func (k aclPath) suffix() string {
 	switch {
 	case below:
 		suffix += "-" + strings.ReplaceAll(rest, "/", ".")
-	case !k.passedOn:
+	case !k.propagates:
 		suffix += "Here"
 	}
 	return suffix

@@ -24,17 +24,17 @@ type Mutation struct {
 type MutationKind uint8
 
 const (
-	ActOnTarget MutationKind = iota + 1 // sends the announced request
-	LogIn                               // logs a user in
-	MakeToken                           // creates the attempt's token, or its tombstone
-	GrantRight                          // grants one right to the attempt's token
-	ExpireToken                         // expires the attempt's token for good
-	Protect                             // protects the guest from being destroyed
-	Unprotect                           // removes the protection that a fence has set
-	RemoveToken                         // removes the tombstone of an attempt that can't be repeated
-	Mark                                // adds a mark to the guest's description
-	Outdate                             // changes the digest of the guest's configuration, and nothing that matters
-	Abort                               // aborts the task with which another attempt shuts the guest down
+	ActOnTarget  MutationKind = iota + 1 // sends the announced request
+	LogIn                                // logs a user in
+	MakeToken                            // creates the attempt's token, or its tombstone
+	GrantRight                           // grants one right to the attempt's token
+	ExpireToken                          // expires the attempt's token for good
+	Protect                              // protects the guest from being destroyed
+	Unprotect                            // removes the protection that a fence has set
+	RemoveToken                          // removes the tombstone of an attempt that can't be repeated
+	Mark                                 // adds a mark to the guest's description
+	ChangeDigest                         // changes the digest of the guest's configuration, and nothing that matters
+	Abort                                // aborts the task with which another attempt shuts the guest down
 )
 
 // Scope is what an attempt is about. A mutation may name nothing else.
@@ -157,7 +157,7 @@ func (m Mutation) Check() error {
 		return m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, "description": markForm}, nil)
 	case Protect:
 		return m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, "protection": Exactly("1")}, nil)
-	case Outdate:
+	case ChangeDigest:
 		return m.outdates(path)
 	case Unprotect:
 		return m.liftsOwn(path)

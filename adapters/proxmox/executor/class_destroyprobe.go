@@ -49,7 +49,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 			return withOrphans(ctx, p, f, op.Observed{})
 		}
 		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf("VMID %d was in use and then free while it was looked at", p.Guest.VMID))
-		f.Passing = true
+		f.Transient = true
 		return f, nil
 	}
 	if err := p.compareBeforeUID(ctx, &at.Config.Seen); err != nil {
@@ -98,7 +98,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	case op.Undecided:
 		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf(
 			"VMID %d is in use, and writ can't tell whether by the same guest: %s", p.Guest.VMID, evidence.String()))
-		f.Passing = len(evidence.Equal)+len(evidence.Unequal) == 0 // a guest that is being created has no identity yet
+		f.Transient = len(evidence.Equal)+len(evidence.Unequal) == 0 // a guest that is being created has no identity yet
 		return f, nil
 	case op.SameGuest:
 	}

@@ -18,13 +18,13 @@ func TestProbeOfReusedVMID(t *testing.T) {
 			r.Guest(kind)
 			r.Sim.EditGuest(107, map[string]string{"smbios1": "", "vmgenid": "", "net0": "", "lock": "create"})
 			f, err := o.X.Probe(t.Context(), o.L, "OK", nil)
-			if err != nil || f.Evidence.Effect != op.EffectUnknown || !f.Passing {
+			if err != nil || f.Evidence.Effect != op.EffectUnknown || !f.Transient {
 				t.Errorf("while it is made: got %+v, %v, want it to pass", f, err)
 			}
 			r.Sim.DestroyGuest(107)
 			r.Guest(kind)
 			f, err = o.X.Probe(t.Context(), o.L, "OK", nil)
-			if err != nil || f.Evidence.Effect != op.EffectDone || f.Passing {
+			if err != nil || f.Evidence.Effect != op.EffectDone || f.Transient {
 				t.Errorf("once it is made: got %+v, %v, want the old one gone", f, err)
 			}
 		})

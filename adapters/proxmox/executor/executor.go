@@ -45,7 +45,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	endsRun := a.Intent.About().Requires(class.Running)
 	needsTime := a.Nonce != "" || endsRun
 	if err == nil && seen.Found && needsTime {
-		seen.NodeTime, err = x.host.LookedAt(ctx, seen.Node, began)
+		seen.NodeTime, err = x.host.NodeTimeAt(ctx, seen.Node, began)
 		if err == nil && endsRun && seen.NodeTime == 0 {
 			seen.NodeTime = began.Unix() // without a start time, the writ would apply to any run
 		}

@@ -48,7 +48,7 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 		query := harmlessChange(&at.Config, line)
 		query.Set("digest", now.Digest)
 		last = h.Configure(ctx, api.Mutation{
-			Kind: api.Outdate, Scope: api.Scope{Node: now.Node, Guest: t.Guest},
+			Kind: api.ChangeDigest, Scope: api.Scope{Node: now.Node, Guest: t.Guest},
 			Request: op.Request{Method: http.MethodPut, Path: api.GuestPath(now.Node, t.Guest) + "/config", Query: query.Encode()},
 		})
 		written = !query.Has("description") && (last == nil || inventory.MayHaveWritten(last))

@@ -283,12 +283,12 @@ func (p *tokenIssuer) checkRight(ctx context.Context, r api.Right) error {
 			needed++
 		}
 	}
-	passedOn, held := rights[r.Privilege]
+	propagates, held := rights[r.Privilege]
 	switch {
 	case !held:
 		return fmt.Errorf("the attempt's token lacks %s on %s: user %s must have it there, and role %s hold it",
 			r.Privilege, r.Object, p.by.User, role)
-	case len(rights) > needed || bool(passedOn):
+	case len(rights) > needed || bool(propagates):
 		return fmt.Errorf("the attempt's token may do more than it needs on %s (%q): role %s must hold %s and nothing else",
 			r.Object, slices.Sorted(maps.Keys(rights)), role, r.Privilege)
 	}

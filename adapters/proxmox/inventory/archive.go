@@ -20,15 +20,15 @@ type Archive struct {
 	// Holds are the drives and mount points in the backup, each with its value in the
 	// configuration.
 	Holds map[string]string
-	// Goes maps each drive of a virtual machine to the storage that a restore uses by default.
-	Goes map[string]string
+	// DefaultStorages maps each drive of a virtual machine to the storage that a restore uses by default.
+	DefaultStorages map[string]string
 	// Omits are the drives and mount points that the configuration names and the backup lacks.
 	Omits []string
 }
 
-// Storages returns the storages in Goes, sorted.
+// Storages returns the storages in DefaultStorages, sorted.
 func (a Archive) Storages() []string {
-	return slices.Compact(slices.Sorted(maps.Values(a.Goes)))
+	return slices.Compact(slices.Sorted(maps.Values(a.DefaultStorages)))
 }
 
 // ReadArchivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
@@ -56,14 +56,14 @@ var qmdumpLine = regexp.MustCompile(`^#qmdump#map:([a-z]+[0-9]+):[^:]*:([^:]*)`)
 
 // ParseArchive parses the configuration inside a backup.
 func ParseArchive(text string) (Archive, error) {
-	values, goes := make(map[string]string), make(map[string]string)
+	values, defaults := make(map[string]string), make(map[string]string)
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\r\n")
 		if strings.HasPrefix(line, "[") {
 			break // snapshots, which aren't saved
 		}
 		if m := qmdumpLine.FindStringSubmatch(line); m != nil {
-			goes[m[1]] = cmp.Or(m[2], "local") // qemu-server QemuServer.pm#parse_backup_hints
+			defaults[m[1]] = cmp.Or(m[2], "local") // qemu-server QemuServer.pm#parse_backup_hints
 		} else if note, ok := strings.CutPrefix(line, "#"); ok {
 			if plain, err := url.PathUnescape(note); err == nil {
 				note = plain
@@ -88,12 +88,12 @@ func ParseArchive(text string) (Archive, error) {
 		return Archive{}, err
 	}
 	c.readNetworks(c.Seen.Type, values)
-	a := Archive{Guest: c.Seen, Holds: make(map[string]string), Goes: goes}
+	a := Archive{Guest: c.Seen, Holds: make(map[string]string), DefaultStorages: defaults}
 	for key, value := range values {
 		if !isDiskInUse(a.Guest.Type, key, value) {
 			continue // such as a bind mount, which a destroy leaves alone
 		}
-		isSavedDrive := goes[key] != ""
+		isSavedDrive := defaults[key] != ""
 		isSavedMountPoint := a.Guest.Type == op.LXC && savesMountPoint(key, value)
 		if isSavedDrive || isSavedMountPoint {
 			a.Holds[key] = value

@@ -70,7 +70,7 @@ func (h *Cluster) backupsOn(
 	if sees {
 		rows, err = h.Backups(ctx, node, s.Name)
 	} else {
-		nameOnly = h.Grant(rightsToSeeBackups(s.Name, vmid))
+		nameOnly = h.GrantAdvice(rightsToSeeBackups(s.Name, vmid))
 		if rows, err = h.backupNames(ctx, node, s.Name, vmid); err != nil {
 			err = fmt.Errorf("%w; to list them in another way: %s", err, nameOnly)
 		}

@@ -34,9 +34,9 @@ func (h *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 	return uint64(*answer.Uptime), nil
 }
 
-// LookedAt returns when a look began by the clock of the node that dates the op's task. It returns 0 if the
+// NodeTimeAt converts the start of a look to the clock of the node that dates the op's task. It returns 0 if the
 // token may not read that clock; the caller then uses the service's clock.
-func (h *Cluster) LookedAt(ctx context.Context, node string, began time.Time) (int64, error) {
+func (h *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) (int64, error) {
 	now, err := h.NodeTime(ctx, node)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
 		return 0, nil

@@ -15,7 +15,7 @@ func (h *Cluster) seesAllGuests(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if passedOn, held := byPath["/vms"]["VM.Audit"]; !held || !bool(passedOn) {
+	if propagates, held := byPath["/vms"]["VM.Audit"]; !held || !bool(propagates) {
 		return lacksPrivilege("can't check whether a guest uses it: "+
 			"token %s does not see all guests, give it VM.Audit on /vms, with propagate",
 			h.TokenID)

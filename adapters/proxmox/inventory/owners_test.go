@@ -31,11 +31,11 @@ func TestOwnersFromStorageList(t *testing.T) {
 			}
 			p := r.Plan(in)
 			if !proxmoxtest.TakesAway(p, own) || proxmoxtest.TakesAway(p, foreign) || proxmoxtest.TakesAway(p, nobodys) {
-				t.Errorf("plan: got %s, want %s alone taken away of linstor", proxmoxtest.Told(p), own)
+				t.Errorf("plan: got %s, want %s alone taken away of linstor", proxmoxtest.FormatPlan(p), own)
 			}
 			if !strings.Contains(proxmoxtest.Remains(p, foreign), "counts as guest 106's") ||
 				!strings.Contains(proxmoxtest.Remains(p, nobodys), "without an owner") {
-				t.Errorf("plan: got %s, want the others to remain", proxmoxtest.Told(p))
+				t.Errorf("plan: got %s, want the others to remain", proxmoxtest.FormatPlan(p))
 			}
 			o := r.Order(in)
 			if got := o.L.Observed.Volumes; !slices.Contains(got, own) || len(got) != 2 {
@@ -67,7 +67,7 @@ func TestOwnersWithoutPrivilege(t *testing.T) {
 	}
 	p := r.Plan(in)
 	if _, err := p.Digest(); err == nil || !strings.Contains(err.Error(), lacks) || len(p.Obstacles) == 0 || len(p.Remains) > 0 {
-		t.Errorf("plan: got %s, want an obstacle, no digest, and nothing that remains", proxmoxtest.Told(p))
+		t.Errorf("plan: got %s, want an obstacle, no digest, and nothing that remains", proxmoxtest.FormatPlan(p))
 	}
 	if _, why := r.Look(proxmoxtest.GuestIntent(op.GuestStart, pvesim.QEMU)); why != "" {
 		t.Errorf("start: got %q, want nothing in the way", why)

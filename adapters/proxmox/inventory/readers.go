@@ -165,8 +165,8 @@ func (h *Cluster) Lister() string {
 	return h.token().String()
 }
 
-// Grant says what to do about privileges that are missing for listing a storage. Signers aren't told to get them.
-func (h *Cluster) Grant(privileges string) string {
+// GrantAdvice says what to do about privileges that are missing for listing a storage. Signers aren't told to get them.
+func (h *Cluster) GrantAdvice(privileges string) string {
 	if h.Signer != nil {
 		return fmt.Sprintf("that takes %s, which also allow deleting; the service can read it for you (writ request)", privileges)
 	}

@@ -204,7 +204,7 @@ func (h *Cluster) SeesAllTasks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if passedOn, held := byPath["/nodes"]["Sys.Audit"]; !held || !bool(passedOn) {
+	if propagates, held := byPath["/nodes"]["Sys.Audit"]; !held || !bool(propagates) {
 		return lacksPrivilege("token %s does not see all tasks, give it Sys.Audit on /nodes, with propagate", h.TokenID)
 	}
 	return nil

@@ -96,7 +96,7 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 		}
 		unclear(absent, "not listed, and the reader's rights could not be read: "+err.Error())
 	case !sees:
-		unclear(absent, "not listed, but it may be hidden: "+h.Grant(rightsToSeeDisks(storage, vmid)))
+		unclear(absent, "not listed, but it may be hidden: "+h.GrantAdvice(rightsToSeeDisks(storage, vmid)))
 	default:
 		p.Missing = append(p.Missing, absent...)
 	}
@@ -124,7 +124,7 @@ func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, 
 	case err != nil:
 		return err
 	case !sees:
-		return lacksPrivilege("can't check %s: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
+		return lacksPrivilege("can't check %s: %s", what, h.GrantAdvice(rightsToSeeDisks(storage, vmid)))
 	}
 	if err := h.listsDisksOf(ctx, storage, vmid); err != nil {
 		return fmt.Errorf("can't check %s: %w", what, err)

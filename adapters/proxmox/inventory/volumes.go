@@ -150,7 +150,7 @@ func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) err
 		return err
 	case lacks != "":
 		return lacksPrivilege("storage %s of node %s does not list %s:%s, but it may be hidden: %s",
-			storage, node, storage, name, h.Grant(lacks))
+			storage, node, storage, name, h.GrantAdvice(lacks))
 	}
 	return h.listsType(ctx, storage, name)
 }

@@ -31,7 +31,7 @@ func TestDestroyWithUnreferencedDisks(t *testing.T) {
 			in := destroyWithStray(kind)
 			p := r.Plan(in)
 			if !proxmoxtest.TakesAway(p, stray) || proxmoxtest.TakesAway(p, "local-lvm:vm-108-disk-0") || len(p.Obstacles) > 0 {
-				t.Errorf("plan: got %s, want %s taken away, and no other's", proxmoxtest.Told(p), stray)
+				t.Errorf("plan: got %s, want %s taken away, and no other's", proxmoxtest.FormatPlan(p), stray)
 			}
 			o := r.Order(in)
 			if seen := o.L.Observed; !slices.Equal(seen.Stray, []string{stray}) || !slices.Contains(seen.Volumes, stray) {
@@ -111,7 +111,7 @@ func TestPlanShowsUnreferencedDisksOnNewContentTypes(t *testing.T) {
 			r.Volume(pvesim.Volume{VolID: stray, VMID: 107, Size: 1 << 30})
 			in := destroyWithStray(c.kind)
 			if p := r.Plan(in); proxmoxtest.TakesAway(p, stray) != c.taken {
-				t.Errorf("plan: got %s, want %s taken away: %v", proxmoxtest.Told(p), stray, c.taken)
+				t.Errorf("plan: got %s, want %s taken away: %v", proxmoxtest.FormatPlan(p), stray, c.taken)
 			}
 			r.Order(in).Play().Want(t, "none", op.EffectDone)
 			if left := slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == stray }); left == c.taken {

@@ -168,7 +168,7 @@ func TestUsersOnOfflineNodes(t *testing.T) {
 	if len(p.Obstacles) > 0 || !slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool {
 		return !g.TakenAway && strings.Contains(g.Why, "qemu/106 on node pve2")
 	}) {
-		t.Errorf("plan: got %s, want no obstacle, and the guest named", proxmoxtest.Told(p))
+		t.Errorf("plan: got %s, want no obstacle, and the guest named", proxmoxtest.FormatPlan(p))
 	}
 	if _, why := r.Look(proxmoxtest.DeletionOf("nas:107/vm-107-disk-9.raw")); !strings.Contains(why, "qemu/106 on node pve2") {
 		t.Errorf("a single volume: got %q, want it refused", why)

@@ -77,8 +77,8 @@ func (r *ClassRig) Plan(in op.Intent) op.Plan {
 	return p
 }
 
-// Told returns a plan as lines.
-func Told(p op.Plan) string {
+// FormatPlan returns a plan as lines.
+func FormatPlan(p op.Plan) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s\n", p.Class, p.Target)
 	list := func(title string, items []op.PlanItem) {

@@ -44,7 +44,7 @@ type world struct {
 	forbids  string
 	asked    map[op.Nonce]request.Spec
 	covers   error // nil: a standing order covers it
-	ordered  []standing.Asked
+	ordered  []standing.ClientOp
 	applied  map[op.Nonce]bool
 
 	withdrawn []op.Nonce
@@ -109,7 +109,7 @@ func (w *world) Status(_ context.Context, n op.Nonce) job.Answer {
 	return job.Answer{Outcome: job.Unknown, Nonce: n}
 }
 
-func (w *world) Order(_ context.Context, a standing.Asked) (job.Answer, error) {
+func (w *world) Order(_ context.Context, a standing.ClientOp) (job.Answer, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ordered = append(w.ordered, a)

@@ -61,7 +61,7 @@ func (d *Desk) otherUse(
 	known := before.IsZero() // how the use before the newest guest ended
 	for _, o := range all {
 		takes := o.Intent.About().Takes
-		endsUse := takes == class.TakesGuest || takes == class.TakesGuestsStead
+		endsUse := takes == class.TakesGuest || takes == class.TakesGuestByRestore
 		if !endsUse || o.Nonce == current {
 			continue
 		}

@@ -72,7 +72,7 @@ func (d *Desk) tryStanding(
 	if d.cfg.Standing == nil || m.Verdict != client.Means {
 		return cmp.Or(kept, why), false, nil
 	}
-	a := standing.Asked{
+	a := standing.ClientOp{
 		Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen,
 		DestroyedHere: before, Since: w.askedAt, Keeps: keeps,
 	}

@@ -176,7 +176,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			return j.fail(now, op.KindTaskFailed, op.EffectNone, said+", and the target is untouched", &ev)
 		}
 	case op.EffectUnknown:
-		if in.Finding.Passing && j.tries < transientProbeTries {
+		if in.Finding.Transient && j.tries < transientProbeTries {
 			return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, j.probe())
 		}
 	}

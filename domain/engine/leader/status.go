@@ -5,8 +5,8 @@ import "context"
 // NotLeading is why a standby does nothing.
 const NotLeading = "another instance leads: only that one claims and launches"
 
-// WhoLeads names the leader in a refusal. Leader is the result of [Elector.Leader].
-func WhoLeads(leader string) string {
+// DescribeLeader names the leader in a refusal. Leader is the result of [Elector.Leader].
+func DescribeLeader(leader string) string {
 	if leader == "" {
 		return "no leader is known yet"
 	}
@@ -49,7 +49,7 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 			return nil, "launching is stopped: " + err.Error()
 		}
 		if standby {
-			return nil, NotLeading + " (" + WhoLeads(leader) + ")"
+			return nil, NotLeading + " (" + DescribeLeader(leader) + ")"
 		}
 		select {
 		case <-began:

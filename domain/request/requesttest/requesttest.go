@@ -91,7 +91,7 @@ func (s *Story) Approved(person string, signer signedop.Signer) eventstore.Recor
 	}
 	return s.Append(&request.Approved{
 		Header: s.Header(), Person: person, Key: signer.Key().Fingerprint, OffWeb: signer.Key().Format != signedop.WebAuthn, Signature: sig,
-		HandedInBy: person, PolicySerial: 1,
+		SubmittedBy: person, PolicySerial: 1,
 	})
 }
 

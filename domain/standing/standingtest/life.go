@@ -26,7 +26,7 @@ type life struct {
 	services [2]*Service
 	orders   []signedop.StandingOrder
 	own      map[int]*standing.OwnGuest
-	asked    []standing.Asked
+	asked    []standing.ClientOp
 	names    int
 	asking   sync.WaitGroup
 }

@@ -204,9 +204,9 @@ func (w *World) Make(s *Service, vmid int) (standing.OwnGuest, error) {
 }
 
 // Destroy returns the client's order to destroy a guest.
-func (w *World) Destroy(vmid int, own *standing.OwnGuest) standing.Asked {
+func (w *World) Destroy(vmid int, own *standing.OwnGuest) standing.ClientOp {
 	seen := w.Host.See(vmid)
-	return standing.Asked{
+	return standing.ClientOp{
 		Client: Client, Nonce: op.NonceOf(w.Draw()), Seen: seen, Own: own,
 		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}},
 	}

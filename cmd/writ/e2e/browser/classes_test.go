@@ -70,7 +70,7 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 			Params: []pageParam{}, Expects: subject, Run: d.Requires(class.Running),
 			Order: d.Order, Outcome: d.Outcome, Part: d.Part,
 			Headline: d.Headline, Losses: append([]string{}, d.Losses...),
-			Takes: d.Takes != class.TakesNothing, Restores: d.Takes == class.TakesGuestsStead,
+			Takes: d.Takes != class.TakesNothing, Restores: d.Takes == class.TakesGuestByRestore,
 		}
 		for _, p := range d.Params {
 			c.Params = append(c.Params, pageParam{Name: p.Name, Required: p.Required, On: names(p.On), Loss: p.Loss})

@@ -358,7 +358,7 @@ func (w *world) done(o *order, opID string) bool {
 		})
 	case class.TakesGuest, class.TakesSnapshot, class.TakesPool, class.TakesContent:
 		return w.gone[o.prize]
-	case class.TakesNothing, class.TakesGuestsStead, class.TakesSince:
+	case class.TakesNothing, class.TakesGuestByRestore, class.TakesSince:
 	}
 	switch quicker := enginetest.Of(o.doc.Class).ByOKStatus; {
 	case quicker && about.Stops != "":

@@ -59,7 +59,7 @@ func (r *requests) orderStanding(p *process, g pvesim.Guest, in op.Intent, other
 		if _, err := p.standing.Add(ctx, "boss", permit); err != nil {
 			r.answered("standing order", err)
 		}
-		a, err := p.standing.Order(ctx, standing.Asked{Client: tool.Name, Nonce: o.nonce, Intent: in, Seen: seen})
+		a, err := p.standing.Order(ctx, standing.ClientOp{Client: tool.Name, Nonce: o.nonce, Intent: in, Seen: seen})
 		if r.answered("ordered by the tool", err); errors.Is(err, standing.ErrNotCovered) {
 			otherwise(ctx)
 		} else if err == nil {

@@ -74,8 +74,8 @@ func (p *PolicyFile) Explain(err error) error {
 	return out
 }
 
-// PolicyInForce returns the policy in a file, or nil if it is invalid.
-func PolicyInForce(path string) *gate.Policy {
+// PolicyOrNil returns the policy in a file, or nil if it is invalid.
+func PolicyOrNil(path string) *gate.Policy {
 	file, err := ReadPolicy(path)
 	if err != nil {
 		return nil

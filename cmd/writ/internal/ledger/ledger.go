@@ -60,7 +60,7 @@ func OpenEmbedded(dir string, reserve config.ByteSize, log *slog.Logger) (*Ledge
 		StoreName: EmbeddedName,
 		Embedded:  store,
 		close:     store.Close,
-		Health:    func(context.Context) error { return store.Why() },
+		Health:    func(context.Context) error { return store.HaltReason() },
 	}, nil
 }
 

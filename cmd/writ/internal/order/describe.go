@@ -28,7 +28,7 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	for _, loss := range losses {
 		fmt.Fprintf(w, "    - %s\n", loss)
 	}
-	if d.Intent().About().Takes == class.TakesGuestsStead {
+	if d.Intent().About().Takes == class.TakesGuestByRestore {
 		describeRestored(w, d.Params)
 	}
 	describeCall(w, d.Params)

@@ -24,7 +24,7 @@ func ReadWrit(path string) ([]byte, *signedop.Unverified, error) {
 	case err != nil:
 		return nil, nil, err
 	case f.Order == nil:
-		return nil, nil, fmt.Errorf("read writ %s: it is %s: use %s", path, f.kind().article, f.kind().handsIn)
+		return nil, nil, fmt.Errorf("read writ %s: it is %s: use %s", path, f.kind().article, f.kind().submitCommand)
 	}
 	return f.Raw, f.Order, nil
 }
@@ -119,7 +119,7 @@ func (f *File) signed() signed {
 }
 
 // A kind describes a kind of file.
-type kind struct{ noun, article, verb, namespace, handsIn string }
+type kind struct{ noun, article, verb, namespace, submitCommand string }
 
 func (f *File) kind() kind {
 	switch {
@@ -177,8 +177,8 @@ func (f *File) Noun() string { return f.kind().noun }
 // Verb says what the document does.
 func (f *File) Verb() string { return f.kind().verb }
 
-// HandsIn returns the command that submits the file.
-func (f *File) HandsIn() string { return f.kind().handsIn }
+// SubmitCommand returns the command that submits the file.
+func (f *File) SubmitCommand() string { return f.kind().submitCommand }
 
 // Namespace returns the namespace for ssh-keygen -Y sign.
 func (f *File) Namespace() string { return f.kind().namespace }

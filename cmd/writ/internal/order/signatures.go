@@ -60,7 +60,7 @@ func (f *File) SignedText(w io.Writer, path, pae string) {
 	switch signedBy := f.SignedBy(); {
 	case len(signedBy) > 0:
 		fmt.Fprintf(w, "%s: signed with %s.\nNext: writ cosign %s (if the role needs more people), then %s %s\n",
-			path, signedBy[0], path, f.HandsIn(), path)
+			path, signedBy[0], path, f.SubmitCommand(), path)
 	case pae == "":
 		fmt.Fprintf(w, "%s: not signed yet.\nNext: writ cosign %s --key FILE, or --pae FILE for the bytes to sign elsewhere\n", path, path)
 	default:

@@ -10,9 +10,9 @@ import (
 // answerTime is how long to wait for an unreachable ledger.
 const answerTime = 10 * time.Second
 
-// Answers returns once engine and ledger have responded, even with an error. Restarting helps if a
+// Ping returns once engine and ledger have responded, even with an error. Restarting helps if a
 // call hangs, but not if a database is down.
-func (s *Service) Answers(ctx context.Context) {
+func (s *Service) Ping(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	_ = s.engine.Leadership()

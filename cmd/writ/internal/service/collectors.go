@@ -106,7 +106,7 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 	case *settlement.Signed:
 		n, _ := settlement.NonceOf(stream)
 		e.Nonce = n.Short()
-		e.User = v.HandedInBy
+		e.User = v.SubmittedBy
 		e.Instance = v.Instance
 	case *op.Refused:
 		e.Outcome = notice.Failure
@@ -239,7 +239,7 @@ func ofStanding(e *notice.Event, event standing.Event) {
 	e.Time, e.Instance = h.At, h.Instance
 	switch event := event.(type) {
 	case *standing.Made:
-		e.User, e.Nonce = event.HandedInBy, event.Order.Short()
+		e.User, e.Nonce = event.SubmittedBy, event.Order.Short()
 		for _, signer := range event.Signers {
 			e.Approvers = append(e.Approvers, signer.Person)
 		}
@@ -250,7 +250,7 @@ func ofStanding(e *notice.Event, event standing.Event) {
 	case *standing.Frozen:
 		e.User, e.Reason = event.By, event.Reason
 	case *standing.Unfrozen:
-		e.User = event.HandedInBy
+		e.User = event.SubmittedBy
 	}
 }
 

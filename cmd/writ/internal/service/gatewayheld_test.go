@@ -61,7 +61,7 @@ func (w *gatewayWorld) observed(vmid int) op.Observed {
 func (w *gatewayWorld) pastTheGateway(vmid int, snapshot string) job.Answer {
 	w.t.Helper()
 	seen := w.observed(vmid)
-	a, err := w.service.standingDesk.Order(w.t.Context(), standing.Asked{
+	a, err := w.service.standingDesk.Order(w.t.Context(), standing.ClientOp{
 		Client: "terraform@pve!tf", Nonce: op.NonceOf(newClaim()), Seen: seen,
 		Intent: op.Intent{
 			Class: op.SnapshotDelete, Params: op.Params{Snapshot: snapshot},

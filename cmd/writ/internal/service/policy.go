@@ -20,7 +20,7 @@ func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 // and editing the file changes it.
 func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
 	if lead := s.engine.Leadership(); !lead.Leads {
-		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.WhoLeads())
+		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.DescribeLeader())
 	}
 	return s.enforcePolicy(ctx, source)
 }

@@ -39,7 +39,7 @@ func (e keepingEngine) Unresolved() []job.Answer {
 	if err != nil {
 		return nil // GET /v1/recovery and writ status read the same view, and report the error
 	}
-	return unansweredOps(items, clock.System{}.Now(), lead.WhoLeads())
+	return unansweredOps(items, clock.System{}.Now(), lead.DescribeLeader())
 }
 
 // unansweredOps returns the ops whose request has had no answer on record for longer than recovery usually takes.

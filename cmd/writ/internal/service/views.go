@@ -26,7 +26,7 @@ func (s *Service) startViews(ctx context.Context) error {
 		}
 		select {
 		case <-s.Store.Embedded.Halted():
-			s.reportFailure(fmt.Errorf("the ledger has stopped, restart the service: %w", s.Store.Embedded.Why()))
+			s.reportFailure(fmt.Errorf("the ledger has stopped, restart the service: %w", s.Store.Embedded.HaltReason()))
 		case <-ctx.Done():
 		}
 	})

@@ -116,7 +116,7 @@ func (a *app) eventstore(ctx context.Context, f eventstoreFlags) (err error) {
 	case <-ctx.Done():
 		return nil
 	case <-store.Halted():
-		return store.Why()
+		return store.HaltReason()
 	case err := <-s.Failed:
 		return err
 	}

@@ -179,7 +179,7 @@ func submitFile[T any](
 			return err
 		}
 		if !takes(file) {
-			return fmt.Errorf("%s is a %s: use %s", args[0], file.Noun(), file.HandsIn())
+			return fmt.Errorf("%s is a %s: use %s", args[0], file.Noun(), file.SubmitCommand())
 		}
 		c, err := f.Open()
 		if err != nil {

@@ -182,7 +182,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 // ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the
 // caller's requests.
 func ownerWarnings(c *config.Config, owner string) []string {
-	policy := config.PolicyInForce(c.Policy.Path)
+	policy := config.PolicyOrNil(c.Policy.Path)
 	if owner == "" || policy == nil {
 		return nil
 	}

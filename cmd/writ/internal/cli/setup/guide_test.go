@@ -115,7 +115,7 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 	s := newSite(t)
 	s.setup(0, "All is set up.", "--yes")
 	if c := s.config(); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" ||
-		config.PolicyInForce(c.Policy.Path).Document().HasUndo() {
+		config.PolicyOrNil(c.Policy.Path).Document().HasUndo() {
 		t.Fatalf("with the flags of earlier versions:\n%s", s.files())
 	}
 	before := s.files()
@@ -126,7 +126,7 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 		t.Fatalf("the files have changed:\n%s", s.files())
 	}
 	s.setup(0, "pveum role", "--yes", "--recycle-bin", "30 days")
-	if c, doc := s.config(), config.PolicyInForce(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
+	if c, doc := s.config(), config.PolicyOrNil(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
 		!doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
 		t.Fatalf("after --recycle-bin:\n%s", s.files())
 	}
@@ -139,7 +139,7 @@ func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
 	s := newSite(t)
 	s.setup(0, "To add the phone later", "--yes", "--certificate", "none")
 	c := s.config()
-	doc := config.PolicyInForce(c.Policy.Path).Document()
+	doc := config.PolicyOrNil(c.Policy.Path).Document()
 	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") ||
 		!strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
 		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 2 {

@@ -49,7 +49,7 @@ func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
 	if err := os.WriteFile(path, undo, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if policy := config.PolicyInForce(path); policy == nil || !policy.Document().HasUndo() {
+	if policy := config.PolicyOrNil(path); policy == nil || !policy.Document().HasUndo() {
 		t.Errorf("got no valid policy with undo:\n%s", undo)
 	} else if got := policy.Document().Roles["operator"].MaxLifetime; got != "7d" {
 		t.Errorf("max_lifetime: got %s, want the week for which an order from the recycle bin stays valid", got)
@@ -64,7 +64,7 @@ func TestEnrolAcceptsCommonEncodings(t *testing.T) {
 			t.Errorf("saved %s: %v", how, err)
 			continue
 		}
-		policy := config.PolicyInForce(path)
+		policy := config.PolicyOrNil(path)
 		if policy == nil || len(policy.Document().People["alice"].Keys) != 1 {
 			t.Errorf("saved %s: alice has no key", how)
 		}

@@ -80,7 +80,7 @@ func TestRequestsGetEverydayRoleUnlessTheyEmptyBin(t *testing.T) {
 	for _, stay := range []time.Duration{usualRecycleBin, 0, time.Hour} {
 		p.setRecycleBin(stay)
 		must(t, p.write())
-		policy := config.PolicyInForce(p.path)
+		policy := config.PolicyOrNil(p.path)
 		if got, _ := gate.RoleFor(policy, gate.Site{}, in, op.Facts{}, "", "alice", false); got.Role != everydayRole || got.Undo != stay {
 			t.Errorf("recycle bin %s: a request gets %+v", stay, got)
 		}
@@ -98,7 +98,7 @@ func TestRecycleBinInOlderPolicyCanBeEmptied(t *testing.T) {
 		must(t, err)
 		p.setRecycleBin(time.Hour)
 		must(t, p.write())
-		if doc := config.PolicyInForce(path).Document(); !doc.HasUndo() || !destroysAtOnce(doc.Roles[ownerRole]) {
+		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !destroysAtOnce(doc.Roles[ownerRole]) {
 			t.Errorf("saved %s: got\n%s", how, p.text)
 		}
 	}
@@ -162,7 +162,7 @@ func TestNewPoliciesCanEndFreeze(t *testing.T) {
 	}
 	path := writtest.File(t, "policy.yaml", shippedPolicy)
 	must(t, newAlice(t).enrol(path))
-	if !config.PolicyInForce(path).Document().Roles["resolver"].Unfreeze {
+	if !config.PolicyOrNil(path).Document().Roles["resolver"].Unfreeze {
 		t.Error("without an owner, the resolver can't end a freeze")
 	}
 }

@@ -120,7 +120,7 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 	s.setup(0, "protect_backup", "--yes", "--recycle-bin", "none")
-	if config.PolicyInForce(s.path("policy.yaml")).Document().HasUndo() {
+	if config.PolicyOrNil(s.path("policy.yaml")).Document().HasUndo() {
 		t.Errorf("got\n%s", s.files())
 	}
 }

@@ -54,7 +54,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	code, said := s.run("--yes", "--certificate", "none")
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
-	if code != 0 || strings.Contains(said, step) || !config.PolicyInForce(p.path).ShellPasses("pve1") {
+	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.path).ShellPasses("pve1") {
 		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.text)
 	}
 	p.setShellsPass(false)
@@ -65,7 +65,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 		t.Errorf("an older policy: exit code %d, want no change, and doctor's advice:\n%s", code, said)
 	}
 	s.setup(0, "vmid-reuse", "--yes", "--complete-policy", "yes")
-	if policy := config.PolicyInForce(p.path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
+	if policy := config.PolicyOrNil(p.path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
 		t.Errorf("want every topic, and approval for shells, in\n%s", read(t, p.path))
 	}
 }

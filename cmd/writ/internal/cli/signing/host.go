@@ -28,7 +28,7 @@ func policyOfHost(f pvehost.Flags) *gate.Policy {
 	if err != nil {
 		return nil
 	}
-	return config.PolicyInForce(c.Policy.Path)
+	return config.PolicyOrNil(c.Policy.Path)
 }
 
 // fillFromHost reads the target and adds its node and description to the document. It returns what
