@@ -166,7 +166,7 @@ func (r *Runner) checkLast(ctx context.Context, c checkpoint) error {
 		case errors.Is(err, eventstore.ErrStreamNotFound):
 			return r.rolledBack(c)
 		case errors.As(err, &corrupt):
-			// A damaged op is no sign of a rollback, and must not stop others.
+			// A damaged op isn't a sign of a rollback, and must not stop others.
 			r.log.WarnContext(ctx, "the event at the checkpoint can't be read", "err", err)
 			return nil
 		case err != nil:

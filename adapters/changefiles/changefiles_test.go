@@ -277,7 +277,7 @@ func TestFullDiskLeavesGap(t *testing.T) {
 		r.Close()
 		var full atomic.Bool
 		errFull := errors.New("the disk is full")
-		r.Room = func(uint64) error {
+		r.CheckSpace = func(uint64) error {
 			if full.Load() {
 				return errFull
 			}

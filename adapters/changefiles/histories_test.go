@@ -84,7 +84,7 @@ func TestGapIsListedForEachOfItsDays(t *testing.T) {
 		r := open(t)
 		r.Close()
 		var full atomic.Bool
-		r.Room = func(uint64) error {
+		r.CheckSpace = func(uint64) error {
 			if full.Load() {
 				return errors.New("the disk is full")
 			}

@@ -25,8 +25,8 @@ type Options struct {
 	Keep time.Duration
 	// Required refuses calls that can't be recorded.
 	Required bool
-	// Room returns an error if the disk has no room for more, and used is what the record takes. Optional.
-	Room func(used uint64) error
+	// CheckSpace returns an error if the disk has no room for more, and used is what the record takes. Optional.
+	CheckSpace func(used uint64) error
 	// Lock keeps other processes from recording in the same folder. Optional.
 	Lock func(file string) (release func(), err error)
 	Now  func() time.Time
@@ -156,7 +156,7 @@ func (r *Recorder) signal() {
 func (r *Recorder) miss(lost []waiting) {
 	now, missed := r.opts.Now().UTC(), make(map[string]bool)
 	for _, w := range lost {
-		if w.Kind == change.Denied { // it wasn't passed, so it is no gap
+		if w.Kind == change.Denied { // it wasn't passed, so it isn't a gap
 			r.minute.more++
 		}
 		if w.Kind != change.Called {
@@ -225,7 +225,7 @@ func (r *Recorder) run() {
 			}
 		}
 		if closing {
-			w.opts.Room = nil // the last lines are few, and a gap would be forgotten
+			w.opts.CheckSpace = nil // the last lines are few, and a gap would be forgotten
 		}
 		err := w.write(entries)
 		if err != nil {

@@ -86,7 +86,7 @@ func TestRefusalsOnFullDiskAreNoGap(t *testing.T) {
 	t.Parallel()
 	r := open(t)
 	var full atomic.Bool
-	r.Room = func(uint64) error {
+	r.CheckSpace = func(uint64) error {
 		if full.Load() {
 			return errors.New("full")
 		}

@@ -40,8 +40,8 @@ func (w *writer) write(entries []change.Entry) error {
 	if err := w.prepare(now, len(entries) == 0); err != nil || len(entries) == 0 {
 		return err
 	}
-	if w.opts.Room != nil {
-		if err := w.opts.Room(w.older + uint64(w.end.Offset())); err != nil {
+	if w.opts.CheckSpace != nil {
+		if err := w.opts.CheckSpace(w.older + uint64(w.end.Offset())); err != nil {
 			return err
 		}
 	}

@@ -174,11 +174,11 @@ func (w *writer) tryAppend(ctx context.Context, r appendRequest) (*streams.Appen
 	switch {
 	case err != nil:
 		return nil, err
-	case v.is == verdictDeleted:
+	case v.kind == verdictDeleted:
 		return nil, streamDeleted(r.stream)
-	case v.is == verdictWrong:
+	case v.kind == verdictWrong:
 		return wrongExpectedVersion(r.expected, v.state.last), nil
-	case v.is == verdictRepeated:
+	case v.kind == verdictRepeated:
 		return appended(int64(v.revision), v.position), nil
 	case len(r.events) == 0:
 		return appended(v.state.last, 0), nil
@@ -256,9 +256,9 @@ func (w *writer) tryDelete(
 	switch {
 	case err != nil:
 		return 0, err
-	case v.is == verdictDeleted:
+	case v.kind == verdictDeleted:
 		return 0, streamDeleted(stream)
-	case v.is != verdictWrite, !permanently && v.state.last < 0 && v.state.metaLast < 0:
+	case v.kind != verdictWrite, !permanently && v.state.last < 0 && v.state.metaLast < 0:
 		return 0, wrongVersion(stream, expected, v.state.last)
 	}
 	to, last := stream, v.state.last

@@ -23,15 +23,15 @@ const (
 
 // A verdict decides what happens to an append.
 type verdict struct {
-	is       verdictKind
+	kind     verdictKind
 	state    streamState
 	revision eventstore.Revision // verdictRepeated: of the last event
 	position eventstore.Position // verdictRepeated: of the last event
 	written  int                 // verdictWrite: events that an interrupted append already wrote
 }
 
-// decide checks an append in the same order as EventStoreDB, and like it compares events by id
-// only. The caller holds the stream's lock.
+// decide checks an append in the same order as EventStoreDB. Like EventStoreDB, it compares
+// events only by id. The caller holds the stream's lock.
 func (w *writer) decide(
 	ctx context.Context, stream eventstore.StreamID, expected expectation, events []eventstore.Proposed,
 ) (verdict, error) {
@@ -42,17 +42,17 @@ func (w *writer) decide(
 	}
 	switch {
 	case s.tombstoned:
-		v.is = verdictDeleted
+		v.kind = verdictDeleted
 	case expected == expectExists && s.deleted():
-		v.is = verdictDeleted
+		v.kind = verdictDeleted
 	case expected == expectExists && s.last < 0 && s.metaLast < 0:
-		v.is = verdictWrong
+		v.kind = verdictWrong
 	case expected == expectAny || expected == expectExists:
 		return w.byRecentIDs(ctx, stream, v, events)
 	case int64(expected) > s.last:
-		v.is = verdictWrong
+		v.kind = verdictWrong
 	case int64(expected) == s.last:
-		v.is = verdictWrite
+		v.kind = verdictWrite
 	default:
 		return w.byRevision(ctx, stream, v, expected, events)
 	}
@@ -62,13 +62,13 @@ func (w *writer) decide(
 // byRecentIDs decides an append without an expected revision: it is a repetition if all of its
 // events were recently appended to this stream.
 func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v verdict, events []eventstore.Proposed) (verdict, error) {
-	v.is = verdictWrite
+	v.kind = verdictWrite
 	var last recentEvent
 	for i, e := range events {
 		place, known := w.recent.find(e.ID)
 		if !known || place.stream != stream {
 			if i > 0 {
-				v.is = verdictWrong
+				v.kind = verdictWrong
 			}
 			return v, nil
 		}
@@ -81,7 +81,7 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 	if err != nil || !ok {
 		return v, err
 	}
-	v.is = verdictRepeated
+	v.kind = verdictRepeated
 	v.revision = e.Revision
 	v.position = e.Position
 	return v, nil
@@ -93,27 +93,27 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 func (w *writer) byRevision(
 	ctx context.Context, stream eventstore.StreamID, v verdict, expected expectation, events []eventstore.Proposed,
 ) (verdict, error) {
-	v.is = verdictWrong
+	v.kind = verdictWrong
 	recreates := expected == expectNoStream && v.state.deleted()
-	places := []uint64{uint64(expected + 1)}
+	starts := []uint64{uint64(expected + 1)}
 	if tb := v.state.meta.truncateBefore; expected == expectNoStream && tb > 0 && !v.state.deleted() {
-		places = append(places, tb)
+		starts = append(starts, tb)
 	}
-	for _, from := range places {
+	for _, from := range starts {
 		n, last, err := w.matching(ctx, stream, from, events)
 		switch {
 		case err != nil:
 			return v, err
 		case n > 0 && n == len(events):
-			v.is = verdictRepeated
+			v.kind = verdictRepeated
 			v.revision = last.Revision
 			v.position = last.Position
 			return v, nil
 		case n > 0 && n%eventstore.MaxAppendEvents == 0 && int64(last.Revision) == v.state.last:
-			v.is, v.written = verdictWrite, n // put was interrupted
+			v.kind, v.written = verdictWrite, n // put was interrupted
 			return v, nil
 		case n == 0 && len(events) > 0 && recreates:
-			v.is = verdictWrite
+			v.kind = verdictWrite
 		}
 	}
 	return v, nil
@@ -141,7 +141,7 @@ const maxRecent = 64 << 10
 
 // recentIDs locates recently written events, so that the server recognises repeated appends that have
 // no exact expected revision. As in EventStoreDB this is best effort: the ids are lost at a restart.
-// Of an id used in two streams, only the newer event is known.
+// If two streams use the same id, only the newer event is remembered.
 type recentIDs struct {
 	mu     sync.Mutex // guards the rest
 	events map[eventstore.EventID]recentEvent

@@ -129,7 +129,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		// Subscribers that don't read may still be connected. Aborting those is no error.
+		// Subscribers that don't read may still be connected. Aborting those isn't an error.
 		if n := s.writes(); n > 0 {
 			err = fmt.Errorf("stop serving events: %d appends or deletes were aborted, and their outcome is unknown: %v", n, ctx.Err())
 		}

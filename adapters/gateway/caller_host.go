@@ -29,8 +29,8 @@ var (
 
 const (
 	apiRoot = "/api2/json"
-	// patience is longer than the 30 s after which the host itself gives up.
-	patience    = 45 * time.Second
+	// hostTimeout is longer than the 30 s after which the host itself gives up.
+	hostTimeout = 45 * time.Second
 	largeAnswer = 1 << 20
 )
 
@@ -44,7 +44,7 @@ func (a answer) String() string { return strconv.Itoa(a.status) + " " + a.reason
 
 // sendAs sends a request with only the client's credential. It returns a *Refusal if the host rejects that.
 func (c *Callers) sendAs(ctx context.Context, as credential, method, path string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	u := *c.host
 	u.Path, u.RawQuery, _ = strings.Cut(apiRoot+path, "?")

@@ -50,7 +50,7 @@ var errNotSent = errors.New("the host could not be reached")
 
 // Do sends a request once, without following redirects. After any error but errNotSent, the host may have received it.
 func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})

@@ -48,12 +48,12 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	}
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
 	passing := make([]int, len(v.Many))
-	places := make(chan struct{}, guestsAtOnce)
+	slots := make(chan struct{}, guestsAtOnce)
 	var all sync.WaitGroup
 	for i, vmid := range v.Many {
 		all.Go(func() {
-			places <- struct{}{}
-			defer func() { <-places }()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			switch upid, err := g.orderOne(ctx, r, who, by, v, vmid); {
 			case err != nil:
 				reasons[i] = fmt.Sprintf("guest %d: %v", vmid, err)

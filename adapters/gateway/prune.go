@@ -31,7 +31,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	case len(all) > signedop.MaxBatch:
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
 			"prune-backups: it would delete %d backups, and people can approve %d at once: "+
-				"prune one guest (vmid), or keep more at first",
+				"prune one guest (vmid), or prune in several steps",
 			len(all), signedop.MaxBatch)})
 		return
 	case len(all) == 0:
@@ -43,12 +43,12 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	by := g.callerWithSharedTask(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
-	places := make(chan struct{}, guestsAtOnce)
+	slots := make(chan struct{}, guestsAtOnce)
 	var orders sync.WaitGroup
 	for i, in := range all {
 		orders.Go(func() {
-			places <- struct{}{}
-			defer func() { <-places }()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			if t, err := g.cfg.Orders.Order(ctx, by, in); err != nil {
 				reasons[i] = fmt.Sprintf("backup %s: %v", in.Target.Volume, err)
 			} else {
@@ -58,7 +58,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	orders.Wait()
 	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
-		// A task for the others would end with OK, although these backups stay.
+		// Don't return a task for the other backups: it would end with OK, although these aren't deleted.
 		why := fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])
 		g.refuse(w, r, c, call.Verdict{Why: why})
 		return

@@ -88,7 +88,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 		},
 		Identity: who, Store: store, Policies: book, Host: w.host, Executors: map[op.Class]host.Executor{op.GuestDestroy: w.host},
 		Clock: clocktest.Clock{}, Log: log, Timing: pace,
-		Draw: func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
+		Random: func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
 	}
 	for _, c := range change {
 		c(&policy, &made)

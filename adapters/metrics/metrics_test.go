@@ -235,7 +235,7 @@ func TestStateGauges(t *testing.T) {
 	s := &standing{}
 	lag := projections.Lag{CaughtUp: true}
 	m.Watch(metrics.Sources{
-		Engine: s, Queue: s, QueueLimit: 1024, Room: func() (uint64, uint64, error) {
+		Engine: s, Queue: s, QueueLimit: 1024, DiskSpace: func() (uint64, uint64, error) {
 			return 3, 7, nil
 		}, Kept: func() (uint64, error) {
 			return 2, nil
@@ -317,7 +317,7 @@ func TestMetricNamesAreStable(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	s := &standing{}
 	m.Watch(withWaiting(metrics.Sources{
-		Engine: s, Queue: s, Room: func() (uint64, uint64, error) {
+		Engine: s, Queue: s, DiskSpace: func() (uint64, uint64, error) {
 			return 3, 7, nil
 		}, Kept: func() (uint64, error) { return 2, nil }, Syncs: syncs, Checks: checked,
 		Views: map[string]func() projections.Lag{"keys": func() projections.Lag { return projections.Lag{} }},

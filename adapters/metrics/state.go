@@ -39,8 +39,8 @@ type Sources struct {
 	Certificates func() []Certificate
 	// QueueLimit is the maximum number of ops in flight.
 	QueueLimit int
-	// Room returns the free and the total bytes of the ledger's disk; nil if unknown.
-	Room func() (free, total uint64, err error)
+	// DiskSpace returns the free and the total bytes of the ledger's disk; nil if unknown.
+	DiskSpace func() (free, total uint64, err error)
 	// Kept returns how many bytes must be free for ops to be claimed; nil if unknown.
 	Kept func() (uint64, error)
 	// HostUsers returns the size and limit of the host's user.cfg in bytes, and the number of attempt tokens in it; false if
@@ -135,8 +135,8 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 	s.collectUndecided(now, gauge)
 	position, at := s.m.newest.get()
 	gauge(descPosition, float64(position))
-	if s.Room != nil {
-		if free, total, err := s.Room(); err == nil {
+	if s.DiskSpace != nil {
+		if free, total, err := s.DiskSpace(); err == nil {
 			gauge(descFree, float64(free))
 			gauge(descTotal, float64(total))
 		}

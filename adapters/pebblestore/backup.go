@@ -95,7 +95,7 @@ func (s *Store) backUp(ctx context.Context, dir string) (eventstore.Position, er
 	if err != nil {
 		return 0, err
 	}
-	// Last: without it the folder is no ledger.
+	// Write the marker last: without it the folder isn't a ledger.
 	if err := writeFile(s.disk, dir, markerFile, what); err != nil {
 		return 0, err
 	}

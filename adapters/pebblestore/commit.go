@@ -155,7 +155,7 @@ func isRecordOf(stored eventstore.Recorded, p eventstore.Proposed) bool {
 }
 
 // repeated answers an append whose stream isn't at the expected revision. If exactly its events
-// are on record there, the answer is that of the first time.
+// are on record there, it returns the original result.
 func (b *groupBuilder) repeated(r *request) (eventstore.Appended, error) {
 	var last eventstore.Recorded
 	for i, e := range r.events {

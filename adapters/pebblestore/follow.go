@@ -133,7 +133,7 @@ func (s *Store) indexAfter(
 	if at >= end {
 		return nil, at, nil
 	}
-	if at, err = s.behindGap(at); err != nil {
+	if at, err = s.endOfGap(at); err != nil {
 		return nil, at, err
 	}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: positionKey(at + 1), UpperBound: positionKey(end + 1)})

@@ -12,10 +12,10 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// importedKey holds what was imported.
+// importedKey is the key of the record that describes the imported part of a ledger.
 const importedKey = "imported"
 
-// importChunk bounds the events of a batch.
+// importChunk is the maximum number of events in a batch.
 const importChunk = 1024
 
 // Import creates a ledger, as Create does, that holds the given events with their
@@ -23,8 +23,8 @@ const importChunk = 1024
 // revisions of each stream start at 0 and have no gaps. Stream names may start with $.
 // Otherwise the rules of Append apply.
 //
-// When it returns nil, all events are durable. After an error or a crash, the folder is no
-// ledger and must be emptied before the next attempt.
+// When it returns nil, all events are durable. After an error or a crash, the folder is not a
+// ledger, and must be emptied before the next attempt.
 func Import(dir string, ledger eventstore.LedgerID, o Options, events iter.Seq2[eventstore.Recorded, error]) error {
 	fill := func(db *pebble.DB) error {
 		im := &importer{store: &Store{db: db}, batch: db.NewBatch(), ends: make(map[eventstore.StreamID]eventstore.Revision)}
@@ -39,7 +39,7 @@ func Import(dir string, ledger eventstore.LedgerID, o Options, events iter.Seq2[
 type importer struct {
 	store *Store // only for look-ups in earlier batches
 	batch *pebble.Batch
-	ends  map[eventstore.StreamID]eventstore.Revision // of the streams in the batch
+	ends  map[eventstore.StreamID]eventstore.Revision // the last revision of each stream in the batch
 	imported
 }
 
@@ -62,14 +62,14 @@ func (im *importer) run(events iter.Seq2[eventstore.Recorded, error]) error {
 func (im *importer) add(e eventstore.Recorded) error {
 	at := fmt.Sprintf("event %s@%d at position %d", e.Stream, e.Revision, e.Position)
 	if e.Position <= im.end || e.Position >= math.MaxInt64 {
-		return fmt.Errorf("%s: the one before is at %d: positions must grow, and stay below 2^63-1", at, im.end)
+		return fmt.Errorf("%s: the previous event is at %d: positions must grow, and stay below 2^63-1", at, im.end)
 	}
 	p := eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}
 	if err := checkSystemAppend(e.Stream, eventstore.NoStream(), []eventstore.Proposed{p}); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
 	if t := e.RecordedAt; t.UnixNano() < 0 || t.Year() > 2261 {
-		return fmt.Errorf("%s: its time is %s, it must lie between 1970 and 2262", at, t)
+		return fmt.Errorf("%s: its time is %s, but must be between 1970 and 2262", at, t)
 	}
 	next, err := im.next(e.Stream)
 	if err != nil {
@@ -78,9 +78,9 @@ func (im *importer) add(e eventstore.Recorded) error {
 	if e.Revision != next {
 		return fmt.Errorf("%s: the stream's next revision is %d", at, next)
 	}
-	if free := uint64(e.Position - im.end - 1); free > 0 {
+	if skipped := uint64(e.Position - im.end - 1); skipped > 0 {
 		key := positionKey(im.end + 1)
-		_ = im.batch.Set(key, encodeLocation(key, "", eventstore.Revision(free)), nil)
+		_ = im.batch.Set(key, encodeLocation(key, "", eventstore.Revision(skipped)), nil)
 		im.gaps++
 	}
 	putEvent(im.batch, e)
@@ -161,7 +161,7 @@ func readImported(db *pebble.DB) (imported, error) {
 	}
 	var im imported
 	if len(value) != checksumLen+24 || placeChecksum(key, value) != binary.BigEndian.Uint32(value) {
-		err = &eventstore.CorruptError{Why: "the record of what was imported is not what was written"}
+		err = &eventstore.CorruptError{Why: "the record of the import is damaged"}
 	} else {
 		im.end = eventstore.Position(binary.BigEndian.Uint64(value[checksumLen:]))
 		im.events = binary.BigEndian.Uint64(value[checksumLen+8:])
@@ -179,8 +179,8 @@ func (s *Store) gapAt(first eventstore.Position, positions uint64) (indexEntry, 
 	return indexEntry{last: first + eventstore.Position(positions) - 1}, nil
 }
 
-// behindGap returns the last position of the gap that at lies in, or at itself.
-func (s *Store) behindGap(at eventstore.Position) (eventstore.Position, error) {
+// endOfGap returns the last position of the gap that contains the given position. Outside a gap, it returns that position.
+func (s *Store) endOfGap(at eventstore.Position) (eventstore.Position, error) {
 	if at == 0 || at >= s.imported.end {
 		return at, nil
 	}

@@ -55,7 +55,7 @@ type Store struct {
 }
 
 // Create makes a new ledger in a folder that is empty or doesn't exist. When it returns nil,
-// the ledger is durable. After an error or a crash, the folder is no ledger and must be
+// the ledger is durable. After an error or a crash, the folder isn't a ledger and must be
 // emptied before the next attempt.
 func Create(dir string, ledger eventstore.LedgerID, o Options) error {
 	nothing := func(*pebble.DB) error { return nil }
@@ -97,12 +97,12 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 	if err := g.UnlessHalted(db.Close); err != nil {
 		return errors.Join(err, g.Unlock())
 	}
-	// Last: without it the folder is no ledger.
+	// Write the marker last: without it the folder isn't a ledger.
 	m := marker{format: formatVersion, oldestWriter: formatVersion, ledger: ledger}
 	return writeFile(o.FS, dir, markerFile, m.encode())
 }
 
-// Open opens a ledger. It rejects a folder that doesn't exist, is empty, is no ledger, needs a
+// Open opens a ledger. It rejects a folder that doesn't exist, is empty, isn't a ledger, needs a
 // newer program, or is open in another process. It returns an *eventstore.CorruptError if
 // events are missing, or if the tables it checks are damaged (see Options.CheckAtOpen).
 // A rejected folder keeps all its files.

@@ -104,15 +104,15 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 	if len(all) > 1 {
 		ctx = x.host.ChooseLister(ctx)
 	}
-	places := make(chan struct{}, parallelArchiveReads)
+	slots := make(chan struct{}, parallelArchiveReads)
 	var wg sync.WaitGroup
 	for _, b := range all {
 		if b.read {
 			continue
 		}
 		wg.Go(func() {
-			places <- struct{}{}
-			defer func() { <-places }()
+			slots <- struct{}{}
+			defer func() { <-slots }()
 			b.read = true
 			b.archive, b.err = x.host.ReadArchive(ctx, b.node, b.Name)
 			switch refused := api.AsStatus(b.err); {

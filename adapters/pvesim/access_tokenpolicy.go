@@ -39,7 +39,7 @@ func (c *accessCall) newExpiry() int64 {
 	return int64(c.Int("expire", 0))
 }
 
-// refuseToken returns why the policy forbids a token, or "". was is nil for a new token. Of an existing token, only what
+// refuseToken returns why the policy forbids a token, or "". was is nil for a new token. For an existing token, only what
 // changes is checked.
 func (c *accessCall) refuseToken(was *cluster.Token, t cluster.Token) string {
 	const policy = "the datacenter token policy "

@@ -119,7 +119,7 @@ func listCertificates(c *call) {
 	c.OK(a.listed())
 }
 
-// unusedAuthority is that of a cluster that is served without TLS. Every real cluster has one.
+// unusedAuthority is the certificate authority of a cluster that is served without TLS. Every real cluster has one.
 var unusedAuthority = sync.OnceValues(makeAuthority)
 
 func (a *authority) listed() rows {

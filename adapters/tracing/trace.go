@@ -74,7 +74,7 @@ func (o *opTrace) End(a job.Answer, about engine.TracedOp) {
 	}
 	switch a.Outcome {
 	case job.Succeeded, job.AlreadyApplied, job.InFlight, job.Voided, job.RefusedByGate:
-		// A refusal is no error of the service.
+		// A refusal isn't an error in the service.
 	case job.Failed, job.Indeterminate, job.Unavailable, job.QueueFull, job.Corrupt, job.Unknown, job.Conflict:
 		o.root.SetStatus(codes.Error, a.Outcome.String())
 	}

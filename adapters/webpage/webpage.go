@@ -2,7 +2,7 @@
 // browser run nothing else.
 //
 // The page is one document: where one is in it stands behind the #, which no server is sent.
-// Whatever lies in static/ is served, index.html at / and all else below /assets/. A page
+// Everything in static/ is served, index.html at / and all else below /assets/. A page
 // gets no rights here: what it shows and does goes through the service's API.
 package webpage
 
@@ -30,7 +30,7 @@ var contentTypes = map[string]string{
 	".svg": "image/svg+xml", ".png": "image/png", ".ico": "image/x-icon", ".woff2": "font/woff2",
 }
 
-// headers are those of every file.
+// headers are sent with every file.
 var headers = map[string]string{
 	// Nothing from elsewhere and nothing inline; no frames, since a page in another one's frame could
 	// be clicked unseen; and no text that becomes markup or a script.

@@ -70,7 +70,7 @@ type Timing int
 const (
 	// WhenFirstSeen is for entries whose subject differs each time that they appear. They get one notice, even across restarts.
 	WhenFirstSeen Timing = iota
-	// IfLasting is for entries that come and go. They get one notice each time that they last for [Patience].
+	// IfLasting is for entries that come and go. They get one notice each time that they last for [GracePeriod].
 	IfLasting
 	// Elsewhere is for entries whose cause has a notice of its own kind.
 	Elsewhere

@@ -56,7 +56,7 @@ func TestEachOccurrenceHasOneKey(t *testing.T) {
 	if got := keysAfter(0, host, frozen, Entry{Kind: Stuck, Notify: Elsewhere}); got != "frozen 1" {
 		t.Errorf("at first: got %q", got)
 	}
-	outage := keysAfter(Patience, host)
+	outage := keysAfter(GracePeriod, host)
 	if later := keysAfter(time.Hour, host); outage == "" || later != outage {
 		t.Errorf("one outage has the keys %q and %q", outage, later)
 	}
@@ -64,7 +64,7 @@ func TestEachOccurrenceHasOneKey(t *testing.T) {
 	if blip := keysAfter(time.Minute, host); blip != "" {
 		t.Errorf("a short outage has the key %q", blip)
 	}
-	if second := keysAfter(Patience, host); second == "" || second == outage {
+	if second := keysAfter(GracePeriod, host); second == "" || second == outage {
 		t.Errorf("the second outage has the key %q", second)
 	}
 }

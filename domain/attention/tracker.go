@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Patience is how long an entry that comes and goes must last before people are notified. A node's reboot takes less.
-const Patience = 5 * time.Minute
+// GracePeriod is how long an entry that comes and goes must last before people are notified. A node's reboot takes less.
+const GracePeriod = 5 * time.Minute
 
 // An Occurrence is an entry that people must be notified of.
 type Occurrence struct {
@@ -33,7 +33,7 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		switch {
 		case e.Notify == WhenFirstSeen:
 			due = append(due, Occurrence{e, key, since})
-		case e.Notify == IfLasting && now.Sub(since) >= Patience:
+		case e.Notify == IfLasting && now.Sub(since) >= GracePeriod:
 			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})
 		}
 	}

@@ -69,7 +69,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	return e
 }
 
-// Continues returns since when the days count for a new order on a guest in the recycle bin. It returns false if they start
+// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if it starts
 // again.
 func (g Guest) Continues(seen op.Observed) (since time.Time, ok bool) {
 	if g.Began == nil || g.Restart || !g.Began.Fingerprint.matches(seen) {

@@ -81,7 +81,7 @@ func CompareDisks(before, now []ListedDisk, leftAt int64) (change string, next [
 	for _, d := range now {
 		i := slices.IndexFunc(next, func(was ListedDisk) bool { return was.ID == d.ID })
 		if i < 0 {
-			next = append(next, d) // a missing earlier value is no change
+			next = append(next, d) // a missing earlier value isn't a change
 			continue
 		}
 		was := next[i]

@@ -215,7 +215,7 @@ type (
 		By     string `json:"by"` // a caller, or one of the service's names in voided_by
 		Cause  Cause  `json:"cause"`
 		Reason string `json:"reason"`
-		// Identity is that of the guest that has the VMID when a keep is repeated.
+		// Identity describes the guest that has the VMID when a keep is repeated.
 		Identity Identity `json:"identity,omitzero"`
 	}
 	// MarksRemoved records that a kept guest has its old configuration.
@@ -240,7 +240,7 @@ func (e *MarksRemoved) UncoveredText() string {
 	return "it is no longer backed up by job " + strings.Join(e.Uncovered, " or ") + ": change that in Proxmox VE (Datacenter > Backup)"
 }
 
-// A Check says until when a guest had not been started, and where it was then.
+// A Check records the last time at which a guest was known to have stayed off, and where it was then.
 type Check struct {
 	OffAt time.Time `json:"off_at"`
 	Node  string    `json:"node,omitempty"`

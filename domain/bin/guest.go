@@ -31,7 +31,7 @@ func GuestStream(vmid int) string { return StreamPrefix + strconv.Itoa(vmid) }
 
 var streamForm = regexp.MustCompile(`^` + StreamPrefix + `[1-9]\d{2,8}(-[0-9a-f]{16})?$`)
 
-// IsStream reports whether a name is that of a guest's or a volume's stream.
+// IsStream reports whether a stream belongs to a guest or a volume.
 func IsStream(name string) bool { return streamForm.MatchString(name) }
 
 // A Guest is the folded stream of a guest. Copies never change. All but Keeps describes its newest wait.

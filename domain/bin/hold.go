@@ -13,20 +13,21 @@ import (
 )
 
 // People rely on getting a waiting guest back whole. So from WaitOrdered until the guest is kept or gone, no standing order and
-// no earlier order takes the guest, its disks, snapshots or backups. Only the wait's own order does, or one that people give later.
+// no earlier order may destroy the guest, its disks, snapshots or backups. Only the wait's own order may, or a later one by people.
 
-// IsHeld reports whether the stream says that the guest waits. After a keep, the bar takes over.
+// IsHeld reports whether the stream says that the guest is waiting. After a keep, the rules in bar.go protect it instead.
 func (g Guest) IsHeld() bool { return g.State.Active() && g.State != StateLeaving }
 
-// Holds reports whether the wait holds the guest that has the VMID now. The stream can take a day to learn that its guest is gone.
+// Holds reports whether the wait applies to the guest that now has the VMID. That may be another guest, because the stream can take
+// a day to record that its own is gone.
 func (g Guest) Holds(seen op.Observed) bool { return g.IsHeld() && !g.isGone(seen) }
 
-// CanBeHeld reports whether a wait can stop an op: the op takes data, or is a call whose effect writ doesn't know.
+// CanBeHeld reports whether a wait can stop an op: the op destroys data, or is a call whose effect writ doesn't know.
 func CanBeHeld(in op.Intent) bool {
 	return in.About().Unverified || in.About().Takes != class.TakesNothing
 }
 
-// HoldsAgainst reports whether the wait stops an order if that is about its guest.
+// HoldsAgainst reports whether the wait blocks an order. It assumes that the order affects this guest.
 func (g Guest) HoldsAgainst(ctx context.Context, from journal.Ledger, doc signedop.Document) (bool, error) {
 	switch {
 	case !g.IsHeld(), g.Request == doc.Nonce, !CanBeHeld(doc.Intent()):
@@ -34,12 +35,12 @@ func (g Guest) HoldsAgainst(ctx context.Context, from journal.Ledger, doc signed
 	case doc.StandingOrder != "":
 		return true, nil
 	}
-	given, err := originOf(ctx, from, doc)
+	ordered, err := originOf(ctx, from, doc)
 	if err != nil {
 		return false, err
 	}
 	began, err := g.waitStart(ctx, from)
-	return given.isBefore(began), err
+	return ordered.isBefore(began), err
 }
 
 // HeldSince returns when the present wait began. A newer request for the guest doesn't change that.
@@ -75,7 +76,7 @@ func (g Guest) WaitText() string {
 	return fmt.Sprintf("%s waits for the day of request %s", g.Name(), g.Request.Short())
 }
 
-// HoldRefusal says why an order that the wait stops doesn't run, and what to do.
+// HoldRefusal explains that the wait blocks an order, and what to do.
 func (g Guest) HoldRefusal(doc signedop.Document) string {
 	if doc.StandingOrder != "" {
 		return g.WaitText() + ", so no standing order covers this: people must approve it"
@@ -83,7 +84,7 @@ func (g Guest) HoldRefusal(doc signedop.Document) string {
 	return g.WaitText() + ", and this was ordered before its wait began: if you still want it, order it again"
 }
 
-// VolumeStreams returns the streams of the volumes that an op would take along with their guest.
+// VolumeStreams returns the streams of the volumes that an op would destroy together with their guest.
 func VolumeStreams(in op.Intent, volumes []string) []string {
 	if takes := in.About().Takes; takes != class.TakesGuest && takes != class.TakesGuestByRestore {
 		return nil
@@ -97,7 +98,7 @@ func VolumeStreams(in op.Intent, volumes []string) []string {
 	return streams
 }
 
-// WaitingVolumes returns the volumes that wait for a day of their own, and that an op would take along with their guest.
+// WaitingVolumes returns the volumes that have their own wait, and that an op would destroy together with their guest.
 func WaitingVolumes(ctx context.Context, from journal.Ledger, in op.Intent, volumes []string) ([]Guest, error) {
 	var waiting []Guest
 	for _, stream := range VolumeStreams(in, volumes) {
@@ -105,7 +106,7 @@ func WaitingVolumes(ctx context.Context, from journal.Ledger, in op.Intent, volu
 		if err != nil {
 			return nil, err
 		}
-		// A stranded volume's stream can outlive it for years, and would hold every later guest with a disk of that name.
+		// The stream of a stranded volume can outlive the volume by years, and would hold every later guest with a disk of that name.
 		if volume.IsHeld() && volume.State != StateStranded {
 			waiting = append(waiting, volume)
 		}

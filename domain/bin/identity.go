@@ -20,7 +20,7 @@ type Identity struct {
 // IdentityOf returns the identity of an observed guest.
 func IdentityOf(seen op.Observed) Identity { return identityFrom(seen.Identity()) }
 
-// IdentityIn returns the identity that a document expects; an empty one if its target is no guest.
+// IdentityIn returns the identity that a document expects; an empty one if its target isn't a guest.
 func IdentityIn(doc signedop.Document) Identity {
 	if doc.Target.Guest == nil {
 		return Identity{}

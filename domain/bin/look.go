@@ -11,13 +11,13 @@ import (
 type Look struct {
 	Op        op.Op // of the order
 	Approvals int
-	// ApprovedAt is since when the approvals have been enough; zero while they aren't.
+	// ApprovedAt is when the approvals reached the quorum; zero until they do.
 	ApprovedAt time.Time
 	AwaitsStop bool      // the guest's shutdown has not succeeded yet
 	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
 	Autostart  bool      // the op that marked it has turned that off
 	Unmarked   bool      // an op has removed them
-	// FencedUntil is until when a lost request to destroy the guest may still arrive. Only its protection stops that.
+	// FencedUntil is the latest time at which a lost request to destroy the guest may still arrive. Only its protection stops that.
 	FencedUntil time.Time
 	Outage      Outage // the newest
 

@@ -171,7 +171,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	return record(e)
 }
 
-// daysCountFrom returns since when the days of a wait count that begins now.
+// daysCountFrom returns the start of the waiting period for a wait that begins now.
 func (g Guest) daysCountFrom(l Look, now time.Time) time.Time {
 	since, continues := g.Continues(l.Guest.Observed)
 	firstWait := g.Began == nil && !g.Restart

@@ -36,7 +36,7 @@ func (g Guest) StartsSince(at time.Time, skew time.Duration) host.Since {
 }
 
 // SearchFrom returns from when to look for starts after a check. The clock that dated the check may have been up to skew ahead of
-// this one. A start right after the check would then seem to lie before it, so the searches overlap. They don't reach back
+// this one. A start right after the check would then seem to come before it, so the searches overlap. They don't reach back
 // before the wait, because guests are often started shortly before people remove them.
 func (c Check) SearchFrom(waitBegan time.Time, skew time.Duration) time.Time {
 	return c.OffAt.Add(-min(skew, max(0, c.OffAt.Sub(waitBegan))))

@@ -93,7 +93,7 @@ func (g Guest) Changed(seen op.Observed) string {
 }
 
 // hasConfig reports whether a guest's configuration has a fingerprint. A migration or a rescan replaces each size in it with the
-// one that the storage has rounded up, which is no change.
+// one that the storage has rounded up, which isn't a change.
 func (g Guest) hasConfig(fingerprint string, seen op.Observed) bool {
 	drives := seen.Config.Drives
 	if seen.Config.Matches(fingerprint) {

@@ -39,8 +39,8 @@ type Entry struct {
 	Call     *Call   `json:",embed"`
 	Result   *Result `json:",embed"`
 	Gap      *Gap    `json:",embed"`
-	Instance string  `json:"instance,omitempty"` // the one that begins to record
-	Text     string  `json:"text,omitempty"`     // of a torn line, the part that is left
+	Instance string  `json:"instance,omitempty"` // the instance that begins to record
+	Text     string  `json:"text,omitempty"`     // what is left of a torn line
 }
 
 // A ChainedEntry is an entry as it is stored, in one line.
@@ -86,7 +86,7 @@ type Result struct {
 	Task   string `json:"task,omitempty"` // the host's task that carries out the change
 }
 
-// NoAnswer and the statuses above it are the host's for a call that may have been carried out.
+// NoAnswer is the lowest status by which the host reports that a call may or may not have been carried out.
 const NoAnswer = 596
 
 // Outcome returns what is known after the answer.
@@ -135,21 +135,21 @@ type Change struct {
 	Gap     *Gap      // if set, all other fields but At and Cursor are empty
 	Reason  string    // of a refusal
 	Count   int       // of refusals that were only counted; if set, there is no call
-	// Cursor begins a page with this change.
+	// Cursor is the position of a page that starts with this change.
 	Cursor Position
 }
 
-// guestIn finds a guest in the path of the guest itself, of its replication job or HA resource, or of a task. In a task's id, the
+// vmidInPath finds the VMID in the path of a guest, a replication job, an HA resource or a task. In a task's id, the
 // VMID follows the type, as in :vzdump:105:.
-var guestIn = regexp.MustCompile(`(?:/(?:qemu|lxc|replication)/|/(?:vm|ct):|:[a-z]+:)([0-9]+)(?:[/:-]|$)`)
+var vmidInPath = regexp.MustCompile(`(?:/(?:qemu|lxc|replication)/|/(?:vm|ct):|:[a-z]+:)([0-9]+)(?:[/:-]|$)`)
 
-// namesGuests are the parameters that name guests, such as 104,105 or vm:105 or /vms/105.
-var namesGuests = []string{"vmid", "newid", "target-vmid", "vms", "sid", "resources", "id", "path"}
+// guestParams are the parameters that name guests, such as 104,105 or vm:105 or /vms/105.
+var guestParams = []string{"vmid", "newid", "target-vmid", "vms", "sid", "resources", "id", "path"}
 
 // Concerns reports whether the call is about a guest.
 func (c *Call) Concerns(vmid int) bool {
 	number := strconv.Itoa(vmid)
-	for _, m := range guestIn.FindAllStringSubmatch(c.Path, -1) {
+	for _, m := range vmidInPath.FindAllStringSubmatch(c.Path, -1) {
 		if m[1] == number {
 			return true
 		}
@@ -158,10 +158,12 @@ func (c *Call) Concerns(vmid int) bool {
 		return true
 	}
 	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	in := func(value *string) bool {
+	hasVMID := func(value *string) bool {
 		return value != nil && slices.Contains(strings.FieldsFunc(*value, isSeparator), number)
 	}
-	return slices.ContainsFunc(c.Params, func(p Param) bool { return slices.Contains(namesGuests, p.Name) && (in(p.Value) || in(p.Old)) })
+	return slices.ContainsFunc(c.Params, func(p Param) bool {
+		return slices.Contains(guestParams, p.Name) && (hasVMID(p.Value) || hasVMID(p.Old))
+	})
 }
 
 // On reports whether the call names a node.

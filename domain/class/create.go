@@ -37,7 +37,7 @@ var backupCreate = Description{
 }
 
 // backupOffline shuts a running guest down for its backup. The host starts a virtual machine again as soon as the
-// backup has begun, and a container at its end, also if the backup fails (pve-manager VZDump.pm#exec_backup_task).
+// backup has begun, and a container at its end, even if the backup fails (pve-manager VZDump.pm#exec_backup_task).
 var backupOffline = Description{
 	Name:     "backup-offline",
 	Since:    "0.1.0",

@@ -86,11 +86,11 @@ type Ordered struct {
 	Needless bool `json:"needless,omitzero"`
 }
 
-// Refused says that something destructive was rejected, and until when the same answer isn't recorded again.
+// Refused says that something destructive was rejected, and for how long the same answer won't be recorded again.
 type Refused struct {
 	Header
 
-	// Nonce is that of the order that was rejected; empty if there was none.
+	// Nonce identifies the order that was rejected; empty if there was none.
 	Nonce  op.Nonce  `json:"nonce,omitempty"`
 	Intent op.Intent `json:"intent"`
 	Guest  *Guest    `json:"guest,omitempty"` // that was found

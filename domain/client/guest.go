@@ -1,8 +1,8 @@
-// Package client records which guests programs mean by their VMIDs.
+// Package client records which guest a program means when it names a VMID.
 //
 // A client is a program known by its credential: Terraform, a controller, a script. Its stream records the guests
-// that it made and saw, and what it ordered. This shows which guest it means, and that repeated calls are one
-// intention.
+// that it created and saw, and what it ordered. This shows which guest it means, and whether a call repeats an
+// earlier one.
 package client
 
 import (
@@ -11,8 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Guest is the known identity of a guest. Most virtual machines have an SMBIOS UUID. Of the others, the generation
-// id and MAC addresses count, and of containers, the MAC addresses or the marker in their description. Lists only show names.
+// A Guest is the known identity of a guest. A virtual machine is identified by its SMBIOS UUID or, if it has none, by its
+// generation id and MAC addresses. A container is identified by its MAC addresses or the marker in its description. A guest that
+// was only seen in a list has just a name.
 type Guest struct {
 	Type       op.GuestType `json:"type"`
 	VMID       int          `json:"vmid"`
@@ -52,7 +53,7 @@ func (g Guest) identity() op.Identity {
 	}
 }
 
-// hasMoreIdentityThan reports whether g has an identity that o lacks.
+// hasMoreIdentityThan reports whether g has an identifier that o lacks.
 func (g Guest) hasMoreIdentityThan(o Guest) bool {
 	gained := func(now, before string) bool { return now != "" && before == "" }
 	gainedID := gained(g.SMBIOSUUID, o.SMBIOSUUID) || gained(g.WritID, o.WritID) || gained(g.UID, o.UID)
@@ -64,7 +65,7 @@ func (g Guest) hasMoreIdentityThan(o Guest) bool {
 func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
 
 // Identified reports whether more than the name is known. A uid alone doesn't count: a guest has one while it is still
-// being made, and a restore may replace it at its end.
+// being created, and a restore may replace the uid when it finishes.
 func (g Guest) Identified() bool {
 	hasID := g.SMBIOSUUID != "" || g.VMGenID != "" || g.WritID != ""
 	return hasID || len(g.MACs) > 0

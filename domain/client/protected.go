@@ -12,7 +12,7 @@ import (
 // TypeProtected is the type of Protected.
 const TypeProtected = "ClientProtectedGuest"
 
-// ProtectedPrefix and a VMID make the name of a stream of Protected events.
+// ProtectedPrefix, followed by a VMID, names a stream of Protected events.
 const ProtectedPrefix = "protected-"
 
 // undoTime is how long a person may remove a protection that they have set.
@@ -23,9 +23,9 @@ type Protected struct {
 	Header
 
 	VMID int `json:"vmid"`
-	// Digest is that of the configuration with the protection.
+	// Digest identifies the guest's configuration after it was protected.
 	Digest string `json:"digest"`
-	// Until is when the person can no longer undo it. Zero: they are about to.
+	// Until is the deadline for undoing it. It is zero once the person has begun to undo it.
 	Until time.Time `json:"until,omitzero"`
 }
 
@@ -37,7 +37,7 @@ func (b *Book) Protected(ctx context.Context, client string, seen op.Observed) e
 	return b.MayUnprotectUntil(ctx, client, seen, b.clock.Now().Add(undoTime))
 }
 
-// MayUnprotectUntil records until when a person may remove a guest's protection. Zero ends that.
+// MayUnprotectUntil records a person's deadline for removing a guest's protection. A zero time revokes the permission.
 func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Observed, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
@@ -47,8 +47,8 @@ func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Obs
 	return err
 }
 
-// JustProtected returns until when a person may remove a guest's protection. It is zero unless they have just set it, and the
-// guest is unchanged since.
+// JustProtected returns a person's deadline for removing a guest's protection. It is zero unless they have just set it, and the
+// guest hasn't changed since.
 func (b *Book) JustProtected(ctx context.Context, client string, seen op.Observed) (until time.Time, _ error) {
 	p, err := b.protectedJournal(client, seen.VMID).Read(ctx)
 	if err != nil {

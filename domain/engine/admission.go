@@ -36,7 +36,7 @@ func (e *Engine) reasonNotToClaim() string {
 	if err := e.suspension.Suspended(); err != nil {
 		return "launching is stopped: " + err.Error()
 	}
-	if room := e.cfg.RollbackDetection.Room; room != nil {
+	if room := e.cfg.RollbackDetection.CheckSpace; room != nil {
 		if err := room(); err != nil {
 			// Running ops can still end on record: they may use the reserve.
 			return fmt.Sprintf("the ledger is short of room: %v", err)

@@ -27,7 +27,7 @@ type StandingOrders interface {
 	Record(ctx context.Context, order op.Nonce) (gate.StandingRecord, error)
 }
 
-// Config configures an Engine. Store, Policies, Host, Clock, Draw, Log and Identity are required.
+// Config configures an Engine. Store, Policies, Host, Clock, Random, Log and Identity are required.
 type Config struct {
 	Identity  journal.Identity
 	Store     eventstore.Store
@@ -46,7 +46,7 @@ type Config struct {
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
 	Clock      journal.Clock
-	Draw       func() op.Claim // returns 128 unpredictable random bits
+	Random     func() op.Claim // returns 128 unpredictable random bits
 	Log        *slog.Logger
 	Tracer     Tracer // may be nil
 
@@ -71,7 +71,7 @@ type Config struct {
 // complete validates the configuration and sets defaults.
 func (c Config) complete() (Config, error) {
 	switch {
-	case c.Store == nil, c.Policies == nil, c.Host == nil, c.Clock == nil, c.Draw == nil, c.Log == nil:
+	case c.Store == nil, c.Policies == nil, c.Host == nil, c.Clock == nil, c.Random == nil, c.Log == nil:
 		return c, errors.New("engine: store, policies, host, clock, draw and log are required")
 	case c.Queue < 0 || c.Parallel < 0:
 		return c, fmt.Errorf("engine: queue %d and parallel %d must not be negative", c.Queue, c.Parallel)

@@ -88,7 +88,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 //
 // If ctx ends before the outcome of the claim is known, the answer is Unavailable, but the op may run.
 func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
-	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Draw, sub))
+	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Random, sub))
 	l.job.Resumable, l.job.MayWait = e.cfg.Pending != nil, e.cfg.Waits != nil
 	if !e.beginJob() {
 		return job.Answer{Outcome: job.Unavailable, Detail: "the service is stopping; nothing was done, " + sub.WhatNext()}

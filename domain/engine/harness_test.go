@@ -90,7 +90,7 @@ func (w *world) start(opts ...option) {
 	cfg := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: w.host,
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: w.host},
-		Clock:     systemClock{}, Draw: w.draw,
+		Clock:     systemClock{}, Random: w.draw,
 		Log: slog.New(slog.NewJSONHandler(io.Writer(lockedWriter{w}), nil)),
 	}
 	for _, o := range opts {

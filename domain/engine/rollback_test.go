@@ -342,7 +342,7 @@ func TestChecksSuspendLaunching(t *testing.T) {
 		},
 		"a disk that is full": {
 			func(fail *error) leader.Detection {
-				return leader.Detection{Room: func() error {
+				return leader.Detection{CheckSpace: func() error {
 					mu.Lock()
 					defer mu.Unlock()
 					return *fail
@@ -384,7 +384,7 @@ func TestRunningOpEndsWhileDiskIsFull(t *testing.T) {
 		w.stop()
 		var full atomic.Bool
 		w.start(func(c *engine.Config) {
-			c.RollbackDetection.Room = func() error {
+			c.RollbackDetection.CheckSpace = func() error {
 				if full.Load() {
 					return errors.New("12 MiB are free, 64 MiB are kept for endings")
 				}

@@ -257,7 +257,7 @@ func TestTooShortLeaseIsRejected(t *testing.T) {
 	w := newWorld(t)
 	cfg := engine.Config{
 		Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "x"}, Store: w.store,
-		Policies: w.book, Host: w.host, Clock: systemClock{}, Draw: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1,
+		Policies: w.book, Host: w.host, Clock: systemClock{}, Random: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1,
 	}
 	e, err := engine.New(context.Background(), cfg)
 	if err == nil {

@@ -101,7 +101,7 @@ type Appender interface {
 	// revision, the store returns the answer of the first append and writes nothing. Stores
 	// never retry on their own.
 	//
-	// Of two appends with different ids at one expected revision, one gets Appended and the
+	// If two appends with different ids expect the same revision, one gets Appended and the
 	// other a *WrongRevisionError. Callers must check that the returned revision is the
 	// expected one plus the number of events. Otherwise the store has mistaken the append for
 	// a repetition.

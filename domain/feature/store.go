@@ -47,9 +47,9 @@ func On(ctx context.Context, store eventstore.Reader) ([]Used, error) {
 	return all, nil
 }
 
-// patience is how long an event waits until its feature is recorded. An op must not miss its launch for this, as the
+// recordTimeout is how long an event waits until its feature is recorded. An op must not miss its launch for this, as the
 // last look at the target expires within seconds.
-const patience = time.Second
+const recordTimeout = time.Second
 
 // A Store records the features of the events that are appended through it.
 type Store struct {
@@ -98,8 +98,8 @@ func (s *Store) has(f *Feature) bool {
 // announce notifies people of a new feature, and records it. If that fails or takes long, the event is appended
 // anyway, because the outcome of an op must be recorded. The next event with the feature tries again.
 func (s *Store) announce(ctx context.Context, f *Feature) {
-	ctx, enough := context.WithTimeout(ctx, patience)
-	defer enough()
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
 	select {
 	case s.one <- struct{}{}:
 		defer func() { <-s.one }()

@@ -138,7 +138,7 @@ func (p *Policy) canSign(now time.Time, r *role, person, requestedBy string, off
 }
 
 // Shortages describes each role that can't reach its quorum at a time, because keys have expired
-// or are revoked. This is no error of Compile, as a recorded policy must always compile.
+// or are revoked. Compile doesn't treat this as an error, as a recorded policy must always compile.
 func (p *Policy) Shortages(now time.Time) []string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {

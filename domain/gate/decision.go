@@ -38,7 +38,7 @@ const (
 	TooEarly         Reason = "too-early"     // given by the engine: an op that must come first has not succeeded
 	Self             Reason = "self"
 
-	// Of ops that programs order under standing orders. Standing allows.
+	// Reasons for ops that programs order under standing orders. Standing allows the op.
 	Standing       Reason = "standing"
 	StandingVoid   Reason = "standing-void"
 	StandingFrozen Reason = "standing-frozen"

@@ -47,7 +47,7 @@ const PolicyVersion = 1
 type PolicyDocument struct {
 	// Version is 1.
 	Version int `json:"version" yaml:"version"`
-	// ClockSkew is how far a document's not_before may lie in the future: a duration up
+	// ClockSkew is how far a document's not_before may be in the future: a duration up
 	// to MaxClockSkew, by default DefaultClockSkew. Expiry has no tolerance.
 	ClockSkew string `json:"clock_skew,omitempty" yaml:"clock_skew,omitempty"`
 	// People are those whose signatures can count, by name. Each key belongs to one

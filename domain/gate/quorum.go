@@ -22,7 +22,7 @@ type signature struct {
 	offWeb bool   // not made by a passkey
 }
 
-// judge determines the state of each signature at a time. The outcomes are those of
+// judge determines the state of each signature at a time. The outcomes come from
 // verifying with all enrolled keys.
 func (p *Policy) judge(now time.Time, outcomes []signedop.Outcome) []signature {
 	sigs := make([]signature, len(outcomes))

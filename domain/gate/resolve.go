@@ -40,7 +40,7 @@ func (d ResolutionDecision) Allowed() bool {
 // It does not check the op. The caller may carry out an allowed resolution only if the
 // op is launching or task-running in the attempt that the resolution names, and has had
 // no events but fences since the revision that it names. The caller must append the event
-// right behind those it has read. The signers vouch only for the verdict: before the
+// right after those it has read. The signers vouch only for the verdict: before the
 // caller records the effect none, a fence must ensure that no request of the attempt can
 // still take effect.
 func Resolve(now time.Time, p *Policy, site Site, raw []byte) ResolutionDecision {

@@ -67,7 +67,7 @@ type Fence struct {
 	Confirmed bool
 	// Gone: there is no guest of the announced identity.
 	Gone bool
-	// Digest is that of the guest's configuration behind the fence, if there is one.
+	// Digest identifies the guest's configuration behind the fence, if there is one.
 	Digest string
 	// VoidAt is when the guest's node refused the attempt's token, by that node's clock; zero if unknown.
 	VoidAt time.Time

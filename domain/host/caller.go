@@ -13,7 +13,7 @@ type Caller interface {
 	// Look returns the present values of what the call replaces, encoded like op.Params.Old, and the digest of their
 	// configuration if the call accepts one.
 	Look(ctx context.Context) (old, digest string, err error)
-	// Send sends a request once, and returns the UPID of its task, or "" if it has none. Its errors are those of
+	// Send sends a request once, and returns the UPID of its task, or "" if it has none. It returns the same errors as
 	// Executor.Launch, or an *AnsweredError.
 	Send(ctx context.Context, r op.Request) (upid string, err error)
 }

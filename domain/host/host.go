@@ -23,7 +23,7 @@ type Host interface {
 type Executor interface {
 	// Observe reads the attempt's target, and the state of its node and cluster. A guest's identity comes
 	// from a single read of its configuration. If a plan is expected, Observe also returns its digest. A
-	// missing target is no error. Anything that can't be read is an error, never a zero value.
+	// missing target isn't an error. Anything that can't be read is an error, never a zero value.
 	//
 	// If the attempt has a survey, Observe only reads the target and the state of the cluster again. It returns
 	// the survey with the target's present state, or an error if this is another target.

@@ -150,7 +150,7 @@ func absent(in op.Intent, seen op.Observed) op.Obstacles {
 	return op.Obstacles{op.Obstaclef("target", "there is no %s", t)}
 }
 
-// identityMismatch makes a signature for a VMID one for a particular guest. Of an unsigned op, it compares only
+// identityMismatch binds a signature to a particular guest, not just its VMID. For an unsigned op, it compares only
 // type and VMID.
 func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	var why op.Obstacles

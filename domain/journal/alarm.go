@@ -15,7 +15,7 @@ func Alarm(log *slog.Logger, text string, args ...any) {
 	log.ErrorContext(context.WithValue(context.Background(), alarmKey{}, text), "ALARM: "+text, args...)
 }
 
-// AlarmOf returns the text of the alarm that a log handler is called for; false if the record is no alarm.
+// AlarmOf returns the text of the alarm that a log handler is called for; false if the record isn't an alarm.
 func AlarmOf(ctx context.Context) (text string, ok bool) {
 	text, ok = ctx.Value(alarmKey{}).(string)
 	return text, ok

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/seal"
 )
 
-// The notices and events in this file make others witnesses of what an administrator could hide. Their ids are those of
+// The notices and events in this file make others witnesses of what an administrator could hide. Their ids come from
 // the ledger's events, because revisions repeat after a rollback.
 
 // OfPolicy returns the notice that a policy has replaced another one.

@@ -213,7 +213,7 @@ func (g *runningFeed) markHealthy() {
 }
 
 // save records a position if there is reason to. A failure only means that the next leader or start repeats more events, so
-// the feed goes on, and records the position behind the next event.
+// the feed goes on, and records the position after the next event.
 func (g *runningFeed) save(ctx context.Context, s *sourceReader) {
 	if s.after == nil {
 		return

@@ -25,16 +25,16 @@ const (
 	lookEvery = 5 * time.Second
 	// remembered is the number of newest notices that a new leader knows not to send again.
 	remembered = 1000
-	// patience is how long an old notice may wait for a recipient that asks for time. After an
+	// maxRetryWait is how long an old notice may wait for a recipient that asks for time. After an
 	// outage many are old, and the first of them can exceed its rate limit.
-	patience = time.Hour
+	maxRetryWait = time.Hour
 )
 
 // An Observer collects metrics. Its methods must return at once.
 type Observer interface {
 	NoticeSent(recipient string)
 	NoticeGivenUp(recipient string)
-	// NoticeWaits says since when a recipient has been unreachable; zero: it is reachable.
+	// NoticeWaits reports when a recipient became unreachable, or zero if it is reachable.
 	NoticeWaits(recipient string, since time.Time)
 }
 
@@ -97,7 +97,7 @@ type delivery struct {
 	after   eventstore.Cursor  // all notices up to here were sent or given up
 	done    map[string]bool    // see progress
 	unsaved int                // events read since the progress was last recorded
-	reading *eventstore.Cursor // behind the event that is being handled; nil if there is none
+	reading *eventstore.Cursor // after the event that is being handled; nil if there is none
 	held    heldBatches
 }
 
@@ -243,7 +243,7 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 			now := d.cfg.Clock.Now()
 			old := now.Sub(n.At) >= giveUpAfter
 			if errors.As(err, &later) {
-				old = old && now.Sub(began) >= patience
+				old = old && now.Sub(began) >= maxRetryWait
 				wait = max(firstPause, min(later.Wait, giveUpAfter))
 			}
 			switch {

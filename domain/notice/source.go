@@ -9,11 +9,11 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// A Happened is an event for collectors, or nil, and the position behind it.
+// A Happened is an event for collectors, or nil, and the position after it.
 type Happened struct {
 	Event *Event
 	At    eventstore.Cursor
-	// CaughtUp says that there was nothing more behind At. From then on, events are new.
+	// CaughtUp says that there was nothing more after At. From then on, events are new.
 	CaughtUp bool
 }
 
@@ -52,8 +52,8 @@ type sourceReader struct {
 	after        *eventstore.Cursor // the collector has everything up to here; nil: not loaded yet
 	saved        eventstore.Cursor  // the newest one on record
 	hasUnsaved   bool               // there are events between saved and after
-	unconfirmed  []batchMark        // behind after
-	failingSince time.Time          // since when the source can't be read; only for read
+	unconfirmed  []batchMark        // later than the cursor in after
+	failingSince time.Time          // when reads of the source began to fail; only for read
 
 	items    chan Happened // what was read
 	next     *Happened     // the next event
@@ -155,7 +155,7 @@ func (s *sourceReader) markBatched(h Happened, now time.Time) {
 	last.upTo, last.events = h.At, last.events || h.Event != nil
 }
 
-// confirm moves the position behind the events that the collector is sure to have. Only call it when the present batch was
+// confirm moves the position past the events that the collector is sure to have. Only call it when the present batch was
 // sent.
 func (s *sourceReader) confirm(now time.Time, unsure time.Duration) {
 	for len(s.unconfirmed) > 0 && now.Sub(s.unconfirmed[0].at) >= unsure {

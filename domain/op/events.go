@@ -85,7 +85,7 @@ type Launching struct {
 	Request    Request  `json:"request"`
 	Observed   Observed `json:"observed"`
 
-	// PolicySerial and Facts are those of the gate's second check, right before.
+	// PolicySerial and Facts come from the gate's second check, right before this event.
 	PolicySerial uint64 `json:"policy_serial"`
 	Facts        Facts  `json:"facts"`
 }

@@ -18,7 +18,7 @@ func (e *FieldError) Error() string { return e.Field + ": " + e.Err.Error() }
 // Unwrap returns what is wrong with the value.
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// FieldErrorf returns a *FieldError. The format is that of [fmt.Errorf].
+// FieldErrorf returns a *FieldError. It formats like [fmt.Errorf].
 func FieldErrorf(field, format string, args ...any) error {
 	return &FieldError{Field: field, Err: fmt.Errorf(format, args...)}
 }

@@ -27,7 +27,7 @@ func CheckNodeName(s string) error {
 // JSONSchema.pm#parse_storage_id).
 func CheckStorageName(s string) error {
 	if len(s) < 2 || len(s) > 100 {
-		return fmt.Errorf("%q is not a storage's name: 2 to 100 characters are required", clip(s))
+		return fmt.Errorf("%q is not a storage name: 2 to 100 characters are required", clip(s))
 	}
 	for i := range len(s) {
 		c := s[i]
@@ -37,7 +37,7 @@ func CheckStorageName(s string) error {
 		if isLetter(c) || laterDigit || innerMark {
 			continue
 		}
-		return fmt.Errorf("%q is not a storage's name: a letter, then letters, digits and inner - _ . only", clip(s))
+		return fmt.Errorf("%q is not a storage name: start with a letter, use only letters, digits and - _ . and end with a letter or digit", clip(s))
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ const maxVolumeID = 255
 func CheckVolumeID(s string) error {
 	storage, name, ok := strings.Cut(s, ":")
 	if !ok || name == "" || len(s) > maxVolumeID {
-		return fmt.Errorf("%q is not a volume id: a storage, a colon and a name, of %d characters at most", clip(s), maxVolumeID)
+		return fmt.Errorf("%q is not a volume id: use the form storage:name, with at most %d characters", clip(s), maxVolumeID)
 	}
 	if err := CheckStorageName(storage); err != nil {
 		return err
@@ -57,12 +57,12 @@ func CheckVolumeID(s string) error {
 	for i := range len(name) {
 		c := name[i]
 		if !isAlphanumeric(c) && strings.IndexByte("-_.+=@:/", c) < 0 {
-			return fmt.Errorf("%q is not a volume id that can be acted on: letters, digits and - _ . + = @ : / only", clip(s))
+			return fmt.Errorf("%q is not a supported volume id: letters, digits and - _ . + = @ : / only", clip(s))
 		}
 	}
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" || part == "." || part == ".." {
-			return fmt.Errorf("%q is not a volume id: its name has an empty part, or one that leads elsewhere", clip(s))
+			return fmt.Errorf("%q is not a volume id: a part of its path is empty, \".\" or \"..\"", clip(s))
 		}
 	}
 	return nil
@@ -91,7 +91,7 @@ func checkDisk(s string) error {
 // most 40 characters). The host uses the name current for the guest's present state.
 func CheckSnapshotName(s string) error {
 	if len(s) < 2 || len(s) > 40 || s == "current" {
-		return fmt.Errorf("%q is not a snapshot's name: 2 to 40 characters are required, and not the word current", clip(s))
+		return fmt.Errorf("%q is not a snapshot name: 2 to 40 characters are required, and \"current\" is reserved", clip(s))
 	}
 	for i := range len(s) {
 		c := s[i]
@@ -100,7 +100,7 @@ func CheckSnapshotName(s string) error {
 			allowed = isAlphanumeric(c) || c == '-' || c == '_'
 		}
 		if !allowed {
-			return fmt.Errorf("%q is not a snapshot's name: a letter, then letters, digits, - and _ only", clip(s))
+			return fmt.Errorf("%q is not a snapshot name: a letter, then letters, digits, - and _ only", clip(s))
 		}
 	}
 	return nil
@@ -114,7 +114,7 @@ func clip(s string) string {
 	return s[:64] + "…"
 }
 
-// A Digest is a SHA-256 hash, in JSON lower-case hex.
+// A Digest is a SHA-256 hash. In JSON it is lower-case hex.
 type Digest [sha256.Size]byte
 
 // MarshalText implements encoding.TextMarshaler.
@@ -150,10 +150,10 @@ func (id ID) String() string {
 	return string(b)
 }
 
-// EventID derives an event's id from its place and content. A repeated append has the same id, so the store can
+// EventID derives an event's id from its stream, revision and content. A repeated append has the same id, so the store can
 // recognise it. Claimants of the same operation have different claims, and therefore different data and ids, so no
-// store can mistake one's append for a repetition of the other's. (EventStoreDB reports success for an append if the
-// event ids at the expected place match, without comparing the data.)
+// store can mistake one claimant's append for a retry of another's. (EventStoreDB reports success for an append if the
+// event ids at the expected revision match, without comparing the data.)
 func EventID(stream string, revision uint64, typ string, data []byte) ID {
 	sum := hashFields("writ-event-id-v1", []byte(stream), uint64Bytes(revision), []byte(typ), data)
 	var id ID
@@ -166,7 +166,7 @@ func EventID(stream string, revision uint64, typ string, data []byte) ID {
 // OpIDDigits is the length of an op id, which is shorter than any nonce.
 const OpIDDigits = 20
 
-// OpID derives an attempt's op id. It is public, because it doesn't reveal the nonce.
+// OpID derives an attempt's op id. The id is safe to publish, because it doesn't reveal the nonce.
 func OpID(n Nonce, attempt int, claim Claim) string { //nolint:revive // "op id" is a term; an ID belongs to an event
 	sum := hashFields("writ-op-id-v1", []byte(n), uint64Bytes(uint64(attempt)), claim[:])
 	return hex.EncodeToString(sum[:OpIDDigits/2])

@@ -112,7 +112,7 @@ type ConfigSeen struct {
 	NotBackedUp []string
 }
 
-// Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid is no change. If the guest had
+// Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid isn't a change. If the guest had
 // one then, the fingerprint covers it.
 func (c ConfigSeen) Matches(fingerprint string) bool {
 	return c.Fingerprint == fingerprint || (c.FingerprintBeforeUID != "" && c.FingerprintBeforeUID == fingerprint)

@@ -36,13 +36,13 @@ type Params struct {
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`
 	CleanupConfig *bool `json:"cleanup_config,omitempty" doc:"storage-wipe of a pool: also remove the storages defined on it."`
 
-	// Of host-call, which only the gateway orders. See ParseCall.
+	// Parameters of host-call, which only the gateway orders. See ParseCall.
 	Call   string `json:"call,omitempty" maxLength:"512" doc:"host-call: the method and path of the call."`
 	Form   string `json:"form,omitempty" maxLength:"8192" doc:"host-call: the call's parameters, URL-encoded and sorted by name."`
 	Old    string `json:"old,omitempty" maxLength:"8192" doc:"host-call: the values that the host must still have, encoded like form."`
 	Caller string `json:"caller,omitempty" maxLength:"260" doc:"host-call: the user or token of the host that sends the call."`
 
-	// Of classes that only the request desk orders.
+	// Parameters of classes that only the request desk orders.
 	SetAside       string `json:"set_aside,omitempty" maxLength:"32" doc:"guest-set-aside, guest-keep, backup-protect: the guest's stay in the recycle bin."`
 	Digest         string `json:"digest,omitempty" maxLength:"64" doc:"guest-set-aside, guest-keep: the digest of the configuration to change."`
 	Day            string `json:"day,omitempty" maxLength:"10" doc:"guest-set-aside: the day on which the guest may be destroyed."`

@@ -201,7 +201,7 @@ func (c GuestComparison) OnlyByMACs() bool {
 // voids its keeps. So it takes another registration, or a configuration that edits don't explain.
 func (c GuestComparison) ProvenOther() bool { return c.otherRegistration() || c.otherConfig() }
 
-// otherConfig reports whether the configuration is that of another guest. Another creation time proves that. Otherwise a machine
+// otherConfig reports whether the configuration belongs to another guest. Another creation time proves that. Otherwise a machine
 // needs another UUID and no equal random value, and a container needs another name and other MAC addresses.
 func (c GuestComparison) otherConfig() bool {
 	switch {

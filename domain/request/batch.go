@@ -95,7 +95,7 @@ func (d *Desk) approvedBatch(ctx context.Context, h History) context.Context {
 
 // batchBegan returns when the batch of a request's op began; zero if the op isn't part of one.
 //
-// An op must see every disk that was attached before its last approval arrived. So it is no part of a batch that began earlier.
+// An op must see every disk that was attached before its last approval arrived. So it isn't part of a batch that began earlier.
 func batchBegan(ctx context.Context, h History) time.Time {
 	b, _ := ctx.Value(batchKey{}).(batch)
 	for _, a := range h.Approvals {

@@ -60,17 +60,17 @@ type Config struct {
 	// them, every restart counts as a long outage.
 	AliveAt     time.Time
 	SaveAliveAt func(now time.Time)
-	// MaxPause is the longest time without work that is no outage, such as that of a machine that was suspended. Optional.
+	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
 	MaxPause time.Duration
 	// Bin: this service has a recycle bin, which needs a service user.
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
 	Clock  journal.Clock
-	// Draw returns 128 unpredictable random bits for a nonce.
-	Draw func() op.Claim
-	// Room returns why nothing more should be recorded, or nil.
-	Room func() error
+	// Random returns 128 unpredictable random bits for a nonce.
+	Random func() op.Claim
+	// CheckSpace returns why nothing more should be recorded, or nil.
+	CheckSpace func() error
 
 	// These limit the open requests plus those of the last hour, so that a caller can't fill the disk by making and
 	// withdrawing requests.
@@ -114,7 +114,7 @@ const (
 func NewDesk(cfg Config) (*Desk, error) {
 	required := []bool{
 		cfg.Store != nil, cfg.Policies != nil, cfg.Engine != nil, cfg.Host != nil, cfg.Requests != nil, cfg.OnGuest != nil,
-		cfg.Guests != nil, cfg.Clock != nil, cfg.Draw != nil, cfg.Room != nil, cfg.Frozen != nil,
+		cfg.Guests != nil, cfg.Clock != nil, cfg.Random != nil, cfg.CheckSpace != nil, cfg.Frozen != nil,
 	}
 	if slices.Contains(required, false) {
 		return nil, errors.New("request: store, policies, engine, host, requests, ops, guests, clock, draw, room and frozen are required")
@@ -178,7 +178,7 @@ func (d *Desk) acceptingEpoch() (uint64, error) {
 	if s := d.cfg.Engine.Leadership().Suspended; s != nil {
 		return 0, unavailable("launching is stopped, and so are requests: %v; nothing was done", s)
 	}
-	if err := d.cfg.Room(); err != nil {
+	if err := d.cfg.CheckSpace(); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
 	}
 	return epoch, nil

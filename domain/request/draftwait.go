@@ -24,7 +24,7 @@ type draftWait struct {
 	drafted  *Drafted // nil if no guest waits
 }
 
-// draftWait decides how the guest of a new request waits, or refuses the request. Terms are those of the request's role.
+// draftWait decides how the guest of a new request waits, or refuses the request. The terms come from the request's role.
 func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
 	w, undo := draftWait{wait: spec.In}, terms.Undo()
 	waits := undo > 0 || (spec.In > 0 && canWait(in))
@@ -78,7 +78,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	}
 	w.wait = max(spec.In, undo)
 	if w.setAside == "" {
-		w.setAside = op.NonceOf(d.cfg.Draw())
+		w.setAside = op.NonceOf(d.cfg.Random())
 	}
 	return w, nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // The record of its op alone decides how a request ends: the op has begun, its nonce is void, or the document
-// has expired with neither. So every instance records the same end, also after a crash.
+// has expired with neither. So every instance records the same end, even after a crash.
 
 // endFor returns the end that an op's record demands; nil: none yet.
 func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
@@ -95,7 +95,7 @@ const (
 	byGate   = "(gate)"
 	byExpiry = "(expiry)"
 	byRun    = "(run)"
-	// byRestore is no keep: a guest that waits is stranded.
+	// byRestore doesn't count as a keep: a guest that waits is stranded.
 	byRestore = "(restore)"
 )
 

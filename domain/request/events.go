@@ -57,7 +57,7 @@ type Made struct {
 	DocumentSHA256 op.Digest `json:"document_sha256"`
 	// Plan is what would be lost. The document contains its digest.
 	Plan op.Plan `json:"plan"`
-	// PolicySerial is that of the policy that determined the role.
+	// PolicySerial identifies the policy that determined the role.
 	PolicySerial uint64 `json:"policy_serial"`
 	// ByAgent: the caller is an AI agent, which wrote the reason.
 	ByAgent bool `json:"by_agent,omitzero"`

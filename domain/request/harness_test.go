@@ -89,7 +89,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	}
 	var err error
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
-		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
+		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Random: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) {
 			return hosttest.Pending(ctx, w.memory)
 		}, Lease: lease, RecoverEvery: w.recoverEvery,
@@ -102,8 +102,8 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	s.desk, err = request.NewDesk(request.Config{
 		Bin: w.hasBin, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, SaveAliveAt: w.saveAliveAt,
 		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine,
-		Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
-		Room: func() error {
+		Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Random: w.draw,
+		CheckSpace: func() error {
 			return s.full
 		}, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A History is the folded stream of a request. The zero value is that of an empty stream. Copies never
+// A History is the folded stream of a request. The zero value represents an empty stream. Copies never
 // change.
 type History struct {
 	State     State // empty: there is no such request

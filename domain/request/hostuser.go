@@ -38,7 +38,7 @@ func ownerOf(hostUser string, people map[string]gate.Person) string {
 	return name
 }
 
-// isHostUser reports whether a caller's name is that of a user or token of the host, user@realm.
+// isHostUser reports whether a caller's name refers to a user or token of the host, user@realm.
 func isHostUser(caller string) bool { return strings.Contains(caller, "@") }
 
 // IsHostUserOf reports whether the clicks of a user of the host, user@realm, count as a person's own.

@@ -51,7 +51,7 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	return d.showKept(ctx, h)
 }
 
-// Void is the engine's Void. If the nonce is that of a request which has made a guest wait, it also keeps the guest.
+// Void is the engine's Void. If the nonce belongs to a request that has made a guest wait, it also keeps the guest.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	a := d.cfg.Engine.Void(ctx, n, by, reason)
 	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {

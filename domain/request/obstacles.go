@@ -85,13 +85,13 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 
 // observeFor surveys the target of a document, and returns what would prevent its op. Plan is what its approvers see.
 func (d *Desk) observeFor(
-	ctx context.Context, doc signedop.Document, plan op.Plan, patience time.Duration,
+	ctx context.Context, doc signedop.Document, plan op.Plan, timeout time.Duration,
 ) (op.Observed, op.Obstacles, error) {
 	x := d.cfg.Host.Executors()[doc.Class]
 	if x == nil {
 		return op.Observed{}, op.Obstacles{op.Obstaclef("class "+string(doc.Class), "nothing here carries it out")}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	select {
 	case d.hostSlots <- struct{}{}:

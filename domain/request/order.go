@@ -230,7 +230,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 // asOrder returns a request as its guest's order.
 func (h History) asOrder(draft *Drafted) bin.Order {
 	// The request of an older version has no draft. A user of the host then counts as a tool, whose guest is never given back
-	// unasked. The terms are those of the policy in force, and the wait begins with the configuration as it is by then. The
+	// unasked. The terms come from the policy in force, and the wait begins with the configuration as it is by then. The
 	// guest's name, disks and starts are still compared with the request, and its day doesn't come earlier.
 	o := bin.Order{Draft: bin.Draft{ByTool: isHostUser(h.Made.AskedBy)}}
 	if draft != nil {

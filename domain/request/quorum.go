@@ -42,7 +42,7 @@ func (h History) enoughUnder(loaded gate.Loaded, at time.Time) (bool, error) {
 	return count.Enough, err
 }
 
-// approvedSince returns since when the approvals of a guest's order have been enough; zero if they are too few now. That is the
+// approvedSince returns when the approvals of a guest's order reached the quorum; zero if they are too few now. That is the
 // time of the last approval, or of a later policy, or of a key's start. It ignores changes that are too old to move the guest's day.
 func (d *Desk) approvedSince(ctx context.Context, h History, g bin.Guest, p *gate.Policy, now time.Time) (time.Time, error) {
 	if len(h.Approvals) == 0 {

@@ -171,7 +171,7 @@ type Request struct {
 	EndedBy string    // the caller that withdrew it; empty: the service
 	// NoBackup: a guest in the recycle bin lacks the backup that the policy demands before it is destroyed.
 	NoBackup bool
-	// Why is the reason for the end. Of an open request, it is why the op doesn't run yet.
+	// Why is the reason for the end. For an open request, it is why the op doesn't run yet.
 	Why string
 }
 

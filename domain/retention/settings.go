@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Settings are those of a backup job, a storage or a node's vzdump.conf. Each value has the form of a call's parameter.
+// Settings come from a backup job, a storage or a node's vzdump.conf. Each value has the form of a call's parameter.
 type Settings map[string]string
 
 func (s Settings) has(name string) bool {

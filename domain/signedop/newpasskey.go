@@ -3,7 +3,7 @@ package signedop
 import "errors"
 
 // A new passkey signs this message before it is trusted. Some browsers and password managers make passkeys whose
-// signatures OpenSSH rejects. The namespace is that of no document, so the signature approves nothing.
+// signatures OpenSSH rejects. No document uses the namespace, so the signature approves nothing.
 const (
 	NewPasskeySSHNamespace = "writ-passkey@v1"
 	NewPasskeyMessage      = "A test of a new passkey. It approves nothing." //nolint:gosec // not a secret

@@ -152,7 +152,7 @@ func (SignedOut) Type() string { return TypeSignedOut }
 // Stream returns the name of a link's stream.
 func Stream(link op.Digest) string { return StreamPrefix + link.String() }
 
-// IsStream reports whether a name is that of a link's stream.
+// IsStream reports whether a stream belongs to a link.
 func IsStream(name string) bool {
 	digest, ok := strings.CutPrefix(name, StreamPrefix)
 	var d op.Digest

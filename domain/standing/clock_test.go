@@ -30,7 +30,7 @@ func TestClockSetBack(t *testing.T) {
 		late, err := standing.NewDesk(standing.Config{
 			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store,
 			Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
-			Engine: s.Engine, Host: s.Host, Clock: lateClock{by: 30 * time.Minute}, Room: func() error { return nil },
+			Engine: s.Engine, Host: s.Host, Clock: lateClock{by: 30 * time.Minute}, CheckSpace: func() error { return nil },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -61,7 +61,7 @@ func TestOrderCountsAgainAfterAWrongClockIsCorrected(t *testing.T) {
 		clock.by = 0
 		desk, err := standing.NewDesk(standing.Config{
 			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: book, Policies: s.Policies,
-			Engine: s.Engine, Host: s.Host, Clock: clock, Room: func() error { return nil },
+			Engine: s.Engine, Host: s.Host, Clock: clock, CheckSpace: func() error { return nil },
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -41,8 +41,8 @@ type Config struct {
 	Engine   Engine
 	Host     Host
 	Clock    journal.Clock
-	// Room returns why nothing more should be recorded, or nil.
-	Room func() error
+	// CheckSpace returns why nothing more should be recorded, or nil.
+	CheckSpace func() error
 }
 
 // A Desk manages standing orders, and submits what clients order under them. Its methods may be
@@ -53,7 +53,7 @@ type Desk struct{ cfg Config }
 func NewDesk(cfg Config) (*Desk, error) {
 	required := []bool{
 		cfg.Store != nil, cfg.Book != nil, cfg.Policies != nil, cfg.Engine != nil,
-		cfg.Host != nil, cfg.Clock != nil, cfg.Room != nil,
+		cfg.Host != nil, cfg.Clock != nil, cfg.CheckSpace != nil,
 	}
 	if slices.Contains(required, false) {
 		return nil, errors.New("standing: store, book, policies, engine, host, clock and room are required")
@@ -74,7 +74,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	case s.Suspended != nil:
 		return 0, unavailable("launching is stopped: %v; nothing was done", s.Suspended)
 	}
-	if err := d.cfg.Room(); err != nil {
+	if err := d.cfg.CheckSpace(); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
 	}
 	return s.Epoch, nil

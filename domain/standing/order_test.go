@@ -123,7 +123,7 @@ func TestOrderRejectsUncoveredOps(t *testing.T) {
 			}, "within the last hour"},
 		} {
 			b := a
-			b.Nonce = op.NonceOf(s.Draw())
+			b.Nonce = op.NonceOf(s.Random())
 			c.change(&b)
 			t.Log(name)
 			s.want(b, 0, c.why)

@@ -13,7 +13,7 @@ import (
 func Free(tb testing.TB) string {
 	tb.Helper()
 	for range 100 {
-		port := 10_000 + rand.IntN(20_000) //nolint:gosec // it is no secret
+		port := 10_000 + rand.IntN(20_000) //nolint:gosec // it isn't a secret
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		if l, err := net.Listen("tcp", address); err == nil {
 			_ = l.Close()

@@ -49,7 +49,7 @@ type Keys struct{ view *projections.Runner }
 // New returns the keys of a view whose projection is View.
 func New(view *projections.Runner) *Keys { return &Keys{view: view} }
 
-// List returns a page that begins behind the position of the previous page's Next, or with the
+// List returns a page that begins after the position of the previous page's Next, or with the
 // newest entry if that is zero.
 func (k *Keys) List(ctx context.Context, after eventstore.Position, limit int) (page Page, err error) {
 	if limit < 1 || limit > MaxLimit {
@@ -146,7 +146,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if err != nil || r.Corrupt != "" {
 		return err
 	}
-	if r.listed() { // an event behind the end shows that the stream is corrupt
+	if r.listed() { // an event after the end shows that the stream is corrupt
 		view.Delete(endKey(r.Position))
 	}
 	var event op.Event

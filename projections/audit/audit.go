@@ -61,7 +61,7 @@ type Observed struct {
 	Number uint64
 	// Op is the op after the event; nil for other streams, and for damaged ones.
 	Op *op.Op
-	// Writ is that of an OpStarted; nil if it has none.
+	// Writ is the writ in an OpStarted; nil if it has none.
 	Writ *signedop.Unverified
 }
 

@@ -11,7 +11,7 @@ import (
 // leadDelay is how long an instance may claim ops before it notices that another one has taken over.
 const leadDelay = time.Minute
 
-// Notes are no findings. Programs read these texts: they are members of the report.
+// Notes aren't findings. Programs read these texts: they are members of the report.
 const (
 	notedLateWriter = "events by an instance that had been superseded, about its own attempts"
 	notedVoid       = "writs taken back at an instance that did not lead"

@@ -63,7 +63,7 @@ type Exporter struct {
 	w        io.Writer
 	sum      hash.Hash
 	manifest Manifest
-	behind   uint64               // position of the newest event or gap that was written
+	reached  uint64               // position of the newest event or gap that was written
 	resumed  *eventstore.Recorded // newest event of an earlier run, which the ledger must still have
 	before   eventstore.Position  // of the event before resumed; 0 if there is none
 	begun    bool
@@ -73,7 +73,7 @@ type Exporter struct {
 // NewExporter begins an export after a cursor. Verify only accepts exports from the ledger's beginning as complete.
 func NewExporter(w io.Writer, ledger eventstore.LedgerID, after eventstore.Cursor) *Exporter {
 	p, _ := after.Position()
-	return &Exporter{w: w, sum: sha256.New(), behind: uint64(p), manifest: Manifest{Ledger: ledger, After: uint64(p), Last: uint64(p)}}
+	return &Exporter{w: w, sum: sha256.New(), reached: uint64(p), manifest: Manifest{Ledger: ledger, After: uint64(p), Last: uint64(p)}}
 }
 
 // LedgerID returns the exported ledger.
@@ -92,15 +92,15 @@ func (x *Exporter) Export(ctx context.Context, l Ledger, progress func(Progress)
 		return Manifest{}, err
 	}
 	src := &StoreReader{ledger: l, measured: progress != nil}
-	if x.manifest.Events > 0 || x.behind > 0 {
-		src.from = eventstore.After(eventstore.Position(x.behind))
+	if x.manifest.Events > 0 || x.reached > 0 {
+		src.from = eventstore.After(eventstore.Position(x.reached))
 	}
 	for e, err := range src.Events(ctx, eventstore.Filter{}) {
 		var gap *UnreadableError
 		switch {
 		case errors.As(err, &gap):
 			x.manifest.Unreadable++
-			x.behind = uint64(gap.Position)
+			x.reached = uint64(gap.Position)
 			err = x.write(exportGap{Position: uint64(gap.Position), Why: SafeLine(gap.Why)})
 		case err == nil:
 			err = x.event(&e)
@@ -172,7 +172,7 @@ func (x *Exporter) foreign(ledger eventstore.LedgerID) error {
 
 func (x *Exporter) event(e *eventstore.Recorded) error {
 	x.manifest.Events++
-	x.manifest.Last, x.behind = uint64(e.Position), uint64(e.Position)
+	x.manifest.Last, x.reached = uint64(e.Position), uint64(e.Position)
 	return x.write(exportEvent{
 		Position: uint64(e.Position), Stream: string(e.Stream), Revision: uint64(e.Revision), ID: op.ID(e.ID).String(), Type: e.Type,
 		At: e.RecordedAt.UTC(), Data: e.Data, Metadata: e.Metadata,
@@ -206,7 +206,7 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 		return nil, 0, err
 	}
 	x := &Exporter{
-		w: w, sum: sha256.New(), begun: true, behind: h.After,
+		w: w, sum: sha256.New(), begun: true, reached: h.After,
 		manifest: Manifest{Ledger: h.Ledger, After: h.After, Last: h.After},
 	}
 	good := lines.read
@@ -234,15 +234,15 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 			return x, good, nil
 		case gap != nil:
 			x.manifest.Unreadable++
-			x.behind = gap.Position
-		case uint64(e.Position) <= x.behind && x.manifest.Events > 0:
+			x.reached = gap.Position
+		case uint64(e.Position) <= x.reached && x.manifest.Events > 0:
 			return nil, 0, fmt.Errorf("resume an export: line %d: position %d after %d; begin a new one",
-				lines.number, e.Position, x.behind)
+				lines.number, e.Position, x.reached)
 		default:
 			x.before = eventstore.Position(x.manifest.Last)
 			x.manifest.Events++
 			x.manifest.Last = uint64(e.Position)
-			x.behind = x.manifest.Last
+			x.reached = x.manifest.Last
 			x.resumed = &eventstore.Recorded{Position: e.Position, ID: e.ID}
 		}
 		good = lines.read

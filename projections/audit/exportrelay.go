@@ -67,7 +67,7 @@ func (x *Exporter) Relay(r io.Reader, progress func(Progress)) (Manifest, error)
 				}
 			}
 		}
-		if written && at <= x.behind {
+		if written && at <= x.reached {
 			continue
 		}
 		if gap != nil {
@@ -76,7 +76,7 @@ func (x *Exporter) Relay(r io.Reader, progress func(Progress)) (Manifest, error)
 			x.manifest.Events++
 			x.manifest.Last = at
 		}
-		x.behind = at
+		x.reached = at
 		if err := x.put(line); err != nil {
 			return Manifest{}, fmt.Errorf("export: %w", err)
 		}
@@ -90,7 +90,7 @@ func (x *Exporter) Relay(r io.Reader, progress func(Progress)) (Manifest, error)
 // follows it, and shows whether the ledger is still the same. Some stores only accept the position of an event.
 func (x *Exporter) From() eventstore.Position {
 	if x.resumed == nil {
-		return eventstore.Position(x.behind)
+		return eventstore.Position(x.reached)
 	}
 	return x.before
 }

@@ -24,7 +24,7 @@ type Refusal struct {
 	SubmittedBy string    `json:"submitted_by,omitempty"`
 }
 
-// A gateHistory is what the gate recorded about the op whose nonce begins as given.
+// A gateHistory is what the gate recorded about the op with the given nonce prefix.
 type gateHistory struct {
 	given     string
 	refusals  map[string]*Refusal // by what was refused, and why

@@ -233,7 +233,7 @@ func (a *auditor) checkUnreleased() {
 }
 
 // isHeld reports whether an op takes data from a guest that waits for another order, by a standing order or an earlier order. That
-// is no finding: released versions allowed it, and the ledger doesn't say which version has launched an op.
+// isn't a finding: released versions allowed it, and the ledger doesn't say which version has launched an op.
 func (w *opsAuditor) isHeld(s *opState, doc signedop.Document) bool {
 	g := w.waits.streams[bin.GuestStream(doc.Target.Owner())]
 	if g == nil || !g.state.IsHeld() || g.state.Request == doc.Nonce {

@@ -111,7 +111,7 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 func (f *intruder) keep(guest op.Target) {
 	f.t.Helper()
 	head := bin.Header{
-		Request: op.NonceOf(f.Draw()), Agent: "lab", Instance: "node-a", Epoch: f.s.Engine.Leadership().Epoch, At: time.Now().UTC(),
+		Request: op.NonceOf(f.Random()), Agent: "lab", Instance: "node-a", Epoch: f.s.Engine.Leadership().Epoch, At: time.Now().UTC(),
 	}
 	stream := bin.StreamOf(guest)
 	f.write(stream, stream, bin.TypeOrdered, bin.Ordered{Header: head, Order: bin.Order{Class: op.GuestDestroy, Target: guest}})

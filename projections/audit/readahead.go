@@ -32,7 +32,7 @@ type element struct {
 // prepared holds the expensive results that only depend on an event's own bytes. It is zero unless the event is an op's.
 type prepared struct {
 	record op.DecodedRecord
-	// writ is that of an OpStarted; nil if there is none, or it can't be parsed. It remembers for each key whether
+	// writ comes from an OpStarted; nil if there is none, or it can't be parsed. It remembers for each key whether
 	// the key has signed, so that no decision verifies a signature twice.
 	writ *signedop.Unverified
 }

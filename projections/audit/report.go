@@ -147,7 +147,7 @@ type Rollback struct {
 	Seals int `json:"seals,omitzero"`
 }
 
-// An InFlight op has not ended. At and Position are those of its newest event.
+// An InFlight op has not ended. At and Position refer to its newest event.
 type InFlight struct {
 	OpLine
 

@@ -69,7 +69,7 @@ func (f *intruder) count(change func(*signedop.Document, *standing.Used)) {
 		f.t.Fatal(err)
 	}
 	doc, used := u.UnverifiedDocument(), *f.used
-	doc.Nonce = op.NonceOf(f.Draw())
+	doc.Nonce = op.NonceOf(f.Random())
 	used.At = time.Now().UTC()
 	change(&doc, &used)
 	payload, err := doc.Encode()
@@ -92,8 +92,8 @@ func (f *intruder) run(change func(*signedop.Document, *op.Started)) {
 		f.t.Fatal(err)
 	}
 	doc, started, launching := u.UnverifiedDocument(), *began.Started, *began.Launching
-	doc.Nonce = op.NonceOf(f.Draw())
-	started.Claim = f.Draw()
+	doc.Nonce = op.NonceOf(f.Random())
+	started.Claim = f.Random()
 	change(&doc, &started)
 	if started.Envelope, err = signedop.Seal(doc); err != nil {
 		f.t.Fatal(err)
@@ -164,7 +164,7 @@ func TestExceededStandingOrders(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			raw, err := signedop.SealUnfreeze(signedop.Unfreeze{
-				Version: 1, Nonce: op.NonceOf(f.Draw()), Audience: standingtest.Site().Audience(),
+				Version: 1, Nonce: op.NonceOf(f.Random()), Audience: standingtest.Site().Audience(),
 				Freeze: freeze.Number, Role: "chief", RequestedBy: "carol",
 				NotBefore: f.order.NotBefore, ExpiresAt: f.order.ExpiresAt, Reason: "mine",
 			}, standingtest.Signer("mallory"))

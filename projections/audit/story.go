@@ -18,20 +18,20 @@ import (
 	"github.com/writ-pve/writ/domain/standing"
 )
 
-// A Story tells what happened to an op, in plain words, with the findings of its audit. It holds no whole nonce.
+// A Story tells what happened to an op, in plain words, with the findings of its audit. It never contains a full nonce.
 type Story struct {
 	Ledger     string    `json:"ledger"`
 	NonceShort string    `json:"nonce_short"`
 	OpID       string    `json:"op_id,omitempty"`
-	State      op.State  `json:"state"` // before any damage
+	State      op.State  `json:"state"` // according to the events before the first damaged one
 	Since      time.Time `json:"since"`
 	Headline   string    `json:"headline"`
 	Steps      []Step    `json:"steps"`
-	// Refusals are those of writs whose nonce begins like this one's, because only that part is on record. Those
-	// that came too fast to be recorded singly are missing.
+	// Refusals are matched by the prefix of the nonce, because only the prefix is on record. Refusals that were
+	// rate-limited, and therefore only counted, are missing.
 	Refusals []Refusal `json:"refusals"`
 	// Findings are about this op, its policies and take-overs. If the op has not ended, they also name unreadable
-	// parts of the ledger, which may hold more of it.
+	// parts of the ledger, which may contain more of its events.
 	Findings []Finding      `json:"findings"`
 	NotRerun map[string]int `json:"not_rerun"`
 }
@@ -40,44 +40,44 @@ type Story struct {
 type Step struct {
 	Revision uint64    `json:"revision"`
 	Position uint64    `json:"position"`
-	At       time.Time `json:"at"` // by the event, or by the store if the event can't be read
+	At       time.Time `json:"at"` // from the event, or from the store if the event can't be read
 	Event    string    `json:"event"`
 	Text     string    `json:"text"`
 	Details  []string  `json:"details"`
 }
 
-// MinPrefix is the number of a nonce's digits that Why needs at least.
+// MinPrefix is the minimum length of the nonce prefix that Why accepts.
 const MinPrefix = 8
 
 // ErrNotOnRecord means that the ledger has nothing about a nonce.
 var ErrNotOnRecord = errors.New("nothing is on record under this nonce: it never ran here, or another ledger has it")
 
-// maxStoryEvents bounds the events of a story.
+// maxStoryEvents is the maximum number of events in a story.
 const maxStoryEvents = 4096
 
-// Why tells the story of the op whose nonce is given, or begins as given: its request for approval, the wait of its
+// Why tells the story of the op with the given nonce or nonce prefix: its request for approval, the wait of its
 // guest, its attempts and the refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error
 // if several ops match. Damage is part of the story.
 func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	given = strings.TrimSuffix(given, "…")
 	if len(given) < MinPrefix || len(given) > op.MaxNonceDigits || strings.Trim(given, "0123456789abcdef") != "" {
-		return nil, fmt.Errorf("nonce: %q is not the beginning of one: %d lower-case hex digits or more are needed",
+		return nil, fmt.Errorf("nonce: %q is not a nonce or a prefix of one: give at least %d lower-case hex digits",
 			SafeLine(given), MinPrefix)
 	}
-	events, gaps, about, err := collect(ctx, src, given)
+	events, gaps, history, err := collect(ctx, src, given)
 	if err != nil {
 		return nil, err
 	}
-	own, adoptions, attempts, damaged := sortOut(&events)
-	asked, waits := requestSteps(events)
-	gateSawIt := len(about.refusals) > 0 || len(about.contested) > 0
-	if len(own) == 0 && len(asked) == 0 && !gateSawIt {
+	own, adoptions, attempts, damaged := splitEvents(&events)
+	requested, requestHeadline := requestSteps(events)
+	gateSawIt := len(history.refusals) > 0 || len(history.contested) > 0
+	if len(own) == 0 && len(requested) == 0 && !gateSawIt {
 		switch {
 		case len(gaps) > 0:
-			return nil, fmt.Errorf("nothing is found under this nonce, but not all of the record can be read: %s", gaps[0].Found)
-		case about.unnamed > 0:
-			return nil, fmt.Errorf("%w; or its writ is one of %s that came too fast, of which no nonce is on record", ErrNotOnRecord,
-				plural(uint64(about.unnamed), "refusal", "refusals"))
+			return nil, fmt.Errorf("nothing was found under this nonce, but part of the record can't be read: %s", gaps[0].Found)
+		case history.unnamed > 0:
+			return nil, fmt.Errorf("%w; or its writ is one of %s that were only counted, without their nonces", ErrNotOnRecord,
+				plural(uint64(history.unnamed), "refusal", "refusals"))
 		}
 		return nil, ErrNotOnRecord
 	}
@@ -88,14 +88,14 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	s := neverRan(string(src.LedgerID()), given)
 	if len(own) > 0 {
 		s = newStoryWriter(string(src.LedgerID()), events).write(own)
-	} else if waits != "" {
-		s.Headline = waits + "; " + s.Headline
+	} else if requestHeadline != "" {
+		s.Headline = requestHeadline + "; " + s.Headline
 	}
-	waited, stands := guestSteps(events, given)
-	if stands != "" {
-		s.Headline += "; " + stands
+	waited, guestHeadline := guestSteps(events, given)
+	if guestHeadline != "" {
+		s.Headline += "; " + guestHeadline
 	}
-	s.Steps = append(append(s.Steps, asked...), waited...)
+	s.Steps = append(append(s.Steps, requested...), waited...)
 	s.NotRerun = r.NotRerun
 	s.Findings, s.Refusals = []Finding{}, []Refusal{}
 	for _, f := range r.Findings {
@@ -106,7 +106,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	for i := range adoptions {
 		s.Steps = append(s.Steps, adoptionStep(&adoptions[i], attempts))
 	}
-	about.addTo(s, attempts, damaged)
+	history.addTo(s, attempts, damaged)
 	if len(s.Steps) > len(own) {
 		s.inOrder()
 	}
@@ -124,9 +124,9 @@ func neverRan(ledger, given string) *Story {
 	}
 }
 
-// sortOut returns the op's own events and the ids of its attempts. It also returns the adoptions by this op or of its
-// tasks, and removes all others from events. If damaged, there may be more attempts.
-func sortOut(events *[]eventstore.Recorded) (own, adoptions []eventstore.Recorded, attempts map[string]bool, damaged bool) {
+// splitEvents returns the op's own events and the ids of its attempts. It also returns the adoptions that involve this op
+// or its tasks, and removes all other adoptions from events. If damaged is true, the op may have had more attempts.
+func splitEvents(events *[]eventstore.Recorded) (own, adoptions []eventstore.Recorded, attempts map[string]bool, damaged bool) {
 	attempts = make(map[string]bool)
 	tasks := make(map[eventstore.StreamID]bool)
 	for _, e := range *events {
@@ -150,8 +150,8 @@ func sortOut(events *[]eventstore.Recorded) (own, adoptions []eventstore.Recorde
 		if !strings.HasPrefix(string(e.Stream), upidPrefix) {
 			return false
 		}
-		var taken op.UPIDAdopted
-		if !tasks[e.Stream] && (op.Unmarshal(e.Data, &taken) != nil || !attempts[taken.OpID]) {
+		var adopted op.UPIDAdopted
+		if !tasks[e.Stream] && (op.Unmarshal(e.Data, &adopted) != nil || !attempts[adopted.OpID]) {
 			return true
 		}
 		adoptions = append(adoptions, e)
@@ -160,7 +160,7 @@ func sortOut(events *[]eventstore.Recorded) (own, adoptions []eventstore.Recorde
 	return own, adoptions, attempts, damaged || len(own) == 0
 }
 
-// maxGaps bounds the unreadable parts that a story names.
+// maxGaps is the maximum number of unreadable parts that a story lists.
 const maxGaps = 8
 
 // gap returns a finding for an error about an unreadable part of the ledger; false for other errors.
@@ -171,12 +171,12 @@ func gap(err error) (f Finding, ok bool) {
 	switch {
 	case errors.As(err, &corrupt):
 		return Finding{
-			Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "an event that can be read, as it may be of this op",
+			Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "a readable event, as it may belong to this op",
 			Found: SafeLine(HideNonces(corrupt.Error())),
 		}, true
 	case errors.As(err, &unreadable):
 		return Finding{
-			Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op",
+			Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "a readable event, as it may belong to this op",
 			Found: SafeLine(unreadable.Error()),
 		}, true
 	case errors.As(err, &incomplete):
@@ -205,14 +205,14 @@ func (f *ledgerSubset) Events(context.Context, eventstore.Filter) iter.Seq2[even
 	}
 }
 
-// collect returns the events of the op whose nonce begins as given, those that its decisions depend on, and every adoption
+// collect returns the events of the op with the given nonce prefix, the events that its decisions depend on, and every adoption
 // of a task. It also returns findings about unreadable parts, and what the gate recorded about the op.
-func collect(ctx context.Context, src Reader, given string) (events []eventstore.Recorded, gaps []Finding, about *gateHistory, err error) {
-	about = &gateHistory{given: given}
+func collect(ctx context.Context, src Reader, given string) (events []eventstore.Recorded, gaps []Finding, history *gateHistory, err error) {
+	history = &gateHistory{given: given}
 	if s, ok := src.(*StoreReader); ok {
 		if streams, ok := s.Ledger().(streamReader); ok && len(given) >= op.MinNonceDigits {
-			events, gaps, err = collectStreams(ctx, streams, op.Nonce(given), about)
-			return events, gaps, about, err
+			events, gaps, err = collectStreams(ctx, streams, op.Nonce(given), history)
+			return events, gaps, history, err
 		}
 	}
 	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, request.StreamPrefix+given)
@@ -232,14 +232,14 @@ func collect(ctx context.Context, src Reader, given string) (events []eventstore
 		case err != nil:
 			return nil, nil, nil, fmt.Errorf("read the ledger: %w", err)
 		case strings.HasPrefix(string(e.Stream), gatePrefix):
-			about.gateEvent(e)
+			history.gateEvent(e)
 			continue
 		case strings.HasPrefix(string(e.Stream), op.VolumesPrefix) && !bytes.Contains(e.Data, []byte(`"nonce":"`+given)):
 			continue
-		case nonceOf(e.Stream) == "":
+		case nonceOf(e.Stream) == "": // a shared stream, which doesn't count towards the limit
 		case !slices.Contains(found, nonceOf(e.Stream)):
 			if found = append(found, nonceOf(e.Stream)); len(found) > 1 {
-				return nil, nil, nil, fmt.Errorf("nonce: more than one op on record begins with %s; give more of it", given)
+				return nil, nil, nil, fmt.Errorf("nonce: more than one op on record begins with %s; give a longer prefix", given)
 			}
 			ownEvents++
 		default:
@@ -249,7 +249,7 @@ func collect(ctx context.Context, src Reader, given string) (events []eventstore
 			events = append(events, e)
 		}
 	}
-	return dropOtherGuests(events), gaps, about, nil
+	return dropOtherGuests(events), gaps, history, nil
 }
 
 // decisionStreams lists streams that decisions depend on, besides those of agents.
@@ -262,7 +262,7 @@ type streamReader interface {
 }
 
 func collectStreams(
-	ctx context.Context, l streamReader, n op.Nonce, about *gateHistory,
+	ctx context.Context, l streamReader, n op.Nonce, history *gateHistory,
 ) (events []eventstore.Recorded, gaps []Finding, err error) {
 	read := func(stream string) error {
 		next := uint64(0)
@@ -325,7 +325,7 @@ func collectStreams(
 			case err != nil:
 				return nil, nil, fmt.Errorf("read the ledger: %w", err)
 			case prefix == gatePrefix:
-				about.gateEvent(e)
+				history.gateEvent(e)
 			default:
 				events = append(events, e)
 			}

@@ -19,9 +19,8 @@ func (w *phrase) add(name, value string) {
 	}
 }
 
-// when adds words if they apply.
-func (w *phrase) when(holds bool, words string) {
-	if holds {
+func (w *phrase) addIf(applies bool, words string) {
+	if applies {
 		*w = append(*w, words)
 	}
 }
@@ -77,11 +76,11 @@ func intentWords(in op.Intent) string {
 	if p.Timeout != nil {
 		w.add("timeout", plural(uint64(max(0, *p.Timeout)), "second", "seconds"))
 	}
-	aim := fmt.Sprintf("%s on %s", in.Class, in.Target)
+	text := fmt.Sprintf("%s on %s", in.Class, in.Target)
 	if len(w) > 0 {
-		aim += " with " + w.String()
+		text += " with " + w.String()
 	}
-	return aim
+	return text
 }
 
 func factsWords(t op.Target, f op.Facts) string {
@@ -95,10 +94,10 @@ func factsWords(t op.Target, f op.Facts) string {
 	w.add("tagged", strings.Join(f.Tags, " "))
 	if t.Guest != nil {
 		w.add("with volumes on", strings.Join(f.Storages, " "))
-		w.add("and it may be on others:", f.StoragesUnclear)
+		w.add("possibly on other storages:", f.StoragesUnclear)
 		if b := f.Backup; b != nil {
 			w.add("backed up in", b.ID)
-			w.when(b.Verified, "verified")
+			w.addIf(b.Verified, "verified")
 		}
 	} else {
 		w.add("known to rules as", strings.Join(f.Storages, " "))
@@ -125,21 +124,21 @@ func observedWords(s op.Observed) string {
 	w.add("MAC addresses", strings.Join(s.MACs, " "))
 	w.add("status", s.Status)
 	w.add("volumes", strings.Join(s.Volumes, " "))
-	w.add("of these in no configuration", strings.Join(s.Stray, " "))
+	w.add("unreferenced volumes", strings.Join(s.Stray, " "))
 	w.add("lock", s.Lock)
-	w.when(s.Protection, "protected")
-	w.when(s.Template, "a template")
-	w.when(s.HAManaged, "managed by HA")
+	w.addIf(s.Protection, "protected")
+	w.addIf(s.Template, "a template")
+	w.addIf(s.HAManaged, "managed by HA")
 	w.add("clones", strings.Join(s.Clones, " "))
 	w.add("replication", strings.Join(s.Replication, " "))
 	w.add("volumes used by", strings.Join(s.Users, ", "))
-	w.add("not seen whether used by", strings.Join(s.NotSeen, "; "))
+	w.add("use not checked for", strings.Join(s.NotSeen, "; "))
 	w.add("staying behind", strings.Join(s.Stays.Strings(), "; "))
 	w.add("old values", s.Old)
 	return w.String()
 }
 
-// subjectWords describes what an op acts on besides a guest; empty if nothing.
+// subjectWords describes what an op acts on besides a guest, such as a snapshot or a disk. It may be empty.
 func subjectWords(s op.Observed) string {
 	var w phrase
 	if x := s.Snapshot; x != nil {
@@ -150,7 +149,7 @@ func subjectWords(s op.Observed) string {
 	w.volume("archive", s.Archive)
 	w.volume("volume", s.Volume)
 	if p := s.Pool; p != nil {
-		w.when(true, p.Pool.String())
+		w = append(w, p.Pool.String())
 		w.bytes("of", p.Size)
 		w.add("on", strings.Join(p.Members, " "))
 		w.add("with the storages", strings.Join(p.Storages, " "))
@@ -177,7 +176,7 @@ func (w *phrase) volume(name string, v *op.VolumeSeen) {
 	w.bytes("of", v.Size)
 	w.seconds("made", v.CTime)
 	w.add("holding", v.Content)
-	w.when(v.Protected, "protected")
+	w.addIf(v.Protected, "protected")
 	w.add("used by", strings.Join(v.Users, " "))
 }
 
@@ -227,9 +226,9 @@ func expectWords(x signedop.Expect) string {
 	return w.String()
 }
 
-// list adds a list. An empty one means that there must be none, and nil means that anything is allowed.
+// list adds the expected items. An empty list expects none, and a nil list allows any.
 func (w *phrase) list(name, none string, items []string) {
-	w.when(items != nil && len(items) == 0, none)
+	w.addIf(items != nil && len(items) == 0, none)
 	w.add(name, strings.Join(items, " "))
 }
 

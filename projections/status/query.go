@@ -207,7 +207,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 	return page, nil
 }
 
-// bounds returns the first key that may be on the page, and the first behind it.
+// bounds returns the first key that may be on the page, and the first one after the page.
 func (q *Query) bounds() (at, end sortKey) {
 	at, end = sortKey(make([]byte, sortKeyBytes)), sortKey(bytes.Repeat([]byte{0xff}, sortKeyBytes+1))
 	if !q.Until.IsZero() {

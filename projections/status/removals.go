@@ -30,7 +30,7 @@ func indexRemoval(view *projections.Changes, r *row, e eventstore.Recorded) {
 }
 
 // FailedRemovals returns the attempts that may have removed snapshots of a VMID's volumes. It misses none that is on record: the
-// view and the events behind it only name the ops, and their own streams decide.
+// view and the events after it only name the ops, and their own streams decide.
 func (o *Ops) FailedRemovals(ctx context.Context, ledger eventstore.Reader, vmid int) ([]removal.Failure, error) {
 	nonces, applied, err := o.indexedRemovals(ctx, vmid)
 	if err != nil {

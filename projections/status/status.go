@@ -41,7 +41,7 @@ const (
 // InFlight returns the states of ops that have begun and not ended.
 func InFlight() []State { return []State{Started, Launching, TaskRunning} }
 
-// unendedStates are those of ops that have not ended, or may not have.
+// unendedStates are the states of ops that have not ended, or may not have.
 var unendedStates = append(InFlight(), Corrupt)
 
 // An Outcome sums up an op's state for people.
@@ -75,7 +75,7 @@ type Op struct {
 	// as recorded in the events. If the first event can't be decoded, Began is when the
 	// store recorded it, and Since is zero.
 	Began, Since time.Time
-	// Position is that of the newest event; in a corrupt stream, of the first bad one.
+	// Position refers to the newest event or, in a corrupt stream, to the first bad one.
 	Position eventstore.Position
 
 	Class  op.Class
@@ -100,7 +100,7 @@ type Op struct {
 	Values []string
 	// Reason and RequestedBy are from the signed document. A benign op has none, and RequestedBy is its caller.
 	Reason, RequestedBy string
-	// Identity is that of the guest which the op was for; see IdentityOf.
+	// Identity describes the guest that the op was for; see IdentityOf.
 	Identity string
 	Outcome  Outcome
 	// SetAside is the stay in the recycle bin that ended when the op was withdrawn. VoidedBy withdrew it; empty if the service did.

@@ -109,7 +109,7 @@ func (m *Memory) Clear(ctx context.Context) error {
 // ErrInjected is wrapped by every injected error.
 var ErrInjected = errors.New("injected fault")
 
-// A Fault is how a write fails. The zero value is no fault.
+// A Fault is how a write fails. The zero value means that it succeeds.
 type Fault uint8
 
 const (

@@ -13,7 +13,7 @@ type Call struct {
 	// Path is decoded, and has no /api2 prefix, empty parts or trailing slash: /nodes/pve1/qemu/911.
 	Path   string
 	Format Format
-	// Params are those of query and body, without those in the path.
+	// Params come from the query and the body, not from the path.
 	Params Params
 }
 

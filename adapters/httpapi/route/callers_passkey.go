@@ -16,7 +16,7 @@ import (
 // passkeyMark begins the cookie of a session that began with a passkey.
 const passkeyMark = "passkey."
 
-// IsPersonal reports whether a token is that of the person with its name. A program's token can have a person's name too,
+// IsPersonal reports whether a token belongs to the person with its name. A program's token can have a person's name too,
 // but it has no links, or acts for another person.
 func (t Token) IsPersonal() bool {
 	ownedByAnother := t.Owner != "" && t.Owner != t.Name

@@ -27,7 +27,7 @@ type SignIns interface {
 // signInTimeout limits each access to the sessions.
 const signInTimeout = 15 * time.Second
 
-// CookiePrefix begins the names of the web page's cookies, after __Host- if they have that.
+// CookiePrefix is the prefix of the web page's cookie names. With https, __Host- comes before it.
 const CookiePrefix = "writ-"
 
 // cookieName returns the name of this ledger's cookie. Browsers send cookies to every port of a host, and two
@@ -54,7 +54,7 @@ func (a *Authenticator) newCookie(r *http.Request, value string, until time.Time
 	return c.String()
 }
 
-// cookieOf returns the browser's cookie, or nothing.
+// cookieOf returns the browser's cookie, or "".
 func (a *Authenticator) cookieOf(r *http.Request) string {
 	if a.cfg.SignIns == nil {
 		return ""
@@ -87,17 +87,17 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
-	in, err := a.cfg.SignIns.Find(ctx, link, op.DigestOf([]byte(secret)))
+	session, err := a.cfg.SignIns.Find(ctx, link, op.DigestOf([]byte(secret)))
 	if err == nil {
-		err = a.checkNoKeyLost(ctx, t, in.At)
+		err = a.checkNoKeyLost(ctx, t, session.At)
 	}
 	switch {
-	case errors.Is(err, signin.ErrNotSignedIn), err == nil && in.Caller != t.Name:
+	case errors.Is(err, signin.ErrNotSignedIn), err == nil && session.Caller != t.Name:
 		return Caller{}, ended
 	case err != nil:
 		return Caller{}, faultProblem(ctx, a.log, "read the session", err)
 	}
-	return callerOfLink(t, link, in.ExpiresAt), nil
+	return callerOfLink(t, link, session.ExpiresAt), nil
 }
 
 func sessionEnded() *Problem {
@@ -121,7 +121,7 @@ func callerOfLink(t *Token, link op.Digest, until time.Time) Caller {
 	return Caller{Name: t.Name, Owner: t.Owner, Scopes: t.Scopes, By: BySignIn, Until: until, Link: link}
 }
 
-// tokenOf returns the link with a digest and its token, or nil. The timing only depends on the digest, which
+// tokenOf looks up a link by its digest, and returns its token, or nil. The timing only depends on the digest, which
 // doesn't reveal the secret.
 func (a *Authenticator) tokenOf(link op.Digest) (*Token, Link) {
 	tokens := *a.tokens.Load()
@@ -133,7 +133,7 @@ func (a *Authenticator) tokenOf(link op.Digest) (*Token, Link) {
 	return nil, Link{}
 }
 
-// SignIn uses a link, and returns the browser's cookie and its caller.
+// SignIn redeems a link, and returns the browser's cookie and its caller.
 func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c Caller, p *Problem) {
 	refused := func(status int, reason, why string) (string, Caller, *Problem) {
 		return "", Caller{}, NewProblem(status, reason, why+". Create a new one with: writ token create YOU --web")
@@ -147,28 +147,28 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	if t == nil {
 		return refused(http.StatusUnauthorized, Unauthorized, "the link is unknown or was revoked")
 	}
-	var another string // the person who is signed in with this browser, unless the link is theirs
-	if has := a.cookieOf(r); has != "" {
-		switch c, p := a.signedIn(r, has); {
-		case p != nil:
+	var otherUser string // set if a different person is signed in with this browser
+	if existing := a.cookieOf(r); existing != "" {
+		switch c, p := a.signedIn(r, existing); {
+		case p != nil: // no valid session
 		case c.Link == link: // the same browser opens the link again
-			return a.newCookie(r, has, c.Until), c, nil
+			return a.newCookie(r, existing, c.Until), c, nil
 		case c.Name != t.Name:
-			another = c.Name
+			otherUser = c.Name
 		}
 	}
-	// Abs, because a clock that was set back must not extend it.
+	// Abs, because a clock that was set back must not extend the link's lifetime.
 	age := a.now().Sub(l.Made)
-	late := age.Abs() > LinkLifetime || t.hasExpired(a.now)
-	own := rand.Text() + rand.Text() // 256 bits
+	expired := age.Abs() > LinkLifetime || t.hasExpired(a.now)
+	sessionSecret := rand.Text() + rand.Text() // 256 bits
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
 	var until time.Time
 	var err error
-	if late || another != "" { // report a used link first
+	if expired || otherUser != "" { // don't redeem the link, but report first if it was used already
 		err = a.cfg.SignIns.CheckUnused(ctx, link)
 	} else {
-		until, err = a.cfg.SignIns.SignIn(ctx, t.Name, link, op.DigestOf([]byte(own)))
+		until, err = a.cfg.SignIns.SignIn(ctx, t.Name, link, op.DigestOf([]byte(sessionSecret)))
 	}
 	switch {
 	case errors.Is(err, signin.ErrUsed):
@@ -176,15 +176,15 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 			"the link works once and was used already. If that was not you, end that session at once: writ token revoke "+t.Name)
 	case err != nil:
 		return "", Caller{}, faultProblem(ctx, a.log, "sign in", err)
-	case late:
+	case expired:
 		return refused(http.StatusGone, LinkExpired, "the link expired after ten minutes")
-	case another != "":
-		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+
+	case otherUser != "":
+		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+otherUser+", and the link is for "+
 			t.Name+": to continue as "+t.Name+", sign out and open the link again")
 	}
 	a.log.Info("signed in to the web page", "caller", t.Name, "from", r.RemoteAddr)
 	c = callerOfLink(t, link, until)
-	return a.newCookie(r, link.String()+"."+own, c.Until), c, nil
+	return a.newCookie(r, link.String()+"."+sessionSecret, c.Until), c, nil
 }
 
 // SignOut ends a session, and returns the header that deletes its cookie.
@@ -231,14 +231,14 @@ func (l *rateLimiter) take(caller string, now time.Time) (wait time.Duration) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	most := max(1, 2*l.perSecond)
+	burst := max(1, 2*l.perSecond)
 	b := l.buckets[caller]
 	if b == nil {
-		b = &bucket{left: most, at: now}
+		b = &bucket{left: burst, at: now}
 		l.buckets[caller] = b
 	}
 	// A clock that was set back must not reduce the bucket.
-	b.left = min(most, b.left+max(0, now.Sub(b.at).Seconds())*l.perSecond)
+	b.left = min(burst, b.left+max(0, now.Sub(b.at).Seconds())*l.perSecond)
 	b.at = now
 	if b.left < 1 {
 		return time.Duration((1 - b.left) / l.perSecond * float64(time.Second))

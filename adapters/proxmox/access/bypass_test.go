@@ -68,10 +68,10 @@ func newBypassRig(t *testing.T) *proxmoxtest.ClassRig {
 	r.Sim.AddUser("grace@pve", "")
 	r.Sim.Grant("/", "grace@pve", "PVEAuditor", true)
 	add("root@pam!old", pvesim.Token{Expire: past})
-	const stem = "writ@pve!w-0123456789abcdef0123456789abcdef01234567-"
-	add(stem+"1", pvesim.Token{Privsep: true, Expire: past})
-	add(stem+"2", pvesim.Token{Privsep: true, Expire: future})
-	r.Sim.Grant("/vms/107", stem+"2", "WritAttempt", false)
+	const prefix = "writ@pve!w-0123456789abcdef0123456789abcdef01234567-"
+	add(prefix+"1", pvesim.Token{Privsep: true, Expire: past})
+	add(prefix+"2", pvesim.Token{Privsep: true, Expire: future})
+	r.Sim.Grant("/vms/107", prefix+"2", "WritAttempt", false)
 	return r
 }
 

@@ -39,8 +39,8 @@ func (h *Reader) RefusesLogin(ctx context.Context) bool {
 // MissingPrivilege is an unmet need.
 type MissingPrivilege struct {
 	Need
-	Has string // in words: nothing, or not passed on
-	// WithToken means that the API token has it instead of the service user, which is enough for operations.
+	Problem string // in words: the privilege is missing, or isn't propagated
+	// WithToken means that the API token has the privilege instead of the service user, which is enough for operations.
 	WithToken bool
 }
 
@@ -51,7 +51,7 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 		object string
 	}
 	known := make(map[lookup]api.Privileges)
-	var lacks []MissingPrivilege
+	var missing []MissingPrivilege
 	for _, x := range list {
 		for _, k := range []lookup{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
 			if _, asked := known[k]; asked {
@@ -63,14 +63,15 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 			}
 			known[k] = byPath[x.Object]
 		}
-		if has := x.unmetBy(known[lookup{x.Launch, x.Object}]); has != "" {
-			lacks = append(lacks, MissingPrivilege{x, has, x.orToken && x.unmetBy(known[lookup{false, x.Object}]) == ""})
+		if problem := x.unmetBy(known[lookup{x.Launch, x.Object}]); problem != "" {
+			withToken := x.orToken && x.unmetBy(known[lookup{false, x.Object}]) == ""
+			missing = append(missing, MissingPrivilege{Need: x, Problem: problem, WithToken: withToken})
 		}
 	}
-	return lacks, nil
+	return missing, nil
 }
 
-// unmetBy says why some privileges on the need's object don't meet it; empty if they do.
+// unmetBy returns why the given privileges don't meet the need, or "" if they do.
 func (x Need) unmetBy(privileges api.Privileges) string {
 	propagates, held := privileges[x.Privilege]
 	alternativePropagates, hasAlternative := privileges[x.Instead]
@@ -101,7 +102,7 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 			if !isBelow(object, x.Object) || !isCheckedOn(x.Privilege, object) {
 				continue
 			}
-			if _, held := a.Privileges(who, object)[x.Privilege]; !held && x.seenOn(object) {
+			if _, held := a.Privileges(who, object)[x.Privilege]; !held && x.appliesTo(object) {
 				all = append(all, fmt.Sprintf("%s on %s for %s: another entry overrides it there", x.Privilege, object, who))
 			}
 		}
@@ -109,9 +110,9 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 	return all
 }
 
-// seenOn reports whether the host checks the privilege on the object. Below the root, it checks its propagated
-// privileges only on nodes and /access.
-func (x Need) seenOn(object string) bool {
+// appliesTo reports whether the need matters on an object below its own. For privileges that propagate from the root,
+// the host only checks nodes and /access.
+func (x Need) appliesTo(object string) bool {
 	isNodePath := object == "/nodes" || strings.HasPrefix(object, "/nodes/")
 	return x.Object != "/" || isNodePath || object == "/access"
 }
@@ -131,7 +132,7 @@ type ExcessPrivilege struct {
 	Privileges []string `json:"privileges"`
 }
 
-// ExcessPrivileges returns the rights of both beyond their needs, except for reading.
+// ExcessPrivileges returns the rights that the API token and the service user don't need. It ignores read-only ones.
 func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPrivilege, error) {
 	var all []ExcessPrivilege
 	for _, launch := range []bool{false, true} {
@@ -199,8 +200,8 @@ func isCheckedOn(privilege, object string) bool {
 	return true
 }
 
-// OwnTokens counts the valid and the other tokens of attempts, and returns the names of the service user's other
-// tokens.
+// OwnTokens counts the attempts' tokens that are still valid and those that have expired. It also returns the names
+// of the service user's tokens that writ didn't create.
 func (h *Reader) OwnTokens(ctx context.Context, now time.Time) (alive, spent int, others []string, err error) {
 	if h.Service == nil {
 		return 0, 0, nil, nil

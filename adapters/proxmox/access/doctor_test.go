@@ -96,7 +96,7 @@ func TestNeedsThatAreNotMet(t *testing.T) {
 	}
 	var got []string
 	for _, l := range lacks {
-		got = append(got, l.Object+" "+l.Privilege+": "+l.Has)
+		got = append(got, l.Object+" "+l.Privilege+": "+l.Problem)
 	}
 	want := []string{
 		"/storage Datastore.Audit: it is missing",

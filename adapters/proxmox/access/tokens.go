@@ -67,7 +67,7 @@ func noSuchToken(by api.Scope) string {
 }
 
 // Make makes the token if its name is free in the cluster's replicated store (pve-access-control
-// API2/User.pm#generate_token). Of several callers one succeeds, and the others get ErrTokenExists. The host shows the
+// API2/User.pm#generate_token). Only one caller succeeds, and the others get ErrTokenExists. The host shows the
 // secret only in this answer.
 func (s *ServiceUser) Make(ctx context.Context, at api.Endpoint, by api.Scope, expire int64, comment string) (api.Secret, error) {
 	// Everything is in the query, as the host then checks the credential when it has the complete request. With a body

@@ -66,7 +66,7 @@ func (s *ServiceUser) Kept(ctx context.Context) ([]host.KeptCredential, time.Tim
 		if t.Expire > 0 {
 			k.Ends = time.Unix(int64(t.Expire), 0)
 		}
-		k.Expires, _ = expiryIn(t.Comment)
+		k.Expires, _ = parseExpiryNote(t.Comment)
 		kept = append(kept, k)
 	}
 	return kept, now, nil

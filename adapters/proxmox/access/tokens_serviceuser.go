@@ -136,7 +136,7 @@ func (s *ServiceUser) GetAsUser(ctx context.Context, at api.Endpoint, path strin
 // write waits for its turn and writes once to user.cfg as the service user. A *RequestError with Written false, also
 // for a failed login, proves that it wasn't sent.
 func (s *ServiceUser) write(ctx context.Context, at api.Endpoint, m api.Mutation) ([]byte, error) {
-	if size := s.UserConfig.Load(); size > userConfigBrink && (m.Kind == api.MakeToken || m.Kind == api.GrantRight) {
+	if size := s.UserConfig.Load(); size > userConfigHardStop && (m.Kind == api.MakeToken || m.Kind == api.GrantRight) {
 		err := fmt.Errorf("user.cfg has about %d bytes, and above %d the host refuses all requests", size, UserConfigMax)
 		return nil, api.NotSent(m, err)
 	}

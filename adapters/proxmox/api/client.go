@@ -67,7 +67,7 @@ type Options struct {
 	// ReadOnly makes the client refuse every request except reads and logins.
 	ReadOnly bool
 
-	// Dial, Carrier and Observe are those of Config.
+	// Dial, Carrier and Observe are copied from Config.
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
 	Carrier http.RoundTripper
 	Observe Observer

@@ -88,7 +88,7 @@ func (u UPID) Path() string { return "/nodes/" + u.Node + "/tasks/" + url.PathEs
 
 func (s Scope) isEntry() bool { return s.User != "" && EntryTokenForm.MatchString(s.Token) }
 
-// InRegister reports whether a token's name is that of an attempt or of an entry.
+// InRegister reports whether a token's name belongs to an attempt or an entry.
 func InRegister(name string) bool {
 	return AttemptTokenForm.MatchString(name) || EntryTokenForm.MatchString(name)
 }

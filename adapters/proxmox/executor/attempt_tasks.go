@@ -70,7 +70,7 @@ func (h *Connection) clockBefore(ctx context.Context, t Attempt) (then time.Time
 	case !found:
 		return time.Time{}, false, errors.New("the attempt's token is not there")
 	}
-	then, known = access.ClockIn(token.Comment)
+	then, known = access.ParseClockNote(token.Comment)
 	return then, known, nil
 }
 

@@ -42,7 +42,7 @@ const otherGuestsBackup = `(?:unable to restore (?:VM|CT) [0-9]+ - )?backup belo
 
 // probeRestore finds out what a restore did. The host first locks the guest (create). For a machine, it then replaces the
 // configuration by a stub and removes the disks one by one. For a container, it creates the new volumes before it removes the
-// old ones. If the restore fails after that, the container is gone. In the end, the configuration is that of the backup, with
+// old ones. If the restore fails after that, the container is gone. In the end, the configuration comes from the backup, with
 // new volumes and, for a machine, a new generation id.
 func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	f, decided, err := p.endedEarly(ctx, restoreTaskTexts)

@@ -58,7 +58,7 @@ func recheck(ctx context.Context, c *inventory.Cluster, d *Driver, t Attempt, ex
 	return nil
 }
 
-// withoutSecrets returns why a login failed. Of an answer it returns only the status and the host's own text for it,
+// withoutSecrets returns why a login failed. It keeps only the reply's status and the host's own text for it,
 // as anything in between may quote the request with the password.
 func withoutSecrets(err error) string {
 	e := api.AsStatus(err)

@@ -33,7 +33,7 @@ type tokenIssuer struct {
 	attempt Attempt
 	earlier []int
 	expires time.Time // of the signed document
-	stem    string
+	prefix  string
 	number  int
 	by      api.Scope
 	opID    string
@@ -46,7 +46,7 @@ func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssue
 	by := api.Scope{User: h.Service.User, Token: access.TokenName(a.Nonce, a.Number), Role: h.Service.Role, Rights: rightsOf(t)}
 	return &tokenIssuer{
 		host: h.Service, driver: d, at: h.At(t.Node), attempt: t, earlier: a.Earlier, expires: a.ExpiresAt,
-		stem: access.TokenPrefix(a.Nonce), number: a.Number,
+		prefix: access.TokenPrefix(a.Nonce), number: a.Number,
 		by:   by,
 		opID: t.Announced.OpID,
 		what: t.tokenComment() + " " + access.ExpiryNote(a.ExpiresAt),
@@ -114,7 +114,7 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 		missing[n] = true
 	}
 	for _, t := range list {
-		n, ok := access.AttemptNumber(t.Name, p.stem)
+		n, ok := access.AttemptNumber(t.Name, p.prefix)
 		if ok && !slices.Contains(p.earlier, n) {
 			return &host.OtherCopyError{
 				Why: fmt.Sprintf("the host has token %s, of attempt %d of this op, "+
@@ -125,7 +125,7 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 	}
 	for _, n := range slices.Sorted(maps.Keys(missing)) {
 		by := p.by
-		by.Token = fmt.Sprintf("%s%d", p.stem, n)
+		by.Token = fmt.Sprintf("%s%d", p.prefix, n)
 		_, err := p.host.Make(ctx, p.at, by, access.VoidExpiry, fmt.Sprintf("writ tombstone attempt=%d %s", n, p.what))
 		if errors.Is(err, access.ErrTokenExists) {
 			return &host.OtherCopyError{
@@ -145,7 +145,7 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 // (host.Register).
 const maxLaunchDelay = 30 * time.Minute
 
-// makeToken makes the attempt's token. Of several copies of the ledger, only one succeeds.
+// makeToken makes the attempt's token. If several copies of the ledger try, only one succeeds.
 func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	now, err := p.host.NodeTime(ctx, p.attempt.Node)
 	if err != nil {

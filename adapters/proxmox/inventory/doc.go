@@ -5,6 +5,6 @@
 // unless the caller would have seen it. Otherwise a [PrivilegeError] names the missing privilege.
 //
 // The files volumeuse_*.go find the guests that use a volume, by their configurations and snapshots. Several storages
-// may lie on the same disks, so a volume can have several names. The host removes a volume without checking who uses
+// may be on the same disks, so a volume can have several names. The host removes a volume without checking who uses
 // it.
 package inventory

@@ -181,7 +181,7 @@ func (c *GuestConfig) readVolumes(g op.Guest, text map[string]string) {
 		if whose == others {
 			continue
 		}
-		// Of what is in CD drives, only the cloud-init disk is the guest's own.
+		// The only volume in a CD drive that the guest owns is the cloud-init disk.
 		if media, _ := Property(value, "media"); media == "cdrom" && !strings.Contains(name, "-cloudinit") {
 			continue
 		}

@@ -12,16 +12,16 @@ import (
 // A Signer is a person who checks the host before signing, usually with the role PVEAuditor. That role can't list disks or
 // backups. Reads for a signer go on without them, and note what was hidden. The service checks all of it before a launch.
 type Signer struct {
-	// Claimed are the volumes as a request describes them, nil for those that it calls missing. They stand in for hidden ones,
-	// so that everything else can be compared.
+	// Claimed holds the request's description of each volume, or nil if the request says that it is missing. It replaces the
+	// volumes that the signer can't see, so that everything else can be compared.
 	Claimed map[string]*op.VolumeSeen
 
 	mu     sync.Mutex
 	hidden []op.PlanGap // guarded by mu
 }
 
-// tolerates reports whether reading goes on after an error, and then notes what was hidden. That is only so for a signer who lacks
-// a privilege.
+// tolerates reports whether err only means that a signer lacks a privilege. If so, it notes what was hidden, and the caller can
+// continue.
 func (s *Signer) tolerates(err error, what string) bool {
 	if s == nil || !IsPrivilegeError(err) {
 		return false
@@ -45,26 +45,27 @@ func (s *Signer) Hidden() []op.PlanGap {
 	return slices.Clone(s.hidden)
 }
 
-// claimedVolume returns what a request says about a volume that the signer can't list, or else the cause. Of a backup, only the
-// size is taken from the request.
+// claimedVolume falls back on the request's description of a volume that the signer can't list. If it can't, it returns cause.
+// For a backup, only the size comes from the request.
 func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause error) (*op.VolumeSeen, error) {
 	if h.Signer == nil {
 		return nil, cause
 	}
 	claimed, ok := h.Signer.Claimed[volid]
 	storage, name, _ := strings.Cut(volid, ":")
-	what, backup := "whether "+volid+" is there, and its size", strings.HasPrefix(name, "backup/")
-	if backup {
+	isBackup := strings.HasPrefix(name, "backup/")
+	what := "whether " + volid + " is there, and its size"
+	if isBackup {
 		what = "the size of " + volid
 	}
 	if !ok || !h.Signer.tolerates(cause, what) {
 		return nil, cause
 	}
 	if claimed == nil {
-		return nil, nil //nolint:nilnil // it is missing
+		return nil, nil //nolint:nilnil // the volume is missing
 	}
 	v := &op.VolumeSeen{ID: volid, Size: claimed.Size, CTime: claimed.CTime, Content: "images", VMID: op.ParseVolumeName(name).DiskOwner}
-	if !backup {
+	if !isBackup {
 		return v, nil
 	}
 	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner

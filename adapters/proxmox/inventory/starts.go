@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
-// startTypes are the tasks that start a guest, also for HA, at boot and from hibernation, or make another one with its number.
+// startTypes are the tasks that start a guest (including by HA, at boot and from hibernation), or create one with its VMID.
 // A restored container keeps everything that identifies it. So does a guest that is rolled back, unless it has a generation ID,
 // and a rollback to saved memory starts a machine without another task. A tunnel brings a guest back from another cluster, where
 // it may have run.

@@ -144,7 +144,7 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 	return on, nil
 }
 
-// isUnder reports whether a path is a folder or lies in it.
+// isUnder reports whether a path is a folder or is inside it.
 func isUnder(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
 
 // IsNoStorage reports whether the host has no storage of that name.

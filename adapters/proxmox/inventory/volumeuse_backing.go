@@ -18,7 +18,7 @@ type relation int
 const (
 	unrelated        relation = iota
 	maybeSameBacking          // a server can have several names, and a folder can be mounted twice or linked
-	nested                    // one lies inside the other
+	nested                    // one is inside the other
 	sameBacking               // the same volumes under two names
 )
 
@@ -75,7 +75,7 @@ func (s storage) names(o storage) bool {
 	return s.relationTo(o) > maybeSameBacking && s.ThinPool == o.ThinPool
 }
 
-// insideVolume reports whether a dataset lies in a volume of the ZFS storage on another dataset, and goes with that volume. Other
+// insideVolume reports whether a dataset is inside a volume of the ZFS storage on another dataset, and goes with that volume. Other
 // nested storages share nothing: each lists only the children of its own dataset (pve-storage ZFSPoolPlugin.pm#zfs_list_zvol).
 func insideVolume(dataset, parent string) bool {
 	below, ok := strings.CutPrefix(dataset, parent+"/")

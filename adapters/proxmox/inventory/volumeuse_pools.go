@@ -11,7 +11,7 @@ import (
 )
 
 // GuestsOnPool returns where guests refer to a pool of a node: by one of its storages, by a path, or by a disk on a
-// directory storage that seems to lie on it. All disks on such a storage count, and so do the node's guests with a disk on a
+// directory storage that seems to be on it. All disks on such a storage count, and so do the node's guests with a disk on a
 // storage that the node no longer has. Removing a storage, or restricting it to other nodes, leaves its disks on the pool,
 // where no list shows them.
 func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) ([]string, error) {

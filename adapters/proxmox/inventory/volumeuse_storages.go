@@ -62,7 +62,7 @@ func (g *Storages) isDefined(name, node string) bool {
 }
 
 // Everywhere reports whether all nodes have the same volumes on a storage: because it is shared, or
-// because its folder lies inside a shared file system.
+// because its folder is inside a shared file system.
 func (g *Storages) Everywhere(name string) bool {
 	s := g.byName(name)
 	if s.Shared {

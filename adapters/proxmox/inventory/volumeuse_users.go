@@ -137,7 +137,7 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 }
 
 // seenElsewhere reports whether guests of other nodes can use what a storage holds on a node, because the
-// storage is shared or may lie on a shared one. An unavailable server can't have what the node just listed.
+// storage is shared or may be on a shared one. An unavailable server can't have what the node just listed.
 func (g *Storages) seenElsewhere(ctx context.Context, node, storage string) (bool, error) {
 	if g.Everywhere(storage) {
 		return true, nil

@@ -321,7 +321,7 @@ func (e Ending) Want(t *testing.T, kind string, effect op.Effect, says ...string
 	}
 }
 
-// Undone reports whether the effects are those of a failed snapshot, which the host removes.
+// Undone reports whether the effects come from a failed snapshot, which the host removes.
 func Undone(kinds []cluster.EffectKind) bool {
 	made := 0
 	for _, k := range kinds {

@@ -26,7 +26,7 @@ type Service struct {
 	workers  map[daemonOf]*workers
 }
 
-// NewService returns the daemons of a cluster, without methods. An authDelay of zero is that of Proxmox VE, a
+// NewService returns the daemons of a cluster, without methods. An authDelay of zero means Proxmox VE's delay, and a
 // negative one means none. OnAdmit may be nil.
 func NewService(cl *Cluster, ticketKey []byte, authDelay time.Duration, onAdmit func(Request)) *Service {
 	return &Service{

@@ -252,7 +252,7 @@ func (in *InjectedFault) release() {
 // held is a request or task that a fault holds.
 type held struct{ goOn func() }
 
-// Strike counts an occurrence. The caller must hold the clock's mutex, also for the methods below.
+// Strike counts an occurrence. The caller must hold the clock's mutex, here and in the methods below.
 func (in *InjectedFault) Strike() {
 	if in.hits == 0 {
 		close(in.reached)

@@ -186,7 +186,7 @@ type Parameters struct {
 	Known map[string]Param
 	// Also accepts further names, such as the numbered keys of a configuration.
 	Also func(name string) (Param, bool)
-	// Version is that of the host.
+	// Version is the host's version.
 	Version Version
 }
 

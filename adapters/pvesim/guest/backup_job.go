@@ -366,7 +366,7 @@ func (d *dump) prune(t *cluster.Task) string {
 	return ""
 }
 
-// end removes the lock and restarts a guest that was stopped, also after a failure.
+// end removes the lock and restarts a guest that was stopped, even after a failure.
 func (d *dump) end(t *cluster.Task) {
 	s := d.b.s
 	if d.unfinished != nil {

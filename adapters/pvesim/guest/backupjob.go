@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// A backupJob is a section of jobs.cfg. Its time never comes.
+// A backupJob is a section of jobs.cfg. The simulator never runs it.
 type backupJob map[string]string
 
 // BackupJobMethods returns the methods for backup jobs. options are the parameters of a backup.
@@ -22,15 +22,16 @@ func (s *Guests) BackupJobMethods(options map[string]cluster.Param) []cluster.Me
 		"repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam,
 	})
 	update := maps.Clone(create)
-	create["id"], update["delete"] = cluster.StringParam, cluster.StringListParam
-	const all, one = "/cluster/backup", "/cluster/backup/{id}"
+	create["id"] = cluster.StringParam
+	update["delete"] = cluster.StringListParam
+	const jobsPath, jobPath = "/cluster/backup", "/cluster/backup/{id}"
 	audit, modify := cluster.OnRoot("Sys.Audit"), cluster.OnRoot("Sys.Modify")
 	return []cluster.Method{
 		cluster.Get("/cluster/backup-info/not-backed-up", cluster.Method{Protected: true, Perm: audit, Handle: s.with(listNotBackedUp)}),
-		cluster.Get(all, cluster.Method{Perm: audit, Handle: s.with(listBackupJobs)}),
-		cluster.Post(all, cluster.Method{Protected: true, Perm: modify, Params: create, Handle: s.with(createBackupJob)}),
-		cluster.Get(one, cluster.Method{Perm: audit, Handle: s.with(readBackupJob)}),
-		cluster.Put(one, cluster.Method{Protected: true, Perm: modify, Params: update, Handle: s.with(updateBackupJob)}),
+		cluster.Get(jobsPath, cluster.Method{Perm: audit, Handle: s.with(listBackupJobs)}),
+		cluster.Post(jobsPath, cluster.Method{Protected: true, Perm: modify, Params: create, Handle: s.with(createBackupJob)}),
+		cluster.Get(jobPath, cluster.Method{Perm: audit, Handle: s.with(readBackupJob)}),
+		cluster.Put(jobPath, cluster.Method{Protected: true, Perm: modify, Params: update, Handle: s.with(updateBackupJob)}),
 	}
 }
 
@@ -132,7 +133,7 @@ func updateBackupJob(c *call) {
 	c.OK(nil)
 }
 
-// dropFromBackupJobs removes a guest from all jobs, and jobs without guests. (pve-manager:
+// dropFromBackupJobs removes a guest from all jobs, and deletes the jobs that become empty. (pve-manager:
 // PVE::VZDump::Plugin#remove_vmid_from_backup_jobs)
 func (s *Guests) dropFromBackupJobs(vmid int) {
 	s.backupJobs = slices.DeleteFunc(s.backupJobs, func(j backupJob) bool {
@@ -150,12 +151,13 @@ func (s *Guests) dropFromBackupJobs(vmid int) {
 func listNotBackedUp(c *call) {
 	out := []map[string]any{}
 	for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
-		if slices.ContainsFunc(c.s.backupJobs, func(j backupJob) bool {
-			in := func(list string) bool { return slices.Contains(cluster.SplitList(j[list]), strconv.Itoa(vmid)) }
-			byAll := j["all"] == "1" && !in("exclude")
+		selectsGuest := func(j backupJob) bool {
+			listedIn := func(key string) bool { return slices.Contains(cluster.SplitList(j[key]), strconv.Itoa(vmid)) }
+			byAll := j["all"] == "1" && !listedIn("exclude")
 			byPool := j["pool"] != "" && j["pool"] == c.Node.Users().PoolOf[vmid]
-			return in("vmid") || byAll || byPool
-		}) {
+			return listedIn("vmid") || byAll || byPool
+		}
+		if slices.ContainsFunc(c.s.backupJobs, selectsGuest) {
 			continue
 		}
 		g := c.s.Guests[vmid]

@@ -62,8 +62,8 @@ func sid(kind cluster.GuestKind, vmid int) string {
 	return "vm:" + strconv.Itoa(vmid)
 }
 
-// applyHAState brings the guest to the requested state. A stop with patience is a shutdown that is forced at the end.
-func (s *Guests) applyHAState(vmid int, patience time.Duration) {
+// applyHAState brings the guest to the requested state. A stop with a timeout is a shutdown that is forced at the end.
+func (s *Guests) applyHAState(vmid int, timeout time.Duration) {
 	s.cluster.Clock.After(s.cluster.Pace.HA, func() {
 		g := s.Guests[vmid]
 		if g == nil || !s.HAManaged(vmid) {
@@ -77,10 +77,10 @@ func (s *Guests) applyHAState(vmid int, patience time.Duration) {
 		case wanted == "started" && g.Running, wanted != "started" && !g.Running:
 			return
 		case wanted == "started":
-		case patience > 0:
+		case timeout > 0:
 			p.what = "shutdown"
 			p.force = true
-			p.patience = &patience
+			p.timeout = &timeout
 		default:
 			p.what = "stop"
 		}
@@ -265,7 +265,7 @@ func (c *call) setHA(vmid int) {
 	}
 	c.s.haOptions[vmid] = extra
 	c.OK(nil)
-	c.s.applyHAState(vmid, shutdownPatience)
+	c.s.applyHAState(vmid, shutdownTimeout)
 }
 
 func removeHA(c *call) {

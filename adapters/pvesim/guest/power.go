@@ -45,7 +45,7 @@ func power(kind cluster.GuestKind, what string) func(*call) {
 			overrule: c.On("overrule-shutdown"), auth: c.Auth, mayOverrule: c.Can("/nodes/"+c.Node.Name, "Sys.Modify"),
 		}
 		if c.Has("timeout") {
-			p.patience = new(time.Duration(c.Int("timeout", 0)) * time.Second)
+			p.timeout = new(time.Duration(c.Int("timeout", 0)) * time.Second)
 		}
 		c.s.tasks.Fork(c.Call, kind.Prefix()+what, strconv.Itoa(vmid), p.stages()...)
 	}

@@ -18,7 +18,7 @@ type powerJob struct {
 	what     string
 	force    bool
 	skipLock bool
-	patience *time.Duration // nil: not given
+	timeout  *time.Duration // nil: not given
 	// overrule, auth and mayOverrule are for stop's overrule-shutdown.
 	overrule, mayOverrule bool
 	auth                  string
@@ -135,7 +135,7 @@ func (s *Guests) StopGuest(t *cluster.Task, g *Guest) {
 	s.RestartByHA(g.VMID)
 }
 
-// shutdown asks the guest to stop, and decides about a deaf one when patience is over.
+// shutdown asks the guest to stop, and handles one that hasn't responded by the timeout.
 func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	switch {
@@ -156,9 +156,9 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 		resume("")
 		return
 	}
-	patience := p.limit(g)
+	timeout := p.limit(g)
 	if p.force {
-		p.s.cluster.Clock.After(patience, func() {
+		p.s.cluster.Clock.After(timeout, func() {
 			if t.Alive && p.kind == cluster.QEMU {
 				t.Print("VM still running - terminating now with SIGTERM")
 			}
@@ -168,13 +168,13 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 		return
 	}
 	if p.kind == cluster.QEMU {
-		p.s.cluster.Clock.After(patience, func() { resume("VM quit/powerdown failed - got timeout") })
+		p.s.cluster.Clock.After(timeout, func() { resume("VM quit/powerdown failed - got timeout") })
 		return
 	}
 	// lxc-stop gives up first. Then the worker watches the monitor for as long again and five seconds.
-	p.s.cluster.Clock.After(2*patience+5*time.Second, func() {
+	p.s.cluster.Clock.After(2*timeout+5*time.Second, func() {
 		if t.Alive {
-			t.Print(fmt.Sprintf("command 'lxc-stop -n %d --nokill --timeout %d' failed: exit code 1", p.vmid, int(patience/time.Second)))
+			t.Print(fmt.Sprintf("command 'lxc-stop -n %d --nokill --timeout %d' failed: exit code 1", p.vmid, int(timeout/time.Second)))
 		}
 		resume("container did not stop")
 	})
@@ -182,18 +182,18 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 
 // limit returns how long to wait for the guest: the parameter, "down" in the config's startup, or a minute.
 func (p *powerJob) limit(g *Guest) time.Duration {
-	if p.patience != nil {
-		return *p.patience
+	if p.timeout != nil {
+		return *p.timeout
 	}
 	for part := range strings.SplitSeq(g.Conf.Values["startup"], ",") {
 		if text, ok := strings.CutPrefix(part, "down="); ok && p.kind == cluster.QEMU && cluster.LeadingInt(text) > 0 {
 			return time.Duration(cluster.LeadingInt(text)) * time.Second
 		}
 	}
-	return shutdownPatience
+	return shutdownTimeout
 }
 
-const shutdownPatience = time.Minute
+const shutdownTimeout = time.Minute
 
 // processEnded handles the end of the guest's process. After a VM's reboot request, qmeventd starts it again in a task
 // of root@pam, which waits for the lock that this one holds.

@@ -41,14 +41,14 @@ func (c *call) stopAll(taskType string, on *cluster.Node) {
 		return
 	}
 	force := !c.Has("force-stop") || c.On("force-stop")
-	patience := time.Duration(c.Int("timeout", 180)) * time.Second
+	timeout := time.Duration(c.Int("timeout", 180)) * time.Second
 	s.tasks.Fork(c.Call, taskType, "", s.tasks.StartStage(), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
 			g, id := s.Guests[vmid], strconv.Itoa(vmid)
 			inScope := on == nil || g.Node == on
 			selected := len(listed) == 0 || slices.Contains(listed, id)
 			if inScope && selected && g.Running {
-				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "shutdown", force: force, patience: &patience}
+				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "shutdown", force: force, timeout: &timeout}
 				s.tasks.Spawn(g.Node, g.Kind.Prefix()+"shutdown", id, t.User, p.stages()...)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 // poolKind has the differences in the removal of the kinds of pools.
 type poolKind struct {
 	kind, task string
-	missing    func(vg, name string) string // error for a missing pool; nil if that is no error
+	missing    func(vg, name string) string // error for a missing pool; nil if that isn't an error
 	matches    func(st *Definition, vg, name string) bool
 }
 

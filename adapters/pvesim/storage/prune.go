@@ -28,7 +28,7 @@ func (s *Storages) pruneOfType(t *cluster.Task, store, keep string, vmid int, gu
 	return removed
 }
 
-// outdated returns the backups among some volumes that a pruning removes. Of the retention options it only knows keep-last.
+// outdated returns the backups among some volumes that a pruning removes. It only supports the retention option keep-last.
 // Without it, all backups stay.
 // (pve-storage: PVE::Storage::Plugin#prune_backups)
 func outdated(volumes []*Volume, keep string) []*Volume {

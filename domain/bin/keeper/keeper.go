@@ -27,9 +27,9 @@ import (
 type Engine interface {
 	RunSignedJob(ctx context.Context, sub job.Submission) job.Answer
 	Wait(ctx context.Context, n op.Nonce) job.Answer
-	// WhileIdle calls do while no op has the target and no fence protects it. Otherwise it returns the reason.
+	// WhileIdle calls do while no op has locked the target and no fence protects it. Otherwise it returns why it can't.
 	WhileIdle(ctx context.Context, in op.Intent, do func()) error
-	// WhileKeeping calls do while no op has the target, or a volume of that guest. Otherwise it returns the reason.
+	// WhileKeeping calls do while no op has locked the target or one of its volumes. Otherwise it returns why it can't.
 	WhileKeeping(ctx context.Context, t op.Target, do func()) error
 	Leadership() engine.LeadershipStatus
 	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
@@ -38,13 +38,13 @@ type Engine interface {
 	MaxClockSkew() time.Duration
 }
 
-// A Host shows guests.
+// A Host gives the keeper read access to guests.
 type Host interface {
 	// FindGuest returns the target with a VMID; false if there is none.
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	// ReadGuest reads a guest's configuration and status.
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
-	// MissingFiles returns what a guest's configuration names, and its storages don't have.
+	// MissingFiles returns the files that a guest's configuration refers to, but that its storages lack.
 	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
 	// RetentionOf reads which jobs back a guest up, and what they prune.
 	RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error)
@@ -53,7 +53,7 @@ type Host interface {
 	// MigratedFrom returns when a migration last took a guest away from the target's node, in UNIX seconds by that node's clock;
 	// 0 if none did.
 	MigratedFrom(ctx context.Context, target op.Target) (int64, error)
-	// Recreated returns why a volume without a creation time may be newer than a time; empty if nothing suggests that.
+	// Recreated returns evidence that a volume without a creation time was created after since, or "" if there is none.
 	Recreated(ctx context.Context, target op.Target, since time.Time) (string, error)
 	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
 	FollowStarts(ctx context.Context) (map[int]time.Time, error)
@@ -64,7 +64,7 @@ type Host interface {
 	OfflineNodes(ctx context.Context) ([]string, error)
 	// NodeTime reads a node's clock, truncated to seconds.
 	NodeTime(ctx context.Context, node string) (time.Time, error)
-	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
+	// Started returns a task that may have started or replaced a guest after since, or "" if there is none. The target
 	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing
 	// or host.ErrNodeOff.
 	Started(ctx context.Context, target op.Target, since host.Since) (string, error)
@@ -74,7 +74,7 @@ type Host interface {
 	ReadOnce(ctx context.Context) context.Context
 }
 
-// A Desk has the requests.
+// A Desk is the keeper's view of the request desk.
 type Desk interface {
 	// Request reads a request that must exist.
 	Request(ctx context.Context, n op.Nonce) (Request, error)
@@ -89,7 +89,7 @@ type Request interface {
 	Document() signedop.Document
 	// Plan returns what would be lost and what would remain, as the approvers see it.
 	Plan() op.Plan
-	// Approvals returns the number of approvals, and since when they have been enough; zero if they are too few.
+	// Approvals returns the number of approvals, and when they reached the quorum. That time is zero if they haven't.
 	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
 	// PredatesRestore reports whether the request was made before an old copy of the ledger was accepted.
 	PredatesRestore() bool
@@ -118,13 +118,13 @@ type Config struct {
 	Guests func(ctx context.Context) ([]string, error)
 	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
 	Witness func(ctx context.Context, stream string, revision uint64) error
-	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without
+	// AliveAt is when the previous process was last running, and SaveAliveAt saves that time for the next one. Optional: without
 	// them, every restart counts as a long outage.
 	AliveAt     time.Time
 	SaveAliveAt func(now time.Time)
-	// MaxPause is the longest time without work that is no outage, such as that of a machine that was suspended. Optional.
+	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
 	MaxPause time.Duration
-	// Bin: this service has a recycle bin, which needs a service user.
+	// Bin is true if this service has a recycle bin, which needs a service user.
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
@@ -140,7 +140,7 @@ type Keeper struct {
 	watch      watch
 }
 
-// How long the host and the list of guests may take. The short timeout applies while a person is waiting.
+// Timeouts for calls to the host, and for listing guests. The short timeout applies while a person is waiting.
 const (
 	hostTimeout      = time.Minute
 	shortHostTimeout = 10 * time.Second
@@ -164,7 +164,7 @@ func (k *Keeper) Load(ctx context.Context, stream string) (bin.Guest, error) {
 	return g, nil
 }
 
-// LoadStay reads since when the guest of a document is in the recycle bin.
+// LoadStay reads when a document's guest entered the recycle bin.
 func (k *Keeper) LoadStay(ctx context.Context, doc signedop.Document) (bin.Stay, error) {
 	stay, err := bin.LoadStay(ctx, k.cfg.Store, cmp.Or(doc.SetAside, doc.Nonce))
 	if err != nil {
@@ -183,7 +183,7 @@ func (k *Keeper) Assign(ctx context.Context, epoch uint64, g bin.Guest, n op.Non
 	next, err := k.appendGuest(ctx, g, e)
 	if err == nil {
 		k.Wake(g.Stream)
-		k.cfg.Desk.Recheck(g.Request) // which is obsolete now
+		k.cfg.Desk.Recheck(g.Request) // the previous request is now obsolete
 	}
 	return next, err
 }
@@ -193,7 +193,7 @@ func (k *Keeper) guestHeader(n op.Nonce, epoch uint64) bin.Header {
 	return bin.Header{Request: n, Agent: who.Site.Agent, Instance: who.Instance, Epoch: epoch, At: k.cfg.Clock.Now().UTC()}
 }
 
-// appendGuest appends an event directly after those of g. It returns bin.ErrOutdated if another one is there.
+// appendGuest appends an event at the revision that g was read at. It returns bin.ErrOutdated if the stream has grown since.
 func (k *Keeper) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin.Guest, error) {
 	next, err := bin.Append(ctx, k.cfg.Store, k.cfg.Clock, g, e)
 	if err != nil && !errors.Is(err, bin.ErrOutdated) {
@@ -202,7 +202,7 @@ func (k *Keeper) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin
 	return next, err
 }
 
-// loadOp reads an op. If there is none, it is absent, which is no error.
+// loadOp reads an op. An unknown nonce isn't an error: the op's state is then absent.
 func (k *Keeper) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
 	return journal.LoadOp(ctx, k.cfg.Store, k.cfg.Store.LedgerID(), n)
 }

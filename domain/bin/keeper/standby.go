@@ -7,8 +7,8 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 )
 
-// leaderPatience is how long the leader may take for a step before a standby shows the guest as held.
-const leaderPatience = time.Minute
+// leaderGracePeriod is how long the leader may take for a step before a standby shows the guest as held.
+const leaderGracePeriod = time.Minute
 
 // shownEntry returns why a guest isn't moving on, for readers. A standby's cache is empty, or from a term that is over. So a
 // standby asks [bin.Next] what the leader would do by the ledger alone, and carries out nothing.
@@ -30,7 +30,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if step.Do == bin.Idle || step.Routine {
 		return guestEntry{why: step.Why, next: step.At}
 	}
-	if now.Sub(g.At) < leaderPatience {
+	if now.Sub(g.At) < leaderGracePeriod {
 		return guestEntry{}
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.

@@ -47,7 +47,7 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 	return nil
 }
 
-// lastCheck returns until when the guest is known to have stayed off. First is when its order's wait began.
+// lastCheck returns the last time at which the guest is known to have stayed off. first is when its order's wait began.
 func (a *advance) lastCheck(ctx context.Context, first bin.Check) (bin.Check, error) {
 	if !a.guest.Check.OffAt.IsZero() {
 		return a.guest.Check, nil
@@ -88,7 +88,7 @@ func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
 
 // PrepareWait comes right before a request makes a guest or volume wait. It returns bin.Draft.NodeAhead.
 //
-// Unless the guest is in the recycle bin already, it also waits until the guest's last start lies clearly in the past. The host
+// Unless the guest is in the recycle bin already, it also waits until the guest's last start is clearly in the past. The host
 // dates its tasks in whole seconds. So the task that has just made the guest would look like a later one, and keep it.
 func (k *Keeper) PrepareWait(ctx context.Context, target op.Target, inBin bool) (nodeAhead int64, err error) {
 	if target.Guest == nil {
@@ -120,7 +120,7 @@ func (k *Keeper) waitPastLastStart(ctx context.Context, target op.Target, nodeAh
 	}
 }
 
-// Continues returns since when the days count for a new order on a guest in the recycle bin. It returns false if they start
+// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if it starts
 // again, because the guest has changed or may have been used. Call Refresh first. Seen is a survey of the guest.
 func (k *Keeper) Continues(g bin.Guest, seen op.Observed) (since time.Time, ok bool) {
 	since, ok = g.Continues(seen)

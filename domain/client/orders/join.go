@@ -120,7 +120,7 @@ func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, 
 	case w.obstacle != nil:
 		return decision{rejection: w.obstacle} // the host would refuse it, too
 	}
-	n := op.NonceOf(d.cfg.Draw())
+	n := op.NonceOf(d.cfg.Random())
 	upid := d.cfg.UPID(w.by, w.in, now, taskSuffix(n))
 	return decision{event: &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: upid}}
 }

@@ -120,7 +120,7 @@ func (d *Desk) findOrRecordDestroy(ctx context.Context, by Caller, g bin.Guest, 
 				}
 			}
 		}
-		n := op.NonceOf(d.cfg.Draw())
+		n := op.NonceOf(d.cfg.Random())
 		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.UPID(by, in, now, taskSuffix(n))}
 		t = Task{Order: &client.Order{Ordered: *made}, Phase: Preparing, untried: true}
 		return made, nil

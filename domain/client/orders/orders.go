@@ -97,8 +97,8 @@ type Config struct {
 	// Calls is only required for host-calls. So is Recycled, which returns the guests in the recycle bin, if there is one.
 	Calls    Calls
 	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
-	// Draw returns 128 unpredictable bits for a nonce.
-	Draw func() op.Claim
+	// Random returns 128 unpredictable bits for a nonce.
+	Random func() op.Claim
 	// UPID names a task as the host would, so that nothing else has that name.
 	UPID func(by Caller, in op.Intent, at time.Time, unique [8]byte) string
 	// Link says where people look at a request: an address, or a command.

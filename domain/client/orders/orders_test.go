@@ -73,7 +73,7 @@ func (w *world) starts() {
 		})
 	w.desk = orders.NewDesk(w.t.Context(), orders.Config{
 		Book: w.book, Store: w.store, Engine: w, Host: w, Requests: w, Standing: w, Clock: clocktest.Clock{},
-		Draw: func() op.Claim { w.drawn++; return op.Claim{w.drawn} },
+		Random: func() op.Claim { w.drawn++; return op.Claim{w.drawn} },
 		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
 			return fmt.Sprintf("UPID:%x", unique)
 		},

@@ -54,14 +54,14 @@ func (s *service) start() {
 		Identity: journal.Identity{Site: standingtest.Site(), Instance: "node"}, Store: s.Store, Policies: s.Policies, Engine: s.Engine,
 		Host: host{s.Host}, Requests: lister{s}, OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
 		Guests: func(context.Context) ([]string, error) { return nil, nil },
-		Clock:  clocktest.Clock{}, Draw: s.Draw, Room: func() error { return nil }, Frozen: func(context.Context) error { return nil },
+		Clock:  clocktest.Clock{}, Random: s.Random, CheckSpace: func() error { return nil }, Frozen: func(context.Context) error { return nil },
 	})
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.orders = orders.NewDesk(s.t.Context(), orders.Config{
 		Book: s.Clients, Store: s.Store, Engine: s.Engine, Host: host{s.Host},
-		Requests: s.requests, Standing: s.Desk, Clock: clocktest.Clock{}, Draw: s.Draw,
+		Requests: s.requests, Standing: s.Desk, Clock: clocktest.Clock{}, Random: s.Random,
 		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
 			return fmt.Sprintf("UPID:%x", unique)
 		},

@@ -158,7 +158,7 @@ type Result interface{ result() }
 
 // The results.
 type (
-	// OpRead is the op, folded from its stream. An absent stream is no error.
+	// OpRead is the op, folded from its stream. An absent stream isn't an error.
 	OpRead struct {
 		Op  op.Op
 		Err error

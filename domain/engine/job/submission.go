@@ -117,7 +117,7 @@ type Answer struct {
 	Since   time.Time  // when the op entered its state
 	// LeftBehind are volumes that should have been removed. Set for Succeeded and AlreadyApplied.
 	LeftBehind []string
-	// ExitStatus is that of the host's task, "OK" or "WARNINGS: n". Set for Succeeded.
+	// ExitStatus is how the host's task ended: "OK" or "WARNINGS: n". Set for Succeeded.
 	ExitStatus string
 }
 

@@ -92,8 +92,8 @@ type Detection struct {
 	// Shared: instances on other machines use this ledger, too, each with its own MarkStore. So an instance
 	// without a mark is new, and not over a copy.
 	Shared bool
-	// Room fails once the ledger only has room to finish running ops.
-	Room func() error
+	// CheckSpace fails once the ledger only has room to finish running ops.
+	CheckSpace func() error
 
 	// Skew is the maximum clock skew between service and host; 0 means 30 s.
 	Skew time.Duration

@@ -14,9 +14,9 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 )
 
-// An event that takes an order back launches nothing, so it leaves no attempt on the host. A ledger that was restored from before
-// it would carry the order out. So such an event gets an entry of its own, whose name has its stream, its revision and a digest
-// of its content.
+// An event that cancels an order launches nothing, so it leaves no trace on the host. A ledger restored from an earlier backup
+// would lack the event, and carry out the order. So the event gets its own entry on the host. The entry's name contains the
+// event's stream, its revision and a digest of its content.
 var entryForm = regexp.MustCompile(`!k-(.+)-r(\d+)-([0-9a-f]{16})$`)
 
 func digestOf(e eventstore.Recorded) string {
@@ -24,8 +24,8 @@ func digestOf(e eventstore.Recorded) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// Witness makes sure that the host has an entry for an event, or for a later one, and removes the entries that this makes
-// needless. It may be repeated, also concurrently and out of order. Accepted is Provenance.Accepted.
+// Witness makes sure that the host has an entry for an event, or for a later one, and removes the entries that are then
+// redundant. It is idempotent, and calls may be concurrent or out of order. Pass Provenance.Accepted as accepted.
 func Witness(
 	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
 	stream string, revision uint64,
@@ -56,8 +56,8 @@ func Witness(
 	return err
 }
 
-// knownEntries returns the position at which the ledger has recorded or accepted each of the host's entries, and that of the
-// newest recorded one; nil if there is none.
+// knownEntries maps each of the host's entries to the position at which the ledger recorded or accepted it. newest is the
+// highest position among the recorded ones, or nil if there are none.
 func knownEntries(
 	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
 ) (known map[string]eventstore.Position, newest *eventstore.Position, err error) {
@@ -85,13 +85,13 @@ func knownEntries(
 }
 
 // entryPosition returns the position of the event that an entry on the host stands for. It returns false if the ledger lacks that
-// very event, or if the credential is no entry.
+// exact event, or if the credential isn't an entry.
 func entryPosition(ctx context.Context, store eventstore.Reader, credential string) (eventstore.Position, bool, error) {
 	m := entryForm.FindStringSubmatch(credential)
 	if m == nil {
 		return 0, false, nil
 	}
-	revision, _ := strconv.ParseUint(m[2], 10, 63) // too large a number becomes one that no stream reaches
+	revision, _ := strconv.ParseUint(m[2], 10, 63) // on overflow this is the maximum, which no stream reaches
 	e, found, err := eventAt(ctx, store, m[1], revision)
 	return e.Position, found && digestOf(e) == m[3], err
 }
@@ -106,7 +106,7 @@ func eventAt(ctx context.Context, store eventstore.Reader, stream string, revisi
 	return eventstore.Recorded{}, false, nil
 }
 
-// Unwitnessed returns the credentials without the entries whose events the ledger has.
+// Unwitnessed filters out the entries whose events are in the ledger, and returns the remaining credentials.
 func Unwitnessed(ctx context.Context, store eventstore.Reader, credentials []string) ([]string, error) {
 	var rest []string
 	for _, credential := range credentials {

@@ -211,10 +211,10 @@ func (s Suite) allBehind(t *testing.T) {
 	f := s.open(t)
 	want := f.grow(t, 20, f.stream("a"), f.stream("b"))
 	for i, e := range want {
-		same(t, fmt.Sprint("behind event ", i), f.readAll(t, eventstore.After(e.Position), f.mine()), want[i+1:])
+		same(t, fmt.Sprint("after event ", i), f.readAll(t, eventstore.After(e.Position), f.mine()), want[i+1:])
 		// Also from an event that doesn't pass the filter.
 		of := slices.DeleteFunc(slices.Clone(want[i+1:]), func(e eventstore.Recorded) bool { return e.Stream != f.stream("a") })
-		same(t, fmt.Sprint("of a, behind event ", i), f.readAll(t, eventstore.After(e.Position), f.mine("a")), of)
+		same(t, fmt.Sprint("of a, after event ", i), f.readAll(t, eventstore.After(e.Position), f.mine("a")), of)
 	}
 }
 
@@ -228,7 +228,7 @@ func (s Suite) eventFrom(t *testing.T) {
 		same(t, fmt.Sprint("the event at the position of event ", i), []eventstore.Recorded{got}, []eventstore.Recorded{want})
 	}
 	if e, err := f.EventFrom(f.ctx, math.MaxUint64); !errors.Is(err, eventstore.ErrNoEvent) {
-		t.Errorf("behind the end: got %s, %v, want ErrNoEvent", show(e), err)
+		t.Errorf("after the end: got %s, %v, want ErrNoEvent", show(e), err)
 	}
 }
 

@@ -153,7 +153,7 @@ func (s Suite) resume(t *testing.T) {
 		}
 		again := f.follow(t, n.At, f.mine())
 		again.toCaughtUp(t)
-		same(t, fmt.Sprint("behind notice ", i), again.events, want[seen:])
+		same(t, fmt.Sprint("after notice ", i), again.events, want[seen:])
 	}
 }
 
@@ -260,7 +260,7 @@ func (s Suite) checkpoints(t *testing.T) {
 	if searched == 0 {
 		t.Errorf("got no checkpoint over %d events that don't pass", 200*eventstore.MaxAppendEvents)
 	}
-	same(t, "behind the checkpoints", w.events, want)
+	same(t, "after the checkpoints", w.events, want)
 }
 
 func (s Suite) endSubscription(t *testing.T) {

@@ -175,7 +175,7 @@ func (m *Memory) Head(ctx context.Context, stream eventstore.StreamID) (eventsto
 // ReadAll implements [eventstore.Reader].
 func (m *Memory) ReadAll(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	m.mu.Lock()
-	next, refused := m.behind(after)
+	next, refused := m.indexAfter(after)
 	end := len(m.log)
 	m.mu.Unlock()
 	return func(yield func(eventstore.Recorded, error) bool) {
@@ -203,7 +203,7 @@ func (m *Memory) ReadAll(ctx context.Context, after eventstore.Cursor, filter ev
 func (m *Memory) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
 	return func(yield func(eventstore.Notice, error) bool) {
 		m.mu.Lock()
-		next, refused := m.behind(after)
+		next, refused := m.indexAfter(after)
 		m.mu.Unlock()
 		if refused != nil {
 			yield(eventstore.Notice{}, fmt.Errorf("follow the ledger: %w", refused))
@@ -308,8 +308,8 @@ func (m *Memory) from(p eventstore.Position) int {
 	return sort.Search(len(m.log), func(i int) bool { return m.log[i].Position >= p })
 }
 
-// behind returns the index of the first event after a cursor. m.mu is held.
-func (m *Memory) behind(c eventstore.Cursor) (int, error) {
+// indexAfter returns the index of the first event after a cursor. m.mu is held.
+func (m *Memory) indexAfter(c eventstore.Cursor) (int, error) {
 	p, _ := c.Position()
 	if p == 0 {
 		return 0, nil

@@ -74,8 +74,8 @@ func (s Suite) ledgerID(t *testing.T) {
 	}
 }
 
-// patience is the timeout of each test.
-const patience = 2 * time.Minute
+// testTimeout is the timeout of each test.
+const testTimeout = 2 * time.Minute
 
 // A fixture is a store for one test, with its own stream names.
 type fixture struct {
@@ -86,7 +86,7 @@ type fixture struct {
 
 func (s Suite) open(t *testing.T) *fixture {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return &fixture{Store: s.Open(t), ctx: ctx, prefix: "t" + hex.EncodeToString(random(8)) + "-"}
 }

@@ -12,7 +12,7 @@ import (
 // usual are values that fit everywhere, unless a caller has others.
 var usual = map[string]string{"set_aside": "1f2e3d4c5b6a79880716253443526170", "digest": Digest, "day": "2027-01-06"}
 
-// Digest is that of a configuration.
+// Digest is a configuration's digest.
 const Digest = "0a0b0c0d0e0f0a0b0c0d0e0f0a0b0c0d0e0f0a0b"
 
 // Classes returns the classes that have a request of their own, which is all but host-call.

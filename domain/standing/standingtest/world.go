@@ -29,11 +29,11 @@ import (
 const (
 	// Ledger is the id of the ledger.
 	Ledger = eventstore.LedgerID("3f9c2ab41d6e4a70")
-	// Client has standing orders.
+	// Client is the name of the program that has standing orders.
 	Client = "terraform"
 )
 
-// A World is a ledger and a host, and the services over them.
+// A World is a ledger and a host, and the services that share them.
 type World struct {
 	tb     testing.TB
 	Memory *storetest.Memory // what is recorded
@@ -72,7 +72,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	var err error
 	s.Engine, err = engine.New(context.Background(), engine.Config{
 		Identity: who, Store: s.Store, Policies: s.Policies, Host: w.Host, StandingOrders: book,
-		Executors: w.Host.Executors(), Clock: clocktest.Clock{}, Draw: w.Draw,
+		Executors: w.Host.Executors(), Clock: clocktest.Clock{}, Random: w.Random,
 		Log:     slog.New(slog.DiscardHandler),
 		Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) },
 		Lease:   lease, RecoverEvery: 30 * time.Second,
@@ -87,7 +87,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	s.Clients = client.NewBook(who, s.Store, clocktest.Clock{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	s.Desk, err = standing.NewDesk(standing.Config{
 		Identity: who, Store: s.Store, Book: book, Policies: s.Policies, Engine: s.Engine, Host: w.Host, Clock: clocktest.Clock{},
-		Room: func() error { return nil },
+		CheckSpace: func() error { return nil },
 	})
 	if err != nil {
 		w.tb.Fatalf("new desk: %v", err)
@@ -109,8 +109,8 @@ func (s *Service) Kill() {
 	_ = s.Engine.Stop(ctx)
 }
 
-// Draw returns the next of a fixed series of random numbers.
-func (w *World) Draw() op.Claim {
+// Random returns the next of a fixed series of random numbers.
+func (w *World) Random() op.Claim {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.drawn++
@@ -153,7 +153,7 @@ func Policy() gate.PolicyDocument {
 func (w *World) Order(change ...func(*signedop.StandingOrder)) signedop.StandingOrder {
 	now := time.Now().UTC().Truncate(time.Second)
 	s := signedop.StandingOrder{
-		Version: 1, Nonce: op.NonceOf(w.Draw()), Audience: Site().Audience(), Client: Client, Classes: []op.Class{op.GuestDestroy},
+		Version: 1, Nonce: op.NonceOf(w.Random()), Audience: Site().Audience(), Client: Client, Classes: []op.Class{op.GuestDestroy},
 		Only: signedop.Only{Own: true}, Limits: []signedop.Limit{{Ops: 3, Per: "1h"}, {Ops: 100}}, Role: "operator", RequestedBy: "carol",
 		NotBefore: now, ExpiresAt: now.Add(7 * 24 * time.Hour), Reason: "nightly CI",
 	}
@@ -178,7 +178,7 @@ func (w *World) SignUnfreeze(number uint64) []byte {
 	w.tb.Helper()
 	now := time.Now().UTC().Truncate(time.Second)
 	raw, err := signedop.SealUnfreeze(signedop.Unfreeze{
-		Version: 1, Nonce: op.NonceOf(w.Draw()), Audience: Site().Audience(), Freeze: number, Role: "chief", RequestedBy: "carol",
+		Version: 1, Nonce: op.NonceOf(w.Random()), Audience: Site().Audience(), Freeze: number, Role: "chief", RequestedBy: "carol",
 		NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "all is well",
 	}, Signer("alice"))
 	if err != nil {
@@ -187,7 +187,7 @@ func (w *World) SignUnfreeze(number uint64) []byte {
 	return raw
 }
 
-// Make makes a guest for the client, and records that.
+// Make creates a guest, and records it as the client's own.
 func (w *World) Make(s *Service, vmid int) (standing.OwnGuest, error) {
 	seen := w.Host.Make(vmid)
 	err := s.Clients.Record(context.Background(), Client, func(*client.History) (client.Event, error) {
@@ -207,7 +207,7 @@ func (w *World) Make(s *Service, vmid int) (standing.OwnGuest, error) {
 func (w *World) Destroy(vmid int, own *standing.OwnGuest) standing.ClientOp {
 	seen := w.Host.See(vmid)
 	return standing.ClientOp{
-		Client: Client, Nonce: op.NonceOf(w.Draw()), Seen: seen, Own: own,
+		Client: Client, Nonce: op.NonceOf(w.Random()), Seen: seen, Own: own,
 		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}},
 	}
 }

@@ -44,7 +44,7 @@ func (a Approval) Second() bool { return a.Proof != "" }
 // A requester is the name in a document, with what the record shows about it.
 type requester struct {
 	name     string
-	known    bool // the name is that of one person of the policy
+	known    bool // the name belongs to one person in the policy
 	recorded bool // the service took the request, and chose the name
 }
 

@@ -200,7 +200,7 @@ func (p *replay) findExceptions() {
 	})
 }
 
-// addShells lists the period's shells, also in a report about one guest: a shell reaches every guest.
+// addShells lists the period's shells, even in a report about one guest: a shell reaches every guest.
 func (p *replay) addShells() {
 	if p.Audit.Changes == nil {
 		return

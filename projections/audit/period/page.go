@@ -168,7 +168,7 @@ func (p *page) Findings() []audit.Finding {
 	return p.Audit.Findings[:min(len(p.Audit.Findings), maxFindings)]
 }
 
-// summed returns the standing orders whose operations are summed up. A page about one guest lists them singly.
+// summed returns the standing orders whose operations are summed up. A page about one guest lists each one.
 func (p *page) summed() []*StandingOrder {
 	if p.VMID != 0 {
 		return nil

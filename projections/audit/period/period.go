@@ -73,7 +73,7 @@ type Report struct {
 	Harmless   int              // operations that need no approval, and aren't listed
 	Declined   []Note           // requests
 	Freezes    []Note
-	// Changes are those of the policy, and Policy the one at the period's end; its Serial is 0 if there was none.
+	// Changes lists the policy changes. Policy is the policy at the period's end; its Serial is 0 if there was none.
 	Changes []Change
 	Policy  gate.Loaded
 	// First and Last are the times of the record's first and last event.
@@ -101,7 +101,7 @@ type replay struct {
 }
 
 // Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
-// record of changes that passed the gateway, and others are those of other instances.
+// record of changes that passed the gateway, and others write the records of other instances.
 func Build(
 	ctx context.Context, src audit.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options,
 	others ...audit.ChangeFile,

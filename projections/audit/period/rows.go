@@ -31,7 +31,7 @@ const (
 type Operation struct {
 	Approval
 
-	Began, Ended time.Time // Began is that of the first attempt
+	Began, Ended time.Time // Began refers to the first attempt
 	ID, Nonce    string
 	Class        string
 	// Action is the class in words, with the snapshot or backup that it names. Result is its word for success.
@@ -58,8 +58,8 @@ type Operation struct {
 
 	settlements []settlement // of all attempts
 	first, last uint64       // numbers of its events
-	listed      bool         // an attempt lies in the period
-	kind        Kind         // of a row of the CSV that is no operation
+	listed      bool         // an attempt falls in the period
+	kind        Kind         // of a row of the CSV that isn't an operation
 }
 
 // Backups are those that the record shows for a guest.

@@ -52,7 +52,7 @@ func (h *history) rise(life int) *machine {
 	m.engine, err = engine.New(m.ctx, engine.Config{
 		Identity: who, Store: store, Policies: book, Host: pve, Executors: map[op.Class]host.Executor{op.GuestDestroy: pve},
 		Clock: h.clock, Timing: pace, Log: slog.New(slog.NewTextHandler(h.log, nil)), Pending: m.pending,
-		Draw:              func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
+		Random:            func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
 		RollbackDetection: leader.Detection{HighWater: witness{m}},
 		OnLead:            func(ctx context.Context) error { _, err := book.Enforce(ctx, powerPolicy(), op.Digest{}); return err },
 	})

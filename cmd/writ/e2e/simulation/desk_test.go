@@ -29,12 +29,12 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			}
 			return err
 		},
-		OnGuest: p.opsOnGuest, Clock: p, Draw: p.draw, Room: func() error { return nil },
+		OnGuest: p.opsOnGuest, Clock: p, Random: p.draw, CheckSpace: func() error { return nil },
 		Frozen: func(context.Context) error { return s.requests.frozen },
 	}))
 	p.standing = must(standing.NewDesk(standing.Config{
 		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders,
-		Policies: p.book, Engine: p.engine, Host: h, Clock: p, Room: func() error {
+		Policies: p.book, Engine: p.engine, Host: h, Clock: p, CheckSpace: func() error {
 			return nil
 		},
 	}))

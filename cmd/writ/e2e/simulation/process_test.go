@@ -133,7 +133,7 @@ func (s *sim) rise(i *instance) {
 	}
 	cfg := engine.Config{
 		Identity: who, Store: st, Policies: p.book, Host: reached, Executors: executors,
-		Clock: p, Draw: p.draw, Log: log, RecoverEvery: 20 * time.Second, AppendTimeout: appendTimeout, Parallel: 4, Queue: 16,
+		Clock: p, Random: p.draw, Log: log, RecoverEvery: 20 * time.Second, AppendTimeout: appendTimeout, Parallel: 4, Queue: 16,
 		Timing: journal.Intervals{
 			AppendRetry: 200 * time.Millisecond, AppendRetryMax: 5 * time.Second,
 			HostRetry: 500 * time.Millisecond, HostRetryMax: 20 * time.Second,

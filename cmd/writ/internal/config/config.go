@@ -131,7 +131,7 @@ const (
 // none.
 const PackagedPath = machine.PackagedConfig
 
-// DefaultListen is the default address of the service, also for clients.
+// DefaultListen is the default address for both the service and its clients.
 const DefaultListen = "127.0.0.1:7420"
 
 // Default returns the defaults.

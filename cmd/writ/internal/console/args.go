@@ -89,7 +89,7 @@ func strictHelp(root *cobra.Command) {
 	}
 }
 
-// Complete makes the shell complete a flag with these words, also in a comma-separated list.
+// Complete makes the shell complete a flag with these words, even in a comma-separated list.
 func Complete[S ~string](cmd *cobra.Command, flag string, words []S) {
 	err := cmd.RegisterFlagCompletionFunc(flag, func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		before := typed[:strings.LastIndexByte(typed, ',')+1]
@@ -157,7 +157,7 @@ func NotEmpty(cmd *cobra.Command, flags ...string) error {
 // flagError explains what a flag accepts, or which one was probably meant.
 func flagError(cmd *cobra.Command, err error) error {
 	if typed := cmd.Flags().Args(); cmd.HasSubCommands() && len(typed) > 0 {
-		return unknownCommand(cmd, typed[0]) // the flag is that of a misspelled command
+		return unknownCommand(cmd, typed[0]) // the flag belongs to a misspelled command
 	}
 	var unknown *pflag.NotExistError
 	var empty *pflag.ValueRequiredError

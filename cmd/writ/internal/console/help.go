@@ -170,7 +170,7 @@ func printHelpLine(w io.Writer, line string) {
 	}
 }
 
-// hang prints a text behind a prefix, and indents its further lines as far.
+// hang prints a text after a prefix, and indents the following lines to match.
 func hang(w io.Writer, prefix, text string) {
 	indent := utf8.RuneCountInString(prefix)
 	for _, line := range wrap(text, helpWidth-indent) {

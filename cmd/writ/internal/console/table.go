@@ -26,7 +26,7 @@ type Table struct {
 // NewTable returns a table that is printed to w.
 func NewTable(w io.Writer) *Table { return &Table{w: w, width: terminalWidth(w)} }
 
-// terminalWidth returns 0 if w is no terminal. A writer with the method Columns stands for one.
+// terminalWidth returns 0 if w isn't a terminal. A writer with the method Columns stands for one.
 func terminalWidth(w io.Writer) int {
 	if safe, ok := w.(SafeWriter); ok {
 		w = safe.W

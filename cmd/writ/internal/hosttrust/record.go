@@ -37,7 +37,7 @@ type Node struct {
 	Node string `yaml:"node,omitempty"`
 	// PublicName is the name for which a public authority may certify the node.
 	PublicName string `yaml:"public_name,omitempty"`
-	// Fingerprint is that of a certificate that no authority covers.
+	// Fingerprint pins a certificate that no authority covers.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
 }
 
@@ -156,7 +156,7 @@ func publicName(n Node, chain []*x509.Certificate) string {
 	candidates := []string{host, n.PublicName}
 	for _, name := range names {
 		label, domain, _ := strings.Cut(name, ".")
-		// A certificate may be shared with guests. Of several names, only the node's own counts.
+		// A certificate may be shared with guests. If it has several names, only the node's own counts.
 		switch {
 		case n.Node != "" && (label == "*" || strings.EqualFold(label, n.Node)):
 			candidates = append(candidates, n.Node+"."+domain)

@@ -141,21 +141,21 @@ func Create(ctx context.Context, dir string, id eventstore.LedgerID, db config.E
 	if err != nil {
 		return err
 	}
-	if err := createWithin(ctx, createPatience, o, id); err != nil {
+	if err := createWithin(ctx, createTimeout, o, id); err != nil {
 		return fmt.Errorf("--eventstoredb: %w", err)
 	}
 	return highwater.At(config.DefaultHighWater(dir)).Keep(ctx, leader.Mark{Ledger: id, At: clock.System{}.Now()})
 }
 
-// createPatience is how long a database may take to create a ledger.
-const createPatience = 30 * time.Second
+// createTimeout is how long a database may take to create a ledger.
+const createTimeout = 30 * time.Second
 
-func createWithin(ctx context.Context, patience time.Duration, o esdb.Options, id eventstore.LedgerID) error {
-	reach, cancel := context.WithTimeout(ctx, patience)
+func createWithin(ctx context.Context, timeout time.Duration, o esdb.Options, id eventstore.LedgerID) error {
+	reach, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := esdb.Create(reach, o, id)
 	if err != nil && reach.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("the database did not answer within %s: check that it is running at this address. %w", patience, err)
+		return fmt.Errorf("the database did not answer within %s: check that it is running at this address. %w", timeout, err)
 	}
 	return err
 }

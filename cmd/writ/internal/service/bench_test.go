@@ -139,7 +139,7 @@ func benchEngine(b *testing.B, store eventstore.Store, opts ...func(*engine.Conf
 	cfg := engine.Config{
 		Identity: who, Store: store, Policies: book, Host: instantHost{},
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: instantHost{}},
-		Clock:     clock.System{}, Draw: func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
+		Clock:     clock.System{}, Random: func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
 		Log: slog.New(slog.DiscardHandler), Queue: 4096, Parallel: 1024,
 	}
 	for _, o := range opts {

@@ -113,7 +113,7 @@ func runSigned(t *testing.T, r *proxmoxtest.ClassRig, in op.Intent, x host.Execu
 	r.Add(err)
 	e, err := engine.New(t.Context(), engine.Config{
 		Identity: who, Store: store, Policies: book, Host: r.Host, Executors: map[op.Class]host.Executor{in.Class: x},
-		Clock: clock.System{}, Draw: newClaim, Log: slog.New(slog.DiscardHandler),
+		Clock: clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler),
 	})
 	r.Add(err)
 	t.Cleanup(func() { _ = e.Stop(canceledContext()) })

@@ -36,8 +36,8 @@ func (s *Service) identity() journal.Identity {
 	return journal.Identity{Site: site, Instance: c.Instance}
 }
 
-// leadPatience is how long a start waits for leadership.
-const leadPatience = 10 * time.Second
+// leadershipTimeout is how long the service waits for leadership at startup.
+const leadershipTimeout = 10 * time.Second
 
 func (s *Service) startEngine(ctx context.Context) error {
 	who := s.identity()
@@ -68,7 +68,7 @@ func (s *Service) startEngine(ctx context.Context) error {
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
 		Executors:         s.metrics.Executors(s.host.Executors()),
 		Clock:             clock.Monotonic{},
-		Draw:              newClaim,
+		Random:            newClaim,
 		Log:               s.opts.Log,
 		Pending:           inFlightOf(s.Store, s.inFlightView),
 		StandingOrders:    s.standingOrders,
@@ -82,25 +82,25 @@ func (s *Service) startEngine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Most services lead at once, and are then ready when they report that they answer. A standby
-	// starts anyway, and reports why it doesn't lead.
-	waiting, enough := context.WithTimeout(ctx, leadPatience)
-	defer enough()
+	// Most instances become the leader at once. Wait for that, so that they are ready by the time they
+	// say that they are listening. A standby starts anyway, and logs why it isn't the leader.
+	waiting, cancel := context.WithTimeout(ctx, leadershipTimeout)
+	defer cancel()
 	if err := s.engine.AwaitLeadership(waiting); err != nil {
 		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
 	}
 	return nil
 }
 
-// inFlightOf returns at least every op that is in flight or whose fence stands: all in the
-// view, and all with events that the view does not have yet. Ops with a corrupt stream are
-// among them: they aren't recovered, but keep their targets.
+// inFlightOf returns a function that lists at least every op that is in flight or still fenced:
+// the ops in the view, and those with events that the view doesn't have yet. That includes ops
+// with a corrupt stream: they aren't recovered, but their targets stay locked.
 func inFlightOf(store eventstore.Reader, view *projections.Runner) func(context.Context) ([]op.Nonce, error) {
 	return func(ctx context.Context) ([]op.Nonce, error) {
 		var from eventstore.Cursor
 		var items []recoveryqueue.Item
 		// Items and position come from one snapshot, so an op is in the items or has events
-		// behind the position.
+		// after the position.
 		if err := view.ReadCaughtUp(ctx, func(now projections.ViewReader, applied eventstore.Cursor) (err error) {
 			from = applied
 			items, err = recoveryqueue.New(now).List(ctx)

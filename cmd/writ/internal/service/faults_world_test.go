@@ -176,7 +176,7 @@ func (w *faultWorld) startEngine() {
 	e, err := engine.New(w.t.Context(), engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: pve,
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: pve.Executors()[op.GuestDestroy]},
-		Clock:     clock.System{}, Draw: newClaim, Log: log, Pending: w.pending,
+		Clock:     clock.System{}, Random: newClaim, Log: log, Pending: w.pending,
 		RollbackDetection: leader.Detection{
 			Foreign:  func(ctx context.Context) ([]string, error) { return pve.ForeignAttempts(ctx, w.announced) },
 			HostTime: pve.Time,

@@ -100,7 +100,7 @@ func (s *Service) recordChanges() {
 		Log:      s.opts.Log,
 		Lock:     files.TryLock,
 		// Callers must not be able to fill the disk, on which the ledger may be.
-		Room: func(used uint64) error {
+		CheckSpace: func(used uint64) error {
 			free, err := pebblestore.FreeSpace(folder)
 			if err == nil && free < used+uint64(reserve) {
 				err = fmt.Errorf("its disk has %s free, and the changes take %s: free or add space, or lower serve.proxmox_changes_keep",

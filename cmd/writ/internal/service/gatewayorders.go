@@ -38,7 +38,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		Requests:        s.desk,
 		Standing:        s.standingDesk,
 		Clock:           clock.System{},
-		Draw:            newClaim,
+		Random:          newClaim,
 		Calls:           s.host,
 		Recycled:        recycled,
 		PeekGuest:       s.peekGuest,

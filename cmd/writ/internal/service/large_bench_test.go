@@ -423,7 +423,7 @@ func benchLargeSigned(b *testing.B, l *largeLedger) {
 	e, err := engine.New(b.Context(), engine.Config{
 		Identity: who, Store: store, Policies: book, Host: instantHost{},
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: instantHost{}},
-		Clock:     clock.System{}, Draw: newClaim, Log: slog.New(slog.DiscardHandler), Queue: 4096, Parallel: 1024,
+		Clock:     clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler), Queue: 4096, Parallel: 1024,
 	})
 	if err != nil {
 		b.Fatal(err)

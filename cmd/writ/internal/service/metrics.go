@@ -27,7 +27,7 @@ func (s *Service) registerMetrics() {
 		views[name] = v.Lag
 	}
 	s.metrics.Watch(metrics.Sources{
-		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, Room: room, Kept: kept, Syncs: syncs,
+		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
 		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attentionWithoutHost,
 		OpenRequests: s.desk.ListOpen, Bin: s.binForMetrics, Certificates: s.certificates,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },

@@ -111,6 +111,6 @@ func UnfinishedOps(ctx context.Context, l *ledger.Ledger, views string) (unfinis
 		unfinished, err = recoveryqueue.New(data).List(ctx)
 	}
 	cancel()
-	_ = <-ended // its error is that of WaitCaughtUp, or says that it was canceled
+	_ = <-ended // it returns the same error as WaitCaughtUp, or a cancellation
 	return unfinished, err
 }

@@ -154,7 +154,7 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	s := &Service{host: host, announcedAttempts: announced, opts: Options{Log: log}}
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),
-		Clock: clock.System{}, Draw: newClaim, Log: log, Pending: w.pending,
+		Clock: clock.System{}, Random: newClaim, Log: log, Pending: w.pending,
 		RollbackDetection: leader.Detection{
 			Register: host.Register(), Announced: s.announcedAt,
 			Foreign: s.foreignAttempts, HostTime: host.Time, HostFull: s.checkUserConfig,

@@ -31,7 +31,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 		},
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause,
 		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		Frozen: s.frozen, Clock: clock.System{}, Draw: newClaim, Room: s.checkDiskSpace,
+		Frozen: s.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
 	if err != nil {

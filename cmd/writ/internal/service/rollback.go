@@ -17,8 +17,8 @@ import (
 // A token that the view doesn't know belongs to another copy of the ledger, unless the view is only
 // delayed. So wait for the view.
 const (
-	viewPatience = 10 * time.Second
-	viewLooks    = 100 * time.Millisecond
+	viewTimeout = 10 * time.Second
+	viewLooks   = 100 * time.Millisecond
 )
 
 // rollbackDetection configures the checks for old copies of the ledger and wrong clocks.
@@ -28,7 +28,7 @@ func (s *Service) rollbackDetection() leader.Detection {
 		HighWater: highwater.At(c.Store.HighWater), Foreign: s.foreignAttempts, HostTime: s.host.Time,
 		Register: s.host.Register(), Announced: s.announcedAt,
 		HostFull: func(ctx context.Context) error { return s.watchUserConfig(ctx, s.attemptsView.Lag().Applied) },
-		Shared:   s.opts.Config.Store.Remote(), Room: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
+		Shared:   s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
 	}
 }
 
@@ -57,7 +57,7 @@ func (s *Service) foreignAttempts(ctx context.Context) ([]string, error) {
 		if len(foreign) == 0 {
 			return nil, nil
 		}
-		if waited >= viewPatience {
+		if waited >= viewTimeout {
 			// The alarm is permanent, so check the ledger itself: the view may be delayed.
 			return ledger.UnknownAttempts(ctx, s.Store, func(func(string) bool) ([]string, error) { return foreign, nil })
 		}

@@ -31,7 +31,7 @@ func TestFullDiskStopsNewOps(t *testing.T) {
 		}
 		return r.Checks
 	}
-	room := s.rollbackDetection().Room
+	room := s.rollbackDetection().CheckSpace
 	if err := room(); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ func (s *Service) startStanding(context.Context) error {
 	var err error
 	s.standingDesk, err = standing.NewDesk(standing.Config{
 		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},
-		Engine: s.engine, Host: s.host, Clock: clock.System{}, Room: s.checkDiskSpace,
+		Engine: s.engine, Host: s.host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace,
 	})
 	return err
 }

@@ -27,8 +27,8 @@ func PortRules(c *config.Config) []string {
 const ClusterKeyText = "the one that the cluster's nodes use among themselves. It has no passphrase, " +
 	"so every program that runs as root there can approve"
 
-// IsClusterKey reports whether a public key is that of root on a node. Only this node's file can be compared. The keys of other
-// nodes show by their comment, root@NODE. On a machine that is no node, nodes has their names.
+// IsClusterKey reports whether a public key belongs to root on a node. Only this node's file can be compared. The keys of other
+// nodes show by their comment, root@NODE. On a machine that isn't a node, nodes has their names.
 func IsClusterKey(line string, nodes []string) bool {
 	words := strings.Fields(line)
 	if len(words) < 2 || words[0] != "ssh-rsa" {

@@ -114,7 +114,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
 		return err
 	}
-	// Their positions are those of the source. The service rebuilds them.
+	// Their positions refer to the source. The service rebuilds them.
 	if files.Stat(to.Store.Views) != nil {
 		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
 			return fmt.Errorf("the ledger has moved, but its views can't be cleared. "+

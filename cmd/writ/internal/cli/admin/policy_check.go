@@ -77,7 +77,7 @@ type roleSummary struct {
 	Resolve         bool        `json:"resolve"` // may settle ops, on every target
 	Allow           []gate.Rule `json:"allow"`
 	Unfreeze        bool        `json:"unfreeze"` // may end a freeze of standing orders
-	// MaxStandingLifetime is that of standing orders, or "" if the role can't sign them.
+	// MaxStandingLifetime applies to standing orders. It is "" if the role can't sign them.
 	MaxStandingLifetime string `json:"max_standing_lifetime,omitempty"`
 }
 

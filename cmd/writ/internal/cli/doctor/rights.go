@@ -197,7 +197,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 			}
 		}
 		dr.diagnosis.add(state, "privileges", "run the commands below", "%s on %s for %s: %s (to %s; for %s)",
-			l.Privilege, l.Object, dr.credential(l.Launch), l.Has, l.Why, forClasses(l.Classes))
+			l.Privilege, l.Object, dr.credential(l.Launch), l.Problem, l.Why, forClasses(l.Classes))
 	}
 	if len(toMove) > 0 {
 		dr.diagnosis.add(Warn, "privileges", "run the commands below: the token then only needs audit rights",
@@ -229,7 +229,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 	dr.checkExcessPrivileges(ctx, slices.Concat(needs, plans))
 }
 
-// checkPlans reports what plans can't show. It is no failure, because the missing rights would also
+// checkPlans reports what plans can't show. It isn't a failure, because the missing rights would also
 // allow deleting.
 func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 	lacks, err := dr.host.Access.MissingPrivileges(ctx, plans)

@@ -59,16 +59,16 @@ type flags struct {
 const (
 	// maxWait lets both approvals fit into the lifetime of the administrator's token.
 	maxWait = 20 * time.Minute
-	// usualPatience is how long the service or the host may take for one step.
-	usualPatience = 3 * time.Minute
+	// defaultStepTimeout is how long the service or the host may take for one step.
+	defaultStepTimeout = 3 * time.Minute
 )
 
-// NewCommand returns the command. The version is that of the program.
+// NewCommand returns the command. version is the program's version.
 func NewCommand(c *console.Console, version string) *cobra.Command {
-	return newCommand(c, version, usualPatience)
+	return newCommand(c, version, defaultStepTimeout)
 }
 
-func newCommand(c *console.Console, version string, patience time.Duration) *cobra.Command {
+func newCommand(c *console.Console, version string, stepTimeout time.Duration) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use: "rehearse", Short: "Try writ on test guests, to prove that it works on your host", Long: long,
@@ -78,7 +78,7 @@ func newCommand(c *console.Console, version string, patience time.Duration) *cob
 			if err := f.check(cmd); err != nil {
 				return err
 			}
-			d := &drill{Console: c, flags: f, patience: patience}
+			d := &drill{Console: c, flags: f, stepTimeout: stepTimeout}
 			err := d.run(cmd.Context(), version)
 			if err != nil && cmd.Context().Err() != nil {
 				d.say("Interrupted. If test guests remain, the next writ rehearse removes them.")

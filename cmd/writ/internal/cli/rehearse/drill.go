@@ -20,12 +20,12 @@ import (
 type drill struct {
 	*console.Console
 
-	flags    flags
-	patience time.Duration
-	service  *apiclient.Client
-	policy   policy
-	record   *record
-	host     host
+	flags       flags
+	stepTimeout time.Duration
+	service     *apiclient.Client
+	policy      policy
+	record      *record
+	host        host
 
 	guests []*guest
 	notes  []string // for the report
@@ -74,7 +74,7 @@ func (d *drill) runStep(ctx context.Context, s step, progress string, do func(co
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			limited, cancel := context.WithTimeout(ctx, 2*d.patience) // some steps wait twice
+			limited, cancel := context.WithTimeout(ctx, 2*d.stepTimeout) // some steps wait twice
 			defer cancel()
 			err := do(limited, g)
 			if ctx.Err() == nil {

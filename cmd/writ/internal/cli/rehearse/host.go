@@ -47,7 +47,7 @@ func (h host) create(ctx context.Context, g *guest) error {
 		form.Set("ostype", "unmanaged") // it never starts, so the host needn't know its distribution
 	} else {
 		disk := g.Storage + ":" + machineDisk
-		if keepsFiles(g.StorageType) {
+		if isFileBased(g.StorageType) {
 			disk += ",format=qcow2"
 		}
 		form.Set("name", g.Expect.Name)

@@ -60,7 +60,7 @@ func (d *drill) post(ctx context.Context, path string, body any) (*requests.OpRe
 	key := rand.Text()
 	var reply apiclient.Reply
 	var err error
-	d.poll(ctx, d.patience/6, func() bool {
+	d.poll(ctx, d.stepTimeout/6, func() bool {
 		reply, err = d.service.DoWith(ctx, http.Header{"Idempotency-Key": {key}}, http.MethodPost, path, body)
 		return err == nil && !isTemporary(reply.Problem)
 	})
@@ -97,7 +97,7 @@ func (d *drill) follow(
 	ctx context.Context, r *requests.OpRequest, done func(*requests.OpRequest) bool,
 ) (*requests.OpRequest, error) {
 	var unread error
-	ended := done(r) || d.poll(ctx, d.patience, func() bool {
+	ended := done(r) || d.poll(ctx, d.stepTimeout, func() bool {
 		var now requests.OpRequest
 		if now, unread = d.service.Request(ctx, op.Nonce(r.Nonce)); unread == nil {
 			r = &now

@@ -72,7 +72,7 @@ func (d *drill) addContainer(ctx context.Context, node string, all, chosen []sto
 	if d.flags.noContainer {
 		return nil
 	}
-	s, hasStorage := forContainer(chosen)
+	s, hasStorage := containerStorage(chosen)
 	t, hasTemplate, err := d.host.smallestTemplate(ctx, node, all)
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func (d *drill) addEarlierGuests(ctx context.Context) error {
 // awaitUnlocked reads the guest that has an entry's number, after the tasks that an earlier run has started. A guest has no
 // name while it is being created.
 func (d *drill) awaitUnlocked(ctx context.Context, e entry) (seen op.Observed, err error) {
-	d.poll(ctx, d.patience, func() bool {
+	d.poll(ctx, d.stepTimeout, func() bool {
 		seen, err = d.host.Reader.ReadGuest(ctx, e.target())
 		busy := seen.Lock == "create" || (e.is(seen) && seen.Lock != "")
 		return err != nil || !busy

@@ -149,7 +149,7 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 		t.Run(fmt.Sprint(c.step, ": ", c.why), func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, "9.3", nil)
-			w.patience = 30 * time.Second
+			w.stepTimeout = 30 * time.Second
 			var last pvesim.Guest
 			undone := false
 			w.intercept(func(r *http.Request) {

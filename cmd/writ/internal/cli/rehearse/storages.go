@@ -29,12 +29,12 @@ func (s storage) holds(content ...string) bool {
 func (s storage) holdsMachines() bool   { return s.holds("images", "vm-vol") }
 func (s storage) holdsContainers() bool { return s.holds("rootdir", "ct-vol") }
 
-// keepsFiles reports whether a type of storage only has snapshots in qcow2 images. Containers can't use those.
-func keepsFiles(storageType string) bool {
+// isFileBased reports whether a type of storage keeps disks as files. Snapshots then need qcow2, which containers can't use.
+func isFileBased(storageType string) bool {
 	return slices.Contains([]string{"dir", "nfs", "cifs", "glusterfs"}, storageType)
 }
 
-// findNode returns the node with a name. Without a name, it returns the node that answers.
+// findNode returns the named node or, if name is empty, the node that serves the API call.
 func (h host) findNode(ctx context.Context, name string) (string, error) {
 	nodes, err := h.Reader.Typed().Members(ctx)
 	if err != nil {
@@ -113,17 +113,18 @@ func (d *drill) chooseStorages(ctx context.Context, node string, all []storage) 
 		}
 		return chosen, nil
 	}
-	var usual, types []string
+	var defaults, types []string // the first storage of each type is a default
 	d.say("Storages of node %s:", node)
 	for _, s := range usable {
 		d.say("  %s (%s)", s.Name, s.Type)
 		if !slices.Contains(types, s.Type) {
-			usual, types = append(usual, s.Name), append(types, s.Type)
+			defaults = append(defaults, s.Name)
+			types = append(types, s.Type)
 		}
 	}
 	const tries = 3
 	for try := 1; ; try++ {
-		typed, err := d.Ask(ctx, "Which ones to try, or all", strings.Join(usual, ", "))
+		typed, err := d.Ask(ctx, "Storages to try (names, or all)", strings.Join(defaults, ", "))
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +136,7 @@ func (d *drill) chooseStorages(ctx context.Context, node string, all []storage) 
 	}
 }
 
-// pick returns the storages in a list of names, each once.
+// pick returns the storages that list names, without duplicates.
 func pick(usable []storage, list string) ([]storage, error) {
 	var chosen []storage
 	for _, name := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
@@ -163,13 +164,13 @@ func namesOf(storages []storage) string {
 	return strings.Join(names, ", ")
 }
 
-// forContainer returns the storage for the container, if possible one that has snapshots; false if none holds containers.
-func forContainer(chosen []storage) (best storage, found bool) {
+// containerStorage picks the storage for the container, and prefers one with snapshots. It returns false if none holds containers.
+func containerStorage(chosen []storage) (best storage, found bool) {
 	for _, s := range chosen {
 		if !s.holdsContainers() {
 			continue
 		}
-		if !keepsFiles(s.Type) && s.Type != "lvm" {
+		if !isFileBased(s.Type) && s.Type != "lvm" {
 			return s, true
 		}
 		if !found {

@@ -39,8 +39,8 @@ type world struct {
 	service *service.Service
 
 	// decide answers each call for an approval. By default, alice approves.
-	decide   func(ids []string)
-	patience time.Duration
+	decide      func(ids []string)
+	stepTimeout time.Duration
 
 	mu     sync.Mutex            // is held while the host serves a request
 	before func(r *http.Request) // is called before the host gets a request
@@ -70,7 +70,7 @@ func newWorld(t *testing.T, release string, options map[string]string) *world {
 	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	w := &world{t: t, dir: dir, sim: sim, patience: time.Minute}
+	w := &world{t: t, dir: dir, sim: sim, stepTimeout: time.Minute}
 	w.decide = func(ids []string) { w.approve("alice", ids) }
 
 	sim.AddZFS()
@@ -191,7 +191,7 @@ func (w *world) rehearse(ctx context.Context, args ...string) *outcome {
 	o := new(outcome)
 	var out strings.Builder
 	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: listener{w, o}, Now: time.Now}
-	cmd := newCommand(c, "writ test", w.patience)
+	cmd := newCommand(c, "writ test", w.stepTimeout)
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.Flags().BoolVar(&c.JSON, "json", false, "")
 	cmd.SetArgs(append([]string{"--config", w.at("site/writ.yaml"), "--admin-password-file", w.at("password"), "--as", "alice"}, args...))

@@ -119,7 +119,7 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 		return err
 	}
 	pins := []string{fingerprint}
-	if len(p.Nodes) > 0 { // the others are those of other nodes
+	if len(p.Nodes) > 0 { // the other fingerprints belong to other nodes
 		pins = append(p.Fingerprints, fingerprint)
 	}
 	d.set(yamlList(pins), "host", "proxmox", "fingerprints")

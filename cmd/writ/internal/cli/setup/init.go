@@ -222,7 +222,7 @@ func readLedgerID(state string) (string, error) {
 	return id, errors.Join(store.Close(), files.GiveToOwnerOf(state, config.LedgerFolder))
 }
 
-// isShipped reports whether both files are those of the package.
+// isShipped reports whether both files are as the package shipped them.
 func isShipped(m initResult) bool {
 	for path, shipped := range map[string]string{m.Config: config.Shipped, m.Policy: shippedPolicy} {
 		if !files.Holds(path, shipped) {

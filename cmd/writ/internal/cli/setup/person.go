@@ -25,7 +25,7 @@ type firstPerson struct {
 	vmids string // of the guests that they may order operations on
 }
 
-// readFirstPerson reads a public key. The default name is that of the current user.
+// readFirstPerson reads a public key. The name defaults to the current user's.
 func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
 	p = firstPerson{name: cmp.Or(name, currentUserName()), vmids: vmids}
 	if err := signedop.CheckName(p.name); err != nil {

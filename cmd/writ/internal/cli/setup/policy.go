@@ -135,7 +135,7 @@ func typedPath(typed, home string) string {
 	return typed
 }
 
-// personalFolder returns the home of the user, also behind sudo, or "" if there is none, as in a
+// personalFolder returns the home of the user, even under sudo, or "" if there is none, as in a
 // container.
 func personalFolder() string {
 	if who := os.Getenv("SUDO_USER"); who != "" && who != "root" {

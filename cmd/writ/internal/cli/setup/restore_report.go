@@ -16,7 +16,7 @@ import (
 // A restoreResult is the output of restore.
 type restoreResult struct {
 	Restored bool      `json:"restored"`
-	Running  bool      `json:"running"` // systemd runs the service, also after a reboot
+	Running  bool      `json:"running"` // systemd runs the service, and starts it at boot
 	Ledger   string    `json:"ledger"`
 	Audience string    `json:"audience"` // from now on
 	Events   uint64    `json:"events"`

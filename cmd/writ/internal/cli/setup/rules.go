@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// The roles that setup makes. Of two roles that fit equally well, a request gets the one whose name sorts first, which
+// The roles that setup makes. If two roles fit equally well, a request gets the one whose name sorts first, which
 // must be the everyday role.
 const (
 	everydayRole = everyday.Role
