@@ -38,7 +38,7 @@ func newRig(t *testing.T, o esdb.Options) *rig {
 }
 
 // Connections fail before, during and after appends. The suite repeats appends of unknown outcome, but
-// reads and subscriptions must recover by themselves.
+// reads and subscriptions must recover automatically.
 func TestContractWithFailingConnections(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()

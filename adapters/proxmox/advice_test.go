@@ -16,8 +16,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// leastRights are all rights that people may be told to give, by what nothing less is
-// enough for. Objects are written as messages name them, one of many by a star.
+// leastRights maps each right that a message may ask people to grant to the task that
+// needs it. Objects are written as in messages, with a star for a VMID or a name.
 var leastRights = map[string]string{
 	"VM.Audit on /vms":                      "look at all guests",
 	"VM.Audit on /vms/*":                    "look at a guest",

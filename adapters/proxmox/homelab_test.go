@@ -296,7 +296,7 @@ var setUps = []setUp{
 		says: []string{"qemu/107", "locked (clone)", "wait"},
 	},
 	{
-		name: "a NAS that each node mounts by itself, not marked as shared",
+		name: "a NAS that each node mounts separately, not marked as shared",
 		do: func(r *proxmoxtest.ClassRig) {
 			r.ByFstab()
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Node, g.Running, g.Disks = "pve2", true, []string{"mounted:1"} })

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// markup is every way in which a browser takes a string for markup, a script or a style. The page
-// shows names and reasons that anybody may have written: they stay text.
+// markup matches every API that makes a browser parse a string as markup, script or style. The page
+// shows untrusted names and reasons, which must stay text.
 var markup = regexp.MustCompile(`(?i)innerHTML|outerHTML|insertAdjacentHTML|setHTML|parseHTML|srcdoc|document\.write|DOMParser|createContextualFragment|` +
 	`\beval\b|new Function|cssText|<style|\bstyle=|\son[a-z]+="|javascript:`)
 

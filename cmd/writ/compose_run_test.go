@@ -261,10 +261,9 @@ func (s *stage) serve(name string, environ ...string) {
 	}
 }
 
-// The services start as docker-compose.yml has them, one after the other, and
-// tell that they are healthy: with the simulated host, and on a database, for
-// which writ's own event store stands in, with the certificates, the user and
-// the password that the database is given.
+// The services in docker-compose.yml start one after the other, and report that
+// they are healthy. They use the simulated host. writ's own event store replaces
+// the database, with the same certificates, user and password.
 func TestWithComposeServices(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
@@ -325,7 +324,7 @@ func TestWithComposeServices(t *testing.T) {
 		nodes             []string
 	}{
 		{"default", "init", "writ", []string{"eventstore"}},
-		// One node stands in for all three, and says that it leads.
+		// One node replaces all three, and reports that it is the leader.
 		{"profile cluster", "init-cluster", "writ-cluster", []string{"node1", "node2", "node3"}},
 	} {
 		t.Run(way.name, func(t *testing.T) {

@@ -81,7 +81,7 @@ func TestDoctorGuidesSetup(t *testing.T) {
 		!has(first, "secrets", doctor.Fail, pvehost.PasswordFileKey,
 			"no such file", "pveum passwd writ-", "To go without a service user") ||
 		!has(first, "api", doctor.OK, "can be reached") {
-		t.Errorf("without secrets: got %+v, want to be told of both files, and that the host is there", rest(first))
+		t.Errorf("without secrets: got %+v, want both files named, and the host reachable", rest(first))
 	}
 	text := w.run(console.ExitFailed, "doctor", "--config", w.file(config.FileName))
 	const lead = "They only let writ read the host, because the policy allows nothing yet.\n" +
@@ -220,7 +220,7 @@ func TestDoctorChecksFilesForListening(t *testing.T) {
 				t.Setenv(config.EnvPrefix+key, value)
 			}
 			if d := w.examine(console.ExitFailed); !has(d, "listening", doctor.Fail, c.says) {
-				t.Errorf("got %+v, want to be told of %s", rest(d), c.says)
+				t.Errorf("got %+v, want a mention of %s", rest(d), c.says)
 			}
 		})
 	}
@@ -273,7 +273,7 @@ func TestDoctorWithSharedRoles(t *testing.T) {
 	d := o.examine(console.ExitFailed)
 	if !has(d, "roles", doctor.Warn, "WritLookGuests is given to writ@pve", "host.proxmox.role_prefix") ||
 		slices.ContainsFunc(d.Commands, func(c string) bool { return strings.Contains(c, "WritLookGuests") }) {
-		t.Errorf("got %+v and %q, want to be told of the role, and no command about it", rest(d), d.Commands)
+		t.Errorf("got %+v and %q, want a mention of the role, and no command about it", rest(d), d.Commands)
 	}
 	if d := w.examine(console.ExitOK); len(d.Commands) > 0 {
 		t.Errorf("the first: got %q to do, want nothing", d.Commands)

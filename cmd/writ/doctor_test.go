@@ -423,7 +423,7 @@ func TestDoctorWithRunningService(t *testing.T) {
 	}
 	w.must(os.Remove(c.SocketPath()))
 	if f := find(w.examine(console.ExitFailed)); f.State != doctor.Fail || !strings.Contains(f.Remedy, "--url") {
-		t.Errorf("without a known address: got %+v, want to be told of --url", f)
+		t.Errorf("without a known address: got %+v, want a mention of --url", f)
 	}
 
 	original, err := os.ReadFile(w.file("policy.yaml"))

@@ -31,7 +31,7 @@ func TestStartUsesRenewedCertificate(t *testing.T) {
 	defer func() {
 		stop, cancel := context.WithCancel(t.Context())
 		cancel()
-		_ = server.Stop(stop) // nobody is connected any more
+		_ = server.Stop(stop) // all clients have disconnected
 	}()
 	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}}
 	conn, err := dialer.DialContext(t.Context(), "tcp", server.Addr)

@@ -89,7 +89,7 @@ func documentedPolicies(t *testing.T) (page string, all []documentedPolicy) {
 		}
 		_, table, ok := strings.Cut(after, ordersTable)
 		if !ok {
-			t.Fatalf("no orders are told for the policy\n%s", p.text)
+			t.Fatalf("no table of orders follows the policy\n%s", p.text)
 		}
 		p.orders = tableRows(table)
 		all = append(all, p)

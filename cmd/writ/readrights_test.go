@@ -81,7 +81,7 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 	wantSaid(t, mustRun(t, append(doctor, "--bypass")...), "These rights of writ's API token can go: VM.Backup, VM.Config.Disk.")
 	commands := w.examine(console.ExitOK).Commands
 
-	t.Run("approvers are told", func(t *testing.T) {
+	t.Run("approvers see a warning", func(t *testing.T) {
 		w := *w
 		w.t = t
 		wantSaid(t, mustRun(t, w.serve()("--qemu", "150")...), "whether its disks are used by lxc/471 on node pve1")

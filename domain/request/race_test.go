@@ -290,7 +290,7 @@ func TestStandbyRejectsChanges(t *testing.T) {
 			}
 		}
 		if got, err := standby.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateOpen {
-			t.Errorf("get: got %+v, %v: anybody may look", got, err)
+			t.Errorf("get: got %+v, %v, want a standby to answer reads", got, err)
 		}
 		if got := w.events(r.Nonce); got != events {
 			t.Errorf("%d events came on record", got-events)

@@ -78,7 +78,7 @@ func TestWithdrawingAfterAnUpgradeFailsUntilTheGuestIsKnown(t *testing.T) {
 		w.building = true
 		_, err := w.desk.Withdraw(t.Context(), request.Caller{Name: "carol", Voids: true}, first.Nonce, "")
 		if !errors.As(err, new(*request.UnavailableError)) {
-			t.Errorf("got %v, want to be told to try again: the guest still waits", err)
+			t.Errorf("got %v, want an error that says to try again: the guest still waits", err)
 		}
 	})
 }
@@ -105,7 +105,7 @@ func TestGuestInAnOldLedgerCanBeKeptAtOnce(t *testing.T) {
 		// Until the open requests are listed, the desk can't know that the guest waits.
 		w.building = true
 		if _, err := w.desk.Keep(t.Context(), by, guest105, ""); !errors.As(err, new(*request.UnavailableError)) {
-			t.Errorf("while the list is being rebuilt: got %v, want to be told to try again", err)
+			t.Errorf("while the list is being rebuilt: got %v, want an error that says to try again", err)
 		}
 		w.building = false
 		if r, err := w.desk.Keep(t.Context(), by, guest105, ""); err != nil || r.Wait.State != bin.StateKept || w.host.See(105).Protection {

@@ -131,7 +131,7 @@ func TestSignaturesThatDoNotCountAreNotKept(t *testing.T) {
 		nonce    op.Nonce
 		envelope []byte
 	}{
-		"nobody's":               {nonce, w.resolution("x")},
+		"unsigned":               {nonce, w.resolution("x")},
 		"a stranger's":           {nonce, w.resolution("x", "mallory")},
 		"a stranger's beside":    {nonce, w.resolution("x", "alice", "mallory")},
 		"for another operation":  {op.Nonce(strings.Repeat("ab", 16)), w.resolution("x", "alice")},

@@ -25,7 +25,7 @@ func TestRecordedDocumentCantBeSubmittedAsAWrit(t *testing.T) {
 			for _, by := range []string{a.Client, "mallory"} {
 				got := s.Engine.RunSignedJob(context.Background(), s.counted(1, by))
 				if got.Outcome != job.RefusedByGate || got.Reason != want {
-					t.Errorf("%s, handed in by %s: %v (%s: %s), want it refused as %s", when, by, got.Outcome, got.Reason, got.Detail, want)
+					t.Errorf("%s, submitted by %s: %v (%s: %s), want it refused as %s", when, by, got.Outcome, got.Reason, got.Detail, want)
 				}
 			}
 		}

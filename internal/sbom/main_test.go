@@ -44,7 +44,7 @@ func TestTheListIsSPDX(t *testing.T) {
 		ids[p.SPDXID] = p.Name
 		if p.Name == "" || p.DownloadLocation == "" || len(p.ExternalRefs) != 1 ||
 			!strings.HasPrefix(p.ExternalRefs[0].Locator, "pkg:golang/") {
-			t.Errorf("a part is told by %+v", p)
+			t.Errorf("incomplete description of a package: %+v", p)
 		}
 	}
 	standard := "pkg:golang/stdlib@" + strings.TrimPrefix(runtime.Version(), "go")

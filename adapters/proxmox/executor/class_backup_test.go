@@ -66,8 +66,8 @@ func TestOfflineBackup(t *testing.T) {
 		found op.Effect
 		says  string
 	}{
-		"fails before the guest is told": {"mark", op.EffectNone, "lists no backup of it"},
-		"fails while it is down":         {"archive", op.EffectPartial, "the guest was told to shut down, and by now the guest is running"},
+		"fails before the shutdown": {"mark", op.EffectNone, "lists no backup of it"},
+		"fails while it is down":    {"archive", op.EffectPartial, "the guest was told to shut down, and by now the guest is running"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)

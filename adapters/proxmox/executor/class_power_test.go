@@ -101,7 +101,7 @@ func TestPowerFindings(t *testing.T) {
 	start := func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, true) }
 	pause := func(r *proxmoxtest.ClassRig) { r.Sim.PauseGuest(107) }
 	restart := func(r *proxmoxtest.ClassRig) { stop(r); start(r) }
-	migrate := func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2"); restart(r) } // a migrated machine counts anew
+	migrate := func(r *proxmoxtest.ClassRig) { _ = r.Sim.MoveGuest(107, "pve2"); restart(r) } // a migration resets the uptime
 	both := func(f ...func(*proxmoxtest.ClassRig)) func(*proxmoxtest.ClassRig) {
 		return func(r *proxmoxtest.ClassRig) {
 			for _, do := range f {

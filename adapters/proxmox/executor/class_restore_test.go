@@ -361,7 +361,7 @@ func TestRestoreEndsEarly(t *testing.T) {
 				e := o.Play()
 				e.Want(t, "none", c.failed, "write error")
 				if e.Finding.MayStillAct {
-					t.Error("the worker ended by itself: got a doubt that something is at work")
+					t.Error("got MayStillAct, although the worker wasn't killed")
 				}
 			})
 		}

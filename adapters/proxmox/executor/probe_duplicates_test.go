@@ -16,7 +16,7 @@ import (
 func TestProbeOfAnAttemptWithTwoTasks(t *testing.T) {
 	const missing = "Configuration file 'nodes/pve1/qemu-server/107.conf' does not exist"
 	cases := map[string]struct {
-		other  func(*proxmoxtest.Rig) // what becomes of the other task
+		other  func(*proxmoxtest.Rig) // sets the other task's outcome
 		waits  bool                   // the known one goes on only when the other has ended
 		known  string                 // how the known one ends
 		want   op.Effect
@@ -36,7 +36,7 @@ func TestProbeOfAnAttemptWithTwoTasks(t *testing.T) {
 		"the other runs": {
 			hang, false, "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout", op.EffectUnknown, "has not ended",
 		},
-		"the other runs, and how the known one ended proves nothing by itself": {
+		"the other is running, and the known one's exit status proves nothing": {
 			hang, false, "no such volume group", op.EffectUnknown, "has not ended",
 		},
 	}

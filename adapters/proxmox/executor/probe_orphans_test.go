@@ -55,7 +55,7 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 			mine, up(5000), op.EffectUnknown, "got timeout",
 		},
 		{"killed, as older hosts say it", "unable to read tail (got 0 bytes)", mine, up(5000), op.EffectUnknown, "unable to read tail"},
-		{"the worker ended by itself", "no such volume group", mine, up(5000), op.EffectNone, "all 2 volumes"},
+		{"the worker wasn't killed", "no such volume group", mine, up(5000), op.EffectNone, "all 2 volumes"},
 		{"the task is not listed any more", killed, proxmoxtest.Data("[]"), up(30), op.EffectUnknown, "lists no such task"},
 		{
 			"two tasks, one since the restart", killed,
@@ -167,7 +167,7 @@ func TestProbeAfterAKilledWorkerFindsAnotherGuest(t *testing.T) {
 	}{
 		"the node is up for longer": {"unexpected status", 5000, true},
 		"the node has restarted":    {"unexpected status", 999, false},
-		"the task ended by itself":  {"OK", 5000, false},
+		"the task ended normally":   {"OK", 5000, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow,

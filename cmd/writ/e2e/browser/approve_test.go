@@ -324,7 +324,7 @@ func (w *four) anAnswerIsLost(t *testing.T) {
 	})()`)
 	carol.sees("was destroyed")
 	if n := get[int](carol, `window.posts`); n != 1 {
-		t.Errorf("two taps handed in %d signatures", n)
+		t.Errorf("two taps submitted %d signatures", n)
 	}
 	w.checksWithOpenSSH(op.Nonce(strings.TrimPrefix(address, "#/request/")), 2)
 }

@@ -92,7 +92,7 @@ func TestThePageChangesByItself(t *testing.T) {
 		t.Errorf("the focus went to %q", got)
 	}
 	if got := get[string](dave, `document.querySelector('#said').textContent`); got != "Two things need you" {
-		t.Errorf("those who hear the page are told %q", got)
+		t.Errorf("screen readers announce %q", got)
 	}
 
 	s.signs(first, alice)

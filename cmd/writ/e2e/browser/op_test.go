@@ -123,7 +123,7 @@ func TestTheRecordIsVerifiedOnThePage(t *testing.T) {
 	alice.looks("record")
 }
 
-// Who signs out sees nothing any more, nor does a link that was used sign anybody in.
+// After signing out, the page shows nothing, and the used link doesn't work again.
 func TestSigningOut(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice", "dave")
 	alice := s.signsIn("alice")
@@ -141,7 +141,7 @@ func TestSigningOut(t *testing.T) {
 	s.usesLink(alice, "alice")
 	alice.sees("The link works once and was used already")
 	if hash := get[string](alice, `location.hash`); hash != "#/" {
-		t.Errorf("the link's secret stands in the address: %s", hash)
+		t.Errorf("the link's secret is still in the address: %s", hash)
 	}
 }
 

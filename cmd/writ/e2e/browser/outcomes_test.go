@@ -20,7 +20,7 @@ func (s *site) reuses(vmid int, name string) {
 	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:8"}, MACs: []string{""}})
 }
 
-// People tell outcomes apart at a glance, also without colour. The best one is told well: another guest was protected.
+// Outcomes differ at a glance, even without colour. The page explains the best one: another guest was protected.
 func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
 	alice := s.signsIn("alice")
@@ -120,7 +120,7 @@ func TestAlikeRequestsShareARow(t *testing.T) {
 	dave.seesNo("ci-runner-2")
 }
 
-// After an outage every view comes back by itself: one that was open, and one that was opened meanwhile.
+// After an outage every view recovers automatically: one that was open, and one that was opened meanwhile.
 func TestEveryViewRecoversFromAnOutage(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
 	alice := s.signsIn("alice")

@@ -81,7 +81,7 @@ func opensshAccepts(t *testing.T, person, key, namespace string, message, signat
 }
 
 // A person makes a passkey and reads a number aloud. An administrator confirms the passkey with it,
-// and the person's page shows that by itself.
+// and the person's page shows that without a reload.
 func TestANewPasskeyIsConfirmed(t *testing.T) {
 	s := startSite(t, "version: 1\npeople:\n  alice:\n    keys:\n      - {key: "+offWebKey+
 		", format: ssh} # her laptop\nroles:\n  operator:\n    holders: [alice]\n    quorum: 1\n    requester_counts: true\n    max_lifetime: 24h\n    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]\n",

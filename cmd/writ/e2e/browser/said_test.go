@@ -122,7 +122,7 @@ func (w *four) theDecisionComesFirst(t *testing.T) {
 	w.bob.seesAtOnce("h1, .note h2, .order .lost, .things li")
 	w.bob.looks("warned")
 
-	// The page looks again by itself.
+	// The page checks again automatically.
 	w.sim.PowerGuest(110, false)
 	w.sim.EditGuest(111, map[string]string{"scsi7": ""})
 	w.alice.asksWhy(111, "OPS-131: the old shop is gone") // each change of the record has the page look again

@@ -20,7 +20,7 @@ var setupPages = []struct{ page, from, to string }{
 	{"docs/requests.md", "## The web page", "### Approve"},
 }
 
-// elsewhere stands in for what the snippets run outside of writ and its machine.
+// elsewhere has stubs for the commands that the snippets run outside of writ and its machine.
 var elsewhere = map[string]string{
 	"sudo": `exec "$@"`, "apt": `exec dpkg -i "$2"`,
 	".ci/package": `mkdir "$1" && cp "$DEB" "$1"`, "pct": "", "ha-manager": "", "pvesr": "",

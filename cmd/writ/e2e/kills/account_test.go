@@ -221,7 +221,7 @@ func (s *site) ordered(r *record) map[op.Nonce]*order {
 		}
 		o := benign[fmt.Sprint(a.intent.Class, a.intent.Target)]
 		if other, twice := claimed[o]; o == nil || (twice && other != a.nonce) {
-			s.t.Errorf("op %s, %s of %s, is not what anybody has ordered, or the second op of one delivery",
+			s.t.Errorf("op %s, %s of %s, was never ordered, or is the second op of one delivery",
 				a.nonce.Short(), a.intent.Class, a.intent.Target)
 			continue
 		}

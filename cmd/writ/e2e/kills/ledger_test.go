@@ -71,7 +71,7 @@ func TestLedgerKilled(t *testing.T) {
 		s.load.serve(base, 4+s.rng.IntN(8))
 		s.pause(time.Duration(s.rng.Int64N(int64(700 * time.Millisecond))))
 		if !ledger.process.kill() {
-			t.Fatalf("the ledger ended by itself:\n%s", ledger.process.log.text())
+			t.Fatalf("the ledger exited unexpectedly:\n%s", ledger.process.log.text())
 		}
 		s.pause(time.Duration(s.rng.Int64N(int64(300 * time.Millisecond))))
 		ledger.start()

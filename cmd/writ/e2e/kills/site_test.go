@@ -184,7 +184,7 @@ func (s *site) kill() {
 	s.t.Helper()
 	s.load.fall()
 	if !s.service.kill() {
-		s.t.Fatalf("after %d kills the service ended by itself:\n%s", s.killed, s.service.log.text())
+		s.t.Fatalf("after %d kills the service exited unexpectedly:\n%s", s.killed, s.service.log.text())
 	}
 	s.killed++
 }

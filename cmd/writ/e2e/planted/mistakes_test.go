@@ -244,7 +244,7 @@ var mistakes = []mistake{
 	},
 	{
 		is:   "keep ignores requests of an older version",
-		cost: "after an upgrade, people are told that their guest isn't in the recycle bin",
+		cost: "after an upgrade, writ tells people that their guest isn't in the recycle bin",
 		in:   "request.Keep", change: alwaysFalse("Active"),
 		test: "TestGuestInAnOldLedgerCanBeKeptAtOnce",
 	},

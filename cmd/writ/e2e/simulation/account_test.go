@@ -219,7 +219,7 @@ func (h *fakeHost) checked(r *delivery, g *guest) {
 	want := h.sim.orders[r.l.Nonce]
 	switch {
 	case want == nil:
-		h.sim.wrong("op %s is not what anybody has signed", r.l.OpID)
+		h.sim.wrong("op %s matches nothing that was signed", r.l.OpID)
 	case r.token != nil && (g.uuid != want.uuid || g.vmid != want.vmid):
 		h.sim.wrong("op %s was signed for guest %s, and was let in for guest %s", r.l.OpID, want.uuid, g.uuid)
 	case r.token == nil && g.uuid != want.uuid && !h.byOthers(want.uuid) && !h.sim.settledOn[want.vmid]:

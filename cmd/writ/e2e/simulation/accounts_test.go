@@ -110,7 +110,7 @@ func (w *world) admitted(r pvesim.Request) {
 	w.twice[r.Tag]++
 	o := s.orders[one.nonce]
 	if o == nil {
-		s.wrong("op %s is not what anybody has ordered", r.Tag)
+		s.wrong("op %s matches nothing that was ordered", r.Tag)
 		return
 	}
 	w.alone(one, o)

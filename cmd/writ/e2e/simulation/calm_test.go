@@ -53,7 +53,7 @@ func (s *sim) settleDown() {
 	s.run(s.now().Add(patience), func() bool { return s.rests(ledger) }) // a request may just have become due
 	if !s.rests(ledger) {
 		s.figures.Losses++
-		s.wrong("not every op has ended or stands in the queue: %d in flight, in the queue %v",
+		s.wrong("some ops have neither ended nor been queued: %d in flight, in the queue %v",
 			len(ledger.inFlight()), lead.up.engine.Unresolved())
 	}
 	s.evident(ledger)

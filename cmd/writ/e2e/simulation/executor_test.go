@@ -233,7 +233,7 @@ func (h *fakeHost) makeToken(name, comment, through string, ends time.Time) (*to
 	return t, false
 }
 
-// entitle gives the token its right after checking the guest again.
+// entitle grants the token its right after checking the guest again.
 func (x executor) entitle(ctx context.Context, t *token, l *op.Launching) error {
 	h := x.by.sim.host
 	id := l.Target.Guest.VMID

@@ -264,7 +264,7 @@ func (h *fakeHost) probe(l *op.Launching, exit string) host.Finding {
 	f := says(op.EffectNone, "it is untouched")
 	switch {
 	case g.uuid != l.Observed.SMBIOSUUID || g.vmgenid != l.Observed.VMGenID:
-		f = says(op.EffectUnknown, "it can't be told whether it is the same guest")
+		f = says(op.EffectUnknown, "it is unknown whether it is the same guest")
 	case g.lock == "destroyed":
 		return says(op.EffectPartial, "a destroy ended half-way") // all volumes are gone by then
 	case ok:
@@ -296,7 +296,7 @@ func (h *fakeHost) orphans(l *op.Launching, exit string) string {
 		}
 	}
 	if !known {
-		return "the task is not listed any more, so whether its node has restarted since can't be told"
+		return "the task is not listed any more, so it is unknown whether its node has restarted since"
 	}
 	return ""
 }

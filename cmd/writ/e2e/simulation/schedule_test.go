@@ -65,7 +65,7 @@ var (
 	errTimeout  = errors.New("no answer in time")
 )
 
-// An event is something that happens by itself.
+// An event is an action that is scheduled for a time.
 type event struct {
 	at  time.Time
 	seq int

@@ -64,7 +64,7 @@ func overTheWire(t *testing.T) eventstore.Store {
 	}
 	t.Cleanup(func() {
 		now, cancel := context.WithCancel(context.Background())
-		cancel() // nobody is left whose call could be waited for
+		cancel() // there are no calls left to wait for
 		_ = server.Stop(now)
 	})
 	o := esdb.Options{Connection: esdb.Secret(server.URL)}
@@ -86,7 +86,7 @@ func (idle) List(context.Context) ([]recoveryqueue.Item, error) { return nil, ni
 
 func (idle) LeftProtected(context.Context) ([]recoveryqueue.Item, error) { return nil, nil }
 
-// serveLedger serves a ledger and gives a client of it.
+// serveLedger serves a ledger and returns a client for it.
 func serveLedger(t *testing.T, name string, store eventstore.Store) *Client {
 	t.Helper()
 	api, err := httpapi.New(httpapi.Config{
@@ -335,6 +335,6 @@ func TestStreamSendsCredentials(t *testing.T) {
 	var lost *DisconnectedError
 	if err := c.Stream(t.Context(), "/v1/events?from=start", "", nil); !errors.As(err, &lost) ||
 		strings.Contains(err.Error(), "/v1/events") {
-		t.Errorf("nobody there: %v, want a lost connection without the URL", err)
+		t.Errorf("no server: %v, want a lost connection without the URL", err)
 	}
 }

@@ -90,7 +90,7 @@ func TestEveryKeyHasAVariable(t *testing.T) {
 		if k.value.IsZero() {
 			t.Errorf("%s set nothing", k.variable)
 		}
-		// The same text under the key in a file gives the same value.
+		// The same text under the key in a file results in the same value.
 		var inFile Config
 		parts := strings.Split(k.key, ".")
 		var text strings.Builder

@@ -22,26 +22,26 @@ func TestLoadRejectsInvalidNotify(t *testing.T) {
 		spoil func(*Notify)
 		want  string
 	}{
-		"nothing wrong":        {func(*Notify) {}, ""},
-		"no name":              {func(n *Notify) { n.Name = "" }, "notify[0].name"},
-		"no type":              {func(n *Notify) { n.Type = "" }, "notify[0].type"},
-		"no address":           {func(n *Notify) { n.URLFile = "" }, "notify[0].url_file"},
-		"mail by chat":         {func(n *Notify) { n.Mail.To = []string{"a@example.org"} }, "notify[0].mail"},
-		"unsigned webhook":     {func(n *Notify) { n.Type = "webhook" }, "notify[0].secret_file"},
-		"address of mail":      {func(n *Notify) { n.Type = "mail" }, "notify[0].url_file"},
-		"mail to nobody":       {func(n *Notify) { n.Type, n.URLFile = "mail", "" }, "notify[0].mail.to"},
-		"greeting of chat":     {func(n *Notify) { n.Mail.Helo = "pve1.example.org" }, "notify[0].mail"},
-		"unknown type":         {func(n *Notify) { n.Type = "snmp" }, "notify[0].type"},
-		"mail by a wrong name": {func(n *Notify) { n.Type, n.URLFile = "email", "" }, "notify[0].type"},
-		"part of a record":     {func(n *Notify) { n.Type, n.Of = "syslog", []notice.Kind{notice.Alarm} }, "notify[0].of"},
-		"syslog's secret":      {func(n *Notify) { n.Type, n.SecretFile = "syslog", "secret" }, "notify[0].secret_file"},
-		"nowhere":              {func(n *Notify) { n.Type, n.URLFile = "http-json", "" }, "notify[0].url_file"},
-		"framing of chat":      {func(n *Notify) { n.Framing = "lines" }, "notify[0].framing"},
-		"unknown framing":      {func(n *Notify) { n.Type, n.Framing = "syslog", "lf" }, "notify[0].framing"},
-		"certificate of chat":  {func(n *Notify) { n.CertFile, n.KeyFile = "cert", "key" }, "notify[0].cert_file"},
-		"no key":               {func(n *Notify) { n.Type, n.CertFile = "syslog", "cert" }, "notify[0].cert_file"},
-		"splunk without token": {func(n *Notify) { n.Type = "splunk" }, "notify[0].secret_file"},
-		"unknown kind":         {func(n *Notify) { n.Of = []notice.Kind{"everything"} }, "notify[0].of"},
+		"nothing wrong":          {func(*Notify) {}, ""},
+		"no name":                {func(n *Notify) { n.Name = "" }, "notify[0].name"},
+		"no type":                {func(n *Notify) { n.Type = "" }, "notify[0].type"},
+		"no address":             {func(n *Notify) { n.URLFile = "" }, "notify[0].url_file"},
+		"mail by chat":           {func(n *Notify) { n.Mail.To = []string{"a@example.org"} }, "notify[0].mail"},
+		"unsigned webhook":       {func(n *Notify) { n.Type = "webhook" }, "notify[0].secret_file"},
+		"address of mail":        {func(n *Notify) { n.Type = "mail" }, "notify[0].url_file"},
+		"mail without recipient": {func(n *Notify) { n.Type, n.URLFile = "mail", "" }, "notify[0].mail.to"},
+		"greeting of chat":       {func(n *Notify) { n.Mail.Helo = "pve1.example.org" }, "notify[0].mail"},
+		"unknown type":           {func(n *Notify) { n.Type = "snmp" }, "notify[0].type"},
+		"mail by a wrong name":   {func(n *Notify) { n.Type, n.URLFile = "email", "" }, "notify[0].type"},
+		"part of a record":       {func(n *Notify) { n.Type, n.Of = "syslog", []notice.Kind{notice.Alarm} }, "notify[0].of"},
+		"syslog's secret":        {func(n *Notify) { n.Type, n.SecretFile = "syslog", "secret" }, "notify[0].secret_file"},
+		"nowhere":                {func(n *Notify) { n.Type, n.URLFile = "http-json", "" }, "notify[0].url_file"},
+		"framing of chat":        {func(n *Notify) { n.Framing = "lines" }, "notify[0].framing"},
+		"unknown framing":        {func(n *Notify) { n.Type, n.Framing = "syslog", "lf" }, "notify[0].framing"},
+		"certificate of chat":    {func(n *Notify) { n.CertFile, n.KeyFile = "cert", "key" }, "notify[0].cert_file"},
+		"no key":                 {func(n *Notify) { n.Type, n.CertFile = "syslog", "cert" }, "notify[0].cert_file"},
+		"splunk without token":   {func(n *Notify) { n.Type = "splunk" }, "notify[0].secret_file"},
+		"unknown kind":           {func(n *Notify) { n.Of = []notice.Kind{"everything"} }, "notify[0].of"},
 	} {
 		n := good
 		x.spoil(&n)
@@ -71,7 +71,7 @@ func TestRecipientsAcceptCopiedAddresses(t *testing.T) {
 		Notify: []Notify{{Name: "x", Type: "ntfy", URLFile: writtest.File(t, "url", "\u200bhttps://ntfy.example.org/alerts\u200b \n")}},
 	}
 	if _, err := c.Recipients(time.Now); err != nil {
-		t.Errorf("an address with characters that nobody sees: %v", err)
+		t.Errorf("an address with invisible characters: %v", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestAddKeyChangesOneLine(t *testing.T) {
 		"a new person": {
 			"version: 1\npeople:\n    bob:\n        keys: [{key: " + ssh + ", format: ssh}]\nroles: {}\n", "    carol: {keys: [{key: ",
 		},
-		"nobody yet": {"version: 1\nroles: {}\npeople: {} # nobody", "  carol: {keys: [{key: "},
+		"no people yet": {"version: 1\nroles: {}\npeople: {} # empty", "  carol: {keys: [{key: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "policy.yaml")

@@ -28,8 +28,8 @@ func TestPassphraseFileInAnyEncoding(t *testing.T) {
 			t.Fatal(err)
 		}
 		file, key := writtest.File(t, "p", bytes), writtest.File(t, "k", string(pem.EncodeToMemory(block)))
-		nobody := &console.Console{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
-		if _, err := OpenKey(t.Context(), nobody, key, file, signedop.SSH); err != nil {
+		unattended := &console.Console{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}
+		if _, err := OpenKey(t.Context(), unattended, key, file, signedop.SSH); err != nil {
 			t.Errorf("%q: %v", bytes, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// The service crashes, and its request is lost. A caller that keeps submitting the writ is told to retry,
+// The service crashes, and its request is lost. A caller that keeps submitting the writ gets the answer to retry,
 // until it runs.
 func TestWritRunsAfterCrashWithLostRequest(t *testing.T) {
 	t.Parallel()

@@ -126,7 +126,7 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 	p.URL, p.User, p.PasswordFile = s.server.URL, simcluster.ServiceUser, writtest.File(s.tb, "password", simcluster.AddServiceUser(s.sim))
 }
 
-// startInBubble starts all parts of the service that talk to the host by themselves. Ledger and views are in memory.
+// startInBubble starts all parts of the service that call the host in the background. Ledger and views are in memory.
 func (s *binSite) startInBubble() {
 	s.startCluster(pvesim.Listen{Addr: "127.0.0.1:8006", Plain: true, Within: true})
 	log := slog.New(slog.DiscardHandler)

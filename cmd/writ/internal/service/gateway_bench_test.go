@@ -118,8 +118,8 @@ func (g *gatewayBench) read(b *testing.B, at, path string) time.Duration {
 	return time.Since(began)
 }
 
-// What pveproxy answers by itself, and what it has pvedaemon answer: clients leave the
-// connection after that.
+// benchReads has one call that pveproxy answers directly, and one that it forwards to pvedaemon.
+// Clients drop the connection after the second kind.
 var benchReads = map[string]string{"config": "/nodes/pve1/qemu/100/config", "status": "/nodes/pve1/qemu/100/status/current"}
 
 // BenchmarkGatewayRead takes turns, so that other load affects all three ways.

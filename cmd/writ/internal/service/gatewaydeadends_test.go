@@ -155,7 +155,7 @@ func TestReplicationOfGuestInRecycleBinStays(t *testing.T) {
 	w.page("alice").wantRefused("DELETE", "/cluster/replication/"+w.sim.AddReplication(105, "pve2"), "", "is in the recycle bin")
 }
 
-// addBackups gives a guest backups of the last hours.
+// addBackups adds backups of a guest from the last few hours.
 func (w *gatewayWorld) addBackups(vmid int, storage string, n int) (oldest string) {
 	w.t.Helper()
 	defer w.behind.Store(0)

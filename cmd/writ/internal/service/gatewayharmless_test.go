@@ -196,7 +196,7 @@ func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 			copied, _, _ := strings.Cut(w.value(vmid, "scsi0"), ",")
 			w.sim.EditGuest(vmid, map[string]string{"unused0": strings.Replace(copied, "link:", "one:", 1)})
 		}}, false},
-		{"moved from a storage that is defined anew", []func(){move(alice, "local"), func() { tank("/mnt/tank/.") }}, false},
+		{"moved from a storage that was redefined", []func(){move(alice, "local"), func() { tank("/mnt/tank/.") }}, false},
 	} {
 		w.aMinuteAgo(func() {
 			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"tank:1"}})

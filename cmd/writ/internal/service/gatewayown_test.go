@@ -314,7 +314,7 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 	}
 }
 
-// After a lost request, writ protects the guest for a while. The client is told when to retry.
+// After a lost request, writ protects the guest for a while. The reply says when to retry.
 func TestClientLearnsWhenFenceEnds(t *testing.T) {
 	w := newGatewaySite(t)
 	w.addPastTask()

@@ -88,7 +88,7 @@ func TestInitFillsPackagedFiles(t *testing.T) {
 
 	write(config.Shipped + "agent: mine\n")
 	if code, out := initialize(); code == 0 {
-		t.Fatalf("a file that somebody has changed was overwritten:\n%s", out)
+		t.Fatalf("an edited file was overwritten:\n%s", out)
 	}
 	write(config.Shipped + "# a note of mine\n")
 	if _, err := config.Load(filepath.Join(etc, "writ.yaml"), nil); err == nil ||

@@ -113,7 +113,7 @@ func (r *renewing) wantTrusted(after string) {
 	if status, _ := r.call(http.MethodGet, "/api2/json/version", "*/*"); status != "200 OK" {
 		r.t.Fatalf("%s: the gateway answers %s", after, status)
 	}
-	<-r.service.Ready() // a service that has started without a trusted node goes on by itself
+	<-r.service.Ready() // a service that started without a trusted node continues without a restart
 	if said := r.status(); strings.Contains(said, "can't trust") || strings.Contains(said, "can't reach") {
 		r.t.Fatalf("%s: writ status says\n%s", after, said)
 	}
