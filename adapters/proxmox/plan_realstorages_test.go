@@ -98,7 +98,8 @@ func TestWipeOfThinPoolShowsUnlistedVolumes(t *testing.T) {
 			}))
 			in := proxmoxtest.WipeOf(op.Pool{Kind: op.LVMThin, VolumeGroup: "vg2", Name: "thin2"})
 			wantObstacle(t, r, in, c.obstacle)
-			if got := proxmoxtest.FormatPlan(r.Plan(in)); strings.Contains(got, "unknown which other logical volumes of vg2") != (c.volumes > 0) {
+			got := proxmoxtest.FormatPlan(r.Plan(in))
+			if strings.Contains(got, "unknown which other logical volumes of vg2") != (c.volumes > 0) {
 				t.Errorf("with %d unlisted volumes: got %s", c.volumes, got)
 			}
 		})

@@ -61,7 +61,8 @@ func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but i
 
 // changeIn returns the change that a survey shows; empty if there is none.
 //
-// Clones and other users that the approvers knew about don't count as a change. They only hold the guest, as they may be about to go too.
+// Clones and other users that the approvers knew about don't count as a change. They only hold the guest, as they may be
+// about to go too.
 // New ones show that people use it.
 func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 	isGuest := g.Order.Target.Guest != nil && survey.Found

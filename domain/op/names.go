@@ -37,7 +37,8 @@ func CheckStorageName(s string) error {
 		if isLetter(c) || laterDigit || innerMark {
 			continue
 		}
-		return fmt.Errorf("%q is not a storage name: start with a letter, use only letters, digits and - _ . and end with a letter or digit", clip(s))
+		return fmt.Errorf("%q is not a storage name: use letters, digits and - _ . only, begin with a letter, "+
+			"and end with a letter or digit", clip(s))
 	}
 	return nil
 }

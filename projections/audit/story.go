@@ -207,7 +207,9 @@ func (f *ledgerSubset) Events(context.Context, eventstore.Filter) iter.Seq2[even
 
 // collect returns the events of the op with the given nonce prefix, the events that its decisions depend on, and every adoption
 // of a task. It also returns findings about unreadable parts, and what the gate recorded about the op.
-func collect(ctx context.Context, src Reader, given string) (events []eventstore.Recorded, gaps []Finding, history *gateHistory, err error) {
+func collect(
+	ctx context.Context, src Reader, given string,
+) (events []eventstore.Recorded, gaps []Finding, history *gateHistory, err error) {
 	history = &gateHistory{given: given}
 	if s, ok := src.(*StoreReader); ok {
 		if streams, ok := s.Ledger().(streamReader); ok && len(given) >= op.MinNonceDigits {

@@ -120,7 +120,8 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	return err
 }
 
-// FencedUntil returns the latest time at which a lost request to destroy a guest may still arrive, even one that people have voided since.
+// FencedUntil returns the latest time at which a lost request to destroy a guest may still arrive, even one that people have
+// voided since.
 func (k *Keeper) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
 	nonces, err := k.cfg.OnGuest(ctx, vmid, k.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {

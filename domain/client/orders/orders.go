@@ -168,7 +168,8 @@ const (
 // call returns the same task. The error is ErrNoGuest, a *RefusedError or an *UnavailableError.
 func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error) {
 	if lead := d.cfg.Engine.Leadership(); !lead.Leads {
-		return Task{}, unavailable("this instance of writ is not the leader (%s): nothing was done, so try again there", lead.DescribeLeader())
+		return Task{}, unavailable("this instance of writ is not the leader (%s): nothing was done, so try again there",
+			lead.DescribeLeader())
 	} else if lead.Suspended != nil {
 		return Task{}, unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
 	}

@@ -54,7 +54,8 @@ func (s *service) start() {
 		Identity: journal.Identity{Site: standingtest.Site(), Instance: "node"}, Store: s.Store, Policies: s.Policies, Engine: s.Engine,
 		Host: host{s.Host}, Requests: lister{s}, OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
 		Guests: func(context.Context) ([]string, error) { return nil, nil },
-		Clock:  clocktest.Clock{}, Random: s.Random, CheckSpace: func() error { return nil }, Frozen: func(context.Context) error { return nil },
+		Clock:  clocktest.Clock{}, Random: s.Random, CheckSpace: func() error { return nil },
+		Frozen: func(context.Context) error { return nil },
 	})
 	if err != nil {
 		s.t.Fatal(err)

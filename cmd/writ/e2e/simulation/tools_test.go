@@ -41,8 +41,8 @@ func (r *requests) remove(p *process, vmid int) {
 	r.orderStanding(p, g, in, func(ctx context.Context) { r.make(ctx, p, tool, asked) })
 }
 
-// orderStanding lets the tool order an op without approval. It calls otherwise if no standing order covers the op. Unlike the gateway, it
-// doesn't check for waits and keeps first, so only the engine can stop the op.
+// orderStanding lets the tool order an op without approval. It calls otherwise if no standing order covers the op. Unlike the gateway,
+// it doesn't check for waits and keeps first, so only the engine can stop the op.
 func (r *requests) orderStanding(p *process, g pvesim.Guest, in op.Intent, otherwise func(context.Context)) {
 	s := r.sim
 	var seen op.Observed

@@ -10,8 +10,8 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// The service crashes, and its request is lost. A caller that keeps submitting the writ gets the answer to retry,
-// until it runs.
+// The service crashes, and its request is lost. A caller keeps submitting the writ, and each reply says to retry,
+// until the writ runs.
 func TestWritRunsAfterCrashWithLostRequest(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
