@@ -38,7 +38,7 @@ type Engine interface {
 	MaxClockSkew() time.Duration
 }
 
-// A Host gives the keeper read access to guests.
+// A Host reads guests for the keeper.
 type Host interface {
 	// FindGuest returns the target with a VMID; false if there is none.
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
