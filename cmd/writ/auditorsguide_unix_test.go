@@ -71,7 +71,7 @@ func TestAuditorsGuide(t *testing.T) {
 	for _, line := range commands {
 		words := strings.Fields(here.Replace(strings.TrimPrefix(line, "sudo ")))
 		if words[0] != "writ" {
-			if said, err := exec.CommandContext(t.Context(), words[0], words[1:]...).CombinedOutput(); err != nil { //nolint:gosec // from the guide
+			if said, err := exec.CommandContext(t.Context(), words[0], words[1:]...).CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v: %s", line, err, said)
 			}
 			continue
