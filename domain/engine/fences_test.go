@@ -388,7 +388,7 @@ func TestVoidStopsLiftingOfFence(t *testing.T) {
 				}
 				again := reads >= 2
 				mu.Unlock()
-				if again && !ofOp {
+				if again && !ofOp && c.Stream != op.StoreStream { // Void itself reads that stream
 					// It has read the op again and is checking its leadership. Other jobs may check
 					// at the same time, so every answer waits until the writ is voided.
 					void.Do(func() {

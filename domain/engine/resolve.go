@@ -89,6 +89,17 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 	defer e.jobs.Done()
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
+	a := e.recordVoid(ctx, n, by, reason)
+	if a.Outcome != job.Voided {
+		return a
+	}
+	if err := journal.ConfirmOpen(ctx, e.cfg.Store); err != nil {
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error() + "; the writ may still run"}
+	}
+	return a
+}
+
+func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	for {
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
 		var corrupt *op.CorruptStreamError

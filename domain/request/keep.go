@@ -108,6 +108,9 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	if !h.hasWait() {
 		return nil
 	}
+	if err := d.confirmOpen(ctx); err != nil {
+		return err
+	}
 	h, err := d.load(ctx, h.Made.Nonce) // an approval may have arrived
 	if err != nil {
 		return err
@@ -134,6 +137,14 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	}
 	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other orders "+
 		"for the guest can still run: see writ requests")
+}
+
+// confirmOpen fails if the ledger has moved to another store. This instance may not have noticed that it no longer leads.
+func (d *Desk) confirmOpen(ctx context.Context) error {
+	if err := journal.ConfirmOpen(ctx, d.cfg.Store); err != nil {
+		return unavailable("the guest may still be destroyed: %v", err)
+	}
+	return nil
 }
 
 // leftGuestAlone reports whether a request has made no guest wait, because it wasn't approved. That is an order to empty the
@@ -165,6 +176,10 @@ func (d *Desk) showKept(ctx context.Context, h History) (Request, error) {
 
 // keepGuest keeps a guest for a caller, whichever order it has by then, and ends the requests that the keep bars.
 func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) error {
+	// A keep leaves a token on the host, which would halt the service of the new store.
+	if err := d.confirmOpen(ctx); err != nil {
+		return err
+	}
 	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
 	if err != nil {
 		return err

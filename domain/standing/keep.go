@@ -102,6 +102,9 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 		}
 		return &Voided{Header: d.header(d.epoch(), h.at), Order: order, By: by, Reason: reason}, nil
 	})
+	if err == nil {
+		err = journal.ConfirmOpen(ctx, d.cfg.Store)
+	}
 	if err != nil {
 		return Shown{}, notRecorded("take back the standing order", err)
 	}
@@ -117,6 +120,9 @@ func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
 		return &Frozen{Header: d.header(d.epoch(), r.at), Freeze: r.lastFreezeNumber() + 1, By: by, Reason: reason}, nil
 	})
+	if err == nil {
+		err = journal.ConfirmOpen(ctx, d.cfg.Store)
+	}
 	if err != nil {
 		return Freeze{}, notRecorded("freeze the standing orders", err)
 	}

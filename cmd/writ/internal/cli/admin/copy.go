@@ -86,6 +86,9 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		return fmt.Errorf("the source: %w", err)
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
+	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil { // first, as a new folder replaces the mark
+		return fmt.Errorf("the source: %w", err)
+	}
 	target, err := ledger.OpenTarget(ctx, to, source.LedgerID(), log)
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
@@ -157,6 +160,31 @@ func checkSourceIsNewest(ctx context.Context, source *ledger.Ledger, c *config.C
 		return fmt.Errorf("%w. Put the newest copy back; or, if there is none, run writ store accept-rollback", err)
 	}
 	return nil // views that can't be read prove nothing
+}
+
+// checkTargetHasNotAdvanced rejects a closed source if a service has used the new store since. That store may be lost or rolled
+// back, and a repeated move would replace the high-water mark that reveals it.
+func checkTargetHasNotAdvanced(ctx context.Context, source *ledger.Ledger, to *config.Config) error {
+	_, err := leader.ReadProvenance(ctx, source)
+	if _, closed := errors.AsType[*leader.ClosedError](err); !closed {
+		return err
+	}
+	mark, marked, err := highwater.At(to.Store.HighWater).Seen(ctx)
+	if err != nil {
+		return fmt.Errorf("read the high-water mark: %w", err)
+	}
+	if !marked || mark.Ledger != source.LedgerID() || mark.Position == 0 {
+		return nil
+	}
+	// Positions differ between stores, but the ids of events don't.
+	for e, err := range source.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil || e.ID == mark.Event {
+			return err
+		}
+	}
+	return fmt.Errorf("it is an old copy: the high-water mark %s shows that the ledger has had more events since it moved. "+
+		"Use the new store, or its backup. If both are lost, delete the mark, repeat this command, "+
+		"and run writ store accept-rollback", to.Store.HighWater)
 }
 
 func sameStore(f copyFlags) error {
