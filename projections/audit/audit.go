@@ -45,6 +45,8 @@ type Options struct {
 	Known []op.Digest
 	// Seals are those that the auditor has kept. Without them, a shortened or rewritten record can be sound.
 	Seals []seal.Seal
+	// UnreadableSeals counts further seals of the auditor that are cut off, garbled or of an unknown version.
+	UnreadableSeals int
 	// Observe is called with each event after it was checked.
 	Observe func(Observed)
 	// Progress is called now and then, by one goroutine at a time.
@@ -86,7 +88,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 		asked: make(map[op.Nonce]*askedOp), audiences: make(map[string]bool),
 		types: make(map[string]uint64), unknownStreams: make(map[string]int),
 	}
-	a.seals, a.observe = newSealing(a.ledger, o.Seals), o.Observe
+	a.seals, a.observe = newSealing(a.ledger, o.Seals, o.UnreadableSeals), o.Observe
 	a.snapshot = &snapshot{audience: a.ledger}
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)

@@ -392,6 +392,25 @@ func TestReportSaysHowFarSealsCoverThePeriod(t *testing.T) {
 	}
 }
 
+// The unreadable seal may be the newest one, which would reveal a shortened record.
+func TestReportWithAnUnreadableSealDoesNotClaimThePeriod(t *testing.T) {
+	r := newRecord(t)
+	r.policy("100-199")
+	scope := period.Scope{Until: r.now.Add(-24 * time.Hour)}
+	noChanges := func(context.Context, io.Writer) error { return nil }
+	seals := []seal.Seal{r.seal()}
+	for unreadable, want := range []bool{true, false} {
+		o := audit.Options{Seals: seals, UnreadableSeals: unreadable}
+		report, err := period.Build(t.Context(), audit.NewStoreReader(r.memory), noChanges, scope, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if report.Sealed() != want || strings.Contains(report.Coverage(), "covers the whole period") != want {
+			t.Errorf("%d unreadable: got sealed %t, %q", unreadable, report.Sealed(), report.Coverage())
+		}
+	}
+}
+
 // An administrator can delete the ledger. The new one then sends matching seals to the same mailbox.
 func TestReportOfAReplacedLedgerDoesNotClaimThePeriod(t *testing.T) {
 	r := newRecord(t)

@@ -21,6 +21,8 @@ type Seals struct {
 	OtherLedgers int `json:"other_ledgers"`
 	// OtherLedger is the ledger that one of those seals names.
 	OtherLedger string `json:"other_ledger,omitempty"`
+	// Unreadable counts the seals that could not be read. The record may contradict them.
+	Unreadable int `json:"unreadable,omitzero"`
 	// Events is how many events the newest matching seal covers, and Until the time of the last one.
 	Events uint64    `json:"events"`
 	Until  time.Time `json:"until,omitzero"`
@@ -64,10 +66,10 @@ type sealedChanges struct {
 // recentHashes is how many events a seal on record may lag behind, and still be checked.
 const recentHashes = 1 << 14
 
-func newSealing(ledger string, given []seal.Seal) *sealing {
+func newSealing(ledger string, given []seal.Seal, unreadable int) *sealing {
 	s := &sealing{now: seal.Seal{Ledger: ledger}, recent: make([]op.Digest, 1), recorded: make(map[seal.Seal]bool)}
 	if len(given) > 0 {
-		s.result = new(Seals)
+		s.result = &Seals{Unreadable: unreadable}
 	}
 	for _, g := range given {
 		if _, repeated := s.recorded[g]; repeated || g.Events == 0 { // a seal of no events says nothing
@@ -193,7 +195,15 @@ func (a *auditor) explains(given seal.Seal) *Rollback {
 
 // Completeness says whether events can be missing.
 func (r *Report) Completeness() string {
-	s := r.Seals
+	text := describeSeals(r.Seals)
+	if r.Seals != nil && r.Seals.Unreadable > 0 {
+		text += fmt.Sprintf(" Not compared: %s that can't be read, and may contradict the record.",
+			plural(uint64(r.Seals.Unreadable), "seal", "seals"))
+	}
+	return text
+}
+
+func describeSeals(s *Seals) string {
 	switch {
 	case s == nil:
 		return "Completeness was not checked: only seals that were kept elsewhere (--seals) rule out a shortened or rewritten record."

@@ -102,7 +102,7 @@ func allMatch(s *audit.Seals) bool {
 	if s == nil || s.Matched == 0 {
 		return false
 	}
-	return s.Failed == 0 && s.OtherLedgers == 0
+	return s.Failed == 0 && s.OtherLedgers == 0 && s.Unreadable == 0
 }
 
 func (r *Report) unsealed() int {

@@ -38,11 +38,12 @@ func (f *evidenceFlags) read(a *app, o *audit.Options) error {
 		o.Known = append(o.Known, digests...)
 	}
 	for _, path := range f.seals {
-		seals, err := a.readSeals(path)
+		seals, unreadable, err := a.readSeals(path)
 		if err != nil {
 			return fmt.Errorf("--seals: %w", err)
 		}
 		o.Seals = append(o.Seals, seals...)
+		o.UnreadableSeals += unreadable
 	}
 	return nil
 }
@@ -88,23 +89,23 @@ func policiesIn(folder string) (paths []string, err error) {
 	return paths, nil
 }
 
-func (a *app) readSeals(path string) ([]seal.Seal, error) {
+func (a *app) readSeals(path string) (seals []seal.Seal, damaged int, err error) {
 	file, err := os.Open(path) //nolint:gosec // the auditor names the file
 	if err != nil {
-		return nil, files.Error("read", path, err)
+		return nil, 0, files.Error("read", path, err)
 	}
 	defer file.Close()
-	seals, damaged, err := seal.Find(file)
+	seals, damaged, err = seal.Find(file)
 	if err != nil {
-		return nil, files.Error("read", path, err)
+		return nil, 0, files.Error("read", path, err)
 	}
 	if damaged > 0 {
 		ignored := console.Count(damaged, "seal", "seals")
 		console.PrintWarnings(a.Err, []string{fmt.Sprintf("%s: ignored %s, cut off, garbled or of a newer version", path, ignored)})
 	}
 	if len(seals) == 0 {
-		return nil, fmt.Errorf("%s has no line such as writ-seal v1 LEDGER EVENTS HASH. "+
+		return nil, 0, fmt.Errorf("%s has no line such as writ-seal v1 LEDGER EVENTS HASH. "+
 			"Unpack it if it is compressed, and save mail as mbox or text", path)
 	}
-	return seals, nil
+	return seals, damaged, nil
 }

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"bytes"
+	"html"
 	"os"
 	"path/filepath"
 	"strings"
@@ -69,5 +70,22 @@ func TestListsAcceptTimesOfThePolicy(t *testing.T) {
 		if got, err := pointInTime(typed, time.Time{}); err != nil || got != "2027-01-31T11:00:00Z" {
 			t.Errorf("%s: got %s, %v", typed, got, err)
 		}
+	}
+}
+
+func TestAuditAndReportCountUnreadableSeals(t *testing.T) {
+	export, out := emptyExport(t), t.TempDir()
+	readable := "writ-seal v1 3f9c2ab41d6e4a70 0 " + strings.Repeat("0", 64) + "\n"
+	seals := writtest.File(t, "mbox", readable+"writ-seal v1 3f9c2ab41d6e4a70 92 f7989bb4…\n")
+	const want = "Not compared: 1 seal that can't be read"
+
+	_, said := writtest.Run(t, Commands, "audit", "verify", "--export", export, "--seals", seals)
+	if !strings.Contains(strings.Join(strings.Fields(said), " "), want) {
+		t.Errorf("verify lacks %q:\n%s", want, said)
+	}
+	_, said = writtest.Run(t, Commands, "audit", "report", "--export", export, "--seals", seals, "--out", out)
+	page, _ := os.ReadFile(filepath.Join(out, "report.html"))
+	if !strings.Contains(html.UnescapeString(string(page)), want) {
+		t.Errorf("the page lacks %q:\n%s", want, said)
 	}
 }
