@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +15,28 @@ import (
 // PolicyVersions returns the folder in which commands keep the versions of a policy file, for auditors.
 func PolicyVersions(path string) string {
 	return strings.TrimSuffix(path, filepath.Ext(path)) + "-versions"
+}
+
+// IsPolicyVersion reports whether a file is one of the kept versions of a policy file, by its name.
+func IsPolicyVersion(policy, path string) bool {
+	name := strings.ToLower(filepath.Base(path))
+	isYAML := strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml")
+	return isYAML && !strings.HasPrefix(name, ".") && filepath.Dir(path) == filepath.Clean(PolicyVersions(policy))
+}
+
+// KeptPolicies returns the paths of the kept versions of a policy file.
+func KeptPolicies(policy string) (paths []string, err error) {
+	folder := PolicyVersions(policy)
+	entries, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, files.Error("read", folder, err)
+	}
+	for _, entry := range entries {
+		if path := filepath.Join(folder, entry.Name()); !entry.IsDir() && IsPolicyVersion(policy, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths, nil
 }
 
 // ReplacePolicy replaces a policy file, and keeps a copy of the old version. It also keeps the new one, which people

@@ -43,8 +43,8 @@ func newBackupCmd(a *app) *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
 		Use: "backup [FILE]", Short: "Write one file from which writ can be restored",
-		Long: `Writes the ledger, the gateway's changes, the configuration and every file that it names into one
-file for writ restore. The service may be running.
+		Long: `Writes the ledger, the gateway's changes, the configuration, every file that it names and the
+policy's earlier versions into one file for writ restore. The service may be running.
 
 The file holds credentials for Proxmox VE, so only its owner can read it, and only root on the
 service's machine can make it. It leaves out the high-water mark, the views and the password of
@@ -139,8 +139,12 @@ func readInstallation(c *config.Config, configPath string) ([]archive.File, erro
 	if err != nil {
 		return nil, files.Error("read", c.Store.Embedded.Path, err)
 	}
+	versions, err := config.KeptPolicies(c.Policy.Path)
+	if err != nil {
+		return nil, err
+	}
 	var all []archive.File
-	for _, path := range backedUpFiles(c, configPath) {
+	for _, path := range append(backedUpFiles(c, configPath), versions...) {
 		f, err := archive.ReadFile(path, service)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue

@@ -19,8 +19,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// Root restores a file that others may have changed. So it only writes files that the configuration names, and only in the
-// folders of the configuration and the ledger.
+// Root restores a file that others may have changed. So it only writes files that the configuration names and versions of the
+// policy, and only in the folders of the configuration and the ledger.
 
 // A placement is a file of the backup, and where it goes.
 type placement struct {
@@ -103,17 +103,20 @@ func (r *restoration) mayWrite(path string) bool {
 
 func (r *restoration) planFiles() error {
 	named := backedUpFiles(r.conf, r.f.config)
+	belongs := func(path string) bool {
+		return slices.Contains(named, path) || config.IsPolicyVersion(r.conf.Policy.Path, path)
+	}
 	var missing []string
 	for _, f := range r.backup.Contents {
 		to := f.Path
 		if f.Path == r.backup.Config {
 			to = r.f.config
-		} else if !slices.Contains(named, to) { // its path is relative to the configuration, which may be elsewhere now
+		} else if !belongs(to) { // its path is relative to the configuration, which may be elsewhere now
 			rel, _ := filepath.Rel(filepath.Dir(r.backup.Config), f.Path)
 			to = filepath.Join(filepath.Dir(r.f.config), rel)
 		}
 		switch {
-		case !slices.Contains(named, to):
+		case !belongs(to):
 			r.warn("%s was not restored, because neither the configuration nor this environment names it", f.Path)
 		case r.mayWrite(to):
 			r.places = append(r.places, r.keptFromService(placement{f, to}))
