@@ -92,7 +92,8 @@ func (t Tail) Check(ledger, stream string, rec Record) (Tail, error) {
 	}
 	next := Tail{Next: rec.Revision + 1, Last: rec.ID, Chain: Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, t.Chain)}
 	nonce, ofOp := NonceOfStream(stream)
-	if ofOp && t.isUsualMetadata(rec.Metadata, nonce, next.Chain) {
+	isAsSealed := ofOp && t.isUsualMetadata(rec.Metadata, nonce, next.Chain)
+	if isAsSealed {
 		return next, nil
 	}
 	var meta Metadata

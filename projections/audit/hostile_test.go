@@ -83,7 +83,7 @@ func TestHugePoliciesAreReleased(t *testing.T) {
 			}
 		}
 		after = heap()
-	}), audit.Options{})
+	}), audit.Options{Workers: 1}) // more workers would hold a fixed number of events that they have read ahead
 	if err != nil || !r.Sound || r.Counts.Policies != policies {
 		t.Fatalf("got %v, %+v, want it sound", err, r)
 	}
