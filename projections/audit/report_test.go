@@ -333,7 +333,7 @@ func TestWhyOfIncompleteLedger(t *testing.T) {
 		t.Errorf("an op that has ended: got %+v, %v, want nothing found", s, err)
 	}
 	if _, err := why(cut, "adopted"); err == nil || errors.Is(err, audit.ErrNotOnRecord) ||
-		!strings.Contains(err.Error(), "not all of the record") {
+		!strings.Contains(err.Error(), "part of the record can't be read") {
 		t.Errorf("an op behind the end: got %v, want that the export is not whole", err)
 	}
 }
