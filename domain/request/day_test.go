@@ -129,6 +129,32 @@ func TestApproverReadsTheRealDay(t *testing.T) {
 	})
 }
 
+// The days count from the marks, even if the start of the wait is recorded hours later.
+func TestApproverReadsTheRealDayBeforeTheWaitBegins(t *testing.T) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
+		w.store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(c storetest.AppendCall) (none storetest.Fault) {
+				if c.Events[0].Type == bin.TypeBegan {
+					return storetest.Lost
+				}
+				return none
+			}
+		})
+		nonce := w.request().Nonce
+		w.passHours(3)
+		read, err := w.desk.Get(t.Context(), desk, nonce)
+		if err != nil || read.Wait.State != bin.StateEntering || read.Since.IsZero() {
+			t.Fatalf("got %+v, %v; want a guest that is marked, and doesn't wait yet", read, err)
+		}
+		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
+		w.passHours(6) // the keeper backs off after each failure
+		w.wantState(bin.StateWaiting, "")
+		if got := w.approveBoth(read); got.RunsAt.Before(read.RunsAt) {
+			t.Errorf("it runs at %s, and people have read %s", got.RunsAt, read.RunsAt)
+		}
+	})
+}
+
 func TestDayThatMovesPastTheExpiryStrandsTheGuest(t *testing.T) {
 	for name, happens := range map[string]func(*world, request.Request){
 		"a longer undo": func(w *world, _ request.Request) { w.setUndo("30d"); w.enforce(w.service) },

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -171,6 +172,8 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	r.Replaces = g.Replaces()
 	r.RunsAt = g.Day
 	if r.Missing != "" {
+		// The days count from the marks, which can be on record long before the guest's stream has them.
+		g.MarkedAt = cmp.Or(g.MarkedAt, r.Since)
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}
 	r.NoBackup = d.keeper.LacksBackup(g)
