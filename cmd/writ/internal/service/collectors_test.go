@@ -34,6 +34,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // collect adds an http-json collector to the configuration, and returns a function that waits for
@@ -348,7 +349,8 @@ func newRsyslog(t *testing.T) *rsyslog {
 	cert := httptest.NewTLSServer(nil)
 	defer cert.Close()
 	public := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate().Raw}))
-	r := &rsyslog{t: t, conf: filepath.Join(dir, "conf"), out: filepath.Join(dir, "writ.json"), port: freePort(t)}
+	_, port, _ := net.SplitHostPort(porttest.Free(t))
+	r := &rsyslog{t: t, conf: filepath.Join(dir, "conf"), out: filepath.Join(dir, "writ.json"), port: port}
 	key, err := x509.MarshalPKCS8PrivateKey(cert.TLS.Certificates[0].PrivateKey)
 	if err != nil {
 		t.Fatal(err)
@@ -367,17 +369,6 @@ func newRsyslog(t *testing.T) *rsyslog {
 }
 
 // freePort returns a port on which nothing listens.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
-}
-
 func (r *rsyslog) start() {
 	r.t.Helper()
 	r.cmd = exec.Command("/usr/sbin/rsyslogd", "-n", "-f", r.conf, "-i", r.conf+".pid")
