@@ -12,7 +12,7 @@ import (
 // TypeProtected is the type of Protected.
 const TypeProtected = "ClientProtectedGuest"
 
-// ProtectedPrefix, followed by a VMID, names a stream of Protected events.
+// ProtectedPrefix begins the name of a stream of Protected events. A VMID follows it.
 const ProtectedPrefix = "protected-"
 
 // undoTime is how long a person may remove a protection that they have set.
