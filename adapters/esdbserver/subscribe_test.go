@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -295,10 +296,9 @@ func TestLateSubscriberIsTold(t *testing.T) {
 	for name, what := range map[string]readOption{"$all": ofAll, "stream": ofStream("s")} {
 		t.Run(name, func(t *testing.T) {
 			store := newSystemStore()
-			var ahead atomic.Int64 // of the server's clock
-			n := start(t, esdbserver.Config{Store: store, Writer: store, Clock: func() time.Time {
-				return time.Now().Add(time.Duration(ahead.Load()))
-			}})
+			now := time.Unix(1_600_000_000, 0)
+			store.SetClock(clocktest.From(now))
+			n := start(t, esdbserver.Config{Store: store, Writer: store, Clock: clocktest.From(now)})
 			s := n.subscribe(t, what)
 			if got, want := s.words(1), "caught-up"; got != want {
 				t.Fatalf("got %q, want %q", got, want)
@@ -307,7 +307,8 @@ func TestLateSubscriberIsTold(t *testing.T) {
 			if got, want := s.words(1), "0"; got != want {
 				t.Fatalf("got %q, want %q", got, want)
 			}
-			ahead.Store(int64(time.Minute))
+			// The server may still be checking the age of the first event, so its own clock must not jump.
+			store.SetClock(clocktest.From(now.Add(-time.Minute)))
 			n.must(t, "s", 0, event("T", "1"))
 			if got, want := s.words(3), "1 fell-behind caught-up"; got != want {
 				t.Errorf("got %q, want %q", got, want)
