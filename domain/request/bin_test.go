@@ -445,14 +445,13 @@ func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 		other := w.request()
 		w.host.SetBusy(errors.New("the host is busy"))
 		w.approveBoth(other)
+		synctest.Wait() // the approval returns before its op has locked the guest
 		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, "isn't kept yet") {
-			t.Errorf("got %v, want an error because of the other op", err)
+			t.Fatalf("got %v, want an error because of the other op", err)
 		}
 		w.engine.Wait(t.Context(), other.Nonce)
-		if err != nil {
-			w.withdrawToKeep(r.Nonce)
-		}
+		w.withdrawToKeep(r.Nonce)
 		w.host.SetBusy(nil)
 		w.passHours(3)
 		w.wantKept(r.Nonce, "we need it")
