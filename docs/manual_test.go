@@ -44,6 +44,13 @@ func TestGuidesQuoteMessages(t *testing.T) {
 	}
 }
 
+func TestAuditorsGuideAsksForAReviewOfKeptPolicies(t *testing.T) {
+	const want = "only count once someone other than the administrator has reviewed them"
+	if !strings.Contains(readText(t, "guides/auditors.md"), want) {
+		t.Errorf("the guide doesn't say that copies of the policy %s", want)
+	}
+}
+
 func TestFirstLimitationPointsToRehearsal(t *testing.T) {
 	_, limitations, _ := strings.Cut(readText(t, "../README.md"), "## Limitations of this version\n\n* ")
 	first, _, _ := strings.Cut(limitations, "\n* ")
