@@ -49,6 +49,15 @@ func (r *Report) NamedInFile() int {
 	return r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester })
 }
 
+// Caveat warns of second people whom the record names, but doesn't prove. It is empty if there are none.
+func (r *Report) Caveat() string {
+	n := r.NamedInFile()
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("For %s with a second person, the requester is only a name in a file that one person signed.", count(n, "operation"))
+}
+
 // UnknownRequesters counts the operations that one person approved for an unknown requester.
 func (r *Report) UnknownRequesters() int {
 	return r.operationsWith(func(row *Operation) bool { return row.doubt == UnknownRequester })

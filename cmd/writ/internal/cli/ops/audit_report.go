@@ -65,6 +65,8 @@ type reportSummary struct {
 	Sealed       bool                `json:"sealed"` // seals cover the whole period
 	// UnknownRequester counts operations. Exceptions counts a standing order once.
 	UnknownRequester int `json:"unknown_requester"`
+	// NamedInFile counts the operations in SecondPerson whose requester is only the signer's claim.
+	NamedInFile int `json:"named_in_file"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -97,13 +99,18 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		Sound:            r.Audit.Sound,
 		Sealed:           r.Sealed(),
 		UnknownRequester: r.UnknownRequesters(),
+		NamedInFile:      r.NamedInFile(),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
 	}
 	err = a.Show(s, func(w io.Writer) {
-		fmt.Fprintf(w, "%s\n%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n",
-			r.Headline(), r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
+		fmt.Fprintln(w, r.Headline())
+		if caveat := r.Caveat(); caveat != "" {
+			fmt.Fprintln(w, caveat)
+		}
+		fmt.Fprintf(w, "%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n",
+			r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
 	})
 	if err == nil && !s.Sound {
 		return console.ExitWith(console.ExitUnsound)
