@@ -87,6 +87,46 @@ func TestBackupDuringAppends(t *testing.T) {
 	}
 }
 
+// Pebble copies the log in blocks of 32 KiB. Here, appends fill the first block after it was copied, and go on into the next.
+func TestBackupSucceedsWhenAppendsOvertakeIt(t *testing.T) {
+	var s *pebblestore.Store
+	var acks []acknowledged
+	appendEvents := func(count int) {
+		for range count {
+			stream := eventstore.StreamID(fmt.Sprint("op-", len(acks)))
+			events := proposal(stream, len(acks), 1, 1000)
+			answer, err := s.Append(t.Context(), stream, eventstore.NoStream(), events...)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			acks = append(acks, acknowledged{stream, answer, events})
+		}
+	}
+	var overtaken atomic.Bool
+	disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		isCopyOfLog := strings.HasPrefix(op.Path, "backup/") && strings.HasSuffix(op.Path, ".log")
+		if isCopyOfLog && op.Kind == errorfs.OpFileWrite && overtaken.CompareAndSwap(false, true) {
+			appendEvents(60)
+		}
+		return nil
+	}))
+	o := pebblestore.Options{FS: disk}
+	s = create(t, "ledger", o)
+	appendEvents(3)
+	before := acks
+
+	if _, err := s.Backup(t.Context(), "backup"); err != nil {
+		t.Fatal(err)
+	}
+	if !overtaken.Load() {
+		t.Fatal("the backup copied no log")
+	}
+	if err := survived(open(t, "backup", o), before); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestBackupOfAnEmptyLedgerOnDisk(t *testing.T) {
 	s := create(t, filepath.Join(t.TempDir(), "ledger"), pebblestore.Options{})
 	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "a", "b")} {

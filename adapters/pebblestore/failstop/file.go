@@ -1,6 +1,11 @@
 package failstop
 
-import "github.com/cockroachdb/pebble/v2/vfs"
+import (
+	"io"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
 
 // A file halts its file system when a write or sync fails, and doesn't change after a halt.
 type file struct {
@@ -9,7 +14,8 @@ type file struct {
 	name string
 	log  bool // a log file, whose syncs are timed
 
-	ahead *preallocation // only of new log files
+	written atomic.Int64   // bytes that Write has passed on
+	ahead   *preallocation // only of new log files
 }
 
 func (f *file) Write(b []byte) (int, error) {
@@ -19,6 +25,7 @@ func (f *file) Write(b []byte) (int, error) {
 	}
 	n, err := f.File.Write(b)
 	f.fs.haltOn("write "+f.name, err)
+	f.written.Add(int64(n))
 	return n, nil
 }
 
@@ -60,6 +67,14 @@ func (f *file) Close() error {
 	return nil
 }
 
+// A limitedFile reads only the start of a file.
+type limitedFile struct {
+	vfs.File
+	start io.Reader
+}
+
+func (f *limitedFile) Read(b []byte) (int, error) { return f.start.Read(b) }
+
 // A backupFile belongs to a backup. Its writes fail once the backup is stopped.
 type backupFile struct {
 	vfs.File
@@ -94,18 +109,17 @@ var zeros [1 << 20]byte
 // is faster than one that also has to record a new file length. Pebble ignores the zeros: it
 // also reuses old log files, and so expects foreign bytes after the end of the log.
 type preallocation struct {
-	written int64 // by pebble
-	end     int64 // to where the file has bytes, if further
+	end int64 // to where the file has bytes, if further
 }
 
 // extend writes zeros if the next n bytes exceed those written before. It ignores errors: if the
 // disk has failed, writing the bytes themselves fails as well.
 func (r *preallocation) extend(f *file, n int) {
-	from := max(r.written, r.end)
-	r.written += int64(n)
-	if r.written <= r.end {
+	written := f.written.Load()
+	if written+int64(n) <= r.end {
 		return
 	}
+	from := max(written, r.end)
 	more := min(max(from, firstBytes), int64(len(zeros)))
 	if _, err := f.File.WriteAt(zeros[:more], from); err == nil {
 		r.end = from + more

@@ -39,6 +39,8 @@ type FS struct {
 	halted chan struct{} // closed by Halt
 	syncs  syncTimes
 
+	newestLog atomic.Pointer[file] // pebble closes a log before it begins the next
+
 	mu           sync.Mutex // guards everything below
 	why          error      // the first failure
 	holdRemovals bool       // removals wait in held
@@ -226,7 +228,7 @@ func (g *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	}
 	f, err := g.FS.Create(name, c)
 	g.haltOn("create "+name, err)
-	file := &file{File: f, fs: g, name: name, log: isLog(name)}
+	file := g.beginFile(f, name)
 	if file.log {
 		file.ahead = new(preallocation)
 	}
@@ -238,7 +240,29 @@ func (g *FS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, 
 	g.blockIfHalted()
 	f, err := g.FS.ReuseForWrite(from, to, c)
 	g.haltOn("create "+to, err)
-	return &file{File: f, fs: g, name: to, log: isLog(to)}, nil
+	return g.beginFile(f, to), nil
+}
+
+// beginFile wraps a file that pebble writes from its start.
+func (g *FS) beginFile(f vfs.File, name string) *file {
+	begun := &file{File: f, fs: g, name: name, log: isLog(name)}
+	if begun.log {
+		g.newestLog.Store(begun)
+	}
+	return begun
+}
+
+// Open implements [vfs.FS]. Reading the newest log ends at the bytes that pebble has written by now.
+//
+// Zeros or the bytes of an old log follow them. If a backup copied some of those, and then records that were appended in the
+// meantime, its log would have a hole, and pebble would reject it as corrupt.
+func (g *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
+	newest := g.newestLog.Load()
+	f, err := g.FS.Open(name, o...)
+	if err != nil || newest == nil || newest.name != name {
+		return f, err
+	}
+	return &limitedFile{File: f, start: io.LimitReader(f, newest.written.Load())}, nil
 }
 
 // Rename implements [vfs.FS].
