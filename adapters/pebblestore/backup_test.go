@@ -87,43 +87,79 @@ func TestBackupDuringAppends(t *testing.T) {
 	}
 }
 
+// A logWatcher records which log pebble began last.
+type logWatcher struct {
+	vfs.FS
+	newest atomic.Pointer[begunLog]
+}
+
+type begunLog struct {
+	name     string
+	recycled bool
+}
+
+func (w *logWatcher) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if w.PathDir(name) == "ledger" && kind(name) == "log" {
+		w.newest.Store(&begunLog{name: w.PathBase(name)})
+	}
+	return w.FS.Create(name, c)
+}
+
+func (w *logWatcher) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	w.newest.Store(&begunLog{name: w.PathBase(to), recycled: true})
+	return w.FS.ReuseForWrite(from, to, c)
+}
+
 // Pebble copies the log in blocks of 32 KiB. Here, appends fill the first block after it was copied, and go on into the next.
 func TestBackupSucceedsWhenAppendsOvertakeIt(t *testing.T) {
-	var s *pebblestore.Store
-	var acks []acknowledged
-	appendEvents := func(count int) {
-		for range count {
-			stream := eventstore.StreamID(fmt.Sprint("op-", len(acks)))
-			events := proposal(stream, len(acks), 1, 1000)
-			answer, err := s.Append(t.Context(), stream, eventstore.NoStream(), events...)
-			if err != nil {
-				t.Error(err)
-				return
+	for name, recycled := range map[string]bool{"new log": false, "recycled log": true} {
+		t.Run(name, func(t *testing.T) {
+			var s *pebblestore.Store
+			var acks []acknowledged
+			appendEvents := func(count int) {
+				for range count {
+					stream := eventstore.StreamID(fmt.Sprint("op-", len(acks)))
+					events := proposal(stream, len(acks), 1, 1000)
+					answer, err := s.Append(t.Context(), stream, eventstore.NoStream(), events...)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					acks = append(acks, acknowledged{stream, answer, events})
+				}
 			}
-			acks = append(acks, acknowledged{stream, answer, events})
-		}
-	}
-	var overtaken atomic.Bool
-	disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		isCopyOfLog := strings.HasPrefix(op.Path, "backup/") && strings.HasSuffix(op.Path, ".log")
-		if isCopyOfLog && op.Kind == errorfs.OpFileWrite && overtaken.CompareAndSwap(false, true) {
-			appendEvents(60)
-		}
-		return nil
-	}))
-	o := pebblestore.Options{FS: disk}
-	s = create(t, "ledger", o)
-	appendEvents(3)
-	before := acks
+			logs := &logWatcher{FS: vfs.NewMem()}
+			var overtaken atomic.Bool
+			disk := errorfs.Wrap(logs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				copiesNewestLog := op.Kind == errorfs.OpFileWrite && logs.PathDir(op.Path) == "backup" &&
+					logs.PathBase(op.Path) == logs.newest.Load().name
+				if copiesNewestLog && overtaken.CompareAndSwap(false, true) {
+					appendEvents(60)
+				}
+				return nil
+			}))
+			// Pebble begins a log for each table in memory. This size holds more than the 63 appends to the newest log.
+			o := pebblestore.Options{FS: disk, MemTableBytes: 256 << 10}
+			s = create(t, "ledger", o)
+			for recycled && !logs.newest.Load().recycled {
+				if t.Failed() || len(acks) > 5000 {
+					t.Fatal("pebble recycled no log")
+				}
+				appendEvents(1)
+			}
+			appendEvents(3)
+			before := acks
 
-	if _, err := s.Backup(t.Context(), "backup"); err != nil {
-		t.Fatal(err)
-	}
-	if !overtaken.Load() {
-		t.Fatal("the backup copied no log")
-	}
-	if err := survived(open(t, "backup", o), before); err != nil {
-		t.Error(err)
+			if _, err := s.Backup(t.Context(), "backup"); err != nil {
+				t.Fatal(err)
+			}
+			if !overtaken.Load() {
+				t.Fatal("the backup didn't copy the newest log")
+			}
+			if err := survived(open(t, "backup", o), before); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 
