@@ -67,7 +67,7 @@ func (f *file) Close() error {
 	return nil
 }
 
-// A limitedFile reads only the start of a file.
+// A limitedFile reads only the start of a file. ReadAt and Stat see all of it, but pebble copies logs with Read alone.
 type limitedFile struct {
 	vfs.File
 	start io.Reader

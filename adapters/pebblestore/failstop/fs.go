@@ -252,10 +252,10 @@ func (g *FS) beginFile(f vfs.File, name string) *file {
 	return begun
 }
 
-// Open implements [vfs.FS]. Reading the newest log ends at the bytes that pebble has written by now.
+// Open implements [vfs.FS]. For the newest log, it returns only the bytes that pebble has written so far.
 //
-// Zeros or the bytes of an old log follow them. If a backup copied some of those, and then records that were appended in the
-// meantime, its log would have a hole, and pebble would reject it as corrupt.
+// The rest of that file holds zeros or old records, and appends keep overwriting it. A backup that read further could copy
+// zeros first and new records after them. Pebble rejects such a log as corrupt.
 func (g *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	newest := g.newestLog.Load()
 	f, err := g.FS.Open(name, o...)

@@ -49,7 +49,7 @@ func (r *Report) NamedInFile() int {
 	return r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester })
 }
 
-// Caveat warns of second people whom the record names, but doesn't prove. It is empty if there are none.
+// Caveat returns a warning if any second person rests only on a signer's claim. Otherwise it is empty.
 func (r *Report) Caveat() string {
 	n := r.NamedInFile()
 	if n == 0 {
