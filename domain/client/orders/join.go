@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -58,10 +59,11 @@ type precedent struct {
 	askedAt time.Time // see opCall
 }
 
-// findPrecedent searches the client's orders, newest first. It stops at the first one that has reached people or a
-// standing order, because all older ones had ended by then.
+// findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
+// people or a standing order, because all older ones had ended by then.
 func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m client.Meaning, now time.Time) precedent {
 	var p precedent
+	overtaken := false // a different call has reached people or a standing order since
 	for _, o := range h.OrdersOn(w.in.Target) {
 		if !w.matches(o) || o.Needless != w.needless {
 			continue
@@ -78,17 +80,22 @@ func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m
 			return p // approvals from before the keep or the wait don't count, so people are asked again
 		case w.by.Page && d.isAbandoned(before, now):
 			continue // people look for their click at the top of the list of tasks
+		case !w.repeats(before):
+			overtaken = overtaken || !before.untried
+			if before.isWithPeople(now) && p.askedAt.IsZero() {
+				p.askedAt = o.At // other options don't get a call past people, under a standing order that they knew
+			}
+			continue
 		case before.untried:
 			before.Phase = Preparing // the call retries this order instead of recording a new one
 			p.offer(before)
 			continue
 		}
-		recentlyRefused := now.Before(before.Until)
-		if before.Phase == Waiting || recentlyRefused {
+		if before.isWithPeople(now) {
 			p.refusal = before.refusal(w.by)
-			p.askedAt = o.At
+			p.askedAt = cmp.Or(p.askedAt, o.At)
 		}
-		if before.canBeJoined(now) {
+		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {
 			p.offer(before)
 		}
 		return p
@@ -144,7 +151,23 @@ func (d *Desk) taskOfNewOrder(ctx context.Context, ordered *client.Ordered) Task
 	return Task{Order: o, Phase: Preparing}
 }
 
-// matches reports whether an order has the same intent as the call. Options such as purge make no difference.
+// repeats reports whether the call repeats a matching order. Other options make it another call, unless that order is about to
+// remove the target: the host would then have nothing left for a second call.
+func (w opCall) repeats(before Task) bool {
+	if w.in.Params.Equal(before.Order.Intent.Params) {
+		return true
+	}
+	isUnderWay := !before.untried && before.Phase != Ended
+	takes := w.in.About().Takes
+	return isUnderWay && (takes == class.TakesGuest || takes == class.TakesPool || takes == class.TakesSnapshot)
+}
+
+// isWithPeople reports whether people are deciding on an order, or have recently refused it.
+func (t Task) isWithPeople(now time.Time) bool {
+	return !t.untried && (t.Phase == Waiting || now.Before(t.Until))
+}
+
+// matches reports whether an order does the same to the same target as the call, whatever its options.
 func (w opCall) matches(o *client.Order) bool {
 	a, b := w.in, o.Intent
 	switch {
