@@ -37,4 +37,5 @@ const (
 	PoolNotUsed
 	NoStorageOnPool // or the op removes the storages (cleanup_config)
 	DiskNotUsed
+	OwnerUnprotected // no protected guest lists it as an unused disk
 )

@@ -7,7 +7,7 @@ var volumeDelete = Description{
 	Name:     "volume-delete",
 	Requests: map[Kind]Request{Volume: contentDelete},
 	Expects:  VolumeThere,
-	Needs:    []Condition{HoldsNoBackup, VolumeNotUsed, BackupUnprotected},
+	Needs:    []Condition{HoldsNoBackup, VolumeNotUsed, BackupUnprotected, OwnerUnprotected},
 	Takes:    TakesVolume,
 	Rights:   []Right{{Privilege: "Datastore.Allocate", On: OnStorage}},
 	Looks:    []Look{seeDisks},

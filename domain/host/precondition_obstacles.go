@@ -109,6 +109,9 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 			"it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
 	case class.BackupUnprotected:
 		return failIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
+	case class.OwnerUnprotected:
+		return failIf(seen.Volume.OwnerProtected, op.FieldProtection,
+			"it is an unused disk of guest %d, which is protected; remove the guest's protection first", seen.Volume.VMID)
 	case class.PoolNotUsed:
 		return failIf(len(seen.Pool.Users) > 0, "target.pool", "it is in use by %s; take that away first", list(seen.Pool.Users))
 	case class.NoStorageOnPool:

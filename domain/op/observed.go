@@ -145,6 +145,10 @@ type VolumeSeen struct {
 	OtherUsers bool         `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
+	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected: that guest has a
+	// protection other than the recycle bin's. Neither is recorded.
+	ListedBy       *Target `json:"-"`
+	OwnerProtected bool    `json:"-"`
 }
 
 // A VolumeUser is a guest whose configuration names a volume.

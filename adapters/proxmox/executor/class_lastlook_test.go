@@ -45,6 +45,13 @@ func TestLastLookTakesFewCalls(t *testing.T) {
 			return proxmoxtest.DeletionOf(volume)
 		}, []string{"/content"}, func(r *proxmoxtest.ClassRig) { r.Sim.DropVolume("pve1", volume) }},
 		{func(r *proxmoxtest.ClassRig) op.Intent {
+			const unused = "local-lvm:vm-107-disk-7"
+			r.Guest(pvesim.QEMU)
+			r.Volume(pvesim.Volume{VolID: unused, VMID: 107})
+			r.Sim.EditGuest(107, map[string]string{"unused0": unused})
+			return proxmoxtest.DeletionOf(unused)
+		}, []string{"/config", "/content"}, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"protection": "1"}) }},
+		{func(r *proxmoxtest.ClassRig) op.Intent {
 			r.Guest(pvesim.QEMU)
 			return proxmoxtest.BackupDeletionOf(r.Backup(107))
 		}, []string{"/content"}, (*proxmoxtest.ClassRig).SwapBackup},

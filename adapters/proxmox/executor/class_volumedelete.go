@@ -85,7 +85,15 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}
 	// An unused disk of its owner doesn't count: removing the entry from the configuration would destroy the disk.
-	users = slices.DeleteFunc(users, func(u inventory.VolumeUse) bool { return u.IsDetached() && u.Guest.Guest.VMID == v.VMID })
+	isOwnersEntry := func(u inventory.VolumeUse) bool { return u.IsDetached() && u.Guest.Guest.VMID == v.VMID }
+	if i := slices.IndexFunc(users, isOwnersEntry); i >= 0 {
+		owner := users[i].Guest
+		v.ListedBy = &op.Target{Node: owner.Node, Guest: &owner.Guest}
+		if v.OwnerProtected, err = protectsDisks(ctx, h, *v.ListedBy); err != nil {
+			return op.Observed{}, err
+		}
+	}
+	users = slices.DeleteFunc(users, isOwnersEntry)
 	v.OtherUsers = len(v.Users) > 0
 	v.Users = append(v.Users, inventory.UseTexts(users)...)
 	for _, u := range users {
@@ -119,8 +127,27 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	return seen, nil
 }
 
-// sameVolume reads the volume once more. The attempt's token has a right on the storage, which outlives the volume.
+// protectsDisks reports whether a guest's protection covers its unused disks. The host only checks that in the guest's own API, and
+// not in the storage's. The recycle bin's protection doesn't count: people may approve deleting a disk of a guest that waits.
+func protectsDisks(ctx context.Context, h *inventory.Cluster, owner op.Target) (bool, error) {
+	at, err := h.Locate(ctx, owner.Node, *owner.Guest)
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", owner, err)
+	}
+	return at.Config.Seen.Protection && at.Config.Seen.InBin == "", nil
+}
+
+// sameVolume reads the volume and its owner's protection once more. The attempt's token has a right on the storage, which
+// outlives the volume.
 func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
+	if v := t.Seen.Volume; v.ListedBy != nil && !v.OwnerProtected {
+		switch protected, err := protectsDisks(ctx, h, *v.ListedBy); {
+		case err != nil:
+			return err
+		case protected:
+			return fmt.Errorf("guest %d, which lists it as an unused disk, has just been protected", v.VMID)
+		}
+	}
 	now, _, err := h.ReadVolume(ctx, t.Node, t.Target.Volume)
 	switch {
 	case err != nil:
