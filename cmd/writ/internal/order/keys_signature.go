@@ -61,8 +61,8 @@ func (f *SignatureFlags) Fingerprint() string {
 		return f.agentKey
 	}
 	if f.attach != "" {
-		line, _ := files.ReadText(f.keyPub, MaxKeyFileBytes)
-		public, _, _, _, err := ssh.ParseAuthorizedKey(line) //nolint:dogsled // only the key matters
+		line, _ := files.ReadPublicKey(f.keyPub)
+		public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)) //nolint:dogsled // only the key matters
 		if err != nil {
 			return ""
 		}
@@ -135,11 +135,11 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 	if err != nil {
 		return nil, console.Usagef("--%v", err)
 	}
-	line, err := files.ReadText(f.keyPub, MaxKeyFileBytes)
+	line, err := files.ReadPublicKey(f.keyPub)
 	if err != nil {
 		return nil, err
 	}
-	key, err := signedop.ParseKey(string(line), format)
+	key, err := signedop.ParseKey(line, format)
 	if err != nil {
 		return nil, fmt.Errorf("public key file %s: %s", f.keyPub, op.WithoutField(err))
 	}

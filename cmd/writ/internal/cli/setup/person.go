@@ -58,11 +58,9 @@ func currentUserName() string {
 // readPublicKey parses a public key or reads its file.
 func readPublicKey(given string) (line string, key signedop.Key, err error) {
 	if line = strings.TrimSpace(given); !isKeyLine(line) {
-		text, err := files.ReadText(given, 1<<16)
-		if err != nil {
+		if line, err = files.ReadPublicKey(given); err != nil {
 			return "", key, err
 		}
-		line = strings.TrimSpace(string(text))
 	}
 	key, err = signedop.ParseKey(line, signedop.SSH)
 	return line, key, err
