@@ -5,7 +5,8 @@
 //	ledger/            a copy of the ledger
 //	changes/           the gateway's record of changes
 //
-// The checksum of gzip reveals damage. Nothing proves who made a file, so the reader trusts none of its names.
+// The checksum of gzip reveals damage. Without gzip, only the ledger has checksums.
+// Nothing proves who made a file, so the reader trusts none of its names.
 package archive
 
 import (
@@ -15,7 +16,8 @@ import (
 
 // Names in the file.
 const (
-	manifestName = "writ-backup.json"
+	// ManifestName holds the Manifest.
+	ManifestName = "writ-backup.json"
 	// FilesFolder holds the files that the configuration names.
 	FilesFolder = "files"
 	// LedgerFolder holds the ledger.

@@ -104,7 +104,7 @@ func TestUnpackRejectsForeignEntries(t *testing.T) {
 		var out bytes.Buffer
 		zipped := gzip.NewWriter(&out)
 		w := tar.NewWriter(zipped)
-		must(t, w.WriteHeader(&tar.Header{Name: manifestName, Size: int64(len(manifest))}))
+		must(t, w.WriteHeader(&tar.Header{Name: ManifestName, Size: int64(len(manifest))}))
 		_, err := w.Write([]byte(manifest))
 		must(t, err)
 		for _, h := range entries {

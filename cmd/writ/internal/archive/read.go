@@ -2,7 +2,6 @@ package archive
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,6 +35,12 @@ func Check(ctx context.Context, r io.Reader) (*Backup, error) {
 	})
 }
 
+// CheckBeginning only reads as far as the manifest.
+func CheckBeginning(from io.Reader) error {
+	_, err := newReader(from)
+	return err
+}
+
 // Unpack is Check, and also writes LedgerFolder and ChangesFolder into a folder. After an error they are incomplete.
 func Unpack(ctx context.Context, r io.Reader, into string) (*Backup, error) {
 	root, err := os.OpenRoot(into)
@@ -66,24 +71,53 @@ func damaged(ctx context.Context, err error) error {
 type reader struct {
 	Backup
 
-	tar    *tar.Reader
-	seen   map[string]bool
-	memory int64 // bytes of the files so far
+	stream   *zeroCounter
+	tar      *tar.Reader
+	seen     map[string]bool
+	memory   int64 // bytes of the files so far
+	repacked bool  // it has entries for folders, which Write doesn't make
+}
+
+func newReader(from io.Reader) (*reader, error) {
+	plain, err := openTar(from)
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{stream: &zeroCounter{Reader: plain}, seen: make(map[string]bool)}
+	r.tar = tar.NewReader(r.stream)
+	return r, r.readManifest()
+}
+
+// next returns the next entry that isn't a folder, or io.EOF.
+func (r *reader) next() (*tar.Header, error) {
+	for range maxEntries {
+		r.stream.zeros = 0
+		h, err := r.tar.Next()
+		// Package tar also accepts a file that stops between two entries. Without gzip, only the closing blocks reveal that.
+		if errors.Is(err, io.EOF) && r.stream.zeros < 2*tarBlock {
+			return nil, io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return nil, err
+		}
+		if h.Typeflag != tar.TypeDir {
+			h.Name = strings.TrimPrefix(h.Name, "./")
+			return h, nil
+		}
+		r.repacked = true
+	}
+	return nil, fmt.Errorf("it holds more than %d folders", maxEntries)
 }
 
 // read passes each file of the two folders to store.
 func read(ctx context.Context, from io.Reader, store func(name string, size int64, content io.Reader) error) (*Backup, error) {
-	zipped, err := gzip.NewReader(from)
+	r, err := newReader(from)
 	if err != nil {
-		return nil, fmt.Errorf("%w, or its beginning is damaged: %v", ErrNoBackup, err)
-	}
-	r := &reader{tar: tar.NewReader(zipped), seen: make(map[string]bool)}
-	if err := r.readManifest(); err != nil {
 		return nil, err
 	}
 	hasLedger := false
 	for {
-		h, err := r.tar.Next()
+		h, err := r.next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -106,9 +140,10 @@ func read(ctx context.Context, from io.Reader, store func(name string, size int6
 		}
 	}
 	// The checksum comes after the end of the tar file.
-	if _, err := io.CopyN(io.Discard, zipped, 1<<20); !errors.Is(err, io.EOF) {
+	if _, err := io.CopyN(io.Discard, r.stream, 1<<20); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: its end is wrong (%v)", ErrDamaged, err)
 	}
+	slices.SortFunc(r.Contents, func(a, b File) int { return slices.Index(r.Files, a.Path) - slices.Index(r.Files, b.Path) })
 	sameFiles := slices.EqualFunc(r.Files, r.Contents, func(name string, f File) bool { return name == f.Path })
 	if !hasLedger || !sameFiles || !slices.Contains(r.Files, r.Config) {
 		return nil, fmt.Errorf("%w: it lacks the ledger, or doesn't have the files that it lists", ErrDamaged)
@@ -117,15 +152,16 @@ func read(ctx context.Context, from io.Reader, store func(name string, size int6
 }
 
 func (r *reader) readManifest() error {
-	h, err := r.tar.Next()
+	h, err := r.next()
 	if err != nil {
-		return fmt.Errorf("%w, or its beginning is damaged: %v", ErrNoBackup, err)
+		return badBeginning(err)
 	}
-	if h.Name != manifestName {
-		return ErrNoBackup
+	if h.Name != ManifestName {
+		return fmt.Errorf("%w: it begins with %.80q. If it is a backup that was packed again, unpack it, and run %s",
+			ErrNoBackup, h.Name, PackCommand("FOLDER"))
 	}
 	if err := json.NewDecoder(io.LimitReader(r.tar, maxFilesBytes)).Decode(&r.Manifest); err != nil {
-		return fmt.Errorf("%w: %s: %v", ErrDamaged, manifestName, err)
+		return fmt.Errorf("%w: %s: %v", ErrDamaged, ManifestName, err)
 	}
 	if r.Format != format {
 		return fmt.Errorf("the file has format %d, and this version of writ reads format %d: install a newer one", r.Format, format)
@@ -157,8 +193,10 @@ func (r *reader) readFile(name string, h *tar.Header) error {
 	}
 	r.memory += h.Size
 	data, err := io.ReadAll(r.tar)
+	// Unpacking may have lost the owners, and the service must be able to read its files. Restore takes back those that decide
+	// whom writ trusts.
 	r.Contents = append(r.Contents, File{
-		Path: name, Data: data, ServiceOwns: h.Uname == serviceUser, ServiceGroup: h.Gname == serviceUser,
+		Path: name, Data: data, ServiceOwns: h.Uname == serviceUser || r.repacked, ServiceGroup: h.Gname == serviceUser,
 		Mode: fs.FileMode(h.Mode)&0o044 | 0o600, // never executable, and only its owner may change it
 	})
 	return err

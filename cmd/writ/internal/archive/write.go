@@ -29,7 +29,7 @@ func Write(ctx context.Context, w io.Writer, m Manifest, files []File, ledger, c
 		return err
 	}
 	out := writer{tar.NewWriter(zipped), m}
-	if err := out.addFile(manifestName, File{Data: manifest, Mode: 0o600}); err != nil {
+	if err := out.addFile(ManifestName, File{Data: manifest, Mode: 0o600}); err != nil {
 		return err
 	}
 	for _, f := range files {
