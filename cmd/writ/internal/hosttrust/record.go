@@ -94,6 +94,12 @@ func (r *Record) Accept(n Node, chain []*x509.Certificate) {
 	r.Set(n)
 }
 
+// Issued reports whether the cluster's authority has issued a chain to one of its nodes.
+func (r Record) Issued(chain []*x509.Certificate) bool {
+	isNamed := func(name string) bool { return r.basis(Node{Node: name}, chain) == ByCluster }
+	return slices.ContainsFunc(chain[0].DNSNames, isNamed)
+}
+
 // TLSAt returns the TLS settings that only accept what the record says about an address. While setup guesses
 // addresses, several nodes may have the same one.
 func (r Record) TLSAt(address string) *tls.Config {

@@ -2,6 +2,7 @@
 package thisnode
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,15 @@ import (
 
 // IsNode reports whether this machine is a node.
 func IsNode() bool { return files.Stat(machine.NodeFolder) != nil }
+
+// Name returns this machine's name in the cluster, or "".
+func Name() string {
+	folder, err := os.Readlink(machine.NodeFolder)
+	if err != nil {
+		return ""
+	}
+	return filepath.Base(folder)
+}
 
 // PortRules returns the firewall rules that keep writ's ports open, if this machine is a node.
 func PortRules(c *config.Config) []string {

@@ -119,8 +119,14 @@ func (a *app) chooseBackupFile(named string, m archive.Manifest) (string, error)
 		}
 		return named, nil
 	}
-	if info := files.Stat(named); info != nil && info.IsDir() {
+	switch info := files.Stat(named); {
+	case info != nil && info.IsDir():
 		named = filepath.Join(named, "writ-"+m.MadeAt.Local().Format("2006-01-02-150405")+".tar.gz")
+	case named == "" || os.IsPathSeparator(named[len(named)-1]):
+		return "", fmt.Errorf("there is no folder %q. If it is on a share, mount that. Otherwise create it", named)
+	case info == nil && filepath.Ext(named) == "":
+		a.say("Warning: there is no folder %s, so the backup becomes a file of that name. If you meant a share, mount it,\n"+
+			"and end its name with a slash.", named)
 	}
 	path, err := filepath.Abs(named)
 	if err != nil {

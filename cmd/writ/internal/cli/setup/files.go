@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -91,7 +90,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if err != nil || shown == nil {
 		return err
 	}
-	if slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) }) {
+	if isPinned(p, shown) {
 		return nil
 	}
 	if len(p.Fingerprints) > 0 {

@@ -31,13 +31,17 @@ ledger, and asks whether the old machine is off for good.
 
 The backup doesn't know what has run since. So everything that was signed before becomes void, open
 requests are closed, and all browsers are signed out. Guests in the recycle bin stay there until
-people decide again. Proxmox VE must be reachable.
+people decide again.
+
+Proxmox VE must be reachable. The new machine may be another node, or none: restore finds a node that
+answers, and corrects the addresses in the configuration.
 
 With a package, it enables and starts the service. If it fails or is interrupted, run it again.
 With - as FILE it reads standard input.`
 
 type restoreFlags struct {
 	config, state, within string
+	url, fingerprint      string
 	yes                   bool
 }
 
@@ -55,6 +59,8 @@ func newRestoreCmd(a *app) *cobra.Command {
 		"if the backup has its ledger neither beside the configuration nor in a package's place")
 	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs now, "+
 		"such as qemu/100, or none (default: found by its MAC address)")
+	fl.StringVar(&f.url, "url", "", "address of one node's API, if this machine is no node and can't use the backup's addresses")
+	fl.StringVar(&f.fingerprint, "fingerprint", "", "SHA-256 fingerprint of that node's certificate, if the backup doesn't cover it")
 	fl.BoolVar(&f.yes, "yes", false, "confirm that the old machine is off for good, and ask nothing")
 	return cmd
 }
@@ -113,6 +119,10 @@ func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err err
 // openBackup opens a file that can be read twice. Standard input is copied to a file without a name.
 func (a *app) openBackup(name, folder string) (*os.File, error) {
 	if name != standardStream {
+		if files.Stat(filepath.Join(name, archive.ManifestName)) != nil {
+			return nil, fmt.Errorf("%s is a backup that was unpacked. Name its file, or make that again: %s",
+				name, archive.PackCommand(files.ShellQuote(name)))
+		}
 		if info := files.Stat(name); info != nil && !info.Mode().IsRegular() {
 			return nil, fmt.Errorf("%s is not a file of writ backup. For a folder of writ store backup, "+
 				"see A copy of the ledger alone in docs/incidents.md", name)
@@ -130,10 +140,13 @@ func (a *app) openBackup(name, folder string) (*os.File, error) {
 		return nil, files.Error("write in", folder, err)
 	}
 	if err = os.Remove(f.Name()); err == nil {
+		err = archive.CheckBeginning(io.TeeReader(a.In, f)) // the wrong stream may be endless
+	}
+	if err == nil {
 		_, err = io.Copy(f, a.In)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, errors.Join(fmt.Errorf("standard input: %w. Nothing was changed", err), f.Close())
 	}
 	return f, nil
 }
@@ -271,6 +284,9 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.loadConfig(); err != nil {
 		return err
 	}
+	if err := r.fitHost(ctx); err != nil {
+		return err
+	}
 	withoutWipes := *r.conf
 	withoutWipes.Host.Proxmox.WipePasswordFile = ""
 	host, err := pvehost.Open(&withoutWipes, nil)
@@ -296,6 +312,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.listAccess(); err != nil {
 		return err
 	}
+	r.checkPageAddress(ctx)
 	if err := service.DeleteViews(r.conf.Store.Views); err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ type restoreResult struct {
 	Keys   []validAccess `json:"keys"`
 	Tokens []validAccess `json:"tokens"`
 
+	Page     string   `json:"page_advice,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	Next     []string `json:"next,omitempty"` // commands
 }
@@ -146,6 +147,9 @@ func (r restoreResult) text(out io.Writer) {
 	printList(w, "These keys are valid. If you revoked one after the backup, do that again:", r.Keys)
 	printList(w, "These tokens are valid. If you revoked one after the backup, do that again:", r.Tokens)
 	fmt.Fprintln(w)
+	if r.Page != "" {
+		fmt.Fprintf(w, "%s\n\n", r.Page)
+	}
 	console.PrintWarnings(w, r.Warnings)
 	if r.Running {
 		fmt.Fprintln(w, "The service is running, and starts at boot.")

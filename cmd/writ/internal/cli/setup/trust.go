@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -29,7 +28,9 @@ It accepts a certificate if writ trusts it already, if it is among this node's o
 trusted node lists it. It shows any other one, and you compare the fingerprint on that node.
 
 It also records the cluster's own authority and each node's public name, so that their renewals need
-no command. In a configuration with fingerprints, it offers to replace them by that record.`
+no command. In a configuration with fingerprints, it offers to replace them by that record.
+
+If writ's files have moved to another node, it offers to correct the nodes' addresses.`
 
 // trustUnit runs writ trust --this-node.
 const trustUnit = "writ-trust.timer"
@@ -128,11 +129,20 @@ func (a *app) reviewCertificates(ctx context.Context, c *config.Config) *certifi
 	}
 	looking.Wait()
 	for _, s := range r.pending() {
-		if isThisNode(s.shown) || r.trust.Knows(s.Address, s.shown.Chain) {
+		switch own := isThisNode(s.shown); {
+		case own && isOtherNode(c, s.Node.Node):
+			// Calls for that node would come back to this one, which can't confirm that they are void.
+			s.shown, s.err = nil, fmt.Errorf("that address leads to this machine, which is node %s", thisnode.Name())
+		case own || r.trust.Knows(s.Address, s.shown.Chain):
 			r.accept(s)
 		}
 	}
 	return r
+}
+
+// isOtherNode reports whether the configuration has an address for a node that isn't this machine.
+func isOtherNode(c *config.Config, node string) bool {
+	return c.Host.Proxmox.Nodes[node] != "" && thisnode.Name() != "" && node != thisnode.Name()
 }
 
 // pending returns the nodes that show a certificate that isn't accepted.
@@ -217,19 +227,7 @@ func (r *certificateReview) record(ctx context.Context, path string) hosttrust.R
 
 // describe asks an accepted node for its name and for the cluster's authority.
 func (r *certificateReview) describe(ctx context.Context, s *sighting) (node, authority string, err error) {
-	p := r.conf.Host.Proxmox
-	secret, err := p.TokenSecret()
-	if err != nil {
-		return "", "", err
-	}
-	// The pin makes sure that the answer comes from the server whose certificate was accepted.
-	host, err := proxmox.New(proxmox.Config{
-		BaseURL:      "https://" + s.Address,
-		TokenID:      p.TokenID,
-		Secret:       api.Secret(secret),
-		Fingerprints: []string{s.shown.Fingerprint},
-		ForSigner:    true,
-	}, nil)
+	host, err := pinnedHost(r.conf.Host.Proxmox, "https://"+s.Address, s.shown)
 	if err != nil {
 		return "", "", err
 	}
@@ -268,6 +266,10 @@ func (r *certificateReview) result() (result trustResult, all bool) {
 func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 	path := trustPath(c)
 	if err := files.CheckWritable(filepath.Dir(path)); err != nil {
+		return err
+	}
+	c, err := a.followMove(ctx, c, f.yes)
+	if err != nil {
 		return err
 	}
 	r := a.reviewCertificates(ctx, c)

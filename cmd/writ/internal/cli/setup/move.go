@@ -1,0 +1,197 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+)
+
+// A move fits the host's addresses to a new machine. On a node, setup records 127.0.0.1 for that node. On any other machine,
+// that address leads to another node, or nowhere.
+type move struct {
+	conf   *config.Config // before the move
+	config *draft
+
+	url   string           // of the node that writ talks to from now on
+	shown *api.Certificate // at url; nil for plain HTTP
+	local string           // the node at url
+	// left is the node that had the old machine's loopback address, and leftURL its address from now on. Both may be empty.
+	left, leftURL string
+}
+
+// pinnedHost returns a reader that only sends the service's token to the server with a certificate that was accepted.
+func pinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.Host, error) {
+	secret, err := p.TokenSecret()
+	if err != nil {
+		return nil, err
+	}
+	conf := proxmox.Config{BaseURL: url, TokenID: p.TokenID, Secret: api.Secret(secret), ForSigner: true}
+	if shown != nil {
+		conf.Fingerprints = []string{shown.Fingerprint}
+	}
+	return proxmox.New(conf, nil)
+}
+
+func isLoopbackURL(url string) bool {
+	host := hostOf(url)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// planMove asks the node at an address where the others are. The caller must have reason to trust its certificate.
+func planMove(ctx context.Context, c *config.Config, url string, shown *api.Certificate) (*move, error) {
+	p := c.Host.Proxmox
+	host, err := pinnedHost(p, url, shown)
+	if err != nil {
+		return nil, err
+	}
+	defer host.Close()
+	members, err := host.Typed().Members(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for the cluster's nodes: %w", url, err)
+	}
+	m := &move{conf: c, url: url, shown: shown}
+	if m.config, err = readDraft(c.Source); err != nil {
+		return nil, err
+	}
+	nodes := make(map[string]string) // without those that have left the cluster, as a lost one may have
+	for _, n := range members {
+		address := p.Nodes[n.Name]
+		wasThisMachine := address == p.URL && isLoopbackURL(address)
+		switch {
+		case n.Local == 1:
+			m.local = n.Name
+			if address == "" || wasThisMachine {
+				address = url
+			}
+		case wasThisMachine && n.IP == "":
+			address = ""
+		case wasThisMachine:
+			address = addressByIP(url, n)
+			m.left, m.leftURL = n.Name, address
+		}
+		if address != "" {
+			nodes[n.Name] = address
+		}
+	}
+	if url != p.URL {
+		m.config.set(yamlWord(url), "host", "proxmox", "url")
+	}
+	moved := url != p.URL || nodes[m.local] != p.Nodes[m.local] || m.left != ""
+	if moved && len(p.Nodes) > 0 {
+		var lines []string
+		for _, name := range slices.Sorted(maps.Keys(nodes)) {
+			lines = append(lines, yamlWord(name)+": "+yamlWord(nodes[name]))
+		}
+		m.config.set(strings.Join(lines, "\n"), "host", "proxmox", "nodes")
+	}
+	if len(p.Fingerprints) > 0 && shown != nil && !isPinned(p, shown) {
+		m.config.set(yamlList(append(p.Fingerprints, shown.Fingerprint)), "host", "proxmox", "fingerprints")
+	}
+	return m, m.config.err
+}
+
+func isPinned(p config.Proxmox, shown *api.Certificate) bool {
+	return slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) })
+}
+
+func (m *move) String() string {
+	text := fmt.Sprintf("From this machine, writ reaches Proxmox VE at %s, which is node %s.", m.url, m.local)
+	if m.left != "" {
+		text += fmt.Sprintf("\nNode %s was the old machine, and has the address %s from now on.", m.left, m.leftURL)
+	}
+	return text
+}
+
+// writeTrust lets what was known about each node follow it to its new address.
+func (m *move) writeTrust() error {
+	p := m.conf.Host.Proxmox
+	if !p.FollowsRenewals() || m.shown == nil {
+		return nil
+	}
+	record, _ := hosttrust.ReadRecord(p.TrustFile) // a damaged file trusts nothing, and is replaced
+	knownAs := func(node, url string) hosttrust.Node {
+		known := hosttrust.Node{Node: node}
+		if i := slices.IndexFunc(record.Nodes, func(n hosttrust.Node) bool { return n.Node == node }); i >= 0 {
+			known = record.Nodes[i]
+		}
+		known.Address = hosttrust.AddressOf(url)
+		return known
+	}
+	if m.left != "" {
+		record.Set(knownAs(m.left, m.leftURL))
+	}
+	record.Accept(knownAs(m.local, m.url), m.shown.Chain)
+	return record.Write(p.TrustFile)
+}
+
+// applyMove writes a move, and returns the new configuration. It writes the trust file first, so that a repeat after a crash
+// still finds the old addresses.
+func (a *app) applyMove(ctx context.Context, m *move) (*config.Config, error) {
+	if err := m.writeTrust(); err != nil {
+		return nil, err
+	}
+	if err := m.config.write(); err != nil {
+		return nil, err
+	}
+	c, err := config.Load(m.conf.Source, os.Environ())
+	switch {
+	case err != nil:
+		return nil, err
+	case c.Host.Proxmox.URL != m.url:
+		return nil, fmt.Errorf("WRIT_HOST_PROXMOX_URL overrides the host's address: set it to %s", m.url)
+	case isTrustedAt(c, m.url, m.shown):
+		return c, nil
+	}
+	if err := a.pinHost(ctx, c.Source, m.shown); err != nil { // the configuration only trusts authorities
+		return nil, err
+	}
+	return config.Load(c.Source, os.Environ())
+}
+
+func isTrustedAt(c *config.Config, url string, shown *api.Certificate) bool {
+	if shown == nil { // plain HTTP, which only works on loopback addresses
+		return true
+	}
+	_, err := hosttrust.ForAdministrator(c).Check(hosttrust.AddressOf(url), shown.Chain)
+	return err == nil
+}
+
+// followMove corrects a configuration that takes this node for another one, as after its files were copied from that node.
+func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*config.Config, error) {
+	p := c.Host.Proxmox
+	nodes := hosttrust.ForAdministrator(c).Nodes()
+	if len(nodes) == 0 || !isLoopbackURL(p.URL) || !isOtherNode(c, nodes[0].Node) {
+		return c, nil
+	}
+	shown, _ := api.ShownCertificate(ctx, p.URL) // the review of the certificates reports an error
+	if !isThisNode(shown) {
+		return c, nil
+	}
+	m, err := planMove(ctx, c, p.URL, shown)
+	if err != nil {
+		return nil, err
+	}
+	a.say("The configuration is from node %s, and this machine is node %s.\n%s", nodes[0].Node, thisnode.Name(), m)
+	if !yes {
+		if ok, err := a.Confirm(ctx, "Change the addresses?"); err != nil || !ok {
+			a.say("Nothing was changed.")
+			return nil, cmp.Or(err, console.ExitWith(console.ExitFailed))
+		}
+	}
+	if c, err = a.applyMove(ctx, m); err == nil {
+		a.say("Changed %s. Restart the service, so that it uses the new addresses.", c.Source)
+	}
+	return c, err
+}
