@@ -31,7 +31,7 @@ func (r *restoration) fitHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.config.Changed() {
+	if m.config.changed() {
 		r.say("%s", m)
 	}
 	if _, err := r.applyMove(ctx, m); err != nil {
