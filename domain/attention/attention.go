@@ -1,12 +1,14 @@
 // Package attention is the one list of what needs people's attention. The terminal, the web page, the metrics and the
 // notices all show this list. It is computed from the present state, and never stored.
+//
+// Each function whose name begins with Of is a rule: it turns facts into entries. The service reads the facts, with one
+// [Source] for each topic.
 package attention
 
 import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 )
 
 // A Kind says what an entry is about. The HTTP API and the metrics contain it.
@@ -68,7 +70,7 @@ type Timing int
 
 // The timings.
 const (
-	// WhenFirstSeen is for entries whose subject differs each time that they appear. They get one notice, even across restarts.
+	// WhenFirstSeen is for entries that stay until people act. Each edition gets one notice, even across restarts.
 	WhenFirstSeen Timing = iota
 	// IfLasting is for entries that come and go. They get one notice each time that they last for [GracePeriod].
 	IfLasting
@@ -79,8 +81,9 @@ const (
 // An Entry is one thing that needs attention.
 type Entry struct {
 	Kind    Kind
-	Subject string // tells entries of one kind apart
-	Text    string // what is wrong, without a final full stop
+	Subject string // tells entries of one kind apart, and stays the same while the problem lasts
+	Edition string // changes whenever the same problem deserves another notice
+	Text    string // what is wrong, without a final full stop; times are in RFC 3339
 	Remedy  string // what to do, likewise
 	View    string // the web page's view that helps; empty: there is none
 	Notify  Timing
@@ -151,12 +154,4 @@ func await(ctx context.Context, answer <-chan []Entry) (found []Entry, answered 
 		return nil, false
 	}
 	return <-answer, true
-}
-
-// warningPeriod is less than the 30 days before its end at which ACME clients renew a certificate.
-const warningPeriod = 14 * 24 * time.Hour
-
-// ExpiresSoon reports whether a certificate or token should have been renewed by now. Some only last hours.
-func ExpiresSoon(from, until, now time.Time) bool {
-	return until.Sub(now) < min(warningPeriod, until.Sub(from)/4)
 }

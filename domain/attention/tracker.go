@@ -24,7 +24,7 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 	before := t.since
 	t.since = make(map[string]time.Time, len(entries))
 	for _, e := range entries {
-		key := string(e.Kind) + " " + e.Subject
+		key := string(e.Kind) + " " + e.Subject + e.Edition
 		since, known := before[key]
 		if !known {
 			since = now

@@ -55,24 +55,13 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func TestOpsAndGuestsNeedAttention(t *testing.T) {
+func TestOpsNeedAttention(t *testing.T) {
 	web := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
 	wantEntries(t, recoveryEntries(ops.Recovery{
 		Ops:     []ops.RecoveryItem{{Class: "guest-destroy", Target: web, Indeterminate: true}, {}},
 		Fenced:  []ops.FencedGuest{{Target: web, Name: "web-1", LeftToPeople: true}, {}},
 		Outside: []ops.Destroyed{{}},
 	}), "guest-destroy of guest 100 is unknown", "web-1 (100) stays protected", "1 thing was destroyed without approval")
-
-	now := time.Now()
-	guest := func(state bin.State, day time.Duration, why, missing string) request.Recycled {
-		r := request.Request{Wait: &request.Wait{State: state, Day: now.Add(day)}, Why: why, Missing: missing}
-		return request.Recycled{Request: r, Guest: op.Guest{VMID: 100}, Name: "web-1"}
-	}
-	wantEntries(t, binEntries([]request.Recycled{
-		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue,
-			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
-		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
-	}, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
 }
 
 func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
@@ -80,7 +69,7 @@ func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		want := func(texts ...string) {
-			got, err := s.service.binAttention(s.t.Context())
+			got, err := look{service: s.service, askHost: true}.bin(s.t.Context())
 			s.must(err)
 			wantEntries(s.t, got, texts...)
 		}
@@ -100,7 +89,7 @@ func TestRequestWithCorruptStreamNeedsAttention(t *testing.T) {
 	w := newRecyclingWorld(t)
 	w.remove(105)
 	want := func(texts ...string) {
-		got, err := w.service.requestsAttention(t.Context())
+		got, err := look{service: w.service}.requests(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,17 +102,6 @@ func TestRequestWithCorruptStreamNeedsAttention(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("1 request has a damaged record")
-}
-
-func TestExpiringTokensNeedAttention(t *testing.T) {
-	now := time.Now()
-	token := func(name string, made, expires int) config.TokenEntry {
-		return config.TokenEntry{Name: name, Created: now.AddDate(0, 0, made), Expires: now.AddDate(0, 0, expires)}
-	}
-	wantEntries(t, tokenEntries([]config.TokenEntry{
-		token("soon", -300, 10), token("expired", -300, -1), token("later", -300, 20), token("long ago", -300, -8), token("brief", -2, -1),
-		{Name: "for ever", Created: now},
-	}, now), "soon expires on", "expired expired on")
 }
 
 func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
@@ -144,16 +122,13 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 		}},
 	}, 1)
 	noError(t, err)
-	wantEntries(t, approverEntries(policy, old, nil, time.Now()))
-	wantEntries(t, approverEntries(policy, "https://new.example.org", []string{old}, time.Now()))
-	wantEntries(t, approverEntries(policy, "https://new.example.org", nil, time.Now()),
-		"passkey of ben", "Too few people can approve: role owner")
-}
-
-func TestEmptyPolicyNeedsAttention(t *testing.T) {
-	policy, err := gate.Compile(gate.PolicyDocument{Version: 1}, 1)
-	noError(t, err)
-	wantEntries(t, approverEntries(policy, "", nil, time.Now()), "No one can approve")
+	at := func(page string, others ...string) []attention.Entry {
+		l := look{now: time.Now()}
+		return attention.OfApprovers(policy, attention.Pages{Own: page, Others: others, OfKey: l.passkeyOrigins}, l.now)
+	}
+	wantEntries(t, at(old))
+	wantEntries(t, at("https://new.example.org", old))
+	wantEntries(t, at("https://new.example.org"), "passkey of ben", "Too few people can approve: role owner")
 }
 
 func TestExpiringCertificateNeedsAttention(t *testing.T) {
@@ -172,7 +147,7 @@ func TestExpiringCertificateNeedsAttention(t *testing.T) {
 		noError(t, err)
 		c := &config.Config{TLS: config.TLS{CertFile: file("CERTIFICATE", der), KeyFile: file("PRIVATE KEY", keyDER)}}
 		c.Serve.ProxmoxTLS = c.TLS
-		got, err := (&Service{opts: Options{Config: c}}).certificateAttention(t.Context())
+		got, err := look{service: &Service{opts: Options{Config: c}}, now: time.Now()}.ownCertificates(t.Context())
 		noError(t, err)
 		wantEntries(t, got, want...)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/attention"
 )
 
 // hostTokenEvery is how often the service reads when its API token expires.
@@ -50,17 +49,4 @@ func (s *Service) checkHostToken(ctx context.Context) {
 		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(),
 			"expires", expires)
 	}
-}
-
-func (s *Service) hostTokenAttention(context.Context) ([]attention.Entry, error) {
-	return s.hostTokenEntries(clock.System{}.Now()), nil
-}
-
-func (s *Service) hostTokenEntries(now time.Time) []attention.Entry {
-	expires, due := s.hostToken.dueAt(now)
-	if !due {
-		return nil
-	}
-	return []attention.Entry{expiryEntry(attention.Token, "writ's token for Proxmox VE", expires, now,
-		"Without "+s.host.Credential()+", no operation can run. To renew it, run this on the service's machine: sudo writ setup")}
 }

@@ -28,7 +28,7 @@ func TestExpiringHostTokenIsAnnounced(t *testing.T) {
 	if got := alarms(); len(got) != 1 || !strings.Contains(got[0].Text, "expires on") || !strings.Contains(got[0].Remedy, "writ setup") {
 		t.Errorf("ten days before: got %+v", got)
 	}
-	later := w.service.hostTokenEntries(clock.System{}.Now().Add(11 * 24 * time.Hour))
+	later, _ := look{service: w.service, now: clock.System{}.Now().Add(11 * 24 * time.Hour)}.hostToken(t.Context())
 	if len(later) != 1 || !strings.Contains(later[0].Text, "expired on") {
 		t.Errorf("after the expiry: got %+v", later)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/metrics"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/attention"
 )
 
 // nodeCertificatesEvery is how often the service looks at the certificate of every node.
@@ -61,18 +60,4 @@ func (c *shownCertificates) list() (all []metrics.Certificate) {
 		all = append(all, metrics.Certificate{Name: name, NotAfter: notAfter})
 	}
 	return all
-}
-
-// untrustedNodes lists the nodes whose certificates are refused.
-func (s *Service) untrustedNodes(context.Context) ([]attention.Entry, error) {
-	if s.trust == nil {
-		return nil, nil
-	}
-	var entries []attention.Entry
-	for _, e := range s.trust.Untrusted() {
-		entries = append(entries, attention.Entry{
-			Kind: attention.Node, Subject: e.Address + " " + e.Fingerprint, Text: e.Problem(), Remedy: "Run " + e.Command,
-		})
-	}
-	return entries, nil
 }

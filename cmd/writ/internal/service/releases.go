@@ -6,7 +6,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/hostversion"
 )
 
@@ -61,24 +60,6 @@ func (r releases) check(ctx context.Context) {
 	if release, err := hostversion.Parse(v.Version); err == nil {
 		_ = r.book.See(ctx, release)
 	}
-}
-
-// attention suggests a rehearsal until one has passed on the host's new release.
-func (r releases) attention(ctx context.Context) ([]attention.Entry, error) {
-	r.check(ctx)
-	return r.recordedAttention(ctx)
-}
-
-// recordedAttention is attention without a new check of the host.
-func (r releases) recordedAttention(ctx context.Context) ([]attention.Entry, error) {
-	h, err := r.book.Read(ctx)
-	if err != nil || !h.RehearsalDue() {
-		return nil, err
-	}
-	return []attention.Entry{{
-		Kind: attention.Rehearsal, Subject: h.Newest.Release, Notify: attention.Elsewhere,
-		Text: "Proxmox VE is now at " + h.Newest.Release, Remedy: "To check that writ works with it: sudo writ rehearse",
-	}}, nil
 }
 
 // Rehearse implements httpapi.Releases.

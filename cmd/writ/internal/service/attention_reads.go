@@ -1,0 +1,195 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// A look reads the facts for the rules of package attention, once.
+type look struct {
+	service *Service
+	now     time.Time
+	// askHost lets it call the host. Otherwise it uses what the service already knows about the host.
+	askHost bool
+}
+
+func (l look) host(ctx context.Context) error {
+	if l.askHost {
+		return l.service.checkHost(ctx)
+	}
+	return l.service.hostHealth.recall(ctx)
+}
+
+func (l look) instance(context.Context) ([]attention.Entry, error) {
+	e := l.service.engine
+	return attention.OfInstance(attention.Instance{
+		Suspended: e.Suspended(), Ready: route.Ended(e.Ready()), Leader: e.Leadership().Leader,
+	}), nil
+}
+
+func (l look) ops(ctx context.Context) (all []attention.Entry, _ error) {
+	read := l.service.api.RecoveryWithoutHost
+	if l.askHost {
+		read = l.service.api.Recovery
+	}
+	queue, err := read(ctx)
+	return recoveryEntries(queue), err
+}
+
+func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
+	for _, item := range queue.Ops {
+		o := attention.Op{Nonce: item.Nonce, ID: item.OpID, Class: item.Class, Target: targetName(item.Target, item.Name)}
+		switch {
+		case item.Corrupt != "":
+			all = append(all, attention.OfCorruptOp(o))
+		case item.Indeterminate:
+			all = append(all, attention.OfUnknownOutcome(o))
+		}
+	}
+	for _, g := range queue.Fenced {
+		if g.LeftToPeople {
+			all = append(all, attention.OfProtected(attention.Op{Nonce: g.Nonce, ID: g.OpID, Target: targetName(g.Target, g.Name)}))
+		}
+	}
+	return append(all, attention.OfBypassed(len(queue.Outside))...)
+}
+
+// targetName names a target as people do, such as web-1 (100).
+func targetName(t ops.Target, name string) string {
+	if t.Guest != nil {
+		return attention.GuestName(name, t.Guest.VMID)
+	}
+	return cmp.Or(t.Volume, "a target on node "+t.Node)
+}
+
+func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {
+	r, err := l.service.standingOrders.Registry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return attention.OfFreeze(r), nil
+}
+
+func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
+	damaged, err := l.service.desk.CountDamaged(ctx)
+	return attention.OfDamagedRequests(damaged), err
+}
+
+func (l look) bin(ctx context.Context) ([]attention.Entry, error) {
+	list := l.service.desk.ListBin
+	if l.askHost {
+		list = l.service.desk.UpdateAndListBin
+	}
+	guests, unreadable, err := list(ctx, request.Caller{Name: "status", ReadsAll: true})
+	return attention.OfBin(guests, unreadable, l.now), err
+}
+
+func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
+	policy, err := l.service.policyInForce(ctx)
+	leads := l.service.engine.Leadership().Leads
+	switch lacksPolicy := errors.Is(err, engine.ErrNoPolicy) || errors.Is(err, engine.ErrStalePolicy); {
+	case lacksPolicy && !leads:
+		return nil, nil // it loads the policy when it takes over
+	case lacksPolicy:
+		return []attention.Entry{attention.OfMissingPolicy()}, nil
+	case err != nil:
+		return nil, err
+	}
+	serve := l.service.opts.Config.Serve
+	pages := attention.Pages{Own: serve.LinkedPage(), Others: serve.AllowOrigins, OfKey: l.passkeyOrigins}
+	return append(attention.OfPolicyFile(l.policyFile(), policy, leads), attention.OfApprovers(policy, pages, l.now)...), nil
+}
+
+func (l look) policyFile() attention.PolicyFile {
+	path := l.service.opts.Config.Policy.Path
+	file, err := config.ReadPolicy(path)
+	if err == nil {
+		_, err = file.Compile(1)
+	}
+	if err != nil {
+		return attention.PolicyFile{Path: path, Rejected: err}
+	}
+	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: l.service.checkUndoIsSafe(file.Document)}
+}
+
+func (l look) passkeyOrigins(k gate.Key) []string {
+	if config.WhyKeyDoesNotCount(l.now, k) != "" {
+		return nil
+	}
+	key, _ := config.ParseKey(k) // the policy has compiled
+	return key.Origins
+}
+
+func (l look) ownCertificates(context.Context) (all []attention.Entry, err error) {
+	c := l.service.opts.Config
+	seen := map[string]bool{"": true}
+	for _, pair := range []config.TLS{c.TLS, c.Serve.ProxmoxTLS, c.Serve.EventsTLS} {
+		if seen[pair.CertFile] {
+			continue
+		}
+		seen[pair.CertFile] = true
+		cert, unreadable := files.ReadKeyPair(pair.CertFile, pair.KeyFile)
+		if unreadable != nil {
+			err = unreadable
+			continue
+		}
+		all = append(all, attention.OfOwnCertificate(pair.CertFile, cert.Leaf.NotBefore, cert.Leaf.NotAfter, l.now)...)
+	}
+	return all, err
+}
+
+func (l look) untrustedNodes(context.Context) (all []attention.Entry, _ error) {
+	if l.service.trust == nil {
+		return nil, nil
+	}
+	for _, e := range l.service.trust.Untrusted() {
+		all = append(all, attention.OfUntrustedNode(e.Address, e.Fingerprint, e.Problem(), e.Command))
+	}
+	return all, nil
+}
+
+func (l look) callerTokens(context.Context) (all []attention.Entry, _ error) {
+	path := l.service.opts.Config.TokensFile
+	if path == "" {
+		return nil, nil
+	}
+	file, err := config.ReadTokens(path)
+	if err != nil {
+		return nil, errors.New(console.OneLine(err.Error()))
+	}
+	for _, t := range file.Tokens {
+		all = append(all, attention.OfCallerToken(t.Name, t.Created, t.Expires, l.now)...)
+	}
+	return all, nil
+}
+
+func (l look) hostToken(context.Context) ([]attention.Entry, error) {
+	expires, due := l.service.hostToken.dueAt(l.now)
+	if !due {
+		return nil, nil
+	}
+	return []attention.Entry{attention.OfHostToken(l.service.host.Credential(), expires, l.now)}, nil
+}
+
+func (l look) release(ctx context.Context) ([]attention.Entry, error) {
+	if l.askHost {
+		l.service.releases.check(ctx)
+	}
+	history, err := l.service.releases.book.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return attention.OfRelease(history), nil
+}

@@ -1,0 +1,65 @@
+package attention
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// Pages says where people approve with passkeys.
+type Pages struct {
+	Own    string   // the address of the service's page; empty: it has none
+	Others []string // other pages that may call the service
+	// OfKey returns the pages on which a valid passkey signs, and nothing for any other key.
+	OfKey func(gate.Key) []string
+}
+
+// OfApprovers lists the people whose passkeys don't work on the page, and the roles that can't be met without those keys.
+// It also lists a policy that lets no one approve.
+func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) {
+	doc := policy.Document()
+	if !slices.ContainsFunc(slices.Collect(maps.Values(doc.Roles)), func(r gate.Role) bool { return len(r.Allow) > 0 }) {
+		all = append(all, Entry{
+			Kind: Approvers, Subject: "no role", Notify: IfLasting, // a new installation begins like this
+			Text:   "No one can approve: the policy has no role that allows anything",
+			Remedy: "Add people and a role to the policy file, and " + reloadRemedy,
+		})
+	}
+	usable := make(map[string]gate.Person, len(doc.People))
+	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
+		keys := slices.Clone(doc.People[name].Keys)
+		madeFor, works := "", false
+		for i, k := range keys {
+			switch origins := pages.OfKey(k); {
+			case pages.Own == "" || len(origins) == 0:
+			case slices.ContainsFunc(origins, func(o string) bool { return o == pages.Own || slices.Contains(pages.Others, o) }):
+				works = true
+			default:
+				madeFor = origins[0]
+				keys[i].RevokedAt = now.UTC().Format(time.RFC3339) // in this copy only, so that it doesn't count below
+			}
+		}
+		usable[name] = gate.Person{Keys: keys}
+		if madeFor != "" && !works {
+			all = append(all, Entry{
+				Kind: Approvers, Subject: "passkey of " + name, Edition: pages.Own,
+				Text:   fmt.Sprintf("The passkey of %s only works at %s, but the page is now at %s", name, madeFor, pages.Own),
+				Remedy: "Change serve.url back, or make a new passkey: sudo writ invite " + name,
+			})
+		}
+	}
+	doc.People = usable
+	if onThisPage, err := gate.Compile(doc, policy.Serial()); err == nil {
+		policy = onThisPage
+	}
+	for _, shortage := range policy.Shortages(now) {
+		all = append(all, Entry{
+			Kind: Approvers, Subject: shortage, Edition: fmt.Sprint(policy.Serial()),
+			Text: "Too few people can approve: " + shortage, Remedy: "Give its holders new keys: sudo writ invite NAME",
+		})
+	}
+	return all
+}

@@ -1,0 +1,81 @@
+package attention
+
+import (
+	"context"
+	"errors"
+
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/hostversion"
+)
+
+// Readiness has the checks without which no op can run.
+type Readiness struct {
+	Ledger, Host, Disk, Mark, Views func(context.Context) error
+}
+
+// Sources returns a source for each check. Every caller may see their entries, so those leave out the error.
+func (r Readiness) Sources() []Source {
+	source := func(kind Kind, name string, check func(context.Context) error, text, remedy string) Source {
+		return Source{
+			Read:    func(ctx context.Context) ([]Entry, error) { return nil, check(ctx) },
+			Failure: Entry{Kind: kind, Subject: name, Text: text, Remedy: remedy},
+		}
+	}
+	return []Source{
+		source(Ledger, "ledger", r.Ledger,
+			"The service can't reach its ledger, so nothing runs, and requests and the recycle bin are unknown",
+			"Check the ledger's database or disk. "+RunDoctor),
+		source(Host, "host", r.Host, "The service can't reach Proxmox VE", RunDoctor),
+		source(NotReady, "disk", r.Disk,
+			"The service isn't ready: the ledger's disk has no room for new operations", "Free some space on that disk"),
+		source(NotReady, "mark", r.Mark, "The service isn't ready: it can't save its high-water mark", RunDoctor),
+		source(NotReady, "views", r.Views,
+			"The service isn't ready: its lists are being rebuilt, and may be incomplete", "Wait. If it lasts, see the service's log"),
+	}
+}
+
+// An Instance says whether an instance of the service launches ops.
+type Instance struct {
+	Suspended error  // why it launches none
+	Ready     bool   // it leads, and knows what is in flight
+	Leader    string // of the ledger; empty if unknown
+}
+
+// OfInstance lists why an instance launches no ops.
+func OfInstance(i Instance) []Entry {
+	switch {
+	case i.Suspended != nil:
+		remedy := "Find the cause, then restart the service. See writ recovery ls"
+		if _, passes := errors.AsType[*leader.TemporaryError](i.Suspended); passes {
+			remedy = "Operations resume once the cause is gone. See writ recovery ls"
+		}
+		return []Entry{{Kind: Halted, Text: "No operation starts: " + i.Suspended.Error(), Remedy: remedy, Notify: Elsewhere}}
+	case i.Ready:
+		return nil
+	case i.Leader != "":
+		return []Entry{{
+			Kind: Standby, Subject: i.Leader, Text: "This instance is a standby, and the leader is " + i.Leader,
+			Remedy: "Send requests and approvals to the leader", Notify: Elsewhere,
+		}}
+	}
+	return []Entry{{
+		Kind: NotReady, Subject: "starting", Text: "The service isn't ready: it has just started, or is taking over",
+		Remedy: "Wait a minute. If it lasts, see the service's log", Notify: IfLasting,
+	}}
+}
+
+// OfRelease suggests a rehearsal until one has passed on the host's new release.
+func OfRelease(h hostversion.History) []Entry {
+	if !h.RehearsalDue() {
+		return nil
+	}
+	return []Entry{{
+		Kind: Rehearsal, Subject: h.Newest.Release, Notify: Elsewhere,
+		Text: "Proxmox VE is now at " + h.Newest.Release, Remedy: "To check that writ works with it: sudo writ rehearse",
+	}}
+}
+
+// OfUntrustedNode is the entry of a node whose certificate is refused.
+func OfUntrustedNode(address, fingerprint, problem, command string) Entry {
+	return Entry{Kind: Node, Subject: address, Edition: fingerprint, Text: problem, Remedy: "Run " + command}
+}

@@ -1,0 +1,48 @@
+package attention
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// An Op is an operation that recovery couldn't finish.
+type Op struct {
+	Nonce, ID, Class string
+	Target           string // as people name it
+}
+
+// OfUnknownOutcome is the entry of an op that people must settle.
+func OfUnknownOutcome(o Op) Entry {
+	return Entry{
+		Kind: Outcome, Subject: cmp.Or(o.ID, o.Nonce), View: "settle/" + o.Nonce, Notify: Elsewhere,
+		Text:   fmt.Sprintf("The outcome of %s of %s is unknown", o.Class, o.Target),
+		Remedy: fmt.Sprintf("See writ recovery show %.8s", o.Nonce),
+	}
+}
+
+// OfCorruptOp is the entry of an op in flight whose record can't be read.
+func OfCorruptOp(o Op) Entry {
+	e := OfUnknownOutcome(o)
+	e.View, e.Notify = "record", WhenFirstSeen
+	return e
+}
+
+// OfProtected is the entry of an op whose fence people must lift.
+func OfProtected(o Op) Entry {
+	return Entry{
+		Kind: Protected, Subject: o.ID, View: "op/" + o.Nonce,
+		Text: o.Target + " stays protected after a lost request", Remedy: "See writ recovery ls",
+	}
+}
+
+// OfBypassed counts what was destroyed without an op in the last week.
+func OfBypassed(destroyed int) []Entry {
+	if destroyed == 0 {
+		return nil
+	}
+	return []Entry{{
+		Kind: Bypassed, View: "ops", Notify: Elsewhere,
+		Text:   count(destroyed, "thing was", "things were") + " destroyed without approval in the last week",
+		Remedy: "See writ changes",
+	}}
+}

@@ -1,0 +1,53 @@
+package attention
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+var now = time.Date(2027, 1, 25, 0, 0, 0, 0, time.UTC)
+
+// wantEntries checks that each entry has its text, and a remedy.
+func wantEntries(t *testing.T, got []Entry, texts ...string) {
+	t.Helper()
+	if !slices.EqualFunc(got, texts, func(e Entry, text string) bool { return strings.Contains(e.Text, text) && e.Remedy != "" }) {
+		t.Errorf("got %+v, want %q", got, texts)
+	}
+}
+
+func TestStrandedAndOverdueGuestsNeedAttention(t *testing.T) {
+	guest := func(state bin.State, day time.Duration, why, missing string) request.Recycled {
+		r := request.Request{Wait: &request.Wait{State: state, Day: now.Add(day)}, Why: why, Missing: missing}
+		return request.Recycled{Request: r, Guest: op.Guest{VMID: 100}, Name: "web-1"}
+	}
+	wantEntries(t, OfBin([]request.Recycled{
+		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue,
+			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
+		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
+	}, 0, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
+}
+
+func TestExpiringTokensNeedAttention(t *testing.T) {
+	token := func(name string, made, expires int) []Entry {
+		return OfCallerToken(name, now.AddDate(0, 0, made), now.AddDate(0, 0, expires), now)
+	}
+	wantEntries(t, slices.Concat(
+		token("soon", -300, 10), token("expired", -300, -1), token("later", -300, 20), token("long ago", -300, -8), token("brief", -2, -1),
+		OfCallerToken("for ever", now, time.Time{}, now),
+	), "soon expires on", "expired expired on")
+}
+
+func TestEmptyPolicyNeedsAttention(t *testing.T) {
+	policy, err := gate.Compile(gate.PolicyDocument{Version: 1}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantEntries(t, OfApprovers(policy, Pages{}, now), "No one can approve")
+}
