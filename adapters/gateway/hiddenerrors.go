@@ -32,7 +32,7 @@ func (g *Gateway) hiddenGuestHint(r *http.Request, text string) string {
 	for _, match := range named {
 		if vmid, _ := strconv.Atoi(match[1]); hidden[vmid] {
 			return fmt.Sprintf("; guest %d was removed, but still waits in the recycle bin (writ bin ls): "+
-				"try again once it is destroyed, or request that now (writ bin destroy %d)", vmid, vmid)
+				"keep it (writ keep %[1]d), try again once it is destroyed, or request that now (writ bin destroy %[1]d)", vmid)
 		}
 	}
 	return ""

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -21,10 +20,6 @@ import (
 
 // Programs don't see the guests that they have put into the recycle bin: they would wait until such a guest is gone, or keep
 // using it. People see them in their browsers, even if they sign in as the same user.
-
-// callsFree is how long the client of a removed guest sees its VMID as free. Cluster API waits for that, and doesn't reuse the
-// VMID for this long.
-const callsFree = 10 * time.Minute
 
 // recycled returns the guests in the recycle bin. Reads must also pass while the ledger is unavailable.
 func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
@@ -83,10 +78,9 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 		return false
 	case one:
 		replyRemoved(w, c, at)
-	case g.cfg.Now().Sub(all[vmid].MarkedAt) < callsFree:
-		ReplyData(w, c.Format, strconv.Itoa(vmid))
 	default:
-		g.passExplained(w, r, func(HostAnswer) {}) // the host says that the number is taken
+		// The host says that the number is taken. A tool that was told otherwise would pick it for its next guest.
+		g.passExplained(w, r, func(HostAnswer) {})
 	}
 	return true
 }

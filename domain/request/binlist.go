@@ -27,6 +27,7 @@ type Recycled struct {
 	// Unmeasured has the storages that hold a disk of unknown size.
 	Unmeasured map[string]bool
 	Cause      string // the reason that the requester gave
+	RemovedBy  string // see bin.Guest
 }
 
 // measure adds the size of all volumes that the request's plan takes away.
@@ -114,6 +115,7 @@ func (d *Desk) listBin(
 		}
 		r := Recycled{
 			Request: d.showWith(ctx, h, g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
+			RemovedBy: g.RemovedBy,
 		}
 		r.Node, r.Why = r.Wait.Node, r.Wait.Why
 		r.measure()

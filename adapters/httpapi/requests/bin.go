@@ -73,6 +73,7 @@ type RecycledGuest struct {
 	DestroyedAt time.Time `json:"destroyed_at" doc:"The earliest time at which the guest is destroyed. While approvals are missing, it assumes that they are given now."`
 	RequestedBy string    `json:"requested_by"`
 	AskedBy     string    `json:"asked_by" doc:"The caller that made the request."`
+	RemovedBy   string    `json:"removed_by,omitempty" doc:"The caller that put the guest into the recycle bin. A later request doesn't change that."`
 	ByAgent     bool      `json:"by_agent,omitzero" doc:"The caller is an AI agent, which wrote the reason."`
 	Reason      string    `json:"reason"`
 	Signed      int       `json:"signed" doc:"How many people have signed."`
@@ -110,6 +111,7 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes, r.Unmeasured), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
+			RemovedBy: r.RemovedBy,
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()

@@ -30,25 +30,64 @@ export function keptText(g, { state, why = '', protected_until: fenced }, reason
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
   (session.scopes.includes('request') && [request.asked_by, request.requested_by].includes(session.name));
 
+const night = 12 * 3_600_000; // ms
+const removedAt = g => Date.parse(g.since ?? g.wait.at);
+
+// burstsOf groups the guests that one caller has removed within a night, the newest group first. It leaves single guests out.
+export function burstsOf(guests) {
+  const bursts = [];
+  for (const g of [...guests].sort((a, b) => removedAt(b) - removedAt(a))) {
+    const by = g.removed_by ?? g.asked_by, at = removedAt(g);
+    let burst = bursts.find(b => b.by === by && b.until - at <= night);
+    if (!burst) bursts.push(burst = { by, until: at, guests: [] });
+    burst.since = at;
+    burst.guests.unshift(g); // the next to be destroyed is kept first
+  }
+  return bursts.filter(b => b.guests.length > 1);
+}
+
 // keeper makes the buttons with which a view keeps guests. `draw` shows the view, and `look` reads it again.
 export function keeper({ post, session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
 
-  // keep ends the guest's wait, whichever order it has by now. Repeating that is safe.
-  async function keep(g) {
-    if (keeping.has(g.nonce)) return;
-    keeping.add(g.nonce);
-    draw();
+  // keepOne ends the guest's wait, whichever order it has by now. Repeating that is safe.
+  async function keepOne(g) {
     try {
-      const reason = noReason, { type, vmid } = g.target.guest;
-      said = keptText(g, (await post(`/v1/bin/${type}/${vmid}/keep`, { reason })).wait, reason);
+      const { type, vmid } = g.target.guest, outlivesView = { signal: undefined };
+      const { wait } = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView);
+      return { text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
     } catch (problem) {
-      if (signal.aborted) return;
-      said = `${targetText(g)}: ${textOf(problem)}${problem.status === 0 || problem.status >= 500 ? ' Keep it again to be certain.' : ''}`;
+      const again = problem.status === 0 || problem.status >= 500 ? ' Keep it again to be certain.' : '';
+      return { text: `${targetText(g)}: ${textOf(problem)}${again}` };
     }
-    keeping.delete(g.nonce);
+  }
+
+  // keep keeps guests one after the other. Neither a failure nor leaving the view stops it: the other guests would be destroyed.
+  async function keep(...guests) {
+    guests = guests.filter(g => !keeping.has(g.nonce));
+    if (guests.length === 0) return;
+    for (const g of guests) keeping.add(g.nonce);
+    draw();
+    const results = [];
+    for (const g of guests) results.push(await keepOne(g));
+    if (signal.aborted) return;
+    const plain = results.filter(r => r.plain), notable = results.filter(r => !r.plain);
+    const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
+    said = [...notable, ...summary].map(r => r.text).join(' ');
+    for (const g of guests) keeping.delete(g.nonce);
     await look().catch(draw);
+  }
+
+  // burstNote offers to keep all guests of a burst.
+  function burstNote({ by, since, guests }) {
+    const busy = guests.some(g => keeping.has(g.nonce));
+    return element('section', { class: 'note quiet', key: `burst ${guests.at(-1).nonce}` }, icon('bin'), element('div', {},
+      element('h2', {}, `${by} removed ${guests.length} guests`),
+      element('p', {}, 'The first was removed ', time(since, 'within'), '.'),
+      element('p', {}, element('button', {
+        type: 'button', disabled: busy, 'aria-label': `Keep all ${guests.length} that ${by} removed`, onclick: () => keep(...guests),
+      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${guests.length}`))));
   }
 
   return {
@@ -58,7 +97,9 @@ export function keeper({ post, session, signal }, draw, look) {
           type: 'button', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`, onclick: () => keep(g),
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
-    // said shows what became of the guest.
+    // bursts has a button for each group of guests that were removed together.
+    bursts: guests => burstsOf(guests.filter(g => !isLeaving(g) && mayWithdraw(g, session))).map(burstNote),
+    // said shows what became of the guests.
     said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
   };
 }

@@ -59,10 +59,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		if g.Left.Protected {
 			says = append(says, "it is still protected, because people may rely on that")
 		}
-		if len(w.Missing) > 0 {
-			says = append(says, "its storage has lost "+strings.Join(w.Missing, ", "))
-		}
-		says = append(says, g.Left.UncoveredText())
+		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.UncoveredText())
 	}
 	join := func(texts ...string) string {
 		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -65,6 +66,10 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 		if next, err = d.askToDestroyNow(ctx, by, g, seen); err != nil {
 			return err
 		}
+	}
+	// A replace under a fixed number is often an accident, which this error catches. So it offers the way back first.
+	if g.State != bin.StateDestroying && seen.Found {
+		next = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(next[:1])+next[1:])
 	}
 	// Some tools show only the beginning of an error, so the link comes before the state.
 	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), next, stateOf(r, by))

@@ -101,6 +101,7 @@ export async function show(place, _params, context) {
         keep.said(),
         again.said(),
         refused(),
+        keep.bursts(guests),
         guests.length > 0 && table(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),

@@ -129,7 +129,6 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 		}
 		got["config"] = !strings.Contains(w.call(at, "GET", "/nodes/pve1/qemu/105/config").Status,
 			"500 Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist")
-		got["nextid"] = w.call(at, "GET", "/cluster/nextid?vmid=105").text() != "105"
 		return got
 	}
 	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), true) {
@@ -196,17 +195,32 @@ func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
 	}
 }
 
-// The Cluster API provider retries until the number of its machine is free.
+// A tool that takes the first free number of a range would take that of the removed guest, and fail to create its next one.
+func TestNumberInRecycleBinIsNeverCalledFree(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.remove(105)
+	c, _ := newCapmox(w)
+	cluster, err := c.Cluster(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if free, err := cluster.CheckID(t.Context(), 105); free || err != nil {
+		t.Errorf("got %t, %v; want the number taken", free, err)
+	}
+}
+
+// The Cluster API provider retries until the number of its machine is free, or the machine doesn't exist.
 func TestClusterAPIFinishesWithMachineInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	c, _ := newCapmox(w)
 	w.until("the provider", func() bool {
 		done, err := capmoxRound(t.Context(), c, 911)
-		if err != nil && !strings.Contains(err.Error(), "does not exist") { // a machine can go in the middle of a round
+		if err != nil && !strings.Contains(err.Error(), "does not exist") {
 			t.Fatal(err)
 		}
-		return done && err == nil
+		return done || err != nil
 	})
 	if g, there := w.sim.Guest(911); !there || !g.Protection || len(w.requests()) != 1 {
 		t.Errorf("got %+v and %d requests, want the machine in the recycle bin", g, len(w.requests()))

@@ -118,6 +118,16 @@ func TestToolReplacesGuestUnderSameNumber(t *testing.T) {
 	w.wantSound()
 }
 
+func TestErrorOfReplaceOffersKeepFirst(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t, emergencyRole)
+	w.remove(105)
+	got := w.createNext().Status
+	if keep := strings.Index(got, "writ keep 105"); keep < 0 || keep > strings.Index(got, "destroy it at once") {
+		t.Errorf("got %s, want the keep before the destroy", got)
+	}
+}
+
 func TestDeclinedReplacementLeavesGuestInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t, emergencyRole)

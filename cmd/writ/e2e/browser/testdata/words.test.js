@@ -9,7 +9,7 @@ import { answerText, changeText, settingsText } from '../static/changes.js';
 import { backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
-import { earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
+import { burstsOf, earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
 import { fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, whyText } from '../static/words.js';
@@ -103,6 +103,15 @@ test('a keep says what it has done', () => {
     [{ state: 'leaving', why: 'it is needed; it stays protected', protected_until: '2027-01-06T09:00:00Z' }, 'web-3 was kept. It stays protected.'],
     [{ state: 'leaving', why: 'it is needed; it is locked' }, 'web-3 can’t be destroyed any more, but still has the marks of the recycle bin. It is locked.'],
   ]) assert.equal(keptText(vm, wait, 'it is needed'), text);
+});
+
+test('guests that one caller removed in one night are kept together', () => {
+  const removed = (nonce, by, since) => ({ nonce, removed_by: by, asked_by: 'alice', since, wait: { at: '2027-01-06T03:00:00Z' } });
+  const bursts = burstsOf([
+    removed('old', 'ci', '2027-01-04T02:00:00Z'), removed('a', 'ci', '2027-01-05T22:00:00Z'), removed('own', 'ben', '2027-01-06T01:00:00Z'),
+    removed('b', 'ci', '2027-01-06T02:00:00Z'), removed('entering', 'ci'),
+  ]);
+  assert.deepEqual(bursts.map(b => [b.by, b.guests.map(g => g.nonce)]), [['ci', ['a', 'b', 'entering']]]);
 });
 
 test('approvers read earlier decisions about a guest', () => {

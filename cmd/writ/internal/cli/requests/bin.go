@@ -152,13 +152,21 @@ func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []s
 // findWaiting prefers the guests that wait, in the recycle bin or outside.
 // A guest's successor often has its name, and the host may be down.
 func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
-	list, err := c.Bin(ctx)
+	waiting, err := listWaiting(ctx, c)
 	if err != nil {
 		return op.Guest{}, err
 	}
+	return findAmong(ctx, c, waiting, name)
+}
+
+func listWaiting(ctx context.Context, c *apiclient.Client) ([]order.NamedGuest, error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return nil, err
+	}
 	open, err := c.OpenRequests(ctx)
 	if err != nil {
-		return op.Guest{}, err
+		return nil, err
 	}
 	var all []order.NamedGuest
 	add := func(t ops.Target, name string) {
@@ -174,7 +182,12 @@ func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Gues
 			add(open[i].Target, open[i].Name)
 		}
 	}
-	if g, err := order.FindGuest(all, name); !errors.Is(err, order.ErrNoSuchGuest) {
+	return all, nil
+}
+
+// findAmong finds a guest among those that wait, or else on the host.
+func findAmong(ctx context.Context, c *apiclient.Client, waiting []order.NamedGuest, name string) (op.Guest, error) {
+	if g, err := order.FindGuest(waiting, name); !errors.Is(err, order.ErrNoSuchGuest) {
 		return g, err
 	}
 	found, err := c.FindGuests(ctx, name)

@@ -51,6 +51,12 @@ func TestBinShowsRecordedState(t *testing.T) {
 // keepAt runs writ keep against a service that has these routes, and returns its output and exit code.
 func keepAt(t *testing.T, routes map[string]any) (string, int) {
 	t.Helper()
+	return keepWith(t, routes, "--qemu", "100")
+}
+
+// keepWith is keepAt with other arguments. The time is that of day.
+func keepWith(t *testing.T, routes map[string]any, args ...string) (string, int) {
+	t.Helper()
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := routes[r.Method+" "+r.URL.Path]
 		if w.Header().Set("Content-Type", "application/json"); !ok {
@@ -64,9 +70,11 @@ func keepAt(t *testing.T, routes map[string]any) (string, int) {
 	}))
 	defer service.Close()
 	var out strings.Builder
-	cmd := newKeepCmd(&app{&console.Console{Out: &out, Err: &out, Now: time.Now}})
+	c := &console.Console{Out: &out, Err: &out, Now: func() time.Time { return day }}
+	cmd := newKeepCmd(&app{c})
+	cmd.Flags().BoolVar(&c.JSON, "json", false, "")
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetArgs([]string{"--url", service.URL, "--qemu", "100"})
+	cmd.SetArgs(append([]string{"--url", service.URL}, args...))
 	err := cmd.ExecuteContext(t.Context())
 	if exit, ok := errors.AsType[*console.ExitError](err); ok {
 		return out.String(), exit.Code

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/spf13/cobra"
 
@@ -21,13 +22,17 @@ import (
 func newKeepCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var guest guestFlags
+	var removal removalFlags
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "keep GUEST",
-		Short: "Keep a guest that is in the recycle bin",
+		Use:   "keep GUEST...",
+		Short: "Keep guests that are in the recycle bin",
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
 and stays switched off. No earlier order can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
+
+Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
+still are, and the exit code is that of the first failure.
 
 Exit codes:
   0  it is kept; after a lost request to destroy it, it stays protected for up to 15 minutes
@@ -37,9 +42,17 @@ Exit codes:
   5  refused, with the reason
   6  it was destroyed outside writ
   8  undecided, or it can't be destroyed any more but still has its marks: keep it again`,
-		Example: "  writ keep web-3\n  writ keep 110",
-		Args:    order.GuestArgs(1),
+		Example: "  writ keep web-3\n  writ keep 110 111 112\n  writ keep --removed-by terraform --since 12h",
+		Args:    order.GuestArgs(math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch selects, err := removal.given(cmd, args); {
+			case err != nil:
+				return err
+			case selects || len(args) > 1:
+				return a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason)
+			case len(args) == 0 && guest == (guestFlags{}):
+				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
+			}
 			c, g, err := guest.open(cmd.Context(), f.NamingSudoer(), args)
 			if err != nil {
 				return err
@@ -49,11 +62,20 @@ Exit codes:
 	}
 	f.Register(cmd)
 	guest.register(cmd)
+	removal.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
 	return cmd
 }
 
 func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) error {
+	o, err := keepOne(ctx, c, g, reason)
+	if err != nil {
+		return err
+	}
+	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) })
+}
+
+func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) (requestOutcome, error) {
 	const again = "Keep it again to be certain."
 	body := map[string]string{"reason": reason}
 	o := postRequest(ctx, c, fmt.Sprintf("/v1/bin/%s/%d/keep", g.Type, g.VMID), body, again)
@@ -61,9 +83,9 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 		there, err := findInBin(ctx, c, g)
 		switch {
 		case err != nil && p.Reason == route.InFlight:
-			return fmt.Errorf("%s; %w", p.Detail, err)
+			return o, fmt.Errorf("%s; %w", p.Detail, err)
 		case err != nil:
-			return err
+			return o, err
 		case p.Reason == route.NotFound: // an older service lacks the route
 			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", body, again)
 		}
@@ -73,7 +95,7 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 	} else if o.Request != nil && !isKept(o.Request.Wait) {
 		o.Code = console.ExitTryAgain
 	}
-	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) })
+	return o, nil
 }
 
 // isKept reports whether a keep has done all that it can. Older services report no wait.

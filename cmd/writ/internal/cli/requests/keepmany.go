@@ -1,0 +1,171 @@
+package requests
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// removalFlags select guests in the recycle bin by their removal.
+type removalFlags struct{ by, since string }
+
+func (f *removalFlags) register(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.by, "removed-by", "", "in place of GUEST: all guests that this client or person has removed")
+	cmd.Flags().StringVar(&f.since, "since", "",
+		"in place of GUEST: only guests removed within this time, such as 12h, or since a time such as 2027-01-05T22:00Z")
+}
+
+// given reports whether the command line selects guests with these flags.
+func (f *removalFlags) given(cmd *cobra.Command, args []string) (bool, error) {
+	flags := console.Given(cmd, "removed-by", "since")
+	switch {
+	case len(flags) == 0:
+		return false, nil
+	case len(args) > 0 || len(console.Given(cmd, "qemu", "lxc")) > 0:
+		return false, console.Usagef("name the guests, or select them with %s, but not both", flags[0])
+	case cmd.Flags().Changed("removed-by") && f.by == "": // such as an unset variable, which must not select every client
+		return false, console.Usagef("--removed-by is empty: name a client, as writ bin ls shows it")
+	case cmd.Flags().Changed("since") && f.since == "":
+		return false, console.Usagef("--since is empty: give a duration such as 12h")
+	}
+	return true, nil
+}
+
+// earliest returns the time of the earliest removal that counts; zero if all do.
+func (f *removalFlags) earliest(now time.Time) (time.Time, error) {
+	if at, ok := gate.ParseTime(f.since); ok || f.since == "" {
+		return at, nil
+	}
+	within, err := text.ParseDuration(f.since)
+	if err != nil || within <= 0 {
+		return time.Time{}, console.Usagef("--since: %q is neither a duration such as 12h, nor a time such as 2027-01-05T22:00Z", f.since)
+	}
+	return now.Add(-within), nil
+}
+
+// find returns the selected guests, the next to be destroyed first.
+func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest time.Time) (guests []op.Guest, _ error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	newest := make(map[string]time.Time) // by client
+	for i := range list.Guests {
+		g := &list.Guests[i]
+		by, at := removerOf(g), cmp.Or(g.Since, g.Wait.At) // a guest on its way in has no time yet
+		if at.After(newest[by]) {
+			newest[by] = at
+		}
+		if (f.by == "" || f.by == by) && !at.Before(earliest) {
+			guests = append(guests, op.Guest{Type: op.GuestType(g.Target.Guest.Type), VMID: g.Target.Guest.VMID})
+		}
+	}
+	switch {
+	case len(guests) > 0:
+		return guests, nil
+	case len(newest) == 0:
+		return nil, fmt.Errorf("no guest was kept. %s", emptyBinText(list.Partial))
+	}
+	var others []string
+	for by, at := range newest {
+		others = append(others, fmt.Sprintf("%s (last at %s)", console.OneLine(by), console.Time(at)))
+	}
+	slices.Sort(others)
+	return nil, fmt.Errorf("no guest was kept, because none in the recycle bin matches. Its guests were removed by %s",
+		strings.Join(others, ", "))
+}
+
+// removerOf returns who has put a guest into the recycle bin. Older services only name the caller of its present request.
+func removerOf(g *requests.RecycledGuest) string { return cmp.Or(g.RemovedBy, g.AskedBy) }
+
+// keepSeveral keeps the guests that the arguments name, or else those that the flags select. It finds all of them first, so that a
+// typo keeps nothing.
+func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f removalFlags, names []string, reason string) error {
+	earliest, err := f.earliest(a.Now())
+	if err != nil {
+		return err
+	}
+	c, err := service.Open()
+	if err != nil {
+		return err
+	}
+	var guests []op.Guest
+	if len(names) > 0 {
+		guests, err = findAllWaiting(ctx, c, names)
+	} else {
+		guests, err = f.find(ctx, c, earliest)
+	}
+	if err != nil {
+		return err
+	}
+	return a.keepAll(ctx, c, guests, reason)
+}
+
+func findAllWaiting(ctx context.Context, c *apiclient.Client, names []string) (guests []op.Guest, _ error) {
+	waiting, err := listWaiting(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		g, err := findAmong(ctx, c, waiting, name)
+		if err != nil {
+			return nil, fmt.Errorf("no guest was kept: %w", err)
+		}
+		if !slices.Contains(guests, g) {
+			guests = append(guests, g)
+		}
+	}
+	return guests, nil
+}
+
+// keepAll keeps guests one after the other. A failure doesn't stop it, because the other guests would be destroyed.
+func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []op.Guest, reason string) error {
+	var all outcomes
+	var failed []string
+	for _, g := range guests {
+		if ctx.Err() != nil {
+			return console.ErrInterrupted
+		}
+		o, err := keepOne(ctx, c, g, reason)
+		if err != nil {
+			o = requestOutcome{Failure: apiclient.Failure{
+				Problem: &route.Problem{Reason: route.NotFound, Detail: err.Error()}, Code: console.ExitFailed,
+			}}
+		}
+		if o.Code != console.ExitOK {
+			failed = append(failed, fmt.Sprint(g.VMID))
+		}
+		if o.Request == nil && !a.JSON {
+			fmt.Fprintf(a.Out, "%s %d: ", g.Type, g.VMID)
+		}
+		if err := a.addOutcome(&all, o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) }); err != nil {
+			return err
+		}
+	}
+	if !a.JSON {
+		fmt.Fprintln(a.Out, keptSummary(len(guests), failed))
+	}
+	return a.showOutcomes(all)
+}
+
+func keptSummary(guests int, failed []string) string {
+	if len(failed) > 0 {
+		return fmt.Sprintf("\n%d of %d kept. To try the rest again: writ keep %s", guests-len(failed), guests, strings.Join(failed, " "))
+	}
+	return fmt.Sprintf("\n%s kept. Kept guests stay off: pause the tool that removed them, then use Bulk Start.",
+		console.Count(guests, "guest is", "guests are"))
+}
