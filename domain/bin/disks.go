@@ -128,10 +128,13 @@ func diskByID(disks []ListedDisk, volid string) ListedDisk {
 	return ListedDisk{}
 }
 
+var earlierLists journal.Memo[DisksListed]
+
 func disksStream(vmid int) journal.Stream[DisksListed] {
 	name := DisksPrefix + strconv.Itoa(vmid)
 	return journal.Stream[DisksListed]{
 		Name: name, Correlation: name,
+		Memo: &earlierLists, Settled: func(DisksListed) bool { return true },
 		Fold: func(earlier DisksListed, rec op.Record) (DisksListed, error) {
 			e, err := op.DecodeAs(rec.Type, rec.Data, new(DisksListed))
 			if err != nil {

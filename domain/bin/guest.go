@@ -237,9 +237,13 @@ func (g *Guest) notBeforeDay(at time.Time) error {
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
+// endedWaits spares readers the earlier waits of a VMID. A CI system can use one VMID a thousand times.
+var endedWaits journal.Memo[Guest]
+
 func guestStream(name string) journal.Stream[Guest] {
 	return journal.Stream[Guest]{
 		Name: name, Correlation: name, Empty: New(name),
+		Memo: &endedWaits, Settled: func(g Guest) bool { return !g.State.Active() },
 		Fold: func(g Guest, rec op.Record) (Guest, error) {
 			e, err := Decode(rec.Type, rec.Data)
 			if err != nil {

@@ -49,10 +49,20 @@ func (g Guest) HeldSince(ctx context.Context, from journal.Ledger) (time.Time, e
 	return began.at, err
 }
 
-// waitStart finds the WaitOrdered of the present wait.
+// waitStart finds the WaitOrdered of the present wait. It searches from the end, because the stream can hold many earlier waits.
 func (g Guest) waitStart(ctx context.Context, from journal.Ledger) (moment, error) {
+	for back := uint64(8); ; back *= 4 {
+		first := g.Events - min(back, g.Events)
+		if began, err := g.lastOrdered(ctx, from, first); err != nil || began.recorded || first == 0 {
+			return began, err
+		}
+	}
+}
+
+// lastOrdered finds the newest WaitOrdered from a revision on.
+func (g Guest) lastOrdered(ctx context.Context, from journal.Ledger, first uint64) (moment, error) {
 	var began moment
-	for e, err := range from.ReadStream(ctx, eventstore.StreamID(g.Stream), 0) {
+	for e, err := range from.ReadStream(ctx, eventstore.StreamID(g.Stream), eventstore.Revision(first)) {
 		if err != nil {
 			return moment{}, err
 		}

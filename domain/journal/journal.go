@@ -145,6 +145,10 @@ type Stream[S any] struct {
 	Fold func(S, op.Record) (S, error)
 	// Check reports why an event can't follow, and changes nothing. nil: Fold does that.
 	Check func(S, op.Record) error
+	// Memo remembers the stream up to the last state for which Settled is true. The events after that are read and checked each
+	// time. States must never change. Optional, and not with Newest.
+	Memo    *Memo[S]
+	Settled func(S) bool
 }
 
 // A Ledger can be read.
@@ -169,6 +173,11 @@ type folded[S any] struct {
 
 // catchUp folds the events that were appended since.
 func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error {
+	if s.Memo != nil && f.tail.Next == 0 {
+		if known, ok := s.Memo.recall(ctx, from, s.Name); ok {
+			*f = known
+		}
+	}
 	next := f.tail.Next
 	if next == 0 && s.Newest > 0 {
 		switch head, err := from.Head(ctx, eventstore.StreamID(s.Name)); {
@@ -200,6 +209,9 @@ func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error
 		}
 		if err != nil {
 			return s.redact(err)
+		}
+		if s.Memo != nil && s.Settled(f.state) {
+			s.Memo.remember(from, s.Name, *f)
 		}
 	}
 	return nil
