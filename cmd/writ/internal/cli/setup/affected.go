@@ -117,11 +117,11 @@ func affectedRequests(stricter map[string]tightening, open []requests.OpRequest,
 
 // sayAffected names the open requests that the changes to a policy will affect, and returns those lines.
 func (a *app) sayAffected(ctx context.Context, c *config.Config, p policyDraft) []string {
-	before, err := config.ParsePolicy(p.path, []byte(p.before))
+	before, err := config.ParsePolicy(p.Path, []byte(p.Before))
 	if err != nil {
 		return nil // readPolicyDraft has parsed it
 	}
-	stricter := tightenings(before.Document, p.document())
+	stricter := tightenings(before.Document, p.Document())
 	if len(stricter) == 0 {
 		return nil
 	}

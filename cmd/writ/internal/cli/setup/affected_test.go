@@ -36,7 +36,7 @@ func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 	undo := func(days int) func(policyDraft) {
 		return func(p policyDraft) { p.setRecycleBin(time.Duration(days) * aDay) }
 	}
-	secondPerson := func(p policyDraft) { p.set("false", "roles", everydayRole, "requester_counts") }
+	secondPerson := func(p policyDraft) { p.Set("false", "roles", everydayRole, "requester_counts") }
 	same := func(*requests.OpRequest) {}
 	for name, c := range map[string]struct {
 		change  func(policyDraft)
@@ -58,10 +58,10 @@ func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 		"approved by another":    {secondPerson, func(r *requests.OpRequest) { r.Approvals[0].Person = "ben" }, ""},
 	} {
 		p, r := defaultPolicy(t, allGuests), approvedByRequester(now)
-		before := p.document()
+		before := p.Document()
 		c.change(p)
 		c.request(&r)
-		got := strings.Join(affectedRequests(tightenings(before, p.document()), []requests.OpRequest{r}, now), "\n")
+		got := strings.Join(affectedRequests(tightenings(before, p.Document()), []requests.OpRequest{r}, now), "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

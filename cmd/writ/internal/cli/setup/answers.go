@@ -30,7 +30,7 @@ const usualRecycleBin = 14 * 24 * time.Hour
 // askPerson asks for the first person's name. In a policy that has people, it only looks for the user.
 func (g *guide) askPerson(ctx context.Context) (err error) {
 	if !g.fresh {
-		doc := g.policy.document()
+		doc := g.policy.Document()
 		holders := slices.Concat(doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders)
 		for _, name := range append([]string{g.f.person, currentUserName()}, holders...) {
 			if _, known := doc.People[name]; known {
@@ -54,11 +54,11 @@ func checkName(typed string) (string, error) { return typed, signedop.CheckName(
 
 // canChange reports whether a question about the policy applies. Setup only knows how to change the everyday role.
 func (g *guide) canChange(flag, given string) (bool, error) {
-	_, found := everyday.Rule(g.policy.document())
+	_, found := everyday.Rule(g.policy.Document())
 	if !found && given != "" {
 		return false, console.Usagef(
 			"--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says",
-			flag, g.policy.path, everydayRole)
+			flag, g.policy.Path, everydayRole)
 	}
 	return found, nil
 }
@@ -150,7 +150,7 @@ func (g *guide) askGaps(ctx context.Context) error {
 		g.policy.fill(gaps)
 	}
 	// A person who works alone would only approve their own shells.
-	if g.fresh && !slices.Contains(g.policy.document().MissingTopics(), class.Shell) {
+	if g.fresh && !slices.Contains(g.policy.Document().MissingTopics(), class.Shell) {
 		g.policy.setShellsPass(true)
 	}
 	return err

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // Files beside the configuration.
@@ -60,7 +61,7 @@ func (s certificateSource) read(ctx context.Context) (tls.Certificate, error) {
 func checkCertificate(pair tls.Certificate, name string, now time.Time) error {
 	switch leaf := pair.Leaf; {
 	case leaf.VerifyHostname(name) != nil:
-		return fmt.Errorf("the certificate is not for %s, but for %s", name, yamlList(leaf.DNSNames))
+		return fmt.Errorf("the certificate is not for %s, but for %s", name, yamledit.List(leaf.DNSNames))
 	case now.After(leaf.NotAfter):
 		return fmt.Errorf("the certificate for %s expired on %s", name, leaf.NotAfter.Format(time.DateOnly))
 	case now.Before(leaf.NotBefore):

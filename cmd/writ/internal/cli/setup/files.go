@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // setupFiles creates configuration, policy and ledger, unless they exist. It signs in first, to save only what the host confirms.
@@ -113,7 +114,7 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 	if err != nil {
 		return err
 	}
-	d, err := readDraft(f.config)
+	d, err := yamledit.Read(f.config)
 	if err != nil {
 		return err
 	}
@@ -121,15 +122,15 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 	if len(p.Nodes) > 0 { // the other fingerprints belong to other nodes
 		pins = append(p.Fingerprints, fingerprint)
 	}
-	d.set(yamlList(pins), "host", "proxmox", "fingerprints")
+	d.Set(yamledit.List(pins), "host", "proxmox", "fingerprints")
 	url, own := findThisNode(ctx)
 	needsNoPin := url != "" && own.Trusted && own.Fingerprint == fingerprint
 	if needsNoPin && len(p.Nodes) == 0 {
-		d.set(yamlWord(url), "host", "proxmox", "url")
-		d.set("", "host", "proxmox", "fingerprints")
+		d.Set(yamledit.Word(url), "host", "proxmox", "url")
+		d.Set("", "host", "proxmox", "fingerprints")
 	}
-	a.say("Changing %s:\n%s\n", f.config, d.difference())
-	return d.write()
+	a.say("Changing %s:\n%s\n", f.config, d.Difference())
+	return d.Write()
 }
 
 // chooseHost returns the URL of a node's API, and the certificate at that address.

@@ -124,9 +124,9 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 	if warning := whyNotEnrolled(p, f); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	if rule, _ := everyday.Rule(p.document()); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
+	if rule, _ := everyday.Rule(p.Document()); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
 		warnings = append(warnings,
-			fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.path))
+			fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.Path))
 	}
 	if guest := new(config.GuestRef); guest.UnmarshalText([]byte(f.within)) == nil && !slices.Contains(c.Self.Guests, *guest) {
 		warnings = append(warnings, fmt.Sprintf("--within: setup only uses this for a new configuration, so %s is not protected. "+
@@ -138,7 +138,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 
 // whyNotEnrolled says how to add --person and --key to the policy. It returns "" if the policy has them.
 func whyNotEnrolled(p policyDraft, f setupFlags) string {
-	people := p.document().People
+	people := p.Document().People
 	_, known := people[f.person]
 	line, key, err := readPublicKey(f.key)
 	if err != nil { // there is no --key
@@ -162,7 +162,7 @@ func whyNotEnrolled(p policyDraft, f setupFlags) string {
 	}
 	warning := fmt.Sprintf("--key: setup only enrols the first person, so the key was not added. "+
 		"Add this line to the keys of %s in %s, and reload the service:\n\n  - {key: %q, format: %s}\n",
-		cmp.Or(f.person, "its owner"), p.path, line, signedop.SSH)
+		cmp.Or(f.person, "its owner"), p.Path, line, signedop.SSH)
 	if f.person != "" && !known {
 		warning += fmt.Sprintf(
 			"\n%s is new, so also add the name to people, and to the holders of a role (docs/policy.md).", f.person)

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // A guide leads from an empty policy to the phone, or changes earlier answers. It collects all changes, shows them, and only
@@ -30,7 +31,7 @@ type guide struct {
 	systemd bool // it runs the service
 
 	conf   *config.Config // as on disk
-	config *draft
+	config *yamledit.Draft
 	policy policyDraft
 
 	person       string
@@ -58,7 +59,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 	if g.policy, err = readPolicyDraft(c.Policy.Path); err != nil {
 		return err
 	}
-	doc := g.policy.document()
+	doc := g.policy.Document()
 	g.fresh = len(doc.People) == 0 && len(doc.Roles) == 0
 	host, err := login.at(ctx, c)
 	if err != nil {
@@ -71,7 +72,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 }
 
 func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err error) {
-	if g.config, err = readDraft(g.f.config); err != nil { // with the addresses of the nodes
+	if g.config, err = yamledit.Read(g.f.config); err != nil { // with the addresses of the nodes
 		return err
 	}
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
@@ -80,7 +81,7 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	if err := g.ask(ctx, host); err != nil {
 		return err
 	}
-	r := setupResult{Config: g.f.config, Policy: g.policy.path, Next: []string{}}
+	r := setupResult{Config: g.f.config, Policy: g.policy.Path, Next: []string{}}
 	changed, err := g.change(ctx, host, &r)
 	if err != nil {
 		return err
@@ -135,17 +136,17 @@ func (g *guide) ask(ctx context.Context, host *setupSession) error {
 			return err
 		}
 	}
-	if g.policy.changed() && !g.needsPasskey {
-		if err := g.policy.check(); err != nil {
+	if g.policy.Changed() && !g.needsPasskey {
+		if err := g.policy.Check(); err != nil {
 			return err
 		}
 	}
-	return errors.Join(g.policy.err, g.checkConfig())
+	return errors.Join(g.policy.Err, g.checkConfig())
 }
 
 func (g *guide) checkConfig() error {
-	if g.config.err != nil || !g.config.changed() {
-		return g.config.err
+	if g.config.Err != nil || !g.config.Changed() {
+		return g.config.Err
 	}
 	if _, err := g.loadDraft(); err != nil {
 		return fmt.Errorf("nothing was changed, because these answers don't fit the rest of the configuration: %w", err)
@@ -156,7 +157,7 @@ func (g *guide) checkConfig() error {
 // loadDraft loads the changed configuration from a file beside the real one, because its paths start there.
 func (g *guide) loadDraft() (*config.Config, error) {
 	trial := fmt.Sprintf("%s.new-%d", g.f.config, os.Getpid())
-	if err := files.WriteNew(trial, []byte(g.config.text), 0o600); err != nil {
+	if err := files.WriteNew(trial, []byte(g.config.Text), 0o600); err != nil {
 		return nil, err
 	}
 	c, err := config.Load(trial, os.Environ())
@@ -165,11 +166,11 @@ func (g *guide) loadDraft() (*config.Config, error) {
 
 // change shows everything that would change, and changes it if the user agrees.
 func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) (changed bool, err error) {
-	steps, err := g.hostSteps(ctx, g.conf, host, g.policy.document(), g.f.wipeRights)
+	steps, err := g.hostSteps(ctx, g.conf, host, g.policy.Document(), g.f.wipeRights)
 	if err != nil {
 		return false, err
 	}
-	changesFiles := g.config.changed() || g.policy.changed() || len(g.secrets) > 0
+	changesFiles := g.config.Changed() || g.policy.Changed() || len(g.secrets) > 0
 	if !changesFiles && len(steps) == 0 && g.route == nil {
 		g.testNotices(ctx)
 		return false, nil
@@ -209,9 +210,9 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 }
 
 func (g *guide) showFiles() {
-	for _, d := range []*draft{g.config, g.policy.draft} {
-		if d.changed() {
-			g.say("\nThis will be changed in %s:\n%s", d.path, d.difference())
+	for _, d := range []*yamledit.Draft{g.config, g.policy.Draft} {
+		if d.Changed() {
+			g.say("\nThis will be changed in %s:\n%s", d.Path, d.Difference())
 		}
 	}
 	if g.needsPasskey {
@@ -257,7 +258,7 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
-	if err := g.config.write(); err != nil {
+	if err := g.config.Write(); err != nil {
 		return err
 	}
 	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, sourceName)) {
@@ -269,7 +270,7 @@ func (g *guide) writeFiles() (err error) {
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil || g.needsPasskey {
 		return err
 	}
-	return g.policy.write()
+	return g.policy.Write()
 }
 
 // bringUp starts the service, checks it, and enrols the person's passkey.
@@ -302,7 +303,7 @@ func (g *guide) bringUp(ctx context.Context) error {
 func (g *guide) enrol(ctx context.Context) error {
 	page := g.conf.Serve.LinkedPage()
 	suitsPhones := g.route != nil && !g.route.own && hostOf(page) != "localhost"
-	offers := suitsPhones && g.person != "" && !hasPasskey(g.policy.document().People[g.person], page)
+	offers := suitsPhones && g.person != "" && !hasPasskey(g.policy.Document().People[g.person], page)
 	if !g.needsPasskey && !offers {
 		return nil
 	}

@@ -222,7 +222,7 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
 	p.addKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
-	must(t, p.write())
+	must(t, p.Write())
 	before := s.files()
 	for _, other := range []string{"https://new.example.org", "https://writ.example.org:444", "none"} {
 		s.setup(2, "the passkeys of ben only work on https://writ.example.org,", "--yes", "--certificate", other)

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -82,7 +83,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
-	wasAlone := e.policy.document().Roles[cmp.Or(role, everydayRole)].RequesterCounts
+	wasAlone := e.policy.Document().Roles[cmp.Or(role, everydayRole)].RequesterCounts
 	second, err := e.askSecondPerson(ctx, f.secondPerson, role)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
-	doc := e.policy.document()
+	doc := e.policy.Document()
 	r := inviteResult{
 		Person:   e.person,
 		Roles:    rolesOf(doc, e.person),
@@ -109,8 +110,8 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
-	if e.policy.changed() {
-		a.say("This will be changed in %s:\n%s", e.policy.path, e.policy.difference())
+	if e.policy.Changed() {
+		a.say("This will be changed in %s:\n%s", e.policy.Path, e.policy.Difference())
 		r.Affected = append(a.sayAffected(ctx, e.conf, e.policy), a.sayLostApprovals(ctx, e.conf, retired)...)
 	}
 	switch {
@@ -145,7 +146,7 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 	if e.policy, err = readPolicyDraft(e.conf.Policy.Path); err != nil {
 		return e, err
 	}
-	if err := errors.Join(e.policy.check(), checkPolicyWritable(e.policy.path)); err != nil {
+	if err := errors.Join(e.policy.Check(), checkPolicyWritable(e.policy.Path)); err != nil {
 		return e, err
 	}
 	e.person = e.policy.spellingOf(person)
@@ -188,11 +189,11 @@ func (e enrolment) checkCaller() error {
 // hasPasskey reports whether the person keeps a passkey for the page, as after writ passkey confirm.
 func (e enrolment) hasPasskey() bool {
 	page, _ := e.conf.PageURL()
-	return hasPasskey(e.policy.document().People[e.person], page)
+	return hasPasskey(e.policy.Document().People[e.person], page)
 }
 
 func (e enrolment) writeRole(ctx context.Context) error {
-	if err := e.policy.write(); err != nil {
+	if err := e.policy.Write(); err != nil {
 		return err
 	}
 	_, err := putInForce(ctx, e.conf, e.policy)
@@ -207,7 +208,7 @@ func rolesOf(doc gate.PolicyDocument, person string) []string {
 
 // addHolder adds the person to the everyday role, unless they hold a role already. It returns the role that they have joined, or "".
 func (e enrolment) addHolder(named string) (string, error) {
-	doc := e.policy.document()
+	doc := e.policy.Document()
 	held := rolesOf(doc, e.person)
 	if len(held) > 0 {
 		e.say("%s is already in the policy, so a new passkey can approve as %s.\n"+
@@ -228,15 +229,15 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case destroysAtOnce(role) && (doc.HasUndo() || name == ownerRole):
 		return "", console.Usagef("--role: %s can empty the recycle bin, "+
 			"and writ invite doesn't add people to such a role: name another one, or edit %s",
-			name, e.policy.path)
+			name, e.policy.Path)
 	}
-	e.policy.add(yamlWord(e.person), "roles", name, "holders")
+	e.policy.Add(yamledit.Word(e.person), "roles", name, "holders")
 	return name, nil
 }
 
 // askSecondPerson reports whether requesters can't approve their own requests in a role.
 func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (bool, error) {
-	doc := e.policy.document()
+	doc := e.policy.Document()
 	if role == "" && given == "" {
 		return false, nil
 	}
@@ -250,12 +251,12 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	}
 	if len(r.Holders) < 2 || r.Quorum > 1 {
 		return false, console.Usagef("--second-person: the role %s needs two holders and quorum: 1 for this: edit %s",
-			role, e.policy.path)
+			role, e.policy.Path)
 	}
-	e.policy.set(strconv.FormatBool(!second), "roles", role, "requester_counts")
+	e.policy.Set(strconv.FormatBool(!second), "roles", role, "requester_counts")
 	// Otherwise its holders could still destroy every guest alone.
 	if owner, there := doc.Roles[ownerRole]; there && owner.RequesterCounts && second {
-		e.policy.set("false", "roles", ownerRole, "requester_counts")
+		e.policy.Set("false", "roles", ownerRole, "requester_counts")
 		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.",
 			strings.Join(owner.Holders, " or "))
 	}
@@ -264,7 +265,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 
 // ownerNeedsSecondPerson reports whether the owners can't approve each other's requests to empty the recycle bin.
 func (e enrolment) ownerNeedsSecondPerson() bool {
-	doc := e.policy.document()
+	doc := e.policy.Document()
 	owner := doc.Roles[ownerRole]
 	emptiesBin := doc.HasUndo() && destroysAtOnce(owner)
 	return emptiesBin && !owner.RequesterCounts && len(owner.Holders) <= owner.Quorum
@@ -272,7 +273,7 @@ func (e enrolment) ownerNeedsSecondPerson() bool {
 
 // askDestroyNow reports whether the person joins the owner's role. That takes an explicit yes.
 func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool) (bool, error) {
-	owner, there := e.policy.document().Roles[ownerRole]
+	owner, there := e.policy.Document().Roles[ownerRole]
 	if slices.Contains(owner.Holders, e.person) {
 		return false, nil
 	}
@@ -286,14 +287,14 @@ func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool)
 		return false, err
 	}
 	if !there {
-		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", ownerRole, e.policy.path)
+		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", ownerRole, e.policy.Path)
 	}
-	e.policy.add(yamlWord(e.person), "roles", ownerRole, "holders")
+	e.policy.Add(yamledit.Word(e.person), "roles", ownerRole, "holders")
 	return true, nil
 }
 
 func (e enrolment) ownerWarnings() []string {
-	holders := e.policy.document().Roles[ownerRole].Holders
+	holders := e.policy.Document().Roles[ownerRole].Holders
 	if !e.ownerNeedsSecondPerson() || slices.Contains(holders, e.person) {
 		return nil
 	}

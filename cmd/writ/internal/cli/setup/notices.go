@@ -55,16 +55,16 @@ func (g *guide) askNotices(ctx context.Context) error {
 		entry, err = g.mailEntry(ctx, to)
 	}
 	if entry != "" {
-		g.withoutNotices = g.config.text // no later question changes the configuration
+		g.withoutNotices = g.config.Text // no later question changes the configuration
 	}
 	switch i := slices.IndexFunc(g.conf.Notify, func(n config.Notify) bool { return n.Name == recipientName }); {
 	case i < 0 && entry != "":
-		g.config.add(entry, "notify")
+		g.config.Add(entry, "notify")
 	case i < 0:
 	case entry == "" && len(g.conf.Notify) == 1:
-		g.config.set("", "notify")
+		g.config.Set("", "notify")
 	default:
-		g.config.set(entry, "notify", i)
+		g.config.Set(entry, "notify", i)
 	}
 	return err
 }
@@ -165,7 +165,7 @@ func (g *guide) testNotices(ctx context.Context) {
 		return
 	}
 	if err := g.sendTestNotice(ctx); err != nil {
-		g.config.text = g.withoutNotices
+		g.config.Text = g.withoutNotices
 		clear(g.secrets)
 		g.warn("the test notice was not sent, so the answer about notices was not saved: %v\n"+
 			"Run writ setup again to correct it. If the server demands a token, add --notices-secret-file", err)

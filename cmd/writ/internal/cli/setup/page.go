@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 )
 
@@ -101,10 +102,10 @@ func (g *guide) askGatewayOnly() error {
 		host = loopback
 	}
 	port, err := choosePort("gateway-port", g.f.gatewayPort, host, g.conf.Serve.ProxmoxListen, gatewayPort, 0)
-	g.config.set(yamlWord(net.JoinHostPort(host, strconv.Itoa(port))), "serve", "proxmox_listen")
+	g.config.Set(yamledit.Word(net.JoinHostPort(host, strconv.Itoa(port))), "serve", "proxmox_listen")
 	old, _ := url.Parse(g.conf.Host.Proxmox.WebURL)
 	if old != nil && old.Port() != "" && strings.HasSuffix(g.conf.Serve.ProxmoxListen, ":"+old.Port()) {
-		g.config.set(yamlWord(origin(old.Scheme, old.Hostname(), port)), "host", "proxmox", "web_url")
+		g.config.Set(yamledit.Word(origin(old.Scheme, old.Hostname(), port)), "host", "proxmox", "web_url")
 	}
 	return err
 }
@@ -330,15 +331,15 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		return err
 	}
 	g.route = r
-	g.config.set(yamlWord(net.JoinHostPort(r.listen, strconv.Itoa(port))), "listen")
-	g.config.set(certificate, "tls")
-	g.config.set(yamlWord(page), "serve", "url")
-	g.config.set("", "serve", "web")
-	g.config.set(yamlWord(net.JoinHostPort(r.listen, strconv.Itoa(secondPort))), "serve", "proxmox_listen")
-	g.config.set("", "serve", "proxmox_tls")
-	g.config.set(yamlWord(gateway), "host", "proxmox", "web_url")
+	g.config.Set(yamledit.Word(net.JoinHostPort(r.listen, strconv.Itoa(port))), "listen")
+	g.config.Set(certificate, "tls")
+	g.config.Set(yamledit.Word(page), "serve", "url")
+	g.config.Set("", "serve", "web")
+	g.config.Set(yamledit.Word(net.JoinHostPort(r.listen, strconv.Itoa(secondPort))), "serve", "proxmox_listen")
+	g.config.Set("", "serve", "proxmox_tls")
+	g.config.Set(yamledit.Word(gateway), "host", "proxmox", "web_url")
 	if c.TokensFile == "" {
-		g.config.set(yamlWord(filepath.Join(filepath.Dir(c.Store.Views), "tokens.yaml")), "tokens_file")
+		g.config.Set(yamledit.Word(filepath.Join(filepath.Dir(c.Store.Views), "tokens.yaml")), "tokens_file")
 		if !g.fresh && !c.AuthenticatesCallers() {
 			g.say("From now on, programs need a token (writ token create). sudo writ needs none.")
 		}
@@ -349,7 +350,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 // checkNewAddress refuses to move the page away from people's passkeys, unless that is asked for. --yes isn't enough.
 func (g *guide) checkNewAddress(ctx context.Context, page string) error {
 	var losers []string
-	doc := g.policy.document()
+	doc := g.policy.Document()
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		if old, _ := g.conf.PageURL(); hasPasskey(doc.People[name], old) && !hasPasskey(doc.People[name], page) {
 			losers = append(losers, name)

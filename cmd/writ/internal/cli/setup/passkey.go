@@ -113,9 +113,9 @@ func (e enrolment) confirm(ctx context.Context, typed string) error {
 		return console.Usagef("%q is not the number on the page, which has eight digits", typed)
 	}
 	number := parts[1] + "-" + parts[2]
-	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.path, e.person, number, func(key gate.Key) (op.Digest, error) {
+	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.Path, e.person, number, func(key gate.Key) (op.Digest, error) {
 		e.policy.addKey(e.person, key)
-		return op.DigestOf([]byte(e.policy.text)), e.policy.write()
+		return op.DigestOf(e.policy.Bytes()), e.policy.Write()
 	})
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Status == http.StatusNotFound {
 		return console.Usagef("%s has no new passkey with the number %s: compare it with the page", e.person, typed)

@@ -113,7 +113,7 @@ func (a *app) openChange(configPath, person string) (c *personChange, err error)
 		return nil, err
 	}
 	c.result.Person = c.policy.spellingOf(person)
-	return c, errors.Join(c.policy.check(), checkPolicyWritable(c.policy.path))
+	return c, errors.Join(c.policy.Check(), checkPolicyWritable(c.policy.Path))
 }
 
 func (c *personChange) unknownPerson() error {
@@ -216,7 +216,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 		return console.Usagef("%s has this key already, and it %s: make a new one",
 			person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
 	}
-	if len(rolesOf(c.policy.document(), person)) == 0 {
+	if len(rolesOf(c.policy.Document(), person)) == 0 {
 		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s", person)
 	}
 	c.result.Added = key.Fingerprint
@@ -230,7 +230,7 @@ func (c *personChange) warn(format string, args ...any) {
 
 // apply shows the change, asks, and puts it in force.
 func (c *personChange) apply(ctx context.Context, yes bool) error {
-	if err := c.policy.check(); err != nil {
+	if err := c.policy.Check(); err != nil {
 		return err
 	}
 	c.preview(ctx)
@@ -245,7 +245,7 @@ func (c *personChange) apply(ctx context.Context, yes bool) error {
 		}
 	}
 	// The files are changed even if the service is down, so that it doesn't start with a lost key.
-	if err := c.policy.write(); err != nil {
+	if err := c.policy.Write(); err != nil {
 		return err
 	}
 	tokensErr := c.revokeTokens()
@@ -259,12 +259,12 @@ func (c *personChange) apply(ctx context.Context, yes bool) error {
 
 func (c *personChange) preview(ctx context.Context) {
 	r := &c.result
-	if c.policy.changed() {
-		c.say("This will be changed in %s:\n%s\n", c.policy.path, c.policy.difference())
+	if c.policy.Changed() {
+		c.say("This will be changed in %s:\n%s\n", c.policy.Path, c.policy.Difference())
 	} else {
-		c.say("%s needs no change. The service will load it again.", c.policy.path)
+		c.say("%s needs no change. The service will load it again.", c.policy.Path)
 	}
-	if len(r.Revoked) > 0 && c.policy.changed() {
+	if len(r.Revoked) > 0 && c.policy.Changed() {
 		c.say("All browsers of %s will be signed out.", r.Person)
 	}
 	if len(r.RevokedTokens) > 0 {
@@ -290,7 +290,7 @@ func (c *personChange) revokeTokens() error {
 // putInForce has the service load a written policy, and returns its serial. A signal wouldn't say whether that has worked.
 func putInForce(ctx context.Context, c *config.Config, p policyDraft) (serial uint64, err error) {
 	if serial, err = reload(ctx, c, p); err != nil {
-		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", p.path, err)
+		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", p.Path, err)
 	}
 	return serial, nil
 }
@@ -299,7 +299,7 @@ func reload(ctx context.Context, c *config.Config, p policyDraft) (serial uint64
 	if files.Missing(c.SocketPath()) {
 		return 0, fmt.Errorf("no service listens at %s, so start the service", c.SocketPath())
 	}
-	file, err := config.ReadPolicy(p.path)
+	file, err := config.ReadPolicy(p.Path)
 	if err != nil {
 		return 0, err
 	}
@@ -318,7 +318,7 @@ func reload(ctx context.Context, c *config.Config, p policyDraft) (serial uint64
 	if err != nil {
 		return 0, err
 	}
-	if want, _ := p.document().Digest(); inForce.SHA256 != want { // it has compiled, so it has a digest
+	if want, _ := p.Document().Digest(); inForce.SHA256 != want { // it has compiled, so it has a digest
 		return 0, errors.New("the file was changed again meanwhile")
 	}
 	return inForce.Serial, nil

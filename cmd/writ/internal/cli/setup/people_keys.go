@@ -39,11 +39,11 @@ func listKeys(p gate.Person) []listedKey {
 	return keys
 }
 
-func (p policyDraft) keysOf(person string) []listedKey { return listKeys(p.document().People[person]) }
+func (p policyDraft) keysOf(person string) []listedKey { return listKeys(p.Document().People[person]) }
 
 // spellingOf returns a name as the policy spells it.
 func (p policyDraft) spellingOf(person string) string {
-	for known := range p.document().People {
+	for known := range p.Document().People {
 		if strings.EqualFold(known, person) {
 			return known
 		}
@@ -81,14 +81,14 @@ func chooseKey(person string, keys []listedKey, args []string, now time.Time) (l
 // by mistake.
 func (p policyDraft) revoke(person string, k listedKey, now time.Time) {
 	if !k.isRevoked(now) {
-		p.set(strconv.Quote(now.UTC().Format(time.RFC3339)), "people", person, "keys", k.index, "revoked_at")
+		p.Set(strconv.Quote(now.UTC().Format(time.RFC3339)), "people", person, "keys", k.index, "revoked_at")
 	}
 }
 
 // removePerson removes a person, and returns the roles that would be invalid without them. Those keep the name, because
 // lowering a quorum would let fewer people destroy. The person's keys are then revoked.
 func (p policyDraft) removePerson(person string, now time.Time) (kept []string) {
-	doc := p.document()
+	doc := p.Document()
 	for _, role := range rolesOf(doc, person) {
 		if !p.tryRemove("roles", role, "holders", slices.Index(doc.Roles[role].Holders, person)) {
 			kept = append(kept, role)
@@ -105,10 +105,10 @@ func (p policyDraft) removePerson(person string, now time.Time) (kept []string) 
 
 // tryRemove removes a value if the policy stays valid.
 func (p policyDraft) tryRemove(path ...any) bool {
-	before := *p.draft
-	p.set("", path...)
-	if p.check() != nil {
-		*p.draft = before
+	before := *p.Draft
+	p.Set("", path...)
+	if p.Check() != nil {
+		*p.Draft = before
 		return false
 	}
 	return true
@@ -116,11 +116,11 @@ func (p policyDraft) tryRemove(path ...any) bool {
 
 // newShortages describes the roles that could be met before the changes, and can't afterwards.
 func (p policyDraft) newShortages(now time.Time) []string {
-	file, err := config.ParsePolicy(p.path, []byte(p.before))
+	file, err := config.ParsePolicy(p.Path, []byte(p.Before))
 	if err != nil {
 		return nil // readPolicyDraft has parsed it
 	}
-	before, after := file.Document, p.document()
+	before, after := file.Document, p.Document()
 	var all []string
 	for _, shortage := range shortages(after, now) {
 		if !slices.Contains(shortages(before, now), shortage) {

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/engine/leader"
 )
 
@@ -303,7 +304,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err != nil {
 		return err
 	}
-	if err := r.editConfig(func(d *draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
+	if err := r.editConfig(func(d *yamledit.Draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
 		return err
 	}
 	if err := r.conf.EndSignIns(); err != nil {

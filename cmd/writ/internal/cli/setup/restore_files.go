@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // Root restores a file that others may have changed. So it only writes files that the configuration names and versions of the
@@ -248,39 +249,39 @@ func (r *restoration) loadConfig() error {
 	return nil
 }
 
-func (r *restoration) editConfig(edits ...func(*draft)) error {
-	d, err := readDraft(r.f.config)
+func (r *restoration) editConfig(edits ...func(*yamledit.Draft)) error {
+	d, err := yamledit.Read(r.f.config)
 	if err != nil {
 		return err
 	}
 	for _, edit := range edits {
 		edit(d)
 	}
-	if err := d.write(); err != nil {
+	if err := d.Write(); err != nil {
 		return err
 	}
 	return r.loadConfig()
 }
 
 // dropRootPassword lets the service start without the password that backups leave out.
-func (r *restoration) dropRootPassword(d *draft) {
+func (r *restoration) dropRootPassword(d *yamledit.Draft) {
 	if path := r.conf.Host.Proxmox.WipePasswordFile; files.Missing(path) {
-		d.set("", "host", "proxmox", "wipe_password_file")
+		d.Set("", "host", "proxmox", "wipe_password_file")
 		r.warn("writ can't wipe disks any more, because backups leave out the password of root@pam. "+
 			"If you need that, write it to %s, and set host.proxmox.wipe_password_file again", path)
 	}
 }
 
 // fitAddresses replaces addresses that only the old machine had, such as that of Tailscale. The service wouldn't start with them.
-func (r *restoration) fitAddresses(d *draft) {
+func (r *restoration) fitAddresses(d *yamledit.Draft) {
 	fit := func(address string, key ...any) {
 		host, port, _ := net.SplitHostPort(address)
 		if net.ParseIP(host) == nil || isFree(host, 0) {
 			return
 		}
-		d.set(yamlWord(net.JoinHostPort(loopback, port)), key...)
+		d.Set(yamledit.Word(net.JoinHostPort(loopback, port)), key...)
 		r.warn("%s: this machine doesn't have the address %s, so only it can reach port %s. "+
-			"To change that, run writ setup", keyPath(key), host, port)
+			"To change that, run writ setup", yamledit.Path(key), host, port)
 	}
 	fit(r.conf.Listen, "listen")
 	fit(r.conf.Serve.ProxmoxListen, "serve", "proxmox_listen")

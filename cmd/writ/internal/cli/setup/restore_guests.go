@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -161,7 +162,7 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 		return r.askSelf(ctx, guests)
 	case len(before) > 0:
 		r.warn("this machine was not found among the guests, so self.guests still has %s. If writ runs in another guest now, "+
-			"name that one in %s, and restart the service", yamlList(before), r.f.config)
+			"name that one in %s, and restart the service", yamledit.List(before), r.f.config)
 		return before, nil
 	}
 	return nil, nil
@@ -181,10 +182,10 @@ func (r *restoration) askSelf(ctx context.Context, guests []hostGuest) ([]string
 	return strings.Fields(named), err
 }
 
-func (r *restoration) setSelf(d *draft, guests []string) {
+func (r *restoration) setSelf(d *yamledit.Draft, guests []string) {
 	r.result.Self = guests
 	if before := r.selfBefore(); !slices.Equal(before, guests) {
-		r.say("self.guests was %s, and is %s now.", yamlList(before), yamlList(guests))
-		d.set(yamlList(guests), "self", "guests")
+		r.say("self.guests was %s, and is %s now.", yamledit.List(before), yamledit.List(guests))
+		d.Set(yamledit.List(guests), "self", "guests")
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -101,13 +102,13 @@ func (r *restoration) listAccess() error {
 		switch {
 		case !t.Expires.IsZero() && !r.Now().Before(t.Expires):
 		case t.SHA256 == op.Digest{}:
-			add(t.Name, "may sign in to the page, with the scopes %s", yamlList(t.Scopes))
+			add(t.Name, "may sign in to the page, with the scopes %s", yamledit.List(t.Scopes))
 		default:
-			add(t.Name, "token with the scopes %s", yamlList(t.Scopes))
+			add(t.Name, "token with the scopes %s", yamledit.List(t.Scopes))
 		}
 	}
 	for _, c := range r.conf.Clients.Certificates {
-		add(c.Name, "certificate with the scopes %s", yamlList(c.Scopes))
+		add(c.Name, "certificate with the scopes %s", yamledit.List(c.Scopes))
 	}
 	gateway, err := r.conf.ReadGatewayClients()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -52,44 +53,52 @@ resolver:
   resolve: true`
 
 // A policyDraft is a policy file with changes that aren't written yet.
-type policyDraft struct{ *draft }
+type policyDraft struct{ *yamledit.Draft }
 
 func readPolicyDraft(path string) (policyDraft, error) {
 	if _, err := config.ReadPolicy(path); err != nil {
 		return policyDraft{}, err
 	}
-	d, err := readDraft(path)
+	d, err := yamledit.Read(path)
 	return policyDraft{d}, err
 }
 
 // document returns what the draft says. It may still lack the first person's key.
-func (p policyDraft) document() gate.PolicyDocument {
-	file, err := config.ParsePolicy(p.path, []byte(p.text))
-	if err != nil && p.err == nil {
-		p.err = err
+func (p policyDraft) Document() gate.PolicyDocument {
+	file, err := config.ParsePolicy(p.Path, []byte(p.Text))
+	if err != nil && p.Err == nil {
+		p.Err = err
 	}
 	return file.Document
 }
 
 // check returns the problems of the changed policy.
-func (p policyDraft) check() error {
-	file, err := config.ParsePolicy(p.path, []byte(p.text))
+func (p policyDraft) Check() error {
+	file, err := config.ParsePolicy(p.Path, []byte(p.Text))
 	if err == nil {
 		_, err = file.Compile(1)
 	}
-	return errors.Join(p.err, err)
+	return errors.Join(p.Err, err)
 }
 
 // write never leaves an invalid policy, with which the service wouldn't start.
-func (p policyDraft) write() error {
-	if err := p.check(); err != nil && p.changed() {
+func (p policyDraft) Write() error {
+	if err := p.Check(); err != nil && p.Changed() {
 		return err
 	}
-	return p.writeWith(config.ReplacePolicy)
+	if p.Changed() {
+		if err := config.KeepPolicy(p.Path); err != nil {
+			return err
+		}
+	}
+	if err := p.Draft.Write(); err != nil {
+		return err
+	}
+	return config.KeepPolicy(p.Path)
 }
 
 func (p policyDraft) addRoles(person, vmids string) {
-	p.set(strings.NewReplacer("@person@", yamlWord(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
+	p.Set(strings.NewReplacer("@person@", yamledit.Word(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
 }
 
 func (p policyDraft) addKey(person string, key gate.Key) {
@@ -97,11 +106,11 @@ func (p policyDraft) addKey(person string, key gate.Key) {
 	if len(key.Origins) > 0 {
 		entry = config.KeyLine(key)
 	}
-	if len(p.document().People) == 0 {
-		p.set(entryText(person, entryText("keys", entryText(listEnd, entry))), "people")
+	if len(p.Document().People) == 0 {
+		p.Set(yamledit.Entry(person, yamledit.Entry("keys", yamledit.Entry(yamledit.End, entry))), "people")
 		return
 	}
-	p.add(entry, "people", person, "keys")
+	p.Add(entry, "people", person, "keys")
 }
 
 func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
@@ -112,7 +121,7 @@ func destroysAtOnce(r gate.Role) bool {
 
 // recycleBin returns how long the everyday role keeps guests in the recycle bin.
 func (p policyDraft) recycleBin() time.Duration {
-	rule, _ := everyday.Rule(p.document())
+	rule, _ := everyday.Rule(p.Document())
 	stay, _ := text.ParseDuration(rule.Undo) // without undo it is 0
 	return stay
 }
@@ -122,20 +131,20 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	if stay == p.recycleBin() {
 		return
 	}
-	role := p.document().Roles[everydayRole]
+	role := p.Document().Roles[everydayRole]
 	for i, rule := range role.Allow {
 		if !destroys(rule) {
 			continue
 		}
 		if stay > 0 {
-			p.set(text.FormatDuration(stay), "roles", everydayRole, "allow", i, "undo")
+			p.Set(text.FormatDuration(stay), "roles", everydayRole, "allow", i, "undo")
 			continue
 		}
 		for _, key := range []string{"undo", "backup", "protect_backup"} { // each requires the one before
-			p.set("", "roles", everydayRole, "allow", i, key)
+			p.Set("", "roles", everydayRole, "allow", i, key)
 		}
 	}
-	roles := p.document().Roles
+	roles := p.Document().Roles
 	_, taken := roles[ownerRole]
 	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
 		return
@@ -143,34 +152,34 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	// The same people, with the same demands, could destroy these guests at once before.
 	owner := fmt.Sprintf("# Empties the recycle bin: it destroys guests at once.\n"+
 		"holders: %s\nquorum: %d\nrequester_counts: %t\nmax_lifetime: %s",
-		yamlList(role.Holders), role.Quorum, role.RequesterCounts, role.MaxLifetime)
+		yamledit.List(role.Holders), role.Quorum, role.RequesterCounts, role.MaxLifetime)
 	if role.FIDO != (gate.FIDO{}) {
 		owner += fmt.Sprintf("\nfido: {touch: %t, pin: %t}", role.FIDO.Touch, role.FIDO.PIN)
 	}
 	if role.OffWeb > 0 {
 		owner += "\noff_web: " + strconv.Itoa(role.OffWeb)
 	}
-	p.set(owner, "roles", ownerRole)
+	p.Set(owner, "roles", ownerRole)
 	for _, rule := range role.Allow {
 		if destroys(rule) {
-			p.add(ruleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
+			p.Add(ruleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
 		}
 	}
 }
 
 // stopNeedsApproval reports whether people are asked before any guest is stopped.
 func (p policyDraft) stopNeedsApproval() bool {
-	return !slices.ContainsFunc(p.document().WithoutApproval, stopsGuests)
+	return !slices.ContainsFunc(p.Document().WithoutApproval, stopsGuests)
 }
 
 func stopsGuests(r gate.PowerRule) bool { return !r.IsForShells() }
 
 func (p policyDraft) setStopNeedsApproval(needs bool) {
-	switch rule, _ := everyday.Rule(p.document()); {
+	switch rule, _ := everyday.Rule(p.Document()); {
 	case needs:
 		p.removeUnapproved(stopsGuests)
 	case p.stopNeedsApproval():
-		p.add(ruleText(gate.PowerClasses(), rule), "without_approval")
+		p.Add(ruleText(gate.PowerClasses(), rule), "without_approval")
 	}
 }
 
@@ -182,9 +191,9 @@ type gap struct {
 
 // names lists the gap's classes, with the topics of host-call.
 func (g gap) names() string {
-	names := strings.Trim(yamlList(g.rule.Classes), "[]")
+	names := strings.Trim(yamledit.List(g.rule.Classes), "[]")
 	if len(g.rule.On.Topics) > 0 {
-		names += " with the topics " + strings.Trim(yamlList(g.rule.On.Topics), "[]")
+		names += " with the topics " + strings.Trim(yamledit.List(g.rule.On.Topics), "[]")
 	}
 	return names
 }
@@ -192,11 +201,11 @@ func (g gap) names() string {
 // gaps returns the rules that it takes to cover every class and topic that needs approval. Storages and the cluster's settings
 // belong to no guest, so they are left out if the everyday role only has some guests.
 func (p policyDraft) gaps() []gap {
-	like, found := everyday.Rule(p.document())
+	like, found := everyday.Rule(p.Document())
 	if !found {
 		return nil
 	}
-	doc := p.document()
+	doc := p.Document()
 	covered := make(map[op.Class][]string) // with their storages
 	for _, role := range doc.Roles {
 		for _, rule := range role.Allow {
@@ -243,13 +252,13 @@ func (p policyDraft) gaps() []gap {
 
 func (p policyDraft) fill(gaps []gap) {
 	for _, g := range gaps {
-		p.add(ruleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
+		p.Add(ruleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
 	}
 }
 
 // ruleText returns a rule for some classes, with the scope of another rule.
 func ruleText(classes []op.Class, like gate.Rule) string {
-	text := "classes: " + yamlList(classes) + "\non: " + onText(like.On)
+	text := "classes: " + yamledit.List(classes) + "\non: " + onText(like.On)
 	if only := onlyText(like.Only); only != "{}" {
 		text += "\nonly: " + only
 	}
@@ -258,7 +267,7 @@ func ruleText(classes []op.Class, like gate.Rule) string {
 
 func onText(on gate.On) string {
 	if len(on.Topics) > 0 {
-		return "{topics: " + yamlList(on.Topics) + "}"
+		return "{topics: " + yamledit.List(on.Topics) + "}"
 	}
 	return listsText([]string{"vmids", "pools", "storages"}, on.VMIDs, on.Pools, on.Storages)
 }
@@ -272,7 +281,7 @@ func listsText(keys []string, lists ...[]string) string {
 	var members []string
 	for i, list := range lists {
 		if len(list) > 0 {
-			members = append(members, keys[i]+": "+yamlList(list))
+			members = append(members, keys[i]+": "+yamledit.List(list))
 		}
 	}
 	return "{" + strings.Join(members, ", ") + "}"

@@ -25,7 +25,7 @@ func defaultPolicy(t *testing.T, vmids string) policyDraft {
 	p.setStopNeedsApproval(false)
 	p.fill(p.gaps())
 	p.addKey("alice", gate.Key{Key: newAlice(t).line, Format: "ssh"})
-	must(t, p.write())
+	must(t, p.Write())
 	return p
 }
 
@@ -54,14 +54,14 @@ func gatewayClasses(t *testing.T) (classes []op.Class) {
 func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
 	p := defaultPolicy(t, allGuests)
 	for _, c := range gatewayClasses(t) {
-		if !allows(p.text, c) {
+		if !allows(p.Text, c) {
 			t.Errorf("no role allows %s", c)
 		}
 	}
 	if gaps := p.gaps(); len(gaps) > 0 {
 		t.Errorf("a second run would add %+v", gaps)
 	}
-	p.text = strings.ReplaceAll(p.text, `storages: ["*"]`, "storages: [local, local-lvm]")
+	p.Text = strings.ReplaceAll(p.Text, `storages: ["*"]`, "storages: [local, local-lvm]")
 	if gaps := p.gaps(); len(gaps) != 2 {
 		t.Errorf("for a policy that lists its storages: got %+v, want rules for deleting and wiping", gaps)
 	}
@@ -69,8 +69,8 @@ func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
 
 func TestPolicyForSomeGuestsGrantsNoStorage(t *testing.T) {
 	p := defaultPolicy(t, "100-199")
-	if allows(p.text, op.BackupDelete) || !allows(p.text, op.GuestReboot) || strings.Contains(p.text, allGuests) {
-		t.Errorf("got\n%s\nwant only these guests", p.text)
+	if allows(p.Text, op.BackupDelete) || !allows(p.Text, op.GuestReboot) || strings.Contains(p.Text, allGuests) {
+		t.Errorf("got\n%s\nwant only these guests", p.Text)
 	}
 }
 
@@ -79,8 +79,8 @@ func TestRequestsGetEverydayRoleUnlessTheyEmptyBin(t *testing.T) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}}
 	for _, stay := range []time.Duration{usualRecycleBin, 0, time.Hour} {
 		p.setRecycleBin(stay)
-		must(t, p.write())
-		policy := config.PolicyOrNil(p.path)
+		must(t, p.Write())
+		policy := config.PolicyOrNil(p.Path)
 		if got, _ := gate.RoleFor(policy, gate.Site{}, in, op.Facts{}, "", "alice", false); got.Role != everydayRole || got.Undo != stay {
 			t.Errorf("recycle bin %s: a request gets %+v", stay, got)
 		}
@@ -97,9 +97,9 @@ func TestRecycleBinInOlderPolicyCanBeEmptied(t *testing.T) {
 		p, err := readPolicyDraft(path)
 		must(t, err)
 		p.setRecycleBin(time.Hour)
-		must(t, p.write())
+		must(t, p.Write())
 		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !destroysAtOnce(doc.Roles[ownerRole]) {
-			t.Errorf("saved %s: got\n%s", how, p.text)
+			t.Errorf("saved %s: got\n%s", how, p.Text)
 		}
 	}
 }
@@ -126,13 +126,13 @@ func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
 	_, err = e.askSecondPerson(t.Context(), "yes", role)
 	must(t, err)
 	e.policy.addKey(e.person, gate.Key{Key: newAlice(t).line, Format: "ssh"})
-	must(t, e.policy.check())
-	doc := e.policy.document()
+	must(t, e.policy.Check())
+	doc := e.policy.Document()
 	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{everydayRole}) {
 		t.Errorf("got the roles %v", held)
 	}
 	if doc.Roles[everydayRole].RequesterCounts || doc.Roles[ownerRole].RequesterCounts {
-		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.text)
+		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.Text)
 	}
 }
 
@@ -157,7 +157,7 @@ func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
 }
 
 func TestNewPoliciesCanEndFreeze(t *testing.T) {
-	if !defaultPolicy(t, allGuests).document().Roles[ownerRole].Unfreeze {
+	if !defaultPolicy(t, allGuests).Document().Roles[ownerRole].Unfreeze {
 		t.Error("the owner can't end a freeze")
 	}
 	path := writtest.File(t, "policy.yaml", shippedPolicy)
@@ -176,8 +176,8 @@ func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
 	}
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
-	p.set("", "roles", ownerRole, "unfreeze")
-	must(t, p.write())
+	p.Set("", "roles", ownerRole, "unfreeze")
+	must(t, p.Write())
 	if code, said := s.run("--yes"); code != 0 || !strings.Contains(said, warning) {
 		t.Errorf("exit code %d, want 0 and a warning:\n%s", code, said)
 	}

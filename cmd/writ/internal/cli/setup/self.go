@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
@@ -71,7 +72,7 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 		return nil
 	}
 	g.say("writ runs in %s, so no request can touch that guest.", strings.Join(found, " or "))
-	g.config.set(yamlList(found), "self", "guests")
+	g.config.Set(yamledit.List(found), "self", "guests")
 	return nil
 }
 

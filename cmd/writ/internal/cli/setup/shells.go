@@ -11,7 +11,7 @@ import (
 
 // shellsPass reports whether people can open a shell on some node without approval.
 func (p policyDraft) shellsPass() bool {
-	return slices.ContainsFunc(p.document().WithoutApproval, gate.PowerRule.IsForShells)
+	return slices.ContainsFunc(p.Document().WithoutApproval, gate.PowerRule.IsForShells)
 }
 
 func (p policyDraft) setShellsPass(pass bool) {
@@ -19,20 +19,20 @@ func (p policyDraft) setShellsPass(pass bool) {
 	case !pass:
 		p.removeUnapproved(gate.PowerRule.IsForShells)
 	case !p.shellsPass():
-		p.add(ruleText([]op.Class{op.HostCall}, gate.Rule{On: gate.On{Topics: []class.Topic{class.Shell}}}), "without_approval")
+		p.Add(ruleText([]op.Class{op.HostCall}, gate.Rule{On: gate.On{Topics: []class.Topic{class.Shell}}}), "without_approval")
 	}
 }
 
 // removeUnapproved removes some rules of without_approval, and the section with its last rule.
 func (p policyDraft) removeUnapproved(matches func(gate.PowerRule) bool) {
-	rules := p.document().WithoutApproval
+	rules := p.Document().WithoutApproval
 	if !slices.ContainsFunc(rules, func(r gate.PowerRule) bool { return !matches(r) }) {
-		p.set("", "without_approval")
+		p.Set("", "without_approval")
 		return
 	}
 	for i, rule := range slices.Backward(rules) {
 		if matches(rule) {
-			p.set("", "without_approval", i)
+			p.Set("", "without_approval", i)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/class"
 )
 
@@ -25,9 +26,9 @@ func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
 		{func() { p.setStopNeedsApproval(true) }, false, false},
 	} {
 		step.change()
-		must(t, p.check())
+		must(t, p.Check())
 		if p.shellsPass() != step.shells || p.stopNeedsApproval() == step.stops {
-			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.text)
+			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.Text)
 		}
 	}
 }
@@ -42,7 +43,7 @@ func TestSecondPersonEndsShellsWithoutApproval(t *testing.T) {
 		e.policy.setShellsPass(true)
 		got, err := e.askShells(t.Context(), c.given, c.secondIsNew)
 		if err != nil || got != c.want || e.policy.shellsPass() == (got == "yes") {
-			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.text)
+			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.Text)
 		}
 	}
 }
@@ -54,19 +55,19 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	code, said := s.run("--yes", "--certificate", "none")
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
-	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.path).ShellPasses("pve1") {
-		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.text)
+	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.Path).ShellPasses("pve1") {
+		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.Text)
 	}
 	p.setShellsPass(false)
-	p.text = strings.Replace(p.text, yamlList(class.Topics()), "[retention]", 1)
-	must(t, p.write())
+	p.Text = strings.Replace(p.Text, yamledit.List(class.Topics()), "[retention]", 1)
+	must(t, p.Write())
 	code, said = s.run("--yes")
-	if code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.path) != p.text {
+	if code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.Path) != p.Text {
 		t.Errorf("an older policy: exit code %d, want no change, and doctor's advice:\n%s", code, said)
 	}
 	s.setup(0, "vmid-reuse", "--yes", "--complete-policy", "yes")
-	if policy := config.PolicyOrNil(p.path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
-		t.Errorf("want every topic, and approval for shells, in\n%s", read(t, p.path))
+	if policy := config.PolicyOrNil(p.Path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
+		t.Errorf("want every topic, and approval for shells, in\n%s", read(t, p.Path))
 	}
 }
 

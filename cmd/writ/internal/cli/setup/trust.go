@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 const trustLong = `Makes writ trust the certificates that the nodes have now. The service needs no restart.
@@ -336,28 +337,28 @@ func (a *app) follow(ctx context.Context, c *config.Config, record hosttrust.Rec
 	if p.FollowsRenewals() {
 		return record.Write(p.TrustFile)
 	}
-	d, err := readDraft(c.Source)
+	d, err := yamledit.Read(c.Source)
 	if err != nil {
 		return err
 	}
 	const key = "trust_file: " + hosttrust.FileName
 	switch {
 	case p.TrustFile != "":
-	case strings.Contains(d.text, "\n    "+unknownCertificate):
-		d.text = strings.Replace(d.text, unknownCertificate, key, 1)
+	case strings.Contains(d.Text, "\n    "+unknownCertificate):
+		d.Text = strings.Replace(d.Text, unknownCertificate, key, 1)
 	default:
-		d.set(hosttrust.FileName, "host", "proxmox", "trust_file")
+		d.Set(hosttrust.FileName, "host", "proxmox", "trust_file")
 	}
-	d.set("", "host", "proxmox", "fingerprints")
-	if d.err != nil {
-		return d.err
+	d.Set("", "host", "proxmox", "fingerprints")
+	if d.Err != nil {
+		return d.Err
 	}
 	if os.Getenv(fingerprintsVariable) != "" {
 		return fmt.Errorf("%s pins the certificates: change or remove that variable, and restart the service", fingerprintsVariable)
 	}
 	if !yes {
 		a.say("From now on, writ follows renewals. It trusts the cluster's authority, public certificates for the\n"+
-			"nodes' names, and what a trusted node vouches for. This will be changed in %s:\n%s", d.path, d.difference())
+			"nodes' names, and what a trusted node vouches for. This will be changed in %s:\n%s", d.Path, d.Difference())
 		if ok, err := a.Confirm(ctx, "\nChange it?"); err != nil {
 			return err
 		} else if !ok {
@@ -368,7 +369,7 @@ func (a *app) follow(ctx context.Context, c *config.Config, record hosttrust.Rec
 	if err := record.Write(trustPath(c)); err != nil { // first, because the service follows the configuration at once
 		return err
 	}
-	return d.write()
+	return d.Write()
 }
 
 const fingerprintsVariable = "WRIT_HOST_PROXMOX_FINGERPRINTS"

@@ -1,105 +1,25 @@
-package setup
+package yamledit
 
 import (
 	"errors"
-	"fmt"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/rogpeppe/go-internal/diff"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// A draft is a YAML file with changes that aren't written yet. A change only touches the lines of its key, so people's
-// comments and layout stay.
-type draft struct {
-	path         string
-	before, text string
-	err          error // of the first change that failed
-}
+// A Path leads to a value, by keys of mappings (string) and indexes of lists (int).
+type Path []any
 
-// A keyPath leads to a value, by keys of mappings (string) and indexes of lists (int).
-type keyPath []any
+// End is the index after the last item of a list.
+const End = -1
 
-// listEnd is the index after the last item of a list.
-const listEnd = -1
-
-func readDraft(path string) (*draft, error) {
-	data, err := files.ReadText(path, files.MaxYAMLBytes)
-	if err != nil {
-		return nil, err
-	}
-	text := strings.TrimSuffix(string(data), "\n") + "\n"
-	return &draft{path: path, before: text, text: text}, nil
-}
-
-func (d *draft) changed() bool { return d.text != d.before }
-
-// set replaces or adds a value, which is given as YAML. An empty value removes the key.
-func (d *draft) set(value string, path ...any) {
-	if d.err != nil {
-		return
-	}
-	text, err := setValue(d.text, path, value)
-	if err != nil {
-		d.err = fmt.Errorf("%s: can't set %s to %q: %w. Make this change in an editor", d.path, keyPath(path), value, err)
-		return
-	}
-	d.text = text
-}
-
-// add appends an item to a list, which may not exist yet.
-func (d *draft) add(item string, path ...any) { d.set(item, append(path, listEnd)...) }
-
-// difference shows the changed lines, with their neighbours.
-func (d *draft) difference() string {
-	_, hunks, _ := strings.Cut(string(diff.Diff("", []byte(d.before), "", []byte(d.text))), "\n@@")
-	var shown []string
-	for line := range strings.Lines("@@" + hunks) {
-		switch line = strings.TrimSuffix(line, "\n"); {
-		case strings.HasPrefix(line, "@@"):
-			shown = append(shown, "")
-		case line[0] != ' ' || !isComment(line):
-			shown = append(shown, "  "+line[:1]+" "+line[1:])
-		}
-	}
-	return strings.Join(shown, "\n")
-}
-
-// write replaces the file, unless it has changed since it was read.
-func (d *draft) write() error { return d.writeWith(replaceLinked) }
-
-// writeWith is write with another way to replace the file.
-func (d *draft) writeWith(replace func(path string, text []byte) error) error {
-	if d.err != nil || !d.changed() {
-		return d.err
-	}
-	if !files.Holds(d.path, d.before) {
-		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", d.path)
-	}
-	if err := replace(d.path, []byte(d.text)); err != nil {
-		return err
-	}
-	d.before = d.text
-	return nil
-}
-
-// replaceLinked replaces a file. A link to the file stays a link.
-func replaceLinked(path string, text []byte) error {
-	file, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
-	}
-	return files.Replace(file, text)
-}
-
-func (p keyPath) String() string {
+func (p Path) String() string {
 	var text string
 	for _, step := range p {
 		if key, ok := step.(string); ok {
@@ -112,7 +32,7 @@ func (p keyPath) String() string {
 var errLayout = errors.New("the file has an unusual layout")
 
 // setValue returns the text with another value at a path.
-func setValue(text string, path keyPath, value string) (string, error) {
+func setValue(text string, path Path, value string) (string, error) {
 	root, err := parseNode(text)
 	if err != nil {
 		return "", err
@@ -137,7 +57,7 @@ func setValue(text string, path keyPath, value string) (string, error) {
 		return text, nil
 	}
 	for i := len(rest) - 1; i >= 0; i-- {
-		value = entryText(rest[i], value)
+		value = Entry(rest[i], value)
 	}
 	before := plainValue(root)
 	lines := strings.Split(text, "\n")
@@ -246,16 +166,16 @@ func changeNode(parent, n *yaml.Node, extend bool, value string) error {
 
 var blockStart = regexp.MustCompile(`^(- |#|("[^"]*"|[\w.@-]+):(\s|$))`)
 
-// entryText returns an entry of a mapping, or an item of a list.
-func entryText(step any, value string) string {
+// Entry returns an entry of a mapping, or an item of a list.
+func Entry(step any, value string) string {
 	key, isKey := step.(string)
 	switch {
 	case !isKey:
 		return "- " + indent(value, 2)[2:]
 	case blockStart.MatchString(value):
-		return yamlWord(key) + ":\n" + indent(value, 2)
+		return Word(key) + ":\n" + indent(value, 2)
 	}
-	return yamlWord(key) + ": " + indent(value, 2)[2:]
+	return Word(key) + ": " + indent(value, 2)[2:]
 }
 
 func indent(text string, by int) string {
@@ -314,7 +234,7 @@ func replaceEntry(lines []string, key, old *yaml.Node, value string) []string {
 	if value == "" {
 		return slices.Delete(lines, first, end)
 	}
-	entry := indent(entryText(key.Value, value), key.Column-1)[key.Column-1:]
+	entry := indent(Entry(key.Value, value), key.Column-1)[key.Column-1:]
 	if old.LineComment != "" && !strings.Contains(entry, "\n") {
 		entry += " " + old.LineComment
 	}
@@ -323,18 +243,19 @@ func replaceEntry(lines []string, key, old *yaml.Node, value string) []string {
 
 var plainWord = regexp.MustCompile(`^[A-Za-z/][\w./@-]*$`)
 
-// yamlWord quotes a text, unless YAML reads it as that text anyway.
-func yamlWord(text string) string {
+// Word quotes a text, unless YAML reads it as that text anyway.
+func Word(text string) string {
 	if plainWord.MatchString(text) && !slices.Contains([]string{"null", "true", "false"}, strings.ToLower(text)) {
 		return text
 	}
 	return strconv.Quote(text)
 }
 
-func yamlList[S ~string](items []S) string {
+// List returns a list on one line.
+func List[S ~string](items []S) string {
 	words := make([]string, len(items))
 	for i, item := range items {
-		words[i] = yamlWord(string(item))
+		words[i] = Word(string(item))
 	}
 	return "[" + strings.Join(words, ", ") + "]"
 }
