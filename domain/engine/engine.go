@@ -36,7 +36,7 @@ type Engine struct {
 	closed bool
 	// keeping counts the keeps that are being recorded, by VMID.
 	keeping map[int]int
-	// wipes are the storage wipes that have read the keeps in this process.
+	// wipes are the storage wipes that have read the keeps, until their jobs end.
 	wipes map[op.Nonce]bool
 	// owners has the VMIDs of volumes whose names don't show them, as ops have found them on the host.
 	owners map[string]int

@@ -136,6 +136,7 @@ func (e *Engine) endJob(l *liveJob) {
 	}
 	if e.live[o.Nonce] == l {
 		delete(e.live, o.Nonce)
+		delete(e.wipes, o.Nonce) // it can't launch any more, and a new attempt reads the keeps again
 		if l.answer.Outcome == job.Indeterminate && o.Started != nil {
 			// Under the lock, so that Wait finds the op live or parked, and before the target is unlocked.
 			e.recovery.park(&o, l.answer, l.job.MayStillAct(), l.job.Alarm())
