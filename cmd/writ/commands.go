@@ -20,20 +20,21 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
-// groups are the sections of writ --help. It hides other commands, which most people never need.
+// groups are the sections of writ --help. It describes the commands that people need first, only names the others, and hides
+// those for packages and tests.
 var groups = []struct {
-	title    string
-	commands []string
+	title     string
+	described bool
+	commands  []string
 }{
-	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
-	{"Set-up:", []string{
-		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "people", "policy", "pvesim",
-		"rehearse", "serve", "setup", "token", "trust",
-	}},
-	{"Operations:", []string{
-		"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void",
-	}},
-	{"Auditors:", []string{"audit", "events", "inspect"}},
+	{"Every day:", true, []string{"approve", "bin", "changes", "decline", "keep", "request", "status"}},
+	{"To set up and look after writ:", true, []string{"backup", "demo", "doctor", "invite", "setup"}},
+	{"Operations", false, []string{"applied", "ops", "plan", "recovery", "requests"}},
+	{"Signed files", false, []string{"cosign", "inspect", "keygen", "sign", "submit", "void"}},
+	{"Tools", false, []string{"freeze", "gateway", "mcp", "standing", "token", "unfreeze"}},
+	{"People", false, []string{"login", "notify", "passkey", "people", "policy"}},
+	{"The record", false, []string{"audit", "events", "store"}},
+	{"The service", false, []string{"init", "pvesim", "rehearse", "restore", "serve", "trust"}},
 }
 
 func newRootCmd(c *console.Console) *cobra.Command {
@@ -73,6 +74,9 @@ func group(root *cobra.Command) {
 		for _, g := range groups {
 			if slices.Contains(g.commands, c.Name()) {
 				c.GroupID, c.Hidden = g.title, false
+				if !g.described {
+					console.OnlyName(c)
+				}
 			}
 		}
 	}

@@ -27,9 +27,13 @@ import (
 func TestHelpGroupsCommands(t *testing.T) {
 	t.Parallel()
 	help := mustRun(t, "--help")
-	for _, want := range []string{"\nEveryday:\n  approve ", "\nSet-up:\n", "\nOperations:\n", "\nAuditors:\n  audit "} {
-		if !strings.Contains(help, want) {
-			t.Errorf("writ --help has no %q:\n%s", want, help)
+	first, rest, _ := strings.Cut(help, "\nMore commands:\n")
+	if described := regexp.MustCompile(`(?m)^  [a-z]+ {2,}[A-Z]`).FindAllString(first, -1); len(described) != 12 {
+		t.Errorf("writ --help describes %d commands, want a dozen:\n%s", len(described), help)
+	}
+	for _, named := range []string{"unfreeze", "restore", "audit"} {
+		if !strings.Contains(rest, " "+named) {
+			t.Errorf("writ --help doesn't name %s:\n%s", named, help)
 		}
 	}
 	root := newRootCmd(&console.Console{})
@@ -40,8 +44,8 @@ func TestHelpGroupsCommands(t *testing.T) {
 			}
 		}
 	}
-	for _, hidden := range []string{"healthcheck", "eventstore", "enrol", "unfreeze", "completion"} {
-		if strings.Contains(help, "\n  "+hidden+" ") {
+	for _, hidden := range []string{"healthcheck", "eventstore", "enrol", "completion"} {
+		if strings.Contains(help, " "+hidden) {
 			t.Errorf("writ --help lists %s, which most people never need", hidden)
 		}
 		mustRun(t, hidden, "--help")
@@ -86,6 +90,9 @@ func TestHelpFits80Columns(t *testing.T) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 80 {
 				t.Errorf("%s --help has a line of %d columns: %s", c.CommandPath(), n, line)
 			}
+		}
+		if strings.Contains(help, "[=true|false]") {
+			t.Errorf("%s --help gives its switches a value:\n%s", c.CommandPath(), help)
 		}
 		for _, below := range c.Commands() {
 			check(below)

@@ -52,6 +52,7 @@ func printUsage(w io.Writer, cmd *cobra.Command) {
 			listCommands(w, cmd, group.Title, group.ID)
 		}
 		listCommands(w, cmd, "Available Commands:", "")
+		listNames(w, cmd)
 	}
 	listFlags(w, "Flags:", cmd.LocalFlags())
 	listFlags(w, "Global Flags:", cmd.InheritedFlags())
@@ -60,10 +61,37 @@ func printUsage(w io.Writer, cmd *cobra.Command) {
 	}
 }
 
-// listCommands lists the visible commands of a group.
+const onlyNameKey = "only-name"
+
+// OnlyName makes the parent's help name a command in one line with the rest of its group, without a description.
+func OnlyName(cmd *cobra.Command) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[onlyNameKey] = "yes"
+}
+
+func listNames(w io.Writer, cmd *cobra.Command) {
+	title := "\nMore commands:\n"
+	for _, group := range cmd.Groups() {
+		var names []string
+		for _, c := range cmd.Commands() {
+			if c.GroupID == group.ID && c.Annotations[onlyNameKey] != "" {
+				names = append(names, c.Name())
+			}
+		}
+		if len(names) > 0 {
+			fmt.Fprint(w, title)
+			title = ""
+			hang(w, fmt.Sprintf("  %-14s", group.Title), strings.Join(names, ", "))
+		}
+	}
+}
+
+// listCommands describes the visible commands of a group.
 func listCommands(w io.Writer, cmd *cobra.Command, title, group string) {
 	for _, c := range cmd.Commands() {
-		if !c.IsAvailableCommand() || c.GroupID != group {
+		if !c.IsAvailableCommand() || c.GroupID != group || c.Annotations[onlyNameKey] != "" {
 			continue
 		}
 		if title != "" {
@@ -82,20 +110,27 @@ func listFlags(w io.Writer, title string, flags *pflag.FlagSet) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n", title)
+	var names, texts []string
+	column := 0
 	for line := range strings.Lines(flags.FlagUsages()) {
-		m := termLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
-		if m == nil {
-			fmt.Fprint(w, line)
-			continue
+		name, text := "", strings.TrimSpace(line)
+		if m := termLine.FindStringSubmatch(strings.TrimSuffix(line, "\n")); m != nil {
+			name, text = strings.TrimSuffix(m[1], "[=true|false]"), m[3]
 		}
-		name, column := m[1], min(len(m[1])+len(m[2]), flagColumn)
+		names, texts = append(names, name), append(texts, text)
+		column = min(max(column, len(name)+3), flagColumn)
+	}
+	for i, name := range names {
 		if len(name)+2 > column {
 			fmt.Fprintln(w, name)
 			name = ""
 		}
-		hang(w, fmt.Sprintf("%-*s", column, name), m[3])
+		hang(w, fmt.Sprintf("%-*s", column, name), texts[i])
 	}
 }
+
+// listItem matches the number or bullet of an item, whose further lines are indented as far as its text.
+var listItem = regexp.MustCompile(`^ +(\d\.|[*-]) `)
 
 // joinLines undoes the line breaks that only make a text fit the code: within paragraphs, explanations and commands.
 func joinLines(text string) []string {
@@ -109,7 +144,9 @@ func joinLines(text string) []string {
 		} else {
 			lines = append(lines, line)
 		}
-		before = line
+		if before = line; listItem.MatchString(lines[len(lines)-1]) {
+			before = lines[len(lines)-1] // an item may have more than two lines
+		}
 	}
 	return lines
 }
@@ -123,6 +160,8 @@ func continues(before, line string) bool {
 		return false
 	case strings.HasSuffix(before, ` \`):
 		return true
+	case listItem.MatchString(before):
+		return indent == len(listItem.FindString(before))
 	case before[0] == ' ':
 		m := termLine.FindStringSubmatch(before)
 		return m != nil && indent == len(m[1])+len(m[2])
@@ -148,6 +187,9 @@ func printHelpLine(w io.Writer, line string) {
 	switch {
 	case utf8.RuneCountInString(line) <= helpWidth:
 		fmt.Fprintln(w, line)
+	case listItem.MatchString(line):
+		mark := listItem.FindString(line)
+		hang(w, mark, line[len(mark):])
 	case term != nil && strings.HasPrefix(term[3], "# "):
 		for _, comment := range wrap(term[3][2:], helpWidth-len(indent)-2) {
 			fmt.Fprintf(w, "%s# %s\n", indent, comment)
