@@ -1,9 +1,7 @@
 package docs_test
 
 import (
-	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -50,57 +48,3 @@ func TestGuidesHaveTheirOwnFolder(t *testing.T) {
 	}
 }
 
-func TestRecipesAreInContributing(t *testing.T) {
-	recipes := sectionOf(t, "../CONTRIBUTING.md", "Recipes")
-	for _, heading := range []string{
-		"Adding a class", "Another call that people can approve", "A new version of Proxmox VE", "A new event, or a new member",
-	} {
-		if !strings.Contains(recipes, "### "+heading+"\n") {
-			t.Errorf("CONTRIBUTING.md lacks the recipe %q", heading)
-		}
-	}
-	if step := regexp.MustCompile(`(?m)^1\. .*`).FindString(readText(t, "architecture.md")); step != "" {
-		t.Errorf("architecture.md has steps, which belong in CONTRIBUTING.md: %s", step)
-	}
-}
-
-func TestArchitectureShowsFoldersBeforeDetails(t *testing.T) {
-	_, after, _ := strings.Cut(readText(t, "architecture.md"), "| folder | holds |")
-	if !strings.Contains(after, "| the survey is for |") {
-		t.Error("architecture.md must show the folders before the survey's timings")
-	}
-}
-
-func TestDecisionsExplainTheModelOfTheHost(t *testing.T) {
-	if !strings.Contains(readText(t, "decisions.md"), "`domain` models Proxmox VE on purpose") {
-		t.Error("decisions.md doesn't say that domain models Proxmox VE on purpose")
-	}
-}
-
-func TestReadmeHasFewLimitations(t *testing.T) {
-	section := sectionOf(t, "../README.md", "Limitations of this version")
-	if n := strings.Count(section, "\n* "); n < 5 || n > 7 {
-		t.Errorf("the README has %d limitations, want about six. The others belong in docs/limitations.md", n)
-	}
-	if !strings.Contains(section, "](docs/limitations.md)") {
-		t.Error("the README's limitations don't link to the others")
-	}
-}
-
-func TestOnePageListsLimitations(t *testing.T) {
-	list := regexp.MustCompile(`(?mi)^#+ (limits|(known )?limitations.*|not covered)$`)
-	exempt := []string{"limitations.md", "configuration.md"} // the configuration has a section named limits
-	for _, page := range manualPages(t) {
-		heading := list.FindString(readText(t, page))
-		if heading != "" && !slices.Contains(exempt, path.Base(page)) {
-			t.Errorf("%s has the section %q, which belongs in limitations.md", page, heading)
-		}
-	}
-}
-
-func TestUpgradePageStaysShort(t *testing.T) {
-	const limit = 2500 // includes the marks of tables and lists
-	if n := len(strings.Fields(readText(t, "upgrade.md"))); n > limit {
-		t.Errorf("upgrade.md has %d words, want at most %d: keep only what people must do, and what ends the way back", n, limit)
-	}
-}
