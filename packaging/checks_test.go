@@ -22,8 +22,9 @@ func ciRun(t *testing.T, failing []string, args ...string) (output string, exitC
 	}
 	// A child process writes the file. If this process did, a parallel fork could keep it open, and it couldn't be run.
 	sh(t, "sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, filepath.Join(dir, "go"), fake)
+	sh(t, "ln", "-s", "go", filepath.Join(dir, "docker"))
 	cmd := exec.CommandContext(t.Context(), "bash", append([]string{"../.ci/run"}, args...)...)
-	cmd.Env = []string{"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")}
+	cmd.Env = []string{"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH"), "WRIT_TEST_SCHEMAS=" + filepath.Join(dir, "none")}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		t.Fatal(err)
@@ -102,6 +103,19 @@ func TestRunGoesOnAfterFailedStep(t *testing.T) {
 	}
 	if strings.Contains(out, "OutageUnderLoad") {
 		t.Errorf("a step went on after its first command had failed:\n%s", out)
+	}
+}
+
+func TestStepWithoutItsInputFailsOrIsNotListed(t *testing.T) {
+	noDocker := []string{"info"}
+	listed, _ := ciRun(t, noDocker, "--long", "--list")
+	for _, step := range []string{"compose", "conformance"} {
+		if strings.Contains(listed, step) {
+			t.Errorf("%s is listed without its input:\n%s", step, listed)
+		}
+		if out, code := ciRun(t, noDocker, step); code != 1 {
+			t.Errorf("%s: exit code %d without its input, want 1:\n%s", step, code, out)
+		}
 	}
 }
 

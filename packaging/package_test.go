@@ -239,7 +239,7 @@ func TestUpgraded(t *testing.T) {
 	dir := packages(t)
 	release, released := newPackage(t, dir), filepath.Join(dir, "writ-released")
 	if _, err := os.Stat(released); err != nil {
-		t.Skip("this clone does not reach back to the first release")
+		t.Fatal("this clone doesn't reach back to the first release: run git fetch --unshallow")
 	}
 	sh(t, "dpkg", "-i", older(t, release, released))
 

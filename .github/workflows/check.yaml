@@ -15,7 +15,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [modules lint, systems, quick-tests demo, slow-tests, race, package]
+        # In one job, slow-tests only repeats the packages that have slow tests.
+        steps: [modules lint, systems demo, quick-tests slow-tests, race, package]
     runs-on: ubuntu-24.04
     # .ci/run installs its programs as root on Debian. The Go is that of the Dockerfile.
     container: golang:1.26.8-bookworm

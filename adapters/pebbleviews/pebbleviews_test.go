@@ -1,6 +1,7 @@
 package pebbleviews_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -53,13 +54,13 @@ func commit(t testing.TB, v projections.ViewStore, b projections.Batch) {
 }
 
 func TestContract(t *testing.T) {
-	stores := make(map[projections.ViewStore]*pebbleviews.Store)
+	stores := make(map[string]*pebbleviews.Store) // the newest of each folder
 	dirs := make(map[projections.ViewStore]string)
 	opened := func(t *testing.T, dir string) projections.ViewStore {
 		t.Helper()
 		s := open(t, dir, pebbleviews.Options{})
 		v := view(t, s, "contract")
-		stores[v], dirs[v] = s, dir
+		stores[dir], dirs[v] = s, dir
 		// Views with similar names must not be affected.
 		for _, name := range []string{"contrac", "contract-", "contracu"} {
 			commit(t, view(t, s, name), set("neighbour", name))
@@ -69,15 +70,16 @@ func TestContract(t *testing.T) {
 	viewtest.Suite{
 		Open: func(t *testing.T) projections.ViewStore {
 			t.Helper()
-			v := opened(t, t.TempDir())
+			dir := t.TempDir()
+			v := opened(t, dir)
 			t.Cleanup(func() {
+				_ = stores[dir].Close() // the cleanup of a reopened store has done that
+				s := open(t, dir, pebbleviews.Options{})
 				for _, name := range []string{"contrac", "contract-", "contracu"} {
-					got, _, err := view(t, stores[v], name).Get(t.Context(), "neighbour")
-					if err != nil && !errors.Is(err, pebbleviews.ErrClosed) && !strings.Contains(err.Error(), "context canceled") {
-						t.Error(err)
-					}
-					if err == nil && string(got) != name {
-						t.Errorf("view %s: got %q, want %q untouched", name, got, name)
+					// The test's own context has ended by now.
+					got, _, err := view(t, s, name).Get(context.WithoutCancel(t.Context()), "neighbour")
+					if err != nil || string(got) != name {
+						t.Errorf("view %s: got %q, %v; want %q untouched", name, got, err, name)
 					}
 				}
 			})
@@ -85,7 +87,7 @@ func TestContract(t *testing.T) {
 		},
 		Reopen: func(t *testing.T, v projections.ViewStore) projections.ViewStore {
 			t.Helper()
-			if err := stores[v].Close(); err != nil {
+			if err := stores[dirs[v]].Close(); err != nil {
 				t.Fatal(err)
 			}
 			return opened(t, dirs[v])

@@ -398,7 +398,7 @@ func TestUpgrade(t *testing.T) {
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Skipf("no program to go back to: this is no clone that reaches back to commit %s (%v)", commit, err)
+		t.Fatalf("this clone doesn't reach back to commit %s (%v): run git fetch --unshallow", commit, err)
 	}
 	dir := t.TempDir()
 	source, archive := filepath.Join(dir, "source"), filepath.Join(dir, "source.tar.gz")

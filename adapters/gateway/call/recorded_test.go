@@ -90,9 +90,13 @@ func TestRecordedParametersFitALine(t *testing.T) {
 
 // WRIT_TEST_SCHEMAS names a folder with the parameters of all calls, writes-VERSION.tsv, as the host's schemas have them.
 func TestParamsAreThoseOfTheSchemas(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(os.Getenv("WRIT_TEST_SCHEMAS"), "writes-*.tsv"))
+	folder, wanted := os.LookupEnv("WRIT_TEST_SCHEMAS")
+	if !wanted {
+		t.Skip("run by .ci/run schemas")
+	}
+	files, err := filepath.Glob(filepath.Join(folder, "writes-*.tsv"))
 	if err != nil || len(files) == 0 {
-		t.Skip("needs WRIT_TEST_SCHEMAS")
+		t.Fatalf("WRIT_TEST_SCHEMAS: %q has no file writes-VERSION.tsv (%v)", folder, err)
 	}
 	want := make(map[string][]string)
 	for _, file := range files {
