@@ -14,4 +14,3 @@ func TestIndexListsEveryPageOnce(t *testing.T) {
 		}
 	}
 }
-

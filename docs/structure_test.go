@@ -47,4 +47,3 @@ func TestGuidesHaveTheirOwnFolder(t *testing.T) {
 		t.Errorf("the index lists the guides %q, want those in docs/guides: %q", listed, guides)
 	}
 }
-
