@@ -230,6 +230,10 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	if s.files() != before {
 		t.Errorf("got\n%s", s.files())
 	}
+	restored := &restoration{f: restoreFlags{config: s.path("writ.yaml")}, conf: s.config()}
+	if restored.checkPageAddress(t.Context()); !strings.Contains(restored.result.Page, "The passkeys of ben only work at the present") {
+		t.Errorf("a restore says %q", restored.result.Page)
+	}
 	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
 	s.setup(0, "https://new.example.org", "--yes", "--certificate", "https://new.example.org", "--change-name")
 }

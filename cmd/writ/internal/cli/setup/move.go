@@ -16,13 +16,14 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // A move fits the host's addresses to a new machine. On a node, setup records 127.0.0.1 for that node. On any other machine,
 // that address leads to another node, or nowhere.
 type move struct {
 	conf   *config.Config // before the move
-	config *draft
+	config *yamledit.Draft
 
 	url   string           // of the node that writ talks to from now on
 	shown *api.Certificate // at url; nil for plain HTTP
@@ -62,7 +63,7 @@ func planMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 		return nil, fmt.Errorf("ask %s for the cluster's nodes: %w", url, err)
 	}
 	m := &move{conf: c, url: url, shown: shown}
-	if m.config, err = readDraft(c.Source); err != nil {
+	if m.config, err = yamledit.Read(c.Source); err != nil {
 		return nil, err
 	}
 	nodes := make(map[string]string) // without those that have left the cluster, as a lost one may have
@@ -86,20 +87,20 @@ func planMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 		}
 	}
 	if url != p.URL {
-		m.config.set(yamlWord(url), "host", "proxmox", "url")
+		m.config.Set(yamledit.Word(url), "host", "proxmox", "url")
 	}
 	moved := url != p.URL || nodes[m.local] != p.Nodes[m.local] || m.left != ""
 	if moved && len(p.Nodes) > 0 {
 		var lines []string
 		for _, name := range slices.Sorted(maps.Keys(nodes)) {
-			lines = append(lines, yamlWord(name)+": "+yamlWord(nodes[name]))
+			lines = append(lines, yamledit.Word(name)+": "+yamledit.Word(nodes[name]))
 		}
-		m.config.set(strings.Join(lines, "\n"), "host", "proxmox", "nodes")
+		m.config.Set(strings.Join(lines, "\n"), "host", "proxmox", "nodes")
 	}
 	if len(p.Fingerprints) > 0 && shown != nil && !isPinned(p, shown) {
-		m.config.set(yamlList(append(p.Fingerprints, shown.Fingerprint)), "host", "proxmox", "fingerprints")
+		m.config.Set(yamledit.List(append(p.Fingerprints, shown.Fingerprint)), "host", "proxmox", "fingerprints")
 	}
-	return m, m.config.err
+	return m, m.config.Err
 }
 
 func isPinned(p config.Proxmox, shown *api.Certificate) bool {
@@ -142,7 +143,7 @@ func (a *app) applyMove(ctx context.Context, m *move) (*config.Config, error) {
 	if err := m.writeTrust(); err != nil {
 		return nil, err
 	}
-	if err := m.config.write(); err != nil {
+	if err := m.config.Write(); err != nil {
 		return nil, err
 	}
 	c, err := config.Load(m.conf.Source, os.Environ())

@@ -31,7 +31,7 @@ func (r *restoration) fitHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.config.changed() {
+	if m.config.Changed() {
 		r.say("%s", m)
 	}
 	if _, err := r.applyMove(ctx, m); err != nil {
