@@ -14,6 +14,7 @@ import (
 
 // People rely on getting a waiting guest back whole. So from WaitOrdered until the guest is kept or gone, no standing order and
 // no earlier order may destroy the guest, its disks, snapshots or backups. Only the wait's own order may, or a later one by people.
+// The wait's own order can be a removal under a standing order with undo, but only if that has begun the wait.
 
 // IsHeld reports whether the stream says that the guest is waiting. After a keep, the rules in bar.go protect it instead.
 func (g Guest) IsHeld() bool { return g.State.Active() && g.State != StateLeaving }
@@ -30,10 +31,13 @@ func CanBeHeld(in op.Intent) bool {
 // HoldsAgainst reports whether the wait blocks an order. It assumes that the order affects this guest.
 func (g Guest) HoldsAgainst(ctx context.Context, from journal.Ledger, doc signedop.Document) (bool, error) {
 	switch {
-	case !g.IsHeld(), g.Request == doc.Nonce, !CanBeHeld(doc.Intent()):
+	case !g.IsHeld(), !CanBeHeld(doc.Intent()):
 		return false, nil
 	case doc.StandingOrder != "":
-		return true, nil
+		beganWait := g.Request == doc.Nonce && len(g.Replaced) == 0
+		return !beganWait, nil
+	case g.Request == doc.Nonce:
+		return false, nil
 	}
 	ordered, err := originOf(ctx, from, doc)
 	if err != nil {

@@ -13,6 +13,7 @@ type Look struct {
 	Approvals int
 	// ApprovedAt is when the approvals reached the quorum; zero until they do.
 	ApprovedAt time.Time
+	Uncovered  string    // why the standing order under which the guest was removed no longer covers that
 	AwaitsStop bool      // the guest's shutdown has not succeeded yet
 	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
 	Autostart  bool      // the op that marked it has turned that off

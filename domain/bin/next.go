@@ -43,6 +43,9 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	case StateStranded:
 		return g.lookDaily(l, now)
 	}
+	if l.Uncovered != "" {
+		return record(g.strand(l, StrandedRefused, "its standing order no longer covers it (%s)", l.Uncovered))
+	}
 	if moved := g.laterDay(l, policy, now); moved != nil {
 		return record(moved)
 	}

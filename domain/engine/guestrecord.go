@@ -67,7 +67,7 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 			return err
 		}
 	}
-	if !waits { // a volume's wait doesn't strand its owner, whose day people have approved, too
+	if !waits || doc.StandingOrder != "" { // a volume's wait doesn't strand an owner whose day people have approved, too
 		volumes, err := bin.WaitingVolumes(ctx, e.cfg.Store, doc.Intent(), doc.Expect.Volumes)
 		if err != nil {
 			return err

@@ -60,7 +60,8 @@ func (c *compiler) backup(path string, said Rule) BackupDemand {
 // days have passed, and its backup exists. So the least demand counts, as with undo.
 func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (least BackupDemand, why string) {
 	for i, s := range r.rules {
-		if !slices.Contains(s.classes, doc.Class) || s.undo == 0 || now.Before(record.At.Add(s.undo)) {
+		onlyForPeople := doc.StandingOrder != "" && !s.standingUndo
+		if onlyForPeople || !slices.Contains(s.classes, doc.Class) || s.undo == 0 || now.Before(record.At.Add(s.undo)) {
 			continue
 		}
 		if by, _ := s.grants(doc.Class, doc.Target, facts); by == "" {

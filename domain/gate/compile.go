@@ -275,9 +275,10 @@ func (c *compiler) roles(doc PolicyDocument) {
 		for i, rule := range said.Allow {
 			r.rules = append(r.rules, c.rule(fmt.Sprintf("%s.allow[%d]", path, i), rule))
 		}
-		standing := slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing })
+		standing := slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing || s.standingUndo })
 		if said.MaxStandingLifetime != "" && !standing {
-			c.problem(path+".max_standing_lifetime", "no rule of the role has standing: true, so it has no standing orders: leave it out")
+			c.problem(path+".max_standing_lifetime",
+				"no rule of the role has standing: true or standing_undo: true, so it has no standing orders: leave it out")
 		}
 		c.policy.roles[name] = r
 	}

@@ -23,7 +23,10 @@ func (c *compiler) rule(path string, said Rule) scope {
 		}
 		return ""
 	})
-	s.standing, s.backup = said.Standing, c.backup(path, said)
+	s.standing, s.standingUndo, s.backup = said.Standing, said.StandingUndo, c.backup(path, said)
+	if said.StandingUndo && said.Undo == "" {
+		c.problem(path+".standing_undo", "the rule has no recycle bin: add undo to it, such as undo: 14d")
+	}
 	if said.Undo != "" {
 		s.undo = c.duration(path+".undo", said.Undo, time.Second, MaxUndo)
 		if !slices.Contains(said.Classes, op.GuestDestroy) {

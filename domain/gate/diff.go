@@ -192,6 +192,9 @@ func (r Role) Powers() []string {
 		if rule.Standing {
 			text += ", also as a standing order"
 		}
+		if rule.StandingUndo {
+			text += ", also as a standing order with undo"
+		}
 		all = append(all, text)
 	}
 	if r.Resolve {

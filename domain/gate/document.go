@@ -158,12 +158,15 @@ type Rule struct {
 	On On `json:"on" yaml:"on"`
 	// Only restricts what On grants.
 	Only Only `json:"only,omitzero" yaml:"only,omitempty"`
-	// Standing also allows standing orders within this rule. Programs can then order ops without
+	// Standing also allows standing orders without undo within this rule. Programs can then order ops without
 	// signatures, as far as a signed standing order allows them.
 	Standing bool `json:"standing,omitzero" yaml:"standing,omitempty"`
 	// Undo is how long a guest stays in the recycle bin before guest-destroy may destroy it, such as 14d, up to
 	// MaxUndo. Other classes don't wait. It requires a service user (host.proxmox.user).
 	Undo string `json:"undo,omitzero" yaml:"undo,omitempty"`
+	// StandingUndo also allows standing orders with at least the rule's Undo. Guests that programs remove under
+	// them wait in the recycle bin, and are then destroyed without an approval. It requires Undo.
+	StandingUndo bool `json:"standing_undo,omitzero" yaml:"standing_undo,omitempty"`
 	// Backup is the backup without which guest-destroy doesn't destroy a guest in the recycle bin. It requires Undo.
 	Backup Backup `json:"backup,omitzero" yaml:"backup,omitempty"`
 	// ProtectBackup makes writ protect that backup first, so that retention doesn't remove it. It requires Backup.

@@ -38,7 +38,7 @@
 // Only the request desk can put guests into the recycle bin, and keep them: see
 // recycling.go.
 //
-// The checks of ops under a standing order are in standing.go.
+// The checks of ops under a standing order are in standing.go and standingundo.go.
 //
 // For other signed documents, one function runs checks 2 to 7: Resolve for resolutions,
 // AcceptStandingOrder for standing orders, and EndFreeze for the end of a freeze.
@@ -145,7 +145,8 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 		if d.Reason != Standing {
 			return nil, d
 		}
-		return &Authenticated{intent: s.Intent, caller: s.Caller, writ: u, document: doc, standing: s.Standing}, Decision{}
+		return &Authenticated{intent: s.Intent, caller: s.Caller, writ: u, document: doc, standing: s.Standing, setAside: s.SetAside},
+			Decision{}
 	}
 	doc, d := p.authenticate(now, site, s.Intent, u)
 	if d.Reason != Signed {

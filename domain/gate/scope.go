@@ -12,17 +12,18 @@ import (
 
 // scope is one compiled rule.
 type scope struct {
-	standing bool          // it also grants ops under standing orders
-	undo     time.Duration // how long a guest is in the recycle bin before it is destroyed; 0: not at all
-	backup   BackupDemand  // without which it isn't destroyed then
-	classes  []op.Class
-	vmids    []vmidRange
-	pools    []string
-	stores   []string
-	topics   []class.Topic
-	names    []namePattern
-	tags     []string
-	nodes    []string
+	standing     bool          // it also grants ops under standing orders without undo
+	standingUndo bool          // and under those with undo
+	undo         time.Duration // how long a guest is in the recycle bin before it is destroyed; 0: not at all
+	backup       BackupDemand  // without which it isn't destroyed then
+	classes      []op.Class
+	vmids        []vmidRange
+	pools        []string
+	stores       []string
+	topics       []class.Topic
+	names        []namePattern
+	tags         []string
+	nodes        []string
 }
 
 // AllStorages in a rule's storages stands for every storage, including those that are added later.
@@ -63,16 +64,27 @@ func (r *role) allows(c op.Class) bool {
 }
 
 // An orderedBy says who orders an op.
-type orderedBy bool
+type orderedBy struct {
+	standing bool          // a program, under a standing order
+	undo     time.Duration // of that order
+}
 
-const (
-	signedByPeople     orderedBy = false
-	underStandingOrder orderedBy = true
-)
+var signedByPeople = orderedBy{}
 
-// allowsStanding reports whether a rule of the role allows standing orders for the class.
-func (r *role) allowsStanding(c op.Class) bool {
-	return slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing && slices.Contains(s.classes, c) })
+// admits reports whether the rule applies to ops that are ordered this way.
+func (s scope) admits(by orderedBy) bool {
+	switch {
+	case !by.standing:
+		return true
+	case by.undo == 0:
+		return s.standing
+	}
+	return s.standingUndo && by.undo >= s.undo
+}
+
+// allowsStanding reports whether a rule of the role allows such a standing order for the class.
+func (r *role) allowsStanding(c op.Class, by orderedBy) bool {
+	return slices.ContainsFunc(r.rules, func(s scope) bool { return s.admits(by) && slices.Contains(s.classes, c) })
 }
 
 // grants describes the rule that grants the target. If there is none, granted is empty,
@@ -80,8 +92,7 @@ func (r *role) allowsStanding(c op.Class) bool {
 func (r *role) grants(c op.Class, t op.Target, facts op.Facts, by orderedBy) (granted, why string) {
 	var missed []string
 	for i, s := range r.rules {
-		needsSignatures := by == underStandingOrder && !s.standing
-		if needsSignatures || !slices.Contains(s.classes, c) {
+		if !s.admits(by) || !slices.Contains(s.classes, c) {
 			continue
 		}
 		by, not := s.grants(c, t, facts)

@@ -22,6 +22,8 @@ import (
 //   - the order covers client, class and guest                    not-covered
 //   - the intent says exactly what the document says              intent-mismatch
 //   - one such rule, and the order itself, grant the target       out-of-scope
+//   - if the order has undo: the guest was in the recycle bin     not-yet-valid
+//     for that long
 
 const (
 	// LaunchWithin is the time in which an op under a standing order must begin after it was
@@ -44,6 +46,8 @@ type StandingRecord struct {
 	// Voided says who revoked the order, when and why; empty if it stands. Frozen says the same
 	// about a freeze of all standing orders.
 	Voided, Frozen string
+	// SignedBy are the people whose signatures counted when the order was added. The gate doesn't rely on them.
+	SignedBy []string
 }
 
 // A StandingUse is one op that counts against a standing order's limits.
@@ -121,7 +125,12 @@ func (p *Policy) authenticateStanding(
 	if reason, why := unusable("standing order", sigs); reason != "" {
 		return refuse(reason, "%s", why)
 	}
-	signers, reason, why := p.agree(now, site, termsOfStandingOrder(order, doc.Class), sigs)
+	// Keys and roles count as they are now. But a guest that waits outlasts the order, whose dates only limit new removals.
+	valid := now
+	if at := indexOfUse(r.Uses, doc.Nonce); at >= 0 && doc.SetAside != "" {
+		valid = r.Uses[at].At
+	}
+	signers, reason, why := p.agree(valid, site, termsOfStandingOrder(order, doc.Class), sigs)
 	if reason != "" {
 		return refuse(reason, "%s", why)
 	}
@@ -134,14 +143,20 @@ func (p *Policy) authenticateStanding(
 	return doc, Decision{Reason: Standing, Signers: signers, Role: order.Role, PolicySerial: p.Serial()}
 }
 
+// indexOfUse returns the index of the use that counted an op; -1 if none did.
+func indexOfUse(uses []StandingUse, n op.Nonce) int {
+	at := len(uses) - 1 // it is nearly always among the newest
+	for at >= 0 && uses[at].Nonce != n {
+		at--
+	}
+	return at
+}
+
 // checkUse returns a reason if the standing order or its limits do not cover an op.
 func (p *Policy) checkUse(
 	now time.Time, site Site, order signedop.StandingOrder, doc signedop.Document, digest op.Digest, uses []StandingUse,
 ) (Reason, string) {
-	at := len(uses) - 1 // it is nearly always the newest
-	for at >= 0 && uses[at].Nonce != doc.Nonce {
-		at--
-	}
+	at := indexOfUse(uses, doc.Nonce)
 	switch {
 	case at < 0:
 		return NotCovered, "the op was not counted against its standing order"
@@ -153,7 +168,11 @@ func (p *Policy) checkUse(
 		return NotCovered, fmt.Sprintf("classes: the standing order is for %v, not for %s", order.Classes, doc.Class)
 	case doc.Role != order.Role || doc.Audience != site.Audience():
 		return NotCovered, "the op's document has another role or audience than its standing order"
-	case doc.ExpiresAt.After(uses[at].At.Add(LaunchWithin)) || doc.ExpiresAt.After(order.ExpiresAt):
+	case doc.SetAside != "" && order.Undo == "":
+		return NotCovered, "set_aside: the standing order has no undo, so it covers no guest in the recycle bin"
+	case doc.SetAside == "" && order.Undo != "" && doc.Class == op.GuestDestroy:
+		return NotCovered, "set_aside: missing, the standing order only destroys guests in the recycle bin (undo)"
+	case doc.ExpiresAt.After(latestExpiry(order, doc, uses[at].At)):
 		return NotCovered, "the op's document is valid for longer than its standing order allows"
 	case !now.Before(doc.ExpiresAt):
 		return Expired, fmt.Sprintf("expires_at: the op had to begin by %s, now it is %s: order it again", stamp(doc.ExpiresAt), stamp(now))
@@ -247,7 +266,11 @@ func checkCooldown(doc signedop.Document, uses []StandingUse) string {
 		return "the op was counted for another guest"
 	}
 	before := use.DestroyedHere
-	for _, u := range uses[len(uses)-countSince(uses, use.At.Add(-VMIDCooldown-LaunchWithin)) : len(uses)-1] {
+	recent := uses[len(uses)-countSince(uses, use.At.Add(-VMIDCooldown-LaunchWithin)) : len(uses)-1]
+	if doc.SetAside != "" {
+		recent = nil // a person's click may follow at once, and can be undone; for tools, DestroyedHere includes these
+	}
+	for _, u := range recent {
 		if u.Destroys != nil && u.Destroys.VMID == guest.VMID && !u.Destroys.Same(*guest) {
 			before = u.At.Add(LaunchWithin)
 		}
@@ -261,12 +284,26 @@ func checkCooldown(doc signedop.Document, uses []StandingUse) string {
 
 // permitStanding runs all checks of an op under a standing order.
 func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, facts op.Facts) Decision {
+	d := p.coverStanding(now, site, a, facts)
+	if d.Reason != Standing {
+		return d
+	}
+	order := a.standing.Order.Unverified()
+	if why := p.roles[order.Role].checkStay(now, order, a.writ.UnverifiedDocument(), facts, a.setAside); why != "" {
+		return p.refuse(NotYetValid, why)
+	}
+	d.permitted = true
+	return d
+}
+
+// coverStanding runs all checks but that of the guest's time in the recycle bin. Its result allows nothing.
+func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts op.Facts) Decision {
 	doc, d := p.authenticateStanding(now, site, a.intent, a.writ, a.standing)
 	if d.Reason != Standing {
 		return d
 	}
 	order := a.standing.Order.Unverified()
-	granted, why := p.roles[order.Role].grants(doc.Class, doc.Target, facts, underStandingOrder)
+	granted, why := p.roles[order.Role].grants(doc.Class, doc.Target, facts, under(order))
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
 	}
@@ -282,10 +319,9 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 		return p.refuse(Self, why)
 	}
 	d.StandingOrder = order.Nonce
-	d.Use = 1 + slices.IndexFunc(a.standing.Uses, func(u StandingUse) bool { return u.Nonce == doc.Nonce })
+	d.Use = 1 + indexOfUse(a.standing.Uses, doc.Nonce)
 	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role,
 		granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
-	d.permitted = true
 	return d
 }
 

@@ -53,8 +53,8 @@ func termsOfStandingOrder(s signedop.StandingOrder, classes ...op.Class) terms {
 		notBefore: s.NotBefore, expiresAt: s.ExpiresAt, standing: true,
 		mayNot: func(r *role) string {
 			for _, c := range classes {
-				if !r.allowsStanding(c) {
-					return fmt.Sprintf("role: no rule of %s allows %s with standing: true: sign in a role that has one", r.name, c)
+				if !r.allowsStanding(c, under(s)) {
+					return r.whyNoStanding(c, s)
 				}
 			}
 			return ""

@@ -11,7 +11,7 @@ import (
 )
 
 // MaxUndo bounds the undo of a rule.
-const MaxUndo = 366 * 24 * time.Hour
+const MaxUndo = signedop.MaxUndo
 
 // HasUndo reports whether a rule puts guests into the recycle bin.
 func (d PolicyDocument) HasUndo() bool {
@@ -47,8 +47,8 @@ func (p *Policy) Undo(doc signedop.Document, facts op.Facts) time.Duration {
 	return undo
 }
 
-// checkUndo returns a reason if a guest must not be destroyed yet. Only documents that people sign are checked:
-// standing orders are for guests that programs make and remove all day.
+// checkUndo returns a reason if a guest must not be destroyed yet. It is for documents that people sign: see checkStay for
+// those under a standing order.
 func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (Reason, string) {
 	if doc.Class != op.GuestDestroy {
 		return "", ""

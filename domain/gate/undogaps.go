@@ -58,7 +58,7 @@ func (p *Policy) destroysAtOnce(s scope) string {
 		}
 	}
 	if s.standing {
-		why = append(why, "standing orders don't use the recycle bin")
+		why = append(why, "standing orders without undo don't use the recycle bin")
 	}
 	return strings.Join(why, "; ")
 }

@@ -29,7 +29,11 @@ func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
 	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
 		return nil
 	}
-	return op.Obstacles{op.Obstaclef("users",
+	field := op.FieldUsers
+	if doc.SetAside != "" {
+		field = "unread" // which only holds a guest in the recycle bin; a new user of its disks strands it
+	}
+	return op.Obstacles{op.Obstaclef(field,
 		"%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
 }
 

@@ -64,6 +64,10 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 
 // approve returns the event that adds a signature; nil if it is recorded already.
 func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, s Signature) (Event, error) {
+	if h.isStanding() {
+		return nil, refused(reasonNotOpen, "", "the guest was removed under a standing order, so this takes no approval. "+
+			"To keep the guest, run writ keep")
+	}
 	if known := h.approvedWith(s.Key); known != nil {
 		if bytes.Equal(known.Signature, s.Signature) {
 			return nil, nil

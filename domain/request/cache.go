@@ -11,15 +11,16 @@ import (
 // is counted from the cache (quota.go).
 type cacheEntry struct {
 	// Copies of what is on record.
-	caller       string
-	events       int // 0 while the request is being made
-	expiresAt    time.Time
-	waits        bool // see [History.waits]
-	inBin        bool // see [History.inBin]
-	hasWait      bool // see [History.hasWait]
-	owner        int  // the VMID of the target's guest; 0 if there is none
-	hasApprovals bool
-	ended        bool
+	caller        string
+	events        int // 0 while the request is being made
+	expiresAt     time.Time
+	waits         bool // see [History.waits]
+	inBin         bool // see [History.inBin]
+	hasWait       bool // see [History.hasWait]
+	owner         int  // the VMID of the target's guest; 0 if there is none
+	hasApprovals  bool
+	ended         bool
+	standingOrder op.Nonce // empty once its void has woken the guest
 
 	// The schedule.
 	checkedAt    time.Time
@@ -38,7 +39,7 @@ func newCacheEntry(h History) *cacheEntry {
 	return &cacheEntry{
 		inBin: h.inBin(), hasWait: h.hasWait(), owner: h.Order.Target.Owner(),
 		caller: h.Made.AskedBy, events: h.events(), countsUntil: h.Made.At.Add(minQuotaTime), waits: h.waits(), submitAt: h.Order.NotBefore,
-		expiresAt: h.Order.ExpiresAt, hasApprovals: len(h.Approvals) > 0,
+		expiresAt: h.Order.ExpiresAt, hasApprovals: len(h.Approvals) > 0, standingOrder: h.Order.StandingOrder,
 	}
 }
 
@@ -67,6 +68,7 @@ func (d *Desk) updateCache(h History) {
 		entry.inBin = made.inBin
 		entry.hasWait = made.hasWait
 		entry.owner = made.owner
+		entry.standingOrder = made.standingOrder
 	}
 	entry.events = h.events()
 	if entry.submitAt.IsZero() {

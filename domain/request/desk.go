@@ -64,6 +64,8 @@ type Config struct {
 	MaxPause time.Duration
 	// Bin: this service has a recycle bin, which needs a service user.
 	Bin bool
+	// StandingOrders is only needed for removals under standing orders.
+	StandingOrders engine.StandingOrders
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
 	Clock  journal.Clock

@@ -18,10 +18,11 @@ import (
 // A draftWait is how the guest of a new request waits.
 type draftWait struct {
 	wait     time.Duration
-	setAside op.Nonce // empty outside the recycle bin
-	marked   bool     // it is there already
-	atOnce   bool     // people empty the recycle bin
-	drafted  *Drafted // nil if no guest waits
+	setAside op.Nonce  // empty outside the recycle bin
+	marked   bool      // it is there already
+	atOnce   bool      // people empty the recycle bin
+	drafted  *Drafted  // nil if no guest waits
+	guest    bin.Guest // its stream so far
 }
 
 // draftWait decides how the guest of a new request waits, or refuses the request. The terms come from the request's role.
@@ -35,6 +36,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if err != nil {
 		return w, err
 	}
+	w.guest = g
 	if mayBeMarked(g) {
 		w.setAside, w.marked = g.Order.SetAside, !g.MarkedAt.IsZero()
 	}

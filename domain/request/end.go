@@ -30,7 +30,7 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 	voidedInTime := voided && o.Since.Before(h.Order.ExpiresAt)
 	keptInBin := voided && h.inBin() && bin.IsCaller(o.Voided.VoidedBy)
 	switch {
-	case o.Started != nil && o.Started.Standing != nil:
+	case o.Started != nil && o.Started.Standing != nil && !h.isStanding():
 		return &Withdrawn{Header: head, Reason: "a standing order covers it now, so it needs no approval"}
 	case o.Started != nil && o.Started.PayloadSHA256 != h.Made.DocumentSHA256:
 		return &Withdrawn{Header: head, Reason: "another order was submitted with its nonce, so it can't run any more; ask again"}
@@ -261,18 +261,24 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 	if err != nil {
 		return job.Answer{}, err
 	}
+	by, approved := h.Made.AskedBy, "it was removed under a standing order"
+	if !h.isStanding() {
+		by, approved = h.Approvals[len(h.Approvals)-1].SubmittedBy, enoughHadSigned
+	}
 	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{
-		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].SubmittedBy, BatchBegan: batchBegan(ctx, h),
+		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: by, Standing: h.isStanding(), BatchBegan: batchBegan(ctx, h),
 	})
-	if a.Outcome == job.RefusedByGate && !isTemporary(a.Reason) {
-		err = d.voidRefused(ctx, h.Made.Nonce, a)
+	if h.isFinal(a) {
+		err = d.voidRefused(ctx, h.Made.Nonce, approved, a)
 	}
 	return a, err
 }
 
+const enoughHadSigned = "enough people had signed"
+
 // voidRefused voids the nonce of an approved request that the gate has refused for good.
-func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, a job.Answer) error {
-	why := fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)
+func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, approved string, a job.Answer) error {
+	why := fmt.Sprintf("%s, but the gate refuses it (%s): %s", approved, a.Reason, a.Detail)
 	return d.void(ctx, n, byGate, why)
 }
 

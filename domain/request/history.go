@@ -63,6 +63,8 @@ func (h History) Apply(e Event) (History, error) {
 		return h.begin(made)
 	case *Approved:
 		switch {
+		case h.isStanding():
+			return h, errors.New("a removal under a standing order takes no approval")
 		case len(e.Signature) == 0 || e.Key == "" || e.Person == "":
 			return h, errors.New("an approval has a signature, a key and a person")
 		case h.approvedWith(e.Key) != nil:
@@ -106,6 +108,8 @@ func (h History) begin(e *Made) (History, error) {
 		return h, fmt.Errorf("the document is of nonce %s, the request of %s", doc.Nonce.Short(), e.Nonce.Short())
 	case doc.RequestedBy != e.RequestedBy:
 		return h, fmt.Errorf("the document was requested by %q, the request by %q", doc.RequestedBy, e.RequestedBy)
+	case doc.StandingOrder != "" && doc.SetAside == "":
+		return h, errors.New("under a standing order, only a guest for the recycle bin has a request")
 	case planErr != nil || expectsOtherPlan:
 		return h, errors.New("the document expects another plan")
 	}

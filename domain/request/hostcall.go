@@ -50,7 +50,7 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 		return unavailable("%s", a.Detail)
 	case job.RefusedByGate:
 		if !isTemporary(a.Reason) {
-			if err := d.voidRefused(ctx, n, a); err != nil {
+			if err := d.voidRefused(ctx, n, enoughHadSigned, a); err != nil {
 				return err
 			}
 		}

@@ -123,7 +123,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	if err != nil {
 		return err
 	}
-	keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
+	keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.asRequested())
 	switch {
 	case err != nil:
 		return unavailable("the guest's record can't be read: %s; try again", journal.Redacted(h.Made.Nonce, err))

@@ -37,6 +37,9 @@ type keepersDesk struct{ desk *Desk }
 
 func (k keepersDesk) Request(ctx context.Context, n op.Nonce) (keeper.Request, error) {
 	h, err := k.desk.load(ctx, n)
+	if h.isStanding() {
+		return standingGuestOrder{guestOrder{k.desk, h}}, err
+	}
 	return guestOrder{k.desk, h}, err
 }
 

@@ -145,55 +145,82 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 			}
 		}
 	}
-	doc, plan, drafted, err := d.draft(ctx, p, n, by, spec)
+	r, err := d.draft(ctx, p, n, by, spec)
 	if err != nil {
 		return nil, false, err
 	}
-	doc.After = spec.after
+	r.doc.After = spec.after
 	if spec.after != "" {
-		plan.Obstacles = plan.Obstacles.Without(op.FieldStatus)
+		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)
 	}
-	if doc.SetAside != "" {
-		plan.Obstacles = plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
+	if r.doc.SetAside != "" {
+		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
 	}
-	payload, err := doc.Encode()
-	var bad *signedop.MalformedError
-	switch {
-	case errors.As(err, &bad) && bad.Field == "requested_by":
-		return nil, false, refused(reasonMalformed, bad.Field, "%s: let the token name its owner", bad.Why)
-	case errors.As(err, &bad):
-		return nil, false, refused(reasonMalformed, bad.Field, "%s", bad.Why)
-	case err != nil:
+	payload, err := encodeDocument(r.doc)
+	if err != nil {
 		return nil, false, err
-	case len(payload) > maxDocumentBytes:
-		return nil, false, refused(reasonTooLarge, "",
-			"the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
+	}
+	if r.wait.wait > 0 {
+		if err := d.reserveWaiting(n, by, d.cfg.Clock.Now()); err != nil {
+			return nil, false, err
+		}
 	}
 	// Reading the host took time.
 	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
 		return nil, false, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
 	}
 	head := d.header(History{}, n, epoch)
-	if spec.In > 0 || doc.SetAside != "" {
+	if spec.In > 0 || r.doc.SetAside != "" {
 		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
 		// until then.
 		if err := d.cfg.Engine.CheckClock(ctx); err != nil {
 			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
 		}
 	}
-	alreadyStopped := doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running)
+	if spec.Cover != nil { // last, because a use stays counted
+		if err := d.cover(ctx, p, spec.Cover, &r); err != nil {
+			return nil, false, err
+		}
+		if payload, err = encodeDocument(r.doc); err != nil {
+			return nil, false, err
+		}
+	}
+	alreadyStopped := r.doc.Expect.Status == "stopped" && r.doc.Intent().About().Requires(class.Running)
 	return &Made{
-		Header: head, AskedBy: by.Name, RequestedBy: by.Requester(),
-		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: p.Serial(),
-		ByAgent: by.Agent, Call: spec.Call, draft: drafted,
+		Header: head, AskedBy: by.Name, RequestedBy: r.doc.RequestedBy,
+		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: r.plan, PolicySerial: p.Serial(),
+		ByAgent: by.Agent, Call: spec.Call, draft: r.wait.drafted,
 	}, alreadyStopped, nil
 }
 
-// draft reads the target, and writes the document.
-func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (signedop.Document, op.Plan, *Drafted, error) {
-	none := func(err error) (signedop.Document, op.Plan, *Drafted, error) {
-		return signedop.Document{}, op.Plan{}, nil, err
+// encodeDocument returns the payload of a request, or refuses a document that can't be signed.
+func encodeDocument(doc signedop.Document) ([]byte, error) {
+	payload, err := doc.Encode()
+	var bad *signedop.MalformedError
+	switch {
+	case errors.As(err, &bad) && bad.Field == "requested_by":
+		return nil, refused(reasonMalformed, bad.Field, "%s: let the token name its owner", bad.Why)
+	case errors.As(err, &bad):
+		return nil, refused(reasonMalformed, bad.Field, "%s", bad.Why)
+	case err == nil && len(payload) > maxDocumentBytes:
+		return nil, refused(reasonTooLarge, "",
+			"the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
 	}
+	return payload, err
+}
+
+// A draftRequest is a request's document, and what was read to write it.
+type draftRequest struct {
+	doc   signedop.Document
+	plan  op.Plan
+	wait  draftWait
+	seen  op.Observed
+	facts op.Facts
+}
+
+// draft reads the target, and writes the document.
+func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (draftRequest, error) {
+	none := func(err error) (draftRequest, error) { return draftRequest{}, err }
 	in := spec.Intent.Clone()
 	switch {
 	case !in.Class.Known():
@@ -302,7 +329,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	} else {
 		doc.Expect = w.expect(doc.Expect, seen)
 	}
-	return doc, plan, w.drafted, nil
+	return draftRequest{doc, plan, w, seen, facts}, nil
 }
 
 // fitPlan shortens the list of what remains if the plan is too long. The digest covers what is taken away, so that stays

@@ -30,7 +30,7 @@ const (
 func (r Request) HasLapsed() bool {
 	endedByService := r.State == StateWithdrawn && r.EndedBy == ""
 	neverWaited := r.SetAside != "" && r.Since.IsZero() && r.Wait == nil
-	unanswered := len(r.Approvals) == 0 && r.EndedAt.Sub(r.MadeAt) >= firstApprovalTimeout
+	unanswered := len(r.Approvals) == 0 && r.StandingOrder == "" && r.EndedAt.Sub(r.MadeAt) >= firstApprovalTimeout
 	lackedFirstApproval := endedByService && neverWaited && unanswered
 	return r.State == StateExpired || lackedFirstApproval
 }
@@ -83,7 +83,7 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if g.Request == h.Made.Nonce {
 			continue // if it was kept since, it is void already
 		}
-		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
+		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.asRequested())
 		if err != nil {
 			return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 		}
@@ -126,6 +126,8 @@ func (h History) replacedIn(g bin.Guest) *obsolete {
 		return &obsolete{bin.ByBin, g.Name() + " left the recycle bin while this was requested"}
 	case mayBeMarked(g) && h.Order.SetAside != g.Order.SetAside:
 		return &obsolete{bin.ByBin, fmt.Sprintf("request %s has put %s into the recycle bin at the same time", g.Request.Short(), g.Name())}
+	case h.isStanding() && g.IsHeld(): // it would replace the order that people rely on
+		return &obsolete{bin.ByBin, g.HoldRefusal(h.Order)}
 	}
 	return nil
 }
@@ -143,7 +145,7 @@ func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
 		repeats = draft.ByTool && (draft.Kept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil)
 	}
 	mayBeMistaken := h.Made.ByAgent || repeats
-	return h.inBin() && len(h.Approvals) == 0 && mayBeMistaken
+	return h.inBin() && h.lacksApproval() && mayBeMistaken
 }
 
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.

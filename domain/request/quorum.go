@@ -88,7 +88,7 @@ func keyStarts(loaded gate.Loaded, until time.Time) (starts []time.Time) {
 // A leader may then have submitted its op.
 func (d *Desk) mayHaveBeenSubmitted(ctx context.Context, h History) (bool, error) {
 	if len(h.Approvals) == 0 {
-		return false, nil
+		return h.isStanding(), nil
 	}
 	p, err := d.policy(ctx)
 	if err != nil {

@@ -20,8 +20,37 @@ func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) er
 		entry.reservations++
 		return nil
 	}
+	if err := d.checkQuotaLocked(n, by, waits, now); err != nil {
+		return err
+	}
+	d.cache[n] = &cacheEntry{
+		caller: by.Name, reservations: 1, waits: waits,
+		countsUntil: now.Add(minQuotaTime), expiresAt: now.Add(minQuotaTime),
+	}
+	return nil
+}
+
+// reserveWaiting counts a reserved request among those that wait, or returns an error if that exceeds a limit. Only the draft
+// shows that a guest goes into the recycle bin.
+func (d *Desk) reserveWaiting(n op.Nonce, by Caller, now time.Time) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	entry := d.cache[n]
+	if entry == nil || entry.waits {
+		return nil
+	}
+	err := d.checkQuotaLocked(n, by, true, now)
+	entry.waits = err == nil
+	return err
+}
+
+// checkQuotaLocked returns an error if the other requests leave no room for this one.
+func (d *Desk) checkQuotaLocked(this op.Nonce, by Caller, waits bool, now time.Time) error {
 	var mine, all, open int
 	for n, entry := range d.cache {
+		if n == this {
+			continue
+		}
 		reviewed := entry.inBin && entry.hasApprovals // people have read it
 		if entry.caller == by.Name && !entry.ended && !reviewed {
 			open++
@@ -52,10 +81,6 @@ func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) er
 		return refused(reasonTooMany, "", "%s has %d %s, no more are allowed (limits.%s): %s", by.Name, mine, what, key, how)
 	case all >= d.cfg.InAll:
 		return refused(reasonTooMany, "", "there are %d %s, no more are allowed (limits.open_requests): %s", all, what, how)
-	}
-	d.cache[n] = &cacheEntry{
-		caller: by.Name, reservations: 1, waits: waits,
-		countsUntil: now.Add(minQuotaTime), expiresAt: now.Add(minQuotaTime),
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	if unread != nil {
 		return d.reconcileRequests(ctx, epoch, 0) // some can end without a policy
 	}
+	d.wakeVoided(ctx)
 	return errors.Join(d.reconcileRequests(ctx, epoch, p.Serial()), d.keeper.Reconcile(ctx, epoch, p.Serial()))
 }
 
@@ -145,7 +146,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	}
 	own, now := g.Request == n, d.cfg.Clock.Now()
 	_, halted := d.acceptingEpoch() // the clock may be wrong
-	awaitsFirstApproval := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
+	awaitsFirstApproval := h.inBin() && !h.Order.AtOnce && h.lacksApproval()
 	timedOut := now.Sub(h.Made.At) >= firstApprovalTimeout && halted == nil
 	switch {
 	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):

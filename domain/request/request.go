@@ -53,8 +53,8 @@ type Caller struct {
 // owns reports whether a request is the caller's own, or was made in its name.
 func (c Caller) owns(h History) bool {
 	madeIt := h.Made.AskedBy == c.Name
-	inItsName := h.Made.RequestedBy == c.Name && !c.Agent
-	return madeIt || inItsName
+	inItsName := h.Made.RequestedBy == c.Name || h.actsFor(c.Name)
+	return madeIt || (inItsName && !c.Agent)
 }
 
 // mayWithdraw reports whether a caller may end a request.
@@ -99,6 +99,9 @@ type Spec struct {
 
 	// AtGateway: a client has sent the call to the gateway. Only that can lead to a host-call.
 	AtGateway bool
+
+	// Cover may let a standing order with undo approve the request. nil: people are asked.
+	Cover Cover
 
 	// after is the nonce of the guest's shutdown.
 	after op.Nonce
@@ -159,6 +162,11 @@ type Request struct {
 	// Plan is what would be lost when the request was made. The document contains its digest, which clients must
 	// verify before they show the plan to a signer.
 	Plan op.Plan
+
+	// StandingOrder is set if the guest was removed under a standing order with undo. The request then takes no approvals.
+	// AskedBy is the order's client, and StandingSigners are the people who signed the order.
+	StandingOrder   op.Nonce
+	StandingSigners []string
 
 	Approvals []Approval
 	// Needed is the number of people who must sign. Missing says in words what is missing.

@@ -115,8 +115,13 @@ func closed(r Request) int {
 	return 1
 }
 
-// runsOnItsDay is the Why of an approved request that waits for its day.
-const runsOnItsDay = "enough people have signed. It runs on its day, unless it is withdrawn"
+// runsOnItsDay returns the Why of an approved request that waits for its day.
+func (r Request) runsOnItsDay() string {
+	if r.StandingOrder != "" {
+		return "it was removed " + r.UnderStandingOrder() + ". It is destroyed on its day, unless it is kept"
+	}
+	return "enough people have signed. It runs on its day, unless it is withdrawn"
+}
 
 // reload returns a request as it is on record now.
 func (d *Desk) reload(ctx context.Context, n op.Nonce) (Request, error) {
@@ -157,7 +162,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		r.Plan.Obstacles = KeepFirst(r.Plan.Obstacles, h.Order.Target)
 	}
 	if g.Request != r.Nonce {
-		awaitsFirstApproval := h.inBin() && !r.AtOnce && len(h.Approvals) == 0
+		awaitsFirstApproval := h.inBin() && !r.AtOnce && h.lacksApproval()
 		if r.State == StateOpen && awaitsFirstApproval {
 			if ends := r.MadeAt.Add(firstApprovalTimeout); ends.Before(r.ExpiresAt) {
 				r.ExpiresAt = ends
@@ -182,7 +187,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	case r.Wait.Why != "" && (r.State == StateOpen || g.State != bin.StateGone):
 		r.Why = r.Wait.Why
 	case approved && r.Why == "" && g.State == bin.StateWaiting:
-		r.Why = runsOnItsDay
+		r.Why = r.runsOnItsDay()
 	}
 	return r
 }
@@ -202,7 +207,10 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
 			if interrupted(&o) && why == "" {
-				why = "enough people have signed. The op could not start yet and is tried again: " + o.Failed.Cause()
+				why = "The op could not start yet and is tried again: " + o.Failed.Cause()
+				if !h.isStanding() {
+					why = "enough people have signed. " + why
+				}
 			}
 			end := d.endFor(h, 0, &o)
 			if end == nil && h.inBin() && !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
@@ -229,6 +237,13 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		at = HeaderOf(h.End).At
 		r.EndedAt = at
 	}
+	if h.isStanding() {
+		if h.End == nil {
+			r.Why = why
+		}
+		d.showStanding(ctx, h, &r)
+		return r
+	}
 	var count gate.Approvals
 	p, err := d.policy(ctx)
 	if err == nil {
@@ -250,7 +265,7 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		r.MaySign = count.MaySign
 		r.Why = why
 		if count.Enough && why == "" && at.Before(r.NotBefore) {
-			r.Why = runsOnItsDay
+			r.Why = r.runsOnItsDay()
 		}
 		if count.Enough && h.Order.Class.About().SubmittedByCaller {
 			r.Why = awaitsCall(h)

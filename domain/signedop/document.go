@@ -132,8 +132,8 @@ func (d Document) checkSetAside() error {
 		return malformed("set_aside", "it is the document's own nonce")
 	case d.Class != op.GuestDestroy:
 		return malformed("set_aside", "only %s has it, this is %s", op.GuestDestroy, quote(string(d.Class)))
-	case d.StandingOrder != "":
-		return malformed("set_aside", "standing orders don't use the recycle bin")
+	case d.StandingOrder != "" && d.AtOnce:
+		return malformed("at_once", "a standing order never destroys a guest in the recycle bin before its day")
 	case d.Expect.Plan != "":
 		return malformed("expect.plan", "not allowed with set_aside: the plan changes while the guest waits")
 	}

@@ -42,6 +42,9 @@ type StandingOrder struct {
 	Kept []GuestIdentity `json:"kept,omitzero"`
 	// SignedAt is when the order was written, in UTC and whole seconds. Only an order with Kept has it.
 	SignedAt time.Time `json:"signed_at,omitzero"`
+	// Undo is how long each guest waits in the recycle bin before it is destroyed, such as 14d. Without it, guests are
+	// destroyed at once.
+	Undo string `json:"undo,omitzero"`
 	// Limits all apply. At least one is required.
 	Limits []Limit `json:"limits"`
 	Role   string  `json:"role"` // the signers' role
@@ -144,7 +147,7 @@ func (s StandingOrder) Check() error {
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is listed twice", c)
 		}
 	}
-	return cmp.Or(s.checkTargets(), s.checkKept(), s.checkLimits())
+	return cmp.Or(s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
 }
 
 func (s StandingOrder) checkTargets() error {

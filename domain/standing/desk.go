@@ -47,7 +47,11 @@ type Config struct {
 
 // A Desk manages standing orders, and submits what clients order under them. Its methods may be
 // called concurrently.
-type Desk struct{ cfg Config }
+type Desk struct {
+	cfg Config
+	// renewing holds one element while an order with undo is added or used. So no use slips in under a replaced order.
+	renewing chan struct{}
+}
 
 // NewDesk returns a desk.
 func NewDesk(cfg Config) (*Desk, error) {
@@ -58,7 +62,7 @@ func NewDesk(cfg Config) (*Desk, error) {
 	if slices.Contains(required, false) {
 		return nil, errors.New("standing: store, book, policies, engine, host, clock and room are required")
 	}
-	return &Desk{cfg}, nil
+	return &Desk{cfg: cfg, renewing: make(chan struct{}, 1)}, nil
 }
 
 func unavailable(format string, args ...any) error {

@@ -193,6 +193,11 @@ func (r Registry) lastFreezeNumber() uint64 {
 // recordOf returns what the gate needs to know.
 func recordOf(h History, r Registry) gate.StandingRecord {
 	record := gate.StandingRecord{Order: h.Order, Uses: h.Uses}
+	if h.Made != nil {
+		for _, s := range h.Made.Signers {
+			record.SignedBy = append(record.SignedBy, s.Person)
+		}
+	}
 	if v := h.Voided; v != nil {
 		record.Voided = byWhom(v.By, v.Reason, v.At)
 	}

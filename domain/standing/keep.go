@@ -36,6 +36,11 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	if !accepted.Accepted() {
 		return Shown{}, &RefusedError{Reason: string(accepted.Reason), Why: accepted.Detail}
 	}
+	unlock, err := d.lockRenewals(ctx, u.Unverified())
+	if err != nil {
+		return Shown{}, err
+	}
+	defer unlock()
 	// It is listed first, so no order counts that people can't see.
 	_, err = d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
 		if r.lists(u.Nonce()) {

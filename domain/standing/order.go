@@ -33,44 +33,54 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	default:
 		return now, nil
 	}
-	orders, err := d.cfg.Book.ordersFor(ctx, a.Client)
+	orders, err := d.histories(ctx, a.Client)
 	if err != nil {
-		return job.Answer{}, unavailable("%v; nothing was done", err)
+		return job.Answer{}, err
+	}
+	destroys := a.Intent.Class == op.GuestDestroy
+	for _, h := range orders {
+		switch use := h.Use(a.Nonce); {
+		case use > 0 && destroys && h.hasUndo():
+			return job.Answer{}, d.viaBin(a)
+		case use > 0:
+			return d.submitCounted(ctx, a.Client, h.Made.Order, use, a.Nonce)
+		}
+	}
+	waits, err := d.undoWins(ctx, a, orders)
+	switch {
+	case err != nil:
+		return job.Answer{}, err
+	case len(orders) == 0, a.OnlyUndo && !waits:
+		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
 	}
 	var usable []op.Nonce
 	lifted := false
-	for _, order := range orders {
-		h, err := d.cfg.Book.History(ctx, order)
-		if err != nil {
-			return job.Answer{}, unavailable("%v; nothing was done", err)
-		}
-		if use := h.Use(a.Nonce); use > 0 {
-			return d.submitCounted(ctx, a.Client, order, use, a.Nonce)
+	for _, h := range orders {
+		if destroys && h.hasUndo() != waits {
+			continue
 		}
 		lifts, err := d.liftsAll(ctx, h, a.Keeps)
 		if err != nil {
-			return job.Answer{}, unavailable("the guest's keep can't be read: %s; nothing was done", journal.Redacted(order, err))
+			return job.Answer{}, err
 		}
 		lifted = lifted || lifts
 		if lifts && h.Made.At.After(a.Since) {
-			usable = append(usable, order)
+			usable = append(usable, h.Made.Order)
 		}
 	}
 	switch {
-	case len(orders) == 0:
-		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
 	case len(a.Keeps) > 0 && !lifted:
 		return job.Answer{}, ErrKept
 	case len(usable) == 0:
 		return job.Answer{}, fmt.Errorf("%w: none was added since people were asked for it", ErrNotCovered)
+	case waits:
+		return job.Answer{}, d.viaBin(a)
 	}
 	w, err := d.readCandidate(ctx, epoch, a)
-	if err == nil {
-		err = d.destroyedUnderOthers(ctx, &w, orders)
-	}
 	if err != nil {
 		return job.Answer{}, err
 	}
+	w.noteOtherUses(orders)
 	var why []string
 	for _, order := range usable {
 		doc, use, err := d.countUse(ctx, w, order)
@@ -89,6 +99,19 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	return job.Answer{}, fmt.Errorf("%w: %s", ErrNotCovered, strings.Join(why, "; "))
 }
 
+// histories reads the standing orders that can matter for an op of a client, newest first.
+func (d *Desk) histories(ctx context.Context, name string) ([]History, error) {
+	orders, err := d.cfg.Book.ordersFor(ctx, name)
+	all := make([]History, len(orders))
+	for i := 0; i < len(orders) && err == nil; i++ {
+		all[i], err = d.cfg.Book.History(ctx, orders[i])
+	}
+	if err != nil {
+		return nil, unavailable("%v; nothing was done", err)
+	}
+	return all, nil
+}
+
 // liftsAll reports whether a standing order is on record, and lifts all of some keeps.
 func (d *Desk) liftsAll(ctx context.Context, h History, keeps []Kept) (bool, error) {
 	if h.Made == nil {
@@ -99,8 +122,11 @@ func (d *Desk) liftsAll(ctx context.Context, h History, keeps []Kept) (bool, err
 		if err != nil {
 			return false, nil //nolint:nilerr // no standing order can list such a guest
 		}
-		if lifted, err := k.LiftedBy(ctx, d.cfg.Store, h.Order.Unverified(), guest); !lifted || err != nil {
-			return false, err
+		switch lifted, err := k.LiftedBy(ctx, d.cfg.Store, h.Order.Unverified(), guest); {
+		case err != nil:
+			return false, unavailable("the guest's keep can't be read: %s; nothing was done", journal.Redacted(h.Made.Order, err))
+		case !lifted:
+			return false, nil
 		}
 	}
 	return true, nil
@@ -114,6 +140,8 @@ type candidate struct {
 	own    *OwnEvidence
 	policy *gate.Policy
 	facts  op.Facts
+	// removal is the request desk's draft if the guest goes into the recycle bin; nil if the op runs at once.
+	removal *signedop.Document
 }
 
 func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a ClientOp) (candidate, error) {
@@ -149,6 +177,20 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 		return unavailable("the target can't be read: %v; nothing was done", err)
 	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame:
 		return unavailable("guest %d was just replaced by another one; nothing was done", seen.VMID)
+	}
+	if err := needsPeople(seen); err != nil {
+		return err
+	}
+	w.Seen = seen
+	if seen.Node != "" {
+		w.Intent.Target.Node = seen.Node
+	}
+	return nil
+}
+
+// needsPeople returns an ErrNotCovered if no standing order may decide about a target.
+func needsPeople(seen op.Observed) error {
+	switch {
 	case len(seen.Stray) > 0:
 		// They may belong to an earlier guest of other people. The document doesn't expect any that
 		// appear later, so those stop the op.
@@ -158,25 +200,17 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 		return fmt.Errorf("%w: %s can't be read, and may use disks of guest %d: people have to decide",
 			ErrNotCovered, strings.Join(seen.Unread, "; "), seen.VMID)
 	}
-	w.Seen = seen
-	if seen.Node != "" {
-		w.Intent.Target.Node = seen.Node
-	}
 	return nil
 }
 
-// destroyedUnderOthers sets DestroyedHere to the latest use of the VMID under any of the client's orders.
+// noteOtherUses sets DestroyedHere to the latest use of the VMID under any of the client's orders.
 // The gate itself only sees the uses of one order.
-func (d *Desk) destroyedUnderOthers(ctx context.Context, w *candidate, orders []op.Nonce) error {
+func (w *candidate) noteOtherUses(orders []History) {
 	guest, err := signedop.IdentityOf(w.Seen)
 	if err != nil {
-		return nil //nolint:nilerr // no order covers the destruction of such a guest
+		return // no order covers the destruction of such a guest
 	}
-	for _, order := range orders {
-		h, err := d.cfg.Book.History(ctx, order)
-		if err != nil {
-			return unavailable("%v; nothing was done", err)
-		}
+	for _, h := range orders {
 		for _, u := range h.Uses {
 			if u.Destroys == nil || u.Destroys.VMID != guest.VMID || u.Destroys.Same(guest) {
 				continue
@@ -186,12 +220,15 @@ func (d *Desk) destroyedUnderOthers(ctx context.Context, w *candidate, orders []
 			}
 		}
 	}
-	return nil
 }
 
 // document returns the op's document under a standing order. It expects the target as it was seen.
 func (d *Desk) document(w candidate, order signedop.StandingOrder) (signedop.Document, error) {
 	from := d.cfg.Clock.Now().UTC().Truncate(time.Second)
+	if w.removal != nil {
+		doc := removalUnder(order, *w.removal, from)
+		return doc, doc.Check()
+	}
 	doc := signedop.Document{
 		Version: signedop.Version, Nonce: w.Nonce, Audience: order.Audience,
 		Class: w.Intent.Class, Target: w.Intent.Target, Params: w.Intent.Params, Expect: signedop.ExpectSeen(w.Intent, w.Seen, false),
@@ -212,23 +249,36 @@ type notCovered string
 
 func (e notCovered) Error() string { return string(e) }
 
-// countUse counts the op under a standing order, and returns its document and the number of the use. The
-// document is nil if the op was counted before. A notCovered error means that the order doesn't cover
+// countUse counts the op under a standing order that is on record, and returns its document and the number of
+// the use. The document is nil if the op was counted before. A notCovered error means that the order doesn't cover
 // the op, and that nothing was counted.
 func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*signedop.Document, int, error) {
+	h, err := d.cfg.Book.History(ctx, order)
+	if err != nil {
+		return nil, 0, unavailable("%v; nothing was done", err)
+	}
+	terms := h.Order.Unverified()
+	unlock, err := d.lockRenewals(ctx, terms)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer unlock()
 	r, err := d.cfg.Book.Registry(ctx)
+	var renewals lineage
+	if err == nil {
+		renewals, err = d.cfg.Book.lineageOf(ctx, r, h)
+	}
 	if err != nil {
 		return nil, 0, unavailable("%v; nothing was done", err)
 	}
 	var doc signedop.Document
-	h, err := d.cfg.Book.orderJournal(order).Update(ctx, func(h History) (journal.Event, error) {
+	h, err = d.cfg.Book.orderJournal(order).Update(ctx, func(h History) (journal.Event, error) {
 		if h.Use(w.Nonce) > 0 {
 			return nil, nil
 		}
-		if h.Order == nil {
-			return nil, notCovered("it is not on record")
+		if why := renewals.whyNoUse(h, d.cfg.Clock.Now()); why != "" {
+			return nil, notCovered(why)
 		}
-		terms := h.Order.Unverified()
 		if !d.cfg.Clock.Now().Before(terms.ExpiresAt) {
 			return nil, notCovered("it expired at " + terms.ExpiresAt.Format(time.RFC3339))
 		}
@@ -258,10 +308,6 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 
 // usedEvent returns the event that counts the op, if the gate would then allow the op.
 func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Registry) (journal.Event, error) {
-	raw, err := signedop.Seal(doc)
-	if err != nil {
-		return nil, notCovered(err.Error())
-	}
 	payload, err := doc.Encode()
 	if err != nil {
 		return nil, notCovered(err.Error())
@@ -278,21 +324,27 @@ func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Regist
 	if err != nil {
 		return nil, notCovered(err.Error())
 	}
-	record := recordOf(h, r).With(use)
-	site := d.cfg.Identity.Site
-	submission := gate.Submission{Intent: doc.Intent(), Envelope: raw, Caller: w.Client, Standing: &record}
-	auth, no := gate.Authenticate(e.At, w.policy, site, submission)
-	if auth != nil {
-		no = gate.Permit(e.At, w.policy, site, auth, w.facts)
-	}
-	if !no.Allowed() {
-		return nil, notCovered(no.Detail)
-	}
-	// Otherwise the op would fail, and stay counted.
-	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 {
-		return nil, &NotReadyError{Why: why.Strings()}
+	if err := d.checkCovered(w, doc, recordOf(h, r).With(use), e.At); err != nil {
+		return nil, err
 	}
 	return e, nil
+}
+
+// checkCovered returns an error unless the gate would allow a counted op: now, or on the day of its guest.
+func (d *Desk) checkCovered(w candidate, doc signedop.Document, record gate.StandingRecord, now time.Time) error {
+	raw, err := signedop.Seal(doc)
+	if err != nil {
+		return notCovered(err.Error())
+	}
+	submission := gate.Submission{Intent: doc.Intent(), Envelope: raw, Caller: w.Client, Standing: &record}
+	if why := gate.WhyNotCovered(now, w.policy, d.cfg.Identity.Site, submission, w.facts); why != "" {
+		return notCovered(why)
+	}
+	// Otherwise the op would fail, and stay counted. The request desk has checked that a removal can begin.
+	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 && w.removal == nil {
+		return &NotReadyError{Why: why.Strings()}
+	}
+	return nil
 }
 
 // submit hands a counted op to the engine.
@@ -311,9 +363,21 @@ func (d *Desk) submit(ctx context.Context, name string, doc signedop.Document) (
 
 // submitCounted submits the document of an op that was counted before a crash or a lost answer.
 func (d *Desk) submitCounted(ctx context.Context, name string, order op.Nonce, use int, n op.Nonce) (job.Answer, error) {
+	doc, _, err := d.countedDocument(ctx, order, use, n)
+	switch {
+	case err != nil:
+		return job.Answer{}, err
+	case !d.cfg.Clock.Now().Before(doc.ExpiresAt):
+		return job.Answer{}, fmt.Errorf("%w any more: it was counted, and did not begin in time", ErrNotCovered)
+	}
+	return d.submit(ctx, name, doc)
+}
+
+// countedDocument reads the document of a use, and when it was counted.
+func (d *Desk) countedDocument(ctx context.Context, order op.Nonce, use int, n op.Nonce) (doc signedop.Document, at time.Time, _ error) {
 	for e, err := range d.cfg.Store.ReadStream(ctx, eventstore.StreamID(Stream(order)), eventstore.Revision(use)) {
 		if err != nil {
-			return job.Answer{}, unavailable("the op's document can't be read: %s", journal.Redacted(order, err))
+			return doc, at, unavailable("the op's document can't be read: %s", journal.Redacted(order, err))
 		}
 		event, err := Decode(e.Type, e.Data)
 		used, ok := event.(*Used)
@@ -328,11 +392,7 @@ func (d *Desk) submitCounted(ctx context.Context, name string, order op.Nonce, u
 		if err != nil {
 			break
 		}
-		doc := u.UnverifiedDocument()
-		if !d.cfg.Clock.Now().Before(doc.ExpiresAt) {
-			return job.Answer{}, fmt.Errorf("%w any more: it was counted, and did not begin in time", ErrNotCovered)
-		}
-		return d.submit(ctx, name, doc)
+		return u.UnverifiedDocument(), used.At, nil
 	}
-	return job.Answer{}, unavailable("the op's document is not where it was counted")
+	return doc, at, unavailable("the op's document is not where it was counted")
 }

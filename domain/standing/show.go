@@ -19,7 +19,7 @@ const (
 	StateFrozen  State = "frozen"  // like all others
 	StateLater   State = "later"   // not valid yet
 	StateRefused State = "refused" // the newest policy rejects it
-	StateExpired State = "expired"
+	StateExpired State = "expired" // or replaced; guests in the recycle bin still go on their day
 	StateVoid    State = "void"
 )
 
@@ -35,6 +35,8 @@ type Shown struct {
 	Signers  []op.Signer // whose signatures counted when it was added
 	AddedAt  time.Time
 	AddedBy  string
+	// RenewedBy is the newer order with undo that replaces this one, now or from a later day; empty if there is none.
+	RenewedBy op.Nonce
 
 	Used int // ops that were counted
 	// Limits are the order's, with what is left of each.
@@ -65,8 +67,8 @@ func (d *Desk) Get(ctx context.Context, order op.Nonce) (Shown, error) {
 	case h.Made == nil:
 		return Shown{}, ErrNotFound
 	}
-	p, err := d.cfg.Policies.Current(ctx)
-	return d.show(order, h, r, p, err), nil
+	p, unknown := d.cfg.Policies.Current(ctx)
+	return d.show(ctx, h, r, p, unknown)
 }
 
 // List returns all standing orders, newest first, and whether they are frozen.
@@ -78,30 +80,39 @@ func (d *Desk) List(ctx context.Context) ([]Shown, Freeze, error) {
 	p, unknown := d.cfg.Policies.Current(ctx)
 	all := make([]Shown, 0, len(r.Orders))
 	for i := len(r.Orders) - 1; i >= 0; i-- {
-		order := r.Orders[i].Order
-		h, err := d.cfg.Book.History(ctx, order)
+		h, err := d.cfg.Book.History(ctx, r.Orders[i].Order)
 		if err != nil {
 			return nil, Freeze{}, unavailable("%v", err)
 		}
-		if h.Made != nil {
-			all = append(all, d.show(order, h, r, p, unknown))
+		if h.Made == nil {
+			continue
 		}
+		s, err := d.show(ctx, h, r, p, unknown)
+		if err != nil {
+			return nil, Freeze{}, err
+		}
+		all = append(all, s)
 	}
 	return all, freezeOf(r), nil
 }
 
-func (d *Desk) show(order op.Nonce, h History, r Registry, p *gate.Policy, unknown error) Shown {
+func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, unknown error) (Shown, error) {
+	renewals, err := d.cfg.Book.lineageOf(ctx, r, h)
+	if err != nil {
+		return Shown{}, unavailable("%v", err)
+	}
 	now := d.cfg.Clock.Now()
 	doc := h.Order.Unverified()
 	s := Shown{
-		Nonce: order, State: StateActive, Order: doc, Digest: h.Order.Digest(), Envelope: h.Order.Raw(),
+		Nonce: doc.Nonce, State: StateActive, Order: doc, Digest: h.Order.Digest(), Envelope: h.Order.Raw(),
 		Signers: h.Made.Signers, AddedAt: h.Made.At, AddedBy: h.Made.SubmittedBy, Used: len(h.Uses),
 	}
+	s.RenewedBy, _ = renewals.renewedBy()
 	if len(h.Uses) > 0 {
 		s.LastUsed = h.Uses[len(h.Uses)-1].At
 	}
 	for _, l := range doc.Limits {
-		s.Limits = append(s.Limits, LimitLeft{l, gate.Left(l, h.Uses, now)})
+		s.Limits = append(s.Limits, LimitLeft{l, renewals.left(h, l, now)})
 	}
 	record := recordOf(h, r)
 	switch {
@@ -109,6 +120,8 @@ func (d *Desk) show(order op.Nonce, h History, r Registry, p *gate.Policy, unkno
 		s.State, s.Why = StateVoid, "taken back "+record.Voided
 	case !now.Before(doc.ExpiresAt):
 		s.State, s.Why = StateExpired, "expired at "+doc.ExpiresAt.Format(time.RFC3339)
+	case renewals.whyReplaced(now) != "":
+		s.State, s.Why = StateExpired, renewals.whyReplaced(now)
 	case record.Frozen != "":
 		s.State, s.Why = StateFrozen, "all standing orders are frozen "+record.Frozen
 	case unknown != nil:
@@ -120,7 +133,7 @@ func (d *Desk) show(order op.Nonce, h History, r Registry, p *gate.Policy, unkno
 			s.State, s.Why = StateLater, "valid from "+doc.NotBefore.Format(time.RFC3339)
 		}
 	}
-	return s
+	return s, nil
 }
 
 func notThisFreeze(r Registry, ends uint64) string {

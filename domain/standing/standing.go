@@ -17,6 +17,8 @@
 //     by that time. So limits also hold for what reaches the host.
 //   - OpStarted names order and use, so the audit can repeat the decision. Versions without standing
 //     orders refuse such an op.
+//   - Under an order with undo, a destroy is counted in the same way, but waits in the recycle bin as a
+//     request: see undo.go. A newer such order can replace an older one: see renewal.go.
 package standing
 
 import (
@@ -52,6 +54,11 @@ type ClientOp struct {
 	Since time.Time
 	// Keeps bar the op. Only standing orders that lift all of them apply.
 	Keeps []Kept
+	// Click means that a person has clicked Remove. People see which guest they click on, so an order with undo
+	// covers that even if the VMID was just reused.
+	Click bool
+	// OnlyUndo means that only an order with undo may cover the op.
+	OnlyUndo bool
 }
 
 // A Kept is a keep, and the guest that it covers.
@@ -94,7 +101,7 @@ var ErrNotFound = errors.New("no such standing order is on record")
 type RefusedError = refusal.RefusedError
 
 // An Orderer submits ops that a standing order covers; a *Desk does. Its errors are ErrNotCovered,
-// wrapped, a *NotReadyError or an *UnavailableError.
+// wrapped, a *NotReadyError, an *UndoError or an *UnavailableError.
 type Orderer interface {
 	Order(ctx context.Context, a ClientOp) (job.Answer, error)
 }

@@ -81,6 +81,8 @@ type RecycledGuest struct {
 	Missing     string    `json:"missing,omitempty" doc:"Which approvals are missing, for people."`
 	NoBackup    bool      `json:"no_backup,omitzero" doc:"The guest lacks the backup that the policy requires: see why."`
 	Why         string    `json:"why,omitempty" doc:"What is blocking the destruction, for people."`
+
+	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
 }
 
 // A RecycledList is the content of the recycle bin.
@@ -112,6 +114,7 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
 			RemovedBy: r.RemovedBy,
+			Standing:  standingOf(&r.Request),
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()

@@ -63,6 +63,8 @@ type OpRequest struct {
 
 	Obstacles []string `json:"obstacles,omitempty" nullable:"false" doc:"What would stop the operation now, and what to do about it. Only returned for a single open request."`
 
+	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. The request then takes no approvals."`
+
 	Approvals []Approval `json:"approvals" nullable:"false" doc:"The signatures that count."`
 	Needed    int        `json:"needed" doc:"How many people must sign."`
 	Missing   string     `json:"missing,omitempty" doc:"Which signatures are missing, for people."`
@@ -107,7 +109,7 @@ func requestItem(r *request.Request) OpRequest {
 		MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why,
 		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
-		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(),
+		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(), Standing: standingOf(r),
 	}
 	if !r.EndedAt.IsZero() {
 		v.EndedAt = r.EndedAt.UTC()

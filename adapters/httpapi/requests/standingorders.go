@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -35,6 +36,8 @@ type StandingOrder struct {
 	Client string `json:"client,omitempty" doc:"The program. This and the following members are omitted if the standing order was voided before it was added."`
 
 	Classes     []string        `json:"classes,omitempty" nullable:"false"`
+	Undo        string          `json:"undo,omitempty" example:"14d" doc:"How long each guest waits in the recycle bin. If omitted, guests are destroyed at once."`
+	RenewedBy   string          `json:"renewed_by,omitempty" doc:"The nonce of the newer standing order that replaces this one. Guests in the recycle bin still go on their day."`
 	Limits      []StandingLimit `json:"limits,omitempty" nullable:"false" doc:"All limits apply."`
 	Used        int             `json:"used" doc:"The total number of operations counted so far."`
 	LastUsed    time.Time       `json:"last_used,omitzero"`
@@ -56,6 +59,19 @@ type StandingLimit struct {
 	Ops  int    `json:"ops"`
 	Per  string `json:"per,omitempty" example:"1h" doc:"The sliding window to which the limit applies. If omitted, the limit is a total."`
 	Left int    `json:"left" doc:"How many operations remain now."`
+}
+
+// UnderStanding names the standing order under which a guest was removed.
+type UnderStanding struct {
+	Order    string   `json:"order" doc:"The nonce of the standing order."`
+	SignedBy []string `json:"signed_by" nullable:"false" doc:"The people who signed the standing order. They have not approved this removal."`
+}
+
+func standingOf(r *request.Request) *UnderStanding {
+	if r.StandingOrder == "" {
+		return nil
+	}
+	return &UnderStanding{Order: string(r.StandingOrder), SignedBy: append([]string{}, r.StandingSigners...)}
 }
 
 // A StandingFreeze says whether all standing orders are stopped.
@@ -158,6 +174,8 @@ func standingView(s *standing.Shown) StandingOrder {
 	}
 	o := s.Order
 	v.Client = o.Client
+	v.Undo = o.Undo
+	v.RenewedBy = string(s.RenewedBy)
 	v.Role = o.Role
 	v.RequestedBy = o.RequestedBy
 	v.Reason = o.Reason

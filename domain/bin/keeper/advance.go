@@ -169,6 +169,11 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
 		return err
 	}
+	if r, ok := a.request.(StandingRequest); ok && g.IsHeld() {
+		if l.Uncovered, err = r.WhyUncovered(ctx, a.policy); err != nil {
+			return err
+		}
+	}
 	if g.State == bin.StateEntering {
 		if l.AwaitsStop, err = a.request.AwaitsShutdown(ctx); err != nil {
 			return err

@@ -103,6 +103,13 @@ type Request interface {
 	Void(ctx context.Context, epoch uint64, by, reason string) error
 }
 
+// A StandingRequest is a Request that a standing order has approved.
+type StandingRequest interface {
+	Request
+	// WhyUncovered returns why the standing order no longer covers the request; empty if it does. A freeze doesn't count.
+	WhyUncovered(ctx context.Context, p *gate.Policy) (string, error)
+}
+
 // Config is what a keeper needs. Only the members that say so are optional.
 type Config struct {
 	Identity journal.Identity

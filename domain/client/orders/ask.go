@@ -15,11 +15,12 @@ import (
 )
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
-func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m client.Meaning, why string) error {
+func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
+	why := v.why
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
 	_, err := d.cfg.Requests.Make(ctx, by, request.Spec{
-		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why),
+		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why), Cover: v.cover,
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)

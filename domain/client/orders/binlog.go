@@ -62,6 +62,15 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 			date(day), d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
+	if r.StandingOrder != "" {
+		log = []string{
+			fmt.Sprintf("the guest is in the recycle bin, and will be destroyed on %s, %s. You can keep it until then: %s",
+				date(day), r.UnderStandingOrder(), d.cfg.Link(r.Nonce)),
+			"this needs no approval; " + HowToKeep,
+		}
+	} else if !r.KeptAt.IsZero() {
+		log = append(log, "no standing order covers this removal, because the guest was kept on "+date(r.KeptAt))
+	}
 	warnings := r.Plan.PruneWarnings()
 	if reader.SeesJobs {
 		log = append(log, warnings...)

@@ -145,16 +145,16 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 	if !now.untried && now.Phase != Waiting {
 		return nil
 	}
-	why, covered, err := d.orderStanding(ctx, w, o, m)
+	v, err := d.orderStanding(ctx, w, o, m)
 	switch {
-	case covered, err != nil:
+	case v.submitted, err != nil:
 		return err
 	case now.Phase == Waiting:
 		return nil
-	case w.refusal != "":
+	case w.refusal != "" && v.cover == nil: // a cover comes from a standing order that people have signed since
 		return refused("%s", w.refusal)
 	}
-	return d.askPeople(ctx, w, o, m, why)
+	return d.askPeople(ctx, w, o, m, v)
 }
 
 // recordRefusal ends an order that has reached neither people nor a standing order.

@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -85,6 +86,14 @@ func (d *Desk) otherUse(
 		at := o.At
 		if earlier.Launching != nil {
 			at = earlier.Since
+		}
+		// The bin empties itself long after the client saw its removal end, and frees the number for the client's next guest.
+		if earlier.Started != nil && earlier.Started.Standing != nil {
+			removed, err := d.recycledAt(ctx, d.task(ctx, o))
+			if err != nil {
+				return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
+			}
+			at = cmp.Or(removed, at)
 		}
 		ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still",
 			guest.VMID, d.ago(at))

@@ -4,30 +4,37 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
-// orderStanding submits the op if a standing order covers it. Otherwise it returns the reason.
+// A verdict is what the client's standing orders make of a call.
+type verdict struct {
+	submitted bool
+	why       string        // people are asked
+	cover     request.Cover // set if an order with undo may approve the request
+}
+
+// orderStanding submits the op if a standing order covers it at once.
 //
 // The engine would also refuse an op that a wait holds or a keep bars, but only after it has used up the order's nonce and a part
 // of the limit.
-func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
+func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning) (verdict, error) {
 	keeps, err := d.keepsOf(ctx, w) // first, because it may record a keep that ends the wait
 	if err != nil {
-		return "", false, err
+		return verdict{}, err
 	}
 	switch held, err := d.holdOn(ctx, w); {
 	case err != nil:
-		return "", false, err
+		return verdict{}, err
 	case held != nil:
-		return whyHeld(held.Guest), false, nil
+		return verdict{why: whyHeld(held.Guest)}, nil
 	case w.in.About().NoStandingOrders:
-		return whyKept(newest(keeps)), false, nil
+		return verdict{why: whyKept(newest(keeps))}, nil
 	}
 	if w.in.Class == op.VolumeDelete {
 		// Files such as cloud-init images only have their guest's number somewhere in their names.
@@ -39,63 +46,75 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 			return "", err
 		}
 		if why, err := d.whyVolumeUnclear(ctx, w.by.Client, w.in, collect); why != "" || err != nil {
-			return cmp.Or(whyKept(newest(keeps)), why), false, err
+			return verdict{why: cmp.Or(whyKept(newest(keeps)), why)}, err
 		}
 	}
 	return d.tryStanding(ctx, w, o, m, keeps)
 }
 
 // tryStanding submits the op under a standing order, unless the client may mean another guest.
-func (d *Desk) tryStanding(
-	ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept,
-) (why string, covered bool, _ error) {
-	kept := whyKept(newest(keeps))
-	var before *time.Time
+func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (verdict, error) {
+	a := standing.ClientOp{
+		Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, Since: w.askedAt, Keeps: keeps,
+		Click: w.by.clicks() && w.in.Class == op.GuestDestroy,
+	}
+	warning, inDoubt := "", m.Verdict != client.Means
 	if w.guest != nil {
 		other, err := d.otherUse(ctx, w, o.Nonce, *w.guest, m)
 		if err != nil {
-			return "", false, err
+			return verdict{}, err
 		}
 		if other != nil {
-			before = &other.until
+			a.DestroyedHere, inDoubt = &other.until, inDoubt || other.meant
 			if d.cfg.Clock.Now().Sub(other.until) < warnAfter {
-				why = other.why
-			}
-			if other.meant {
-				return cmp.Or(kept, why), false, nil
+				warning = other.why
 			}
 			if other.restored {
 				m.Own = nil
 			}
 		}
 	}
-	if d.cfg.Standing == nil || m.Verdict != client.Means {
-		return cmp.Or(kept, why), false, nil
-	}
-	a := standing.ClientOp{
-		Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen,
-		DestroyedHere: before, Since: w.askedAt, Keeps: keeps,
+	a.OnlyUndo = inDoubt
+	if d.cfg.Standing == nil || (inDoubt && !a.Click) {
+		return verdict{why: whyAsked(standing.ErrNone, keeps, warning)}, nil
 	}
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}
 	answer, err := d.cfg.Standing.Order(ctx, a)
 	var notReady *standing.NotReadyError
+	var undo *standing.UndoError
 	switch {
-	case errors.Is(err, standing.ErrKept):
-		return whyNotLifted(keeps), false, nil
-	case errors.Is(err, standing.ErrNone):
-		return cmp.Or(kept, why), false, nil
-	case errors.Is(err, standing.ErrNotCovered) && why != "":
-		return why, false, nil
+	case errors.As(err, &undo):
+		return verdict{cover: func(ctx context.Context, r request.Removal) (request.Coverage, error) {
+			c, err := undo.Cover(ctx, r)
+			if errors.Is(err, standing.ErrNotCovered) {
+				return request.Coverage{WhyNot: cmp.Or(whyAsked(err, keeps, warning), err.Error())}, nil
+			}
+			return c, err
+		}}, nil
 	case errors.Is(err, standing.ErrNotCovered):
-		return err.Error(), false, nil
+		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady):
-		return "", false, refused("%v", notReady)
+		return verdict{}, refused("%v", notReady)
 	case err != nil:
-		return "", false, unavailable("%v", err)
+		return verdict{}, unavailable("%v", err)
 	case answer.Outcome == job.Unavailable, answer.Outcome == job.QueueFull:
-		return "", false, unavailable("%s", answer.Detail)
+		return verdict{}, unavailable("%s", answer.Detail)
 	}
-	return "", true, nil
+	return verdict{submitted: true}, nil
 }
+
+// whyAsked tells people why no standing order covers a call. The warning is about a reused VMID.
+func whyAsked(notCovered error, keeps []standing.Kept, warning string) string {
+	switch {
+	case errors.Is(notCovered, standing.ErrKept) && len(keeps) > 0:
+		return whyNotLifted(keeps)
+	case errors.Is(notCovered, standing.ErrNone):
+		return cmp.Or(whyKept(newest(keeps)), warning)
+	}
+	return cmp.Or(warning, notCovered.Error())
+}
+
+// clicks reports whether a person has clicked in the host's page. Any program can send the page's header, but no page uses a token.
+func (c Caller) clicks() bool { return c.Page && c.user() == c.AuthID }

@@ -231,15 +231,12 @@ func (j *Job) onPolicy(now time.Time, in PolicyRead) Command {
 		return j.unavailable("no policy can be applied: %v", in.Err)
 	}
 	j.run.policy = in.Policy
-	if j.underStandingOrder() {
-		return j.enter(phaseGateStanding, j.readStanding())
-	}
 	if j.run.unverified != nil {
 		if doc := j.run.unverified.UnverifiedDocument(); doc.SetAside != "" {
 			return j.enter(phaseGateGuestRecord, ReadGuestRecord{Document: doc, Owner: doc.Target.Owner()})
 		}
 	}
-	return j.authenticate(now, nil)
+	return j.readStandingOrAuthenticate(now)
 }
 
 func (j *Job) onGuestRecord(now time.Time, in GuestRecordRead) Command {
@@ -250,7 +247,7 @@ func (j *Job) onGuestRecord(now time.Time, in GuestRecordRead) Command {
 		return j.unavailable("the record of the recycle bin doesn't allow it now: %v", in.Err)
 	}
 	j.run.setAside = in.Record
-	return j.authenticate(now, nil)
+	return j.readStandingOrAuthenticate(now)
 }
 
 // authenticate is the gate's first step. An op under a standing order comes with that order's record.

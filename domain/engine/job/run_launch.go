@@ -94,6 +94,9 @@ func (j *Job) maxSharedReadAge(now time.Time) time.Duration {
 
 // refuseLate ends an attempt that the gate no longer allows.
 func (j *Job) refuseLate(now time.Time, d gate.Decision) Command {
+	if d.Reason == gate.StandingFrozen && j.document().SetAside != "" {
+		return j.interrupted(now, d.Detail) // a freeze only holds a guest in the recycle bin; a refusal would strand it
+	}
 	return j.record(phaseEnd, &op.Failed{
 		Header: j.header(now), Kind: op.KindRefused, Reason: string(d.Reason), Effect: op.EffectNone, Message: journal.FitText(d.Detail),
 	})

@@ -16,6 +16,14 @@ func (j *Job) underStandingOrder() bool {
 
 func (j *Job) readStanding() Command { return ReadStanding{Order: j.run.unverified.StandingOrder()} }
 
+// readStandingOrAuthenticate continues the gate with the record of the op's standing order, if it has one.
+func (j *Job) readStandingOrAuthenticate(now time.Time) Command {
+	if j.underStandingOrder() {
+		return j.enter(phaseGateStanding, j.readStanding())
+	}
+	return j.authenticate(now, nil)
+}
+
 func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 	switch j.phase { //nolint:exhaustive // only these phases read it
 	case phaseGateStanding:

@@ -3,6 +3,8 @@ package order
 import (
 	"fmt"
 	"io"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -249,8 +251,12 @@ func DescribeResolution(w io.Writer, r signedop.Resolution, now time.Time) {
 
 // StandingHeadline describes a standing order in a line.
 func StandingHeadline(s signedop.StandingOrder) string {
+	may := mayDo(s)
+	if s.Undo != "" {
+		may += ", with " + text.DurationInWords(s.UndoTime()) + " in the recycle bin"
+	}
 	return fmt.Sprintf("%s may %s: %s, until %s UTC",
-		s.Client, mayDo(s), limitsInWords(s.Limits), s.ExpiresAt.UTC().Format("2006-01-02 15:04"))
+		s.Client, may, limitsInWords(s.Limits), s.ExpiresAt.UTC().Format("2006-01-02 15:04"))
 }
 
 // mayDo describes the allowed operations.
@@ -300,7 +306,7 @@ func limitsInWords(limits []signedop.Limit) string {
 // DescribeStanding prints what a standing order allows.
 func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	fmt.Fprintf(w, "  %s.\n\n", StandingHeadline(s))
-	fmt.Fprint(w, "  No operation needs a further approval. What is destroyed can't be restored.\n\n")
+	describeUndo(w, s)
 	describeTerm(w, "VMIDs", strings.Join(s.On.VMIDs, ", "))
 	describeTerm(w, "Pools", strings.Join(s.On.Pools, ", "))
 	describeTerm(w, "Storages", strings.Join(s.On.Storages, ", "))
@@ -316,6 +322,36 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))
+}
+
+// describeUndo says whether a standing order's removals can be undone.
+func describeUndo(w io.Writer, s signedop.StandingOrder) {
+	if s.Undo == "" {
+		fmt.Fprint(w, "  No operation needs a further approval. What is destroyed can't be restored.\n")
+		if slices.Contains(s.Classes, op.GuestDestroy) {
+			fmt.Fprint(w, "  This order has no undo: guests skip the recycle bin. To get undo, sign it with --undo 14d,\n"+
+				"  and add standing_undo: true to the policy's rule with undo.\n")
+		}
+		fmt.Fprintln(w)
+		return
+	}
+	fmt.Fprintf(w, "  No removal needs a further approval. Each guest waits in the recycle bin for %s, where people\n"+
+		"  can keep it. Then it is destroyed, and can't be restored.\n\n", text.DurationInWords(s.UndoTime()))
+	describeTerm(w, "In the bin", fmt.Sprintf("up to %d guests within that time, with all their disks", mostWaiting(s)))
+	describeTerm(w, "Last destroy", utc(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the order")
+}
+
+// mostWaiting returns how many removals the limits allow within one undo period.
+func mostWaiting(s signedop.StandingOrder) int {
+	most := math.MaxInt
+	for _, l := range s.Limits {
+		periods := 1
+		if per, _ := l.Period(); per > 0 {
+			periods = int((s.UndoTime() + per - 1) / per)
+		}
+		most = min(most, l.Ops*periods)
+	}
+	return most
 }
 
 func listedGuest(g signedop.GuestIdentity) string {

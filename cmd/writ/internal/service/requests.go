@@ -30,8 +30,8 @@ func (s *Service) startDesk(ctx context.Context) error {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
 		},
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause,
-		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		Frozen: s.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
+		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
+		StandingOrders: s.standingOrders, Frozen: s.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
 	if err != nil {

@@ -169,7 +169,7 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 // standingLifetime returns the maximum lifetime of a role's standing orders, or "" if it can't sign
 // them.
 func standingLifetime(r gate.Role) string {
-	if !slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool { return rule.Standing }) {
+	if !slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool { return rule.Standing || rule.StandingUndo }) {
 		return ""
 	}
 	return cmp.Or(r.MaxStandingLifetime, r.MaxLifetime)
@@ -215,6 +215,10 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 		for _, rule := range r.Allow {
 			fmt.Fprintf(w, "  - %s\n", ruleWords(rule))
+			if rule.StandingUndo {
+				fmt.Fprintf(w, "    and programs without approval, through the recycle bin, under standing orders of at most %s\n",
+					inWords(r.MaxStandingLifetime))
+			}
 			if rule.Standing {
 				fmt.Fprintf(w, "    and programs without approval, under standing orders of at most %s\n",
 					inWords(r.MaxStandingLifetime))

@@ -26,6 +26,7 @@ type signFlags struct {
 	audience, role, nonce string
 	strict, plan          bool
 	standing              string // file of terms
+	undo                  string
 	unfreeze              uint64
 
 	expect order.ExpectFlags
@@ -67,6 +68,7 @@ operations without asking. The terms are in a file:
   on: {pools: [ci]}                       # optional with own
   guests: [{type: qemu, vmid: 105}]       # older ones that count as its own; --config reads them
   kept: [{type: qemu, vmid: 107}]         # guests that it covers although people have kept them
+  undo: 14d                               # guests wait in the recycle bin first
   limits: [{ops: 10, per: 1h}, {ops: 100}]
 
 writ standing add puts it in force.`
@@ -91,6 +93,9 @@ func newSignCmd(a *app) *cobra.Command {
 			f.takeDefault(cmd)
 			if err := findGuest(cmd.Context(), f.host, &f.what, args); err != nil {
 				return err
+			}
+			if f.standing == "" && cmd.Flags().Changed("undo") {
+				return console.Usagef("--undo requires --standing. To put one guest into the recycle bin, run writ request")
 			}
 			check, sign := f.check, a.sign
 			if f.isOther() {
@@ -122,6 +127,7 @@ func (f *signFlags) register(cmd *cobra.Command) {
 	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect exactly that")
 	fl.StringVar(&f.standing, "standing", "",
 		"sign a standing order with the terms in this file: what a program may run without approval")
+	fl.StringVar(&f.undo, "undo", "", "with --standing: how long each guest waits in the recycle bin, such as 14d (default: as in the file)")
 	fl.Uint64Var(&f.unfreeze, "unfreeze", 0, "sign the end of the freeze of this number, as writ standing ls shows it")
 	f.SignFlags.Register(cmd, "writ", "CLASS-TARGET-NONCE.writ")
 	f.host.Register(cmd)

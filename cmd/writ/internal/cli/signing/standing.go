@@ -27,6 +27,7 @@ type standingTerms struct {
 	Only    standingOnly    `yaml:"only,omitempty"`
 	Guests  []standingGuest `yaml:"guests,omitempty"`
 	Kept    []standingGuest `yaml:"kept,omitempty"`
+	Undo    string          `yaml:"undo,omitempty"`
 	Limits  []standingLimit `yaml:"limits"`
 }
 
@@ -67,6 +68,9 @@ func (f *signFlags) isOther() bool { return f.standing != "" || f.unfreeze > 0 }
 func (f *signFlags) checkOther(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "standing", "unfreeze"); err != nil {
 		return err
+	}
+	if cmd.Flags().Changed("undo") && f.undo == "" { // an unset shell variable
+		return console.Usagef("--undo is empty, and guests would be destroyed at once: give a time such as 14d")
 	}
 	onlyForWrits := []string{"class", "qemu", "lxc", "volume", "pool", "disk", "node", "strict", "plan", "purge", "force"}
 	for _, name := range append(order.ExpectFlagNames(), onlyForWrits...) {
@@ -147,6 +151,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	}
 	s.Client = t.Client
 	s.Classes = t.Classes
+	s.Undo = cmp.Or(f.undo, t.Undo)
 	s.On = signedop.On(t.On)
 	s.Only = signedop.Only(t.Only)
 	for _, l := range t.Limits {

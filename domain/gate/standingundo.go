@@ -1,0 +1,85 @@
+package gate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// Under a standing order with undo, a removal is counted at once, and its guest is destroyed on its day. The order's dates and
+// limits apply to the count. Its keys, its role, a void and a freeze apply to the destroy as well.
+
+// under returns how the ops of a standing order are ordered.
+func under(order signedop.StandingOrder) orderedBy {
+	return orderedBy{standing: true, undo: order.UndoTime()}
+}
+
+// whyNoStanding explains why no rule of the role allows a standing order for a class.
+func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
+	i := slices.IndexFunc(r.rules, func(s scope) bool { return s.standingUndo && slices.Contains(s.classes, c) })
+	switch {
+	case i >= 0:
+		undo := text.FormatDuration(r.rules[i].undo)
+		return fmt.Sprintf("undo: role %s only allows %s in standing orders with an undo of at least %s: sign one with undo: %s",
+			r.name, c, undo, undo)
+	case order.Undo != "":
+		return fmt.Sprintf("role: no rule of %s allows %s with standing_undo: true: add that to a rule with undo", r.name, c)
+	}
+	return fmt.Sprintf("role: no rule of %s allows %s with standing: true: sign in a role that has one", r.name, c)
+}
+
+// latestExpiry returns until when the document of a counted op may be valid.
+func latestExpiry(order signedop.StandingOrder, doc signedop.Document, counted time.Time) time.Time {
+	if doc.SetAside != "" {
+		return counted.Add(order.UndoTime() + signedop.UndoWindow)
+	}
+	return slices.MinFunc([]time.Time{counted.Add(LaunchWithin), order.ExpiresAt}, time.Time.Compare)
+}
+
+// checkStay returns why a guest in the recycle bin must not be destroyed under a standing order yet; empty if it may.
+func (r *role) checkStay(now time.Time, order signedop.StandingOrder, doc signedop.Document, facts op.Facts, stay *op.SetAside) string {
+	switch {
+	case doc.SetAside == "":
+		return ""
+	case stay == nil || stay.SetAside != doc.SetAside || stay.Guest != *doc.Target.Guest:
+		return "set_aside: the record doesn't say that this guest was put into the recycle bin"
+	case now.Before(stay.At.Add(order.UndoTime())):
+		return fmt.Sprintf("set_aside: the guest was put into the recycle bin at %s, "+
+			"and the standing order only destroys it %s after that (undo)", stamp(stay.At), text.DurationInWords(order.UndoTime()))
+	case now.Before(doc.NotBefore):
+		return fmt.Sprintf("not_before: the guest's day is %s, now it is %s", stamp(doc.NotBefore), stamp(now))
+	}
+	if _, why := r.lacksBackup(now, doc, facts, stay); why != "" {
+		return "backup: " + why
+	}
+	return ""
+}
+
+// WhyNotCovered returns why a standing order wouldn't let a guest be destroyed on its day, if the policy and the facts stay as
+// they are; empty if it would. It is pure, and allows nothing.
+func WhyNotCovered(now time.Time, p *Policy, site Site, s Submission, facts op.Facts) string {
+	a, d := Authenticate(now, p, site, s)
+	if a != nil && a.standing != nil {
+		d = p.coverStanding(now, site, a, facts)
+	}
+	if d.Reason == Standing {
+		return ""
+	}
+	return cmp.Or(d.Detail, "it names no standing order")
+}
+
+// InStandingScope reports whether a standing order's terms name a guest. Made is the guest that the client made under the VMID;
+// nil if there is none. The policy and the order's record don't count here.
+func InStandingScope(order signedop.StandingOrder, doc signedop.Document, made *signedop.GuestIdentity, facts op.Facts) bool {
+	scope, err := scopeOf(order)
+	if err != nil {
+		return false
+	}
+	by, _ := scope.grants(doc.Class, doc.Target, facts)
+	return by != "" && notOwn(order, doc, StandingUse{Made: made}) == ""
+}

@@ -1,0 +1,194 @@
+package request
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// A removal under a standing order with undo is a request like any other, whose approval is its counted use. It takes no
+// signatures. The use is recorded first, so every such request has one.
+
+// A Removal is the draft of a request that puts a guest into the recycle bin.
+type Removal struct {
+	Document signedop.Document // as people would sign it
+	Seen     op.Observed
+	Facts    op.Facts
+	Policy   *gate.Policy
+	Keep     *bin.Keep // the guest's newest; nil if it was never kept
+}
+
+// A Coverage says whether a standing order covers a removal.
+type Coverage struct {
+	Document signedop.Document // that was counted
+	Undo     time.Duration     // of the standing order
+	WhyNot   string            // if it is set, nothing was counted, and people are asked
+}
+
+// A Cover counts a removal under a standing order with undo, if one covers it. A repeated call counts it once. Its errors are
+// temporary.
+type Cover func(ctx context.Context, r Removal) (Coverage, error)
+
+// isStanding reports whether the request is under a standing order.
+func (h History) isStanding() bool { return h.Order.StandingOrder != "" }
+
+// lacksApproval reports whether neither a person nor a standing order has approved the request.
+func (h History) lacksApproval() bool { return len(h.Approvals) == 0 && !h.isStanding() }
+
+// cover turns a draft into a removal under a standing order, or adds to its reason why people are asked.
+func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftRequest) error {
+	var c Coverage
+	switch g := r.wait.guest; {
+	case r.doc.SetAside == "":
+		c.WhyNot = "no standing order with undo covers this, because the policy doesn't put the guest into the recycle bin"
+	case g.State.Active():
+		c.WhyNot = "no standing order covers this, because " + g.WaitText()
+	default:
+		var err error
+		keep := bin.Covering(g.Keeps, bin.IdentityOf(r.seen))
+		if c, err = cover(ctx, Removal{Document: r.doc, Seen: r.seen, Facts: r.facts, Policy: p, Keep: keep}); err != nil {
+			return unavailable("%v", err)
+		}
+	}
+	if c.WhyNot != "" {
+		r.doc.Reason = text.Shorten(r.doc.Reason+". "+c.WhyNot, signedop.MaxReasonBytes)
+		return nil
+	}
+	r.doc = c.Document
+	r.wait.drafted.UndoSeconds = int64(c.Undo / time.Second)
+	return nil
+}
+
+// standingRecord reads the standing order of a request.
+func (d *Desk) standingRecord(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
+	if d.cfg.StandingOrders == nil {
+		return gate.StandingRecord{}, unavailable("this service has no standing orders")
+	}
+	r, err := d.cfg.StandingOrders.Record(ctx, order)
+	if err != nil {
+		return r, unavailable("its standing order can't be read: %s", journal.Redacted(order, err))
+	}
+	return r, nil
+}
+
+// wakeVoided wakes the guests whose standing orders were voided, so that they are stranded at once.
+func (d *Desk) wakeVoided(ctx context.Context) {
+	guests := make(map[op.Nonce][]*cacheEntry)
+	d.mu.Lock()
+	for _, entry := range d.cache {
+		if entry.standingOrder != "" && !entry.ended {
+			guests[entry.standingOrder] = append(guests[entry.standingOrder], entry)
+		}
+	}
+	d.mu.Unlock()
+	for order, entries := range guests {
+		if r, err := d.standingRecord(ctx, order); err != nil || r.Voided == "" {
+			continue // the next call tries again
+		}
+		d.mu.Lock()
+		for _, entry := range entries {
+			entry.standingOrder = ""
+			d.keeper.Wake(bin.GuestStream(entry.owner))
+		}
+		d.mu.Unlock()
+	}
+}
+
+// showStanding adds the standing order to a request, in place of its approvals.
+func (d *Desk) showStanding(ctx context.Context, h History, r *Request) {
+	record, _ := d.standingRecord(ctx, h.Order.StandingOrder) // without the names, people can still read the request
+	r.StandingOrder, r.StandingSigners = h.Order.StandingOrder, record.SignedBy
+	switch e := h.End.(type) {
+	case nil:
+		if r.Why == "" && d.cfg.Clock.Now().Before(r.NotBefore) {
+			r.Why = r.runsOnItsDay()
+		}
+	case *Submitted:
+		r.Why = "its op is on record, " + r.UnderStandingOrder()
+	case *Withdrawn:
+		r.EndedBy, r.Why = e.By, e.Reason
+	case *Expired:
+		r.Why = "its document expired before it could run"
+	}
+}
+
+// UnderStandingOrder returns words such as "under alice's standing order"; empty if the request is not under one.
+func (r Request) UnderStandingOrder() string {
+	if r.StandingOrder == "" {
+		return ""
+	}
+	return UnderOrderOf(r.StandingSigners)
+}
+
+// UnderOrderOf returns words such as "under alice's standing order". Its signers have not approved the single operation.
+func UnderOrderOf(signers []string) string {
+	switch n := len(signers); n {
+	case 0:
+		return "under a standing order"
+	case 1:
+		return "under " + signers[0] + "'s standing order"
+	default:
+		return "under " + strings.Join(signers[:n-1], ", ") + " and " + signers[n-1] + "'s standing order"
+	}
+}
+
+// A standingGuestOrder implements keeper.StandingRequest.
+type standingGuestOrder struct{ guestOrder }
+
+// Approvals reports the counted use as the only approval.
+func (o standingGuestOrder) Approvals(context.Context, bin.Guest, *gate.Policy) (int, time.Time, error) {
+	return 1, o.history.Made.At, nil
+}
+
+func (o standingGuestOrder) WhyUncovered(ctx context.Context, p *gate.Policy) (string, error) {
+	h, d := o.history, o.desk
+	record, err := d.standingRecord(ctx, h.Order.StandingOrder)
+	if err != nil {
+		return "", err
+	}
+	raw, err := h.Envelope()
+	if err != nil {
+		return "", err
+	}
+	record.Frozen = "" // the keeper holds the guest meanwhile
+	sub := gate.Submission{Intent: h.Order.Intent(), Envelope: raw, Standing: &record}
+	_, no := gate.Authenticate(d.cfg.Clock.Now(), p, d.cfg.Identity.Site, sub)
+	if no.Reason == gate.StandingVoid {
+		return "it was voided " + record.Voided, nil
+	}
+	return journal.FitText(no.Detail), nil
+}
+
+// isFinal reports whether a refusal by the gate ends a request. Under a standing order, no further signature can replace a
+// revoked key, and a freeze passes.
+func (h History) isFinal(a job.Answer) bool {
+	switch {
+	case a.Outcome != job.RefusedByGate:
+		return false
+	case h.isStanding():
+		return a.Reason != gate.StandingFrozen && a.Reason != gate.NotYetValid && a.Reason != gate.Expired
+	}
+	return !isTemporary(a.Reason)
+}
+
+// asRequested returns the request's document for a comparison with later keeps. The keeps from before a removal under a standing
+// order were checked when it was counted, and the engine checks all of them again.
+func (h History) asRequested() signedop.Document {
+	doc := h.Order
+	doc.StandingOrder = ""
+	return doc
+}
+
+// actsFor reports whether a removal under a standing order came from a person's own login or token on the host.
+func (h History) actsFor(person string) bool {
+	user, _, _ := strings.Cut(h.Made.AskedBy, "!")
+	return h.isStanding() && isHostUser(user) && IsHostUserOf(user, person)
+}

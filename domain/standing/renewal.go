@@ -1,0 +1,105 @@
+package standing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// An order with undo replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
+// guests still go on their day. Their uses count against the newer order's limits.
+
+// A lineage holds the orders that renew one another.
+type lineage struct{ earlier, later []History }
+
+// lineageOf returns the orders that one renews, and those that renew it.
+func (b *Book) lineageOf(ctx context.Context, r Registry, h History) (l lineage, _ error) {
+	terms := h.Order.Unverified()
+	if terms.Undo == "" {
+		return l, nil
+	}
+	side := &l.earlier
+	for _, listed := range r.Orders {
+		switch {
+		case listed.Order == terms.Nonce:
+			side = &l.later
+		case listed.Client == terms.Client:
+			other, err := b.History(ctx, listed.Order)
+			if err != nil {
+				return l, err
+			}
+			if other.Made != nil && terms.Renews(other.Order.Unverified()) {
+				*side = append(*side, other)
+			}
+		}
+	}
+	return l, nil
+}
+
+// renewedBy returns the newest later order; empty if there is none. One that was voided before it began doesn't count.
+func (l lineage) renewedBy() (order op.Nonce, from time.Time) {
+	for _, h := range l.later {
+		begins := h.Order.Unverified().NotBefore
+		if h.Voided != nil && h.Voided.At.Before(begins) {
+			continue
+		}
+		if order == "" || begins.Before(from) {
+			from = begins
+		}
+		order = h.Made.Order
+	}
+	return order, from
+}
+
+// whyReplaced says that a later order has taken over; empty if none has.
+func (l lineage) whyReplaced(now time.Time) string {
+	if order, from := l.renewedBy(); order != "" && !now.Before(from) {
+		return "standing order " + order.Short() + " has replaced it"
+	}
+	return ""
+}
+
+// left returns how many more ops a limit of an order allows. A limit without a period only includes the orders that were still in
+// force when this one was added.
+func (l lineage) left(h History, limit signedop.Limit, now time.Time) int {
+	left := gate.Left(limit, h.Uses, now)
+	for _, earlier := range l.earlier {
+		if limit.Per != "" || earlier.endsAt().After(h.Made.At) {
+			left -= limit.Ops - gate.Left(limit, earlier.Uses, now)
+		}
+	}
+	return max(0, left)
+}
+
+// whyNoUse returns why its lineage keeps an order from taking one more op; empty if it doesn't. The gate only sees one order.
+func (l lineage) whyNoUse(h History, now time.Time) string {
+	if why := l.whyReplaced(now); why != "" {
+		return why
+	}
+	limits := h.Order.Unverified().Limits
+	usedUp := func(limit signedop.Limit) bool {
+		return gate.Left(limit, h.Uses, now) > 0 && l.left(h, limit, now) == 0
+	}
+	if i := slices.IndexFunc(limits, usedUp); i >= 0 {
+		return fmt.Sprintf("limits: its %d ops are used up, with those under the order that it renews", limits[i].Ops)
+	}
+	return ""
+}
+
+// lockRenewals takes Desk.renewing if an order has undo.
+func (d *Desk) lockRenewals(ctx context.Context, terms signedop.StandingOrder) (unlock func(), _ error) {
+	if terms.Undo == "" {
+		return func() {}, nil
+	}
+	select {
+	case d.renewing <- struct{}{}:
+		return func() { <-d.renewing }, nil
+	case <-ctx.Done():
+		return nil, unavailable("the ledger is busy with standing orders; nothing was done")
+	}
+}

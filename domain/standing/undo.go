@@ -1,0 +1,177 @@
+package standing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A destroy under an order with undo isn't submitted here. The request desk drafts it like any removal, this desk counts it, and
+// the request records the same bytes. Counting at the removal leaves a runaway tool's excess to people.
+
+// An UndoError says that the destroy goes through the recycle bin. Nothing was counted or done: the caller makes a request with
+// the Cover.
+type UndoError struct {
+	// Cover is a request.Cover, except that it returns ErrNotCovered, wrapped, instead of a WhyNot.
+	Cover func(ctx context.Context, r request.Removal) (request.Coverage, error)
+}
+
+func (*UndoError) Error() string {
+	return "the standing order has undo, so the guest goes into the recycle bin"
+}
+
+// reuseWithin is how long after a crash the counted document still begins a wait. It stays valid for six days after the guest's day.
+const reuseWithin = 24 * time.Hour
+
+func (h History) hasUndo() bool { return h.Made != nil && h.Order.Unverified().Undo != "" }
+
+// inForce reports whether an order is on record, is not void, and is within its dates.
+func (h History) inForce(now time.Time) bool {
+	return h.Made != nil && now.Before(h.endsAt()) && h.Voided == nil && !now.Before(h.Order.Unverified().NotBefore.Add(-gate.MaxClockSkew))
+}
+
+// undoWins reports whether the client's orders with undo decide about a destroy. If one of them names the guest, no order without
+// undo applies, even beyond the limit: the guest would be lost at once.
+func (d *Desk) undoWins(ctx context.Context, a ClientOp, orders []History) (bool, error) {
+	now := d.cfg.Clock.Now()
+	destroysAtOnce := func(h History) bool {
+		return h.inForce(now) && !h.hasUndo() && slices.Contains(h.Order.Unverified().Classes, op.GuestDestroy)
+	}
+	switch {
+	case a.Intent.Class != op.GuestDestroy || !slices.ContainsFunc(orders, History.hasUndo):
+		return false, nil
+	case a.OnlyUndo || !slices.ContainsFunc(orders, destroysAtOnce):
+		return true, nil
+	}
+	own, err := d.ownGuest(ctx, a.Client, a.Own)
+	if err != nil {
+		return false, err
+	}
+	facts, err := d.cfg.Host.Facts(ctx, a.Intent.Target)
+	if err != nil {
+		return false, unavailable("the target can't be read: %v; nothing was done", err)
+	}
+	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
+	return len(naming(orders, doc, own, facts, now)) > 0, nil
+}
+
+// naming returns the orders with undo that are in force, and whose terms name a document's guest.
+func naming(orders []History, doc signedop.Document, own *OwnEvidence, facts op.Facts, now time.Time) []History {
+	var made *signedop.GuestIdentity
+	if own != nil {
+		made = &own.Guest
+	}
+	return slices.DeleteFunc(slices.Clone(orders), func(h History) bool {
+		return !h.hasUndo() || !h.inForce(now) || !gate.InStandingScope(h.Order.Unverified(), doc, made, facts)
+	})
+}
+
+// viaBin returns the error that sends a destroy through the recycle bin.
+func (d *Desk) viaBin(a ClientOp) *UndoError {
+	return &UndoError{Cover: func(ctx context.Context, r request.Removal) (request.Coverage, error) {
+		return d.coverRemoval(ctx, a, r)
+	}}
+}
+
+// coverRemoval counts a removal under the newest order with undo that names its guest.
+func (d *Desk) coverRemoval(ctx context.Context, a ClientOp, r request.Removal) (request.Coverage, error) {
+	var none request.Coverage
+	epoch, err := d.checkAccepting()
+	if err != nil {
+		return none, err
+	}
+	orders, err := d.histories(ctx, a.Client)
+	if err != nil {
+		return none, err
+	}
+	if r.Keep != nil { // it may be newer than those of the call
+		a.Keeps = append(slices.Clip(a.Keeps), Kept{Keep: *r.Keep, Guest: r.Seen})
+	}
+	w := candidate{ClientOp: a, epoch: epoch, policy: r.Policy, facts: r.Facts, removal: &r.Document}
+	w.Seen = r.Seen
+	if w.own, err = d.ownGuest(ctx, a.Client, a.Own); err != nil {
+		return none, err
+	}
+	if a.Click {
+		w.DestroyedHere = nil
+	} else {
+		w.noteOtherUses(orders)
+	}
+	h, found := w.orderFor(orders, d.cfg.Clock.Now())
+	if !found {
+		return none, fmt.Errorf("%w for %s", ErrNone, a.Client)
+	}
+	switch lifts, err := d.liftsAll(ctx, h, a.Keeps); {
+	case err != nil:
+		return none, err
+	case !lifts:
+		return none, ErrKept
+	}
+	if err := needsPeople(r.Seen); err != nil {
+		return none, err
+	}
+	doc, err := d.countRemoval(ctx, w, h.Made.Order)
+	if no, ok := errors.AsType[notCovered](err); ok {
+		return none, fmt.Errorf("%w: standing order %s: %s", ErrNotCovered, h.Made.Order.Short(), no)
+	}
+	return request.Coverage{Document: doc, Undo: h.Order.Unverified().UndoTime()}, err
+}
+
+// orderFor returns the order with undo that decides about a removal: the one that has counted it, or else the newest that names
+// its guest. Without either, the newest one explains why people are asked.
+func (w candidate) orderFor(orders []History, now time.Time) (History, bool) {
+	orders = slices.DeleteFunc(slices.Clone(orders), func(h History) bool { return !h.hasUndo() })
+	if i := slices.IndexFunc(orders, func(h History) bool { return h.Use(w.Nonce) > 0 }); i >= 0 {
+		return orders[i], true
+	}
+	orders = append(naming(orders, *w.removal, w.own, w.facts, now), orders...)
+	if len(orders) == 0 {
+		return History{}, false
+	}
+	return orders[0], true
+}
+
+// countRemoval counts a removal, and returns its document. After a crash, that is the one that was counted before.
+func (d *Desk) countRemoval(ctx context.Context, w candidate, order op.Nonce) (signedop.Document, error) {
+	fresh, use, err := d.countUse(ctx, w, order)
+	switch {
+	case err != nil:
+		return signedop.Document{}, err
+	case fresh != nil:
+		return *fresh, nil
+	}
+	doc, countedAt, err := d.countedDocument(ctx, order, use, w.Nonce)
+	if err != nil {
+		return doc, err
+	}
+	expect := w.removal.Expect
+	if expect.WritID == string(w.removal.SetAside) { // a container is about to get the mark of its stay
+		expect.WritID = string(doc.SetAside)
+	}
+	now := d.cfg.Clock.Now()
+	sameRemoval := doc.Target.Equal(w.removal.Target) && doc.Params.Equal(w.removal.Params) && reflect.DeepEqual(doc.Expect, expect)
+	if !sameRemoval || now.Sub(countedAt) > reuseWithin {
+		return doc, notCovered("the removal was counted, but was interrupted, and is out of date by now")
+	}
+	record, err := d.cfg.Book.Record(ctx, order)
+	if err != nil {
+		return doc, unavailable("%v; nothing was done", err)
+	}
+	return doc, d.checkCovered(w, doc, record, now)
+}
+
+// removalUnder returns the document of a removal under a standing order with undo.
+func removalUnder(order signedop.StandingOrder, doc signedop.Document, now time.Time) signedop.Document {
+	doc.StandingOrder, doc.Role, doc.RequestedBy = order.Nonce, order.Role, order.Client
+	doc.NotBefore = now.Add(order.UndoTime())
+	doc.ExpiresAt = doc.NotBefore.Add(signedop.UndoWindow)
+	return doc
+}
