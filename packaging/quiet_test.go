@@ -27,6 +27,13 @@ func TestRemovalNamesCommandForHost(t *testing.T) {
 	}
 }
 
+func TestRemovalNamesGuestsThatStayProtected(t *testing.T) {
+	_, said := runScript(t, "removing", "remove")
+	if !strings.Contains(said, "stay off and protected:\nGUEST  STATE\nqemu 100 (web-1)  waiting\n") || strings.Contains(said, "STORAGE") {
+		t.Errorf("got %s", said)
+	}
+}
+
 // runScript runs a package script with a fake service manager, and returns that one's calls and the output.
 func runScript(t *testing.T, name string, args ...string) (calls, output string) {
 	t.Helper()
@@ -38,6 +45,12 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 	record, script := filepath.Join(dir, "calls"), filepath.Join(dir, name)
 	here := strings.NewReplacer("/run/systemd/system", dir, "/var/lib/writ", dir, "/etc/writ/credentials", dir).Replace(string(text))
 	files := map[string]string{script: here, record: "", filepath.Join(dir, "ls"): "#!/bin/sh\necho proxmox-password\n"}
+	files[filepath.Join(dir, "timeout")] = "#!/bin/sh\nprintf 'GUEST  STATE\\nqemu 100 (web-1)  waiting\\n\\nSTORAGE\\n'\n"
+	sed, err := exec.LookPath("sed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[filepath.Join(dir, "sed")] = "#!/bin/sh\nexec " + sed + ` "$@"` + "\n"
 	for _, tool := range []string{"systemctl", "systemd-sysusers"} {
 		files[filepath.Join(dir, tool)] = "#!/bin/sh\necho " + tool + ` "$@" >>` + record + "\n"
 	}
