@@ -33,6 +33,7 @@ import (
 type Options struct {
 	Config string
 	Client apiclient.Flags
+	All    bool // list the checks that pass on a terminal, too
 }
 
 // A State is the result of a check.
@@ -158,8 +159,8 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 		return err
 	}
 	dr.diagnosis.OK = !slices.ContainsFunc(dr.diagnosis.Checks, func(o Finding) bool { return o.State == Fail })
-	colours := palette(console.IsColoured(c.Out))
-	if err := c.Show(dr.diagnosis, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours) }); err != nil {
+	colours, brief := palette(console.IsColoured(c.Out)), console.IsTerminal(c.Out) && !o.All
+	if err := c.Show(dr.diagnosis, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours, brief) }); err != nil {
 		return err
 	}
 	if !dr.diagnosis.OK {
@@ -210,6 +211,7 @@ func NewCommand(c *console.Console) *cobra.Command {
 		},
 	}
 	fl := cmd.Flags()
+	fl.BoolVar(&f.All, "all", false, "on a terminal, also list the checks that pass")
 	config.RegisterFlag(fl, &f.Config)
 	fl.BoolVar(&bypass, "bypass", false, "list who can destroy guests without a writ, and print firewall rules against that")
 	fl.StringVar(&emergency, "emergency", "", "with --bypass: the IP `address` of one machine that may still reach the host itself")

@@ -55,16 +55,34 @@ func (s State) colour() string {
 	return "0"
 }
 
-// text prints one check per line, followed by what to do. The SafeWriter removes control
-// characters, so colours bypass it.
-func (d Diagnosis) text(w console.SafeWriter, p palette) {
+// needingAction returns the failures, and then the warnings.
+func (d Diagnosis) needingAction() (found []Finding) {
+	for _, state := range []State{Fail, Warn} {
+		for _, f := range d.Checks {
+			if f.State == state {
+				found = append(found, f)
+			}
+		}
+	}
+	return found
+}
+
+// text prints one check per line, followed by what to do. If brief, it only counts the checks that have passed. The
+// SafeWriter removes control characters, so colours bypass it.
+func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
+	shown := d.Checks
+	if brief {
+		shown = d.needingAction()
+	}
 	wide := 0
-	for _, f := range d.Checks {
+	for _, f := range shown {
 		wide = max(wide, len(f.Check))
 	}
 	tally := map[State]int{}
 	for _, f := range d.Checks {
 		tally[f.State]++
+	}
+	for _, f := range shown {
 		fmt.Fprint(w.W, p.paint(f.State.colour(), fmt.Sprintf("%-4s", f.State)))
 		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(notice.Plain(f.Found), wide+8))
 		if f.Remedy != "" {
@@ -99,6 +117,9 @@ func (d Diagnosis) text(w console.SafeWriter, p palette) {
 	}
 	fmt.Fprintf(w, "\n%s, %s, %s.\n", console.Count(tally[OK], "check passed", "checks passed"),
 		console.Count(tally[Warn], "warning", "warnings"), console.Count(tally[Fail], "failure", "failures"))
+	if len(shown) < len(d.Checks) {
+		fmt.Fprintln(w, "To see every check: writ doctor --all")
+	}
 }
 
 // indented aligns the following lines of a text with the first.
