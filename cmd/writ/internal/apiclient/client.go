@@ -125,6 +125,8 @@ type Client struct {
 	token  []byte
 	HTTP   *http.Client
 	socket *socket // tried first, unless it is nil
+	// packaged means that the service is this machine's, and that systemd runs it.
+	packaged bool
 }
 
 // Open returns a client of the service. It doesn't connect yet.
@@ -140,10 +142,14 @@ func (f Flags) Open() (*Client, error) {
 		)
 	}
 	c, err := f.connect()
-	if err == nil && local && f.usesSocket() {
+	if err != nil || !local {
+		return c, err
+	}
+	c.packaged = f.local.Source == config.PackagedPath && files.Stat("/run/systemd/system") != nil
+	if f.usesSocket() {
 		c.viaSocket(f.local.SocketPath(), f.person)
 	}
-	return c, err
+	return c, nil
 }
 
 func isServiceURL(u *url.URL) bool {
@@ -243,6 +249,9 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		req.Header.Set("Authorization", "Bearer "+string(c.token))
 	}
 	resp, err := c.roundTrip(req)
+	if c.packaged && errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, stoppedError{}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("ask %s: %w", c.Base, explainAddress(causeWithoutURL(ctx, err)))
 	}
@@ -305,6 +314,15 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 	}
 	return r, nil
 }
+
+// A stoppedError means that a package's service doesn't listen.
+type stoppedError struct{}
+
+func (stoppedError) Error() string {
+	return "the service isn't running. To start it: sudo systemctl start writ. To see why it stopped: sudo journalctl -u writ -e"
+}
+
+func (stoppedError) Unwrap() error { return syscall.ECONNREFUSED }
 
 // An AddressError is a permanent error in how the flags address a service. Nothing was sent.
 type AddressError struct {

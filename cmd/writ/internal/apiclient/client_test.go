@@ -37,3 +37,15 @@ func TestForbiddenSocketAdvisesSudo(t *testing.T) {
 		t.Errorf("got %v, want the advice to use sudo, and the network's error", err)
 	}
 }
+
+func TestStoppedPackageNamesSystemctlAndJournal(t *testing.T) {
+	refuse := func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
+	c := &Client{Base: "https://0.0.0.0:7420", HTTP: newHTTP(&http.Transport{DialContext: refuse}), packaged: true}
+	_, err := c.Session(t.Context())
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Fatalf("got %v, want a refused connection", err)
+	}
+	if said := err.Error(); !strings.Contains(said, "systemctl") || !strings.Contains(said, "journalctl") || strings.Contains(said, "7420") {
+		t.Errorf("got %s", said)
+	}
+}
