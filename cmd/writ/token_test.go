@@ -23,6 +23,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -294,4 +295,20 @@ func TestTokenCreateWeb(t *testing.T) {
 	t.Setenv("WRIT_SERVE_WEB", "true")
 	t.Setenv("WRIT_SERVE_URL", "http://192.168.1.5:7420")
 	writ(1, "IP address", "token", "create", "bob", "--web")
+}
+
+func TestNewTokenWorksAtOnce(t *testing.T) {
+	t.Parallel()
+	site := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
+	must(t, os.WriteFile(site, []byte(read(t, site)+"tokens_file: tokens.yaml\n"), 0o600))
+	c, err := config.Load(site, append(clusterWithServiceUser(t), "WRIT_LISTEN=127.0.0.1:0", "WRIT_TOKEN=from-the-manual"))
+	must(t, err)
+	s, err := start(t, c, nil)
+	must(t, err)
+	defer stop(t, s)
+	for _, name := range []string{"a", "b", "c"} { // the service's own check can't catch them all by chance
+		file := filepath.Join(t.TempDir(), "token")
+		mustRun(t, "token", "create", name, "--scope", "read", "--config", site, "--out", file)
+		mustRun(t, "ops", "ls", "--url", s.URL, "--token-file", file)
+	}
 }

@@ -37,8 +37,8 @@ type AuthConfig struct {
 	SignIns SignIns
 	// Passkeys keeps the sessions that begin with a passkey; optional. It needs SignIns.
 	Passkeys *signin.Passkeys
-	// ReadTokens calls SetTokens if the tokens have changed; optional. People may open a link before the
-	// service has noticed it.
+	// ReadTokens calls SetTokens if the tokens have changed; optional. Callers may use a link or a token before
+	// the service has noticed it.
 	ReadTokens func()
 	// URL is the address that people use, an origin such as https://writ.example.org. Without it, the page
 	// only works at a loopback address.
@@ -173,14 +173,10 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	if !strings.EqualFold(scheme, "bearer") || token == "" {
 		return unknown("the Authorization header must be: Bearer <token>")
 	}
-	sum := sha256.Sum256([]byte(token))
-	var found *Token
-	tokens := *a.tokens.Load()
-	for i := range tokens {
-		// Compare all tokens, each in constant time, so that timing leaks nothing.
-		if subtle.ConstantTimeCompare(sum[:], tokens[i].SHA256[:]) == 1 {
-			found = &tokens[i]
-		}
+	found := a.findToken(token)
+	if found == nil && a.cfg.ReadTokens != nil {
+		a.cfg.ReadTokens()
+		found = a.findToken(token)
 	}
 	switch {
 	case found == nil:
@@ -189,6 +185,19 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 		return unknown("the token of " + found.Name + " has expired; create a new one with: writ token create")
 	}
 	return Caller{Name: found.Name, Owner: found.Owner, Scopes: found.Scopes, By: ByToken, Until: found.Expires}, nil
+}
+
+// findToken returns the token with a secret, or nil.
+func (a *Authenticator) findToken(secret string) (found *Token) {
+	sum := sha256.Sum256([]byte(secret))
+	tokens := *a.tokens.Load()
+	for i := range tokens {
+		// Compare all tokens, each in constant time, so that timing leaks nothing.
+		if subtle.ConstantTimeCompare(sum[:], tokens[i].SHA256[:]) == 1 {
+			found = &tokens[i]
+		}
+	}
+	return found
 }
 
 // CheckListen rejects an invalid address. Without authentication, only loopback addresses are allowed.

@@ -266,7 +266,7 @@ func TestLoadAcceptsCommonEncodings(t *testing.T) {
 func TestTestVariablesAreIgnored(t *testing.T) {
 	t.Parallel()
 	for variable, wanted := range map[string]bool{
-		"WRIT_TEST_ESDB=esdb://x": true, "WRIT_CI=1": true, "WRIT_TESTS=1": false, "WRIT_ESDB=x": false,
+		"WRIT_TEST_ESDB=esdb://x": true, "WRIT_CI=1": true, "WRIT_TOKEN=x": true, "WRIT_TESTS=1": false, "WRIT_ESDB=x": false,
 	} {
 		if _, err := Load(writtest.File(t, "writ.yaml", writtest.Config), []string{variable}); (err == nil) != wanted {
 			t.Errorf("%s: %v", variable, err)

@@ -29,6 +29,7 @@ const (
 	PathVariable      = EnvPrefix + "CONFIG"     // where the configuration is
 	URLVariable       = EnvPrefix + "URL"        // where the service is
 	TokenFileVariable = EnvPrefix + "TOKEN_FILE" // the bearer token to show it
+	TokenVariable     = EnvPrefix + "TOKEN"      // only for curl, in the manual's examples
 	CIVariable        = EnvPrefix + "CI"         // has no effect; released versions tolerate it
 	TestPrefix        = EnvPrefix + "TEST_"      // what only tests read
 )
@@ -44,7 +45,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 			continue
 		}
 		switch name {
-		case PathVariable, URLVariable, TokenFileVariable, CIVariable:
+		case PathVariable, URLVariable, TokenFileVariable, TokenVariable, CIVariable:
 			continue
 		case secretVariable, passwordVariable, wipePasswordVariable:
 			if value == "" {

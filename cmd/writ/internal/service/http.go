@@ -52,9 +52,9 @@ func (s *Service) startHTTP(ctx context.Context) error {
 		}
 		conf.Callers.SignIns = signin.NewBook(s.Store, clock.System{}, c.Instance)
 		conf.Callers.Passkeys = signin.NewPasskeys(s.Store, clock.System{}, c.Instance, s.Audience)
-		if c.TokensFile != "" {
-			conf.Callers.ReadTokens = s.readTokensAgain
-		}
+	}
+	if c.TokensFile != "" {
+		conf.Callers.ReadTokens = s.readTokensAgain
 	}
 	if s.api, err = httpapi.New(conf); err != nil {
 		return err
