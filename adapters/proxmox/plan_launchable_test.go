@@ -80,10 +80,11 @@ func TestObstacles(t *testing.T) {
 			[]class.Condition{class.Unprotected},
 			"protection: the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)",
 		},
-		"managed by HA": {func(r *proxmoxtest.ClassRig) {
-			g, _ := r.Sim.Guest(107)
-			r.Sim.SetHA(107, map[bool]string{true: "started", false: "stopped"}[g.Running])
-		}, []class.Condition{class.OutsideHA}, "ha: the guest is managed by HA; take it out of HA first"},
+		"managed by HA": {
+			func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") },
+			[]class.Condition{class.OutsideHA, class.IdleInHA},
+			"ha: the guest is managed by HA",
+		},
 		"running": {power(true), []class.Condition{class.Stopped, class.NotRunning}, "status: the guest is running"},
 		"stopped": {
 			power(false), []class.Condition{class.Running, class.Asleep}, "status: the guest is stopped, there is nothing to do",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -87,11 +88,7 @@ func (x *planner) services(ctx context.Context, put putItem, failed putGap) {
 		failed("backup jobs", err)
 	}
 	if x.seen.HAManaged || x.seen.HAIgnored {
-		sid := "vm:"
-		if x.seen.Type == op.LXC {
-			sid = "ct:"
-		}
-		put(op.PlanItem{Kind: op.PlanHA, Name: sid + api.FormatVMID(x.vmid())})
+		put(op.PlanItem{Kind: op.PlanHA, Name: inventory.HAResourceID(*x.in.Target.Guest)})
 	}
 }
 

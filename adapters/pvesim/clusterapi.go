@@ -104,7 +104,7 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 	if p := c.Node.Users().PoolOf[g.VMID]; p != "" && c.Can("/pool/"+p, "Pool.Audit") {
 		m["pool"] = p
 	}
-	if state, there := c.s.guests.HA[g.VMID]; there {
+	if state := c.s.guests.HAManagerState(g.VMID); state != "" {
 		m["hastate"] = state
 	}
 	st := c.s.guests.LastStatus(g)

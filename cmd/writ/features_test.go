@@ -182,7 +182,7 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		isNewer := func(f *feature.Feature) bool {
-			return f.Since == feature.AfterThirdRelease || f.Since == feature.AfterFourthRelease
+			return f.Since == feature.AfterThirdRelease || f.Since == feature.AfterFourthRelease || f.Since == feature.AfterFifthRelease
 		}
 		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
 			t.Errorf("%s: the third release can't read it, and no feature says so", member)
@@ -205,7 +205,9 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 		"document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
 		"document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 	}
-	isNewer := func(f *feature.Feature) bool { return f.Since == feature.AfterFourthRelease }
+	isNewer := func(f *feature.Feature) bool {
+		return f.Since == feature.AfterFourthRelease || f.Since == feature.AfterFifthRelease
+	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {

@@ -14,7 +14,7 @@ var guestSetAside = Description{
 		May:  map[string]string{"onboot": "0", "description": "{set_aside}"},
 	}),
 	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "day", Required: true}},
-	Needs:         []Condition{AsOrdered, Unprotected, Unlocked, Stopped, OutsideHA, NothingPending},
+	Needs:         []Condition{AsOrdered, Unprotected, Unlocked, Stopped, IdleInHA, NothingPending},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},
 	Order:         "Into the recycle bin", Outcome: "into the recycle bin",

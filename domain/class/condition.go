@@ -26,6 +26,7 @@ const (
 	SnapshotNameFree
 	AsOrdered      // its configuration is still the one that the order names by digest
 	NothingPending // any write to the configuration of a stopped virtual machine applies its pending changes
+	IdleInHA       // HA doesn't manage it, or it is stopped and HA leaves it so
 )
 
 // The conditions on volumes, pools and disks.

@@ -24,7 +24,7 @@ var guestDestroy = Description{
 		},
 	},
 	Needs: []Condition{
-		Unprotected, UnlockedOrAsleep, Stopped, OutsideHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable,
+		Unprotected, UnlockedOrAsleep, Stopped, IdleInHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable,
 		NotReplicated, DisksInPlace,
 	},
 	Takes:         TakesGuest,

@@ -36,7 +36,7 @@ var restoreOverwrite = Description{
 		{Name: "allow_identity_mismatch"},
 	},
 	Expects:       ArchiveThere,
-	Needs:         []Condition{Unprotected, Unlocked, Stopped, OutsideHA, NoClones, DisksNotShared, DisksRemovable, DisksInPlace},
+	Needs:         []Condition{Unprotected, Unlocked, Stopped, IdleInHA, NoClones, DisksNotShared, DisksRemovable, DisksInPlace},
 	Takes:         TakesGuestByRestore,
 	ChangesConfig: true,
 	// Reading a backup requires VM.Allocate on the restored guest if the backup is its own, and otherwise

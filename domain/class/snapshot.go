@@ -17,7 +17,7 @@ var snapshotRollback = Description{
 	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}, {Name: "sync_time_on_resume", On: []Kind{VM}}},
 	Expects: SnapshotThere,
 	// It stops a running guest, which HA would start again in the middle.
-	Needs:         []Condition{Unlocked, NoTemplateToChange, OutsideHA, DisksNotShared, DisksInPlace, DisksComplete},
+	Needs:         []Condition{Unlocked, NoTemplateToChange, IdleInHA, DisksNotShared, DisksInPlace, DisksComplete},
 	Takes:         TakesSince,
 	Stops:         "as by pulling the plug; it is not started again",
 	ChangesConfig: true,

@@ -36,6 +36,9 @@ const AfterThirdRelease = "0.1.0, after commit 7bebeb9"
 // AfterFourthRelease is the Since of the features that commit 338f3d93 lacks, although it calls itself 0.1.0.
 const AfterFourthRelease = "0.1.0, after commit 338f3d93"
 
+// AfterFifthRelease is the Since of the features that commit bae2c91f lacks, although it calls itself 0.1.0.
+const AfterFifthRelease = "0.1.0, after commit bae2c91f"
+
 // A mark shows that an event has a feature.
 type mark struct {
 	typ  string                    // of the event
@@ -293,6 +296,9 @@ var features = append([]Feature{
 	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", clientCalls(
 		`PUT /nodes/[^/]+/maintenance`,
 	)},
+	{"ha-guest", AfterFifthRelease, "a rollback, restore or removal of a guest that HA manages", []mark{
+		member(op.TypeLaunching, "observed.ha_state"),
+	}},
 	{"pool-member", AfterFourthRelease, "a host-call that adds guests to a pool", clientCalls(`PUT /pools(/[^/]+)?`)},
 	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{
 		member(bin.TypeMarksRemoved, "uncovered"),

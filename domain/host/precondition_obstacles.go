@@ -26,7 +26,7 @@ func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	for _, c := range in.About().Needs {
 		switch c { //nolint:exhaustive // the others are about disks, snapshots and storages
 		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA,
-			class.NoTemplateToChange, class.NothingPending:
+			class.IdleInHA, class.NoTemplateToChange, class.NothingPending:
 			why = append(why, obstacle(c, in, seen)...)
 		}
 	}
@@ -58,10 +58,9 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	case class.Asleep:
 		return failIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, op.GuestIs+"%s, there is nothing to do", seen.Status)
 	case class.OutsideHA:
-		if why := IgnoredByHA(in, seen); why != nil {
-			return why
-		}
-		return failIf(seen.HAManaged, "ha", "the guest is managed by HA; take it out of HA first")
+		return failIf(seen.HAManaged, fieldHA, "the guest is managed by HA; take it out of HA first, or set its HA state to ignored")
+	case class.IdleInHA:
+		return busyInHA(in, seen)
 	case class.NoTemplateToStart:
 		return failIf(seen.Template, "template", "the guest is a template; it can't be started")
 	case class.NoTemplateToChange:
@@ -121,17 +120,6 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
 	}
 	return failIf(true, "", "condition %d of class %s is unknown: nothing is launched", c, in.Class)
-}
-
-// IgnoredByHA returns the obstacle of an HA resource in the state "ignored", with which the host only refuses a destroy
-// without purge.
-func IgnoredByHA(in op.Intent, seen op.Observed) op.Obstacles {
-	refused := in.Class == op.GuestDestroy && !isSet(in.Params.Purge)
-	if !seen.HAIgnored || !refused {
-		return nil
-	}
-	return op.Obstacles{op.Obstaclef("ha",
-		"the guest is still an HA resource, in the state ignored; take it out of HA first, or sign with purge")}
 }
 
 // sharedDisks returns the format of the obstacle that names the other users of a guest's disks.

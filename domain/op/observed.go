@@ -1,6 +1,10 @@
 package op
 
-import "time"
+import (
+	"time"
+
+	"github.com/writ-pve/writ/domain/class"
+)
 
 // Observed is the state of a target, from a fresh read of its configuration, and of its node.
 type Observed struct {
@@ -36,6 +40,9 @@ type Observed struct {
 	Protection bool   `json:"protection,omitzero"`
 	Template   bool   `json:"template,omitzero"`
 	HAManaged  bool   `json:"ha_managed,omitzero"`
+	// HAState is the state that people have requested of HA, such as "stopped". Only set for a stopped guest that HA manages, and
+	// only recorded if the op depends on it.
+	HAState string `json:"ha_state,omitzero"`
 	// HAIgnored: the guest has an HA resource in the state "ignored". Only set for a destroy, and never recorded.
 	HAIgnored bool `json:"-"`
 	// Uptime is in seconds.
@@ -247,6 +254,9 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 	}
 	if o.Uptime > justStarted || in.About().Stops == "" { // only operations that stop the guest need the PID
 		o.PID = 0
+	}
+	if !in.About().Requires(class.IdleInHA) {
+		o.HAState = ""
 	}
 	o.Config = ConfigSeen{}
 	// VolumesSeen has all of it. Later steps only need the missing volumes, to tell whether the host

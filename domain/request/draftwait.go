@@ -121,11 +121,11 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
 		why = host.QuickObstacles(in, seen)
-		if seen.Status == "running" {
+		if seen.Status == "running" && !seen.HAManaged {
 			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}
-	why = append(why, host.IgnoredByHA(spec.Intent, seen)...)
+	why = append(why, host.LeavesHAResource(spec.Intent, seen)...)
 	if lacks := seen.Config.NotBackedUp; backup != gate.BackupNone && len(lacks) > 0 {
 		why = append(why, op.Obstaclef("", "the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
 			"include that in backups (backup=1), or delete it, first", backup, strings.Join(lacks, ", ")))

@@ -658,7 +658,12 @@ func TestAuditNeedsWhatClassesNeed(t *testing.T) {
 			func(o *op.Observed) { o.Protection = true }, []class.Condition{class.Unprotected}, nil, "protected",
 		},
 		"managed by HA": {
-			func(o *op.Observed) { o.HAManaged = true }, []class.Condition{class.OutsideHA}, nil, "HA manages it",
+			func(o *op.Observed) { o.HAManaged = true }, []class.Condition{class.OutsideHA, class.IdleInHA}, nil, "HA manages it",
+		},
+		"HA is about to start it": {
+			func(o *op.Observed) { o.HAManaged, o.HAState = true, "started" },
+			[]class.Condition{class.OutsideHA, class.IdleInHA},
+			nil, "HA manages it",
 		},
 		"a template": {
 			func(o *op.Observed) { o.Template = true },
@@ -705,6 +710,20 @@ func TestAuditNeedsWhatClassesNeed(t *testing.T) {
 				t.Error("no class needs that")
 			}
 		})
+	}
+}
+
+func TestAuditAcceptsGuestThatHAKeepsStopped(t *testing.T) {
+	for _, d := range deeds() {
+		if !d.in.About().Requires(class.IdleInHA) {
+			continue
+		}
+		rep := changed(t, d, nil, func(l *op.Launching) {
+			l.Observed.Status, l.Observed.HAManaged, l.Observed.HAState = "stopped", true, "stopped"
+		})
+		if want := d.in.Class != op.GuestDestroy || d.in.Params.Purge != nil; rep.Sound != want {
+			t.Errorf("%s: got findings %+v, want sound = %t", d.name, rep.Findings, want)
+		}
 	}
 }
 

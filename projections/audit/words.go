@@ -129,6 +129,7 @@ func observedWords(s op.Observed) string {
 	w.addIf(s.Protection, "protected")
 	w.addIf(s.Template, "a template")
 	w.addIf(s.HAManaged, "managed by HA")
+	w.add("HA state", s.HAState)
 	w.add("clones", strings.Join(s.Clones, " "))
 	w.add("replication", strings.Join(s.Replication, " "))
 	w.add("volumes used by", strings.Join(s.Users, ", "))

@@ -233,7 +233,13 @@ func (h *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed,
 		return fmt.Errorf("GET %s: the answer doesn't say whether HA manages the guest", path)
 	}
 	seen.Status = status.Status
-	seen.HAManaged = bool(*status.HA.Managed)
+	seen.HAManaged, seen.HAState = bool(*status.HA.Managed), ""
+	if seen.HAManaged && seen.Status == "stopped" {
+		var err error
+		if seen.HAState, err = h.requestedHAState(ctx, seen.Node, g); err != nil {
+			return err
+		}
+	}
 	seen.Uptime, seen.PID = 0, 0
 	if seen.Status == "running" {
 		seen.Uptime, seen.PID = max(0, int64(status.Uptime)), max(0, int64(status.PID))

@@ -165,6 +165,8 @@ var formats = map[string]*regexp.Regexp{
 	"pve-poolid":          regexp.MustCompile(`^[A-Za-z0-9._-]+(?:/[A-Za-z0-9._-]+){0,2}$`),
 	"pve-roleid-list":     regexp.MustCompile(`^[A-Za-z0-9._-]+$`),
 	"pve-tokenid-list":    regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9._-]+![A-Za-z][A-Za-z0-9._-]+$`),
+
+	"pve-ha-resource-or-vm-id": regexp.MustCompile(`^(?:[a-z]+:\S+|[0-9]+)$`),
 }
 
 func (p parameter) complain(text string) string {

@@ -228,7 +228,7 @@ func (r *restore) autostart(t *cluster.Task) {
 	if r.kind == cluster.QEMU {
 		t.Print("Execute autostart")
 	}
-	r.s.guests.SpawnStart(t.Node, r.kind, r.vmid, t.User)
+	r.s.guests.startAfterTask(t, r.kind, r.vmid)
 }
 
 // restoredConfig returns the config of the archive, overridden by the keys of the request.

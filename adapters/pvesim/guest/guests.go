@@ -23,6 +23,7 @@ type Guests struct {
 	freeHint     int                       // no free VMID below it
 	lastInstance int                       // guests made so far
 	HA           map[int]string            // VMID -> requested state
+	haLagging    map[int]string            // the manager's state of a resource, until it acts on a new request
 	haOptions    map[int]map[string]string // other options of the resource
 	jobs         []*replicationJob
 	backupJobs   []backupJob
@@ -34,7 +35,7 @@ func New(cl *cluster.Cluster, service *cluster.Service, tasks *cluster.Tasks, st
 	s := &Guests{
 		cluster: cl, api: service, tasks: tasks, storages: storages,
 		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{},
-		haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
+		haLagging: map[int]string{}, haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
 	}
 	cl.FindGuest, cl.ListGuests = s.findGuest, s.listGuests
 	return s

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"crypto/sha1" //nolint:gosec // the digest that Proxmox VE itself uses
 	"encoding/hex"
 	"maps"
@@ -17,6 +18,32 @@ import (
 func (s *Guests) HAManaged(vmid int) bool {
 	state, there := s.HA[vmid]
 	return there && state != "ignored"
+}
+
+// HAManagerState returns the state that a guest's status and the cluster's list show. It is the manager's, not the requested one
+// (pve-ha-manager HA/Config.pm#get_service_status).
+func (s *Guests) HAManagerState(vmid int) string {
+	if state := cmp.Or(s.haLagging[vmid], s.HA[vmid]); state != "disabled" {
+		return state
+	}
+	return "stopped"
+}
+
+// requestHAState stores a requested state, which the manager only sees in its next round.
+func (s *Guests) requestHAState(vmid int, state string) {
+	if s.cluster.Pace.HA > 0 {
+		s.haLagging[vmid] = s.HAManagerState(vmid)
+	}
+	s.HA[vmid] = state
+}
+
+// startAfterTask starts a guest after a restore or rollback, in a separate task of the caller.
+func (s *Guests) startAfterTask(t *cluster.Task, kind cluster.GuestKind, vmid int) {
+	if s.HAManaged(vmid) {
+		s.tasks.Spawn(t.Node, "hastart", strconv.Itoa(vmid), t.User, s.haStages(kind, vmid, "start", 0)...)
+		return
+	}
+	s.SpawnStart(t.Node, kind, vmid, t.User)
 }
 
 // requestHA is a power call for a guest under HA. Its task only stores the request. The guest's node acts on it later,
@@ -48,7 +75,7 @@ func (s *Guests) haStages(kind cluster.GuestKind, vmid int, word string, timeout
 		}
 		// A worker that is killed from here on has stored the request, which will be carried out.
 		if _, there := s.HA[vmid]; there {
-			s.HA[vmid] = state
+			s.requestHAState(vmid, state)
 		}
 		t.After = append(t.After, func() { s.applyHAState(vmid, time.Duration(timeout)*time.Second) })
 		return ""
@@ -65,6 +92,7 @@ func sid(kind cluster.GuestKind, vmid int) string {
 // applyHAState brings the guest to the requested state. A stop with a timeout is a shutdown that is forced at the end.
 func (s *Guests) applyHAState(vmid int, timeout time.Duration) {
 	s.cluster.Clock.After(s.cluster.Pace.HA, func() {
+		delete(s.haLagging, vmid)
 		g := s.Guests[vmid]
 		if g == nil || !s.HAManaged(vmid) {
 			return
@@ -95,9 +123,17 @@ func (s *Guests) RestartByHA(vmid int) {
 	}
 }
 
+// enforceHA restores the requested state after a rollback has stopped or started the guest.
+func (s *Guests) enforceHA(vmid int) {
+	if s.cluster.Pace.HA > 0 && s.HAManaged(vmid) {
+		s.applyHAState(vmid, shutdownTimeout)
+	}
+}
+
 // DropHA removes a guest from the HA configuration.
 func (s *Guests) DropHA(vmid int) {
 	delete(s.HA, vmid)
+	delete(s.haLagging, vmid)
 	delete(s.haOptions, vmid)
 }
 
@@ -258,7 +294,7 @@ func (c *call) setHA(vmid int) {
 			if v == "enabled" {
 				v = "started"
 			}
-			c.s.HA[vmid] = v
+			c.s.requestHAState(vmid, v)
 		default:
 			extra[k] = v
 		}

@@ -164,6 +164,7 @@ func (j *snapshotJob) applySnapshot(t *cluster.Task) string {
 	if sn.VMState != "" {
 		j.s.StartGuest(t, g)
 	}
+	j.s.enforceHA(j.vmid)
 	return ""
 }
 
@@ -176,10 +177,6 @@ func (j *snapshotJob) startAfter(t *cluster.Task) string {
 	if text := powerRefusal(j.kind, "start", j.vmid, t.Node, g); text != "" {
 		return text
 	}
-	if j.s.HAManaged(j.vmid) {
-		j.s.tasks.Spawn(t.Node, "hastart", strconv.Itoa(j.vmid), t.User, j.s.haStages(j.kind, j.vmid, "start", 0)...)
-		return ""
-	}
-	j.s.SpawnStart(t.Node, j.kind, j.vmid, t.User)
+	j.s.startAfterTask(t, j.kind, j.vmid)
 	return ""
 }

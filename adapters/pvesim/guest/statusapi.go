@@ -77,7 +77,7 @@ func guestCurrent(kind cluster.GuestKind) func(*call) {
 		}
 		ha := map[string]any{"managed": 0}
 		if c.s.HAManaged(g.VMID) {
-			ha["managed"], ha["state"] = 1, c.s.HA[g.VMID]
+			ha["managed"], ha["state"] = 1, c.s.HAManagerState(g.VMID)
 		}
 		m["ha"] = ha
 		if uid, _ := g.Registration(); uid != "" {

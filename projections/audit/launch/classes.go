@@ -28,7 +28,7 @@ var onGuests = map[op.Class]rule{
 	op.GuestDestroy: {
 		call: "DELETE {guest}", task: "{qm}destroy", ends: true,
 		needs: []need{
-			unprotected, lockedByNoTask, stoppedOrForced, outsideHA, noClones,
+			unprotected, lockedByNoTask, stoppedOrForced, idleInHA, noClones,
 			disksNotShared, disksRemovable, strayDisksBesideOwn, notReplicated,
 		},
 	},
@@ -36,13 +36,13 @@ var onGuests = map[op.Class]rule{
 		call: "POST {node}/{type}", task: "{qm}restore", ends: true,
 		form: map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
 		needs: []need{
-			unprotected, unlocked, stoppedOrForced, outsideHA, noClones,
+			unprotected, unlocked, stoppedOrForced, idleInHA, noClones,
 			disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive,
 		},
 	},
 	op.SnapshotRollback: {
 		call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback",
-		needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot},
+		needs: []need{unlocked, noTemplate, idleInHA, disksNotShared, wholeSnapshot},
 	},
 	op.SnapshotDelete: {
 		call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot",
@@ -65,7 +65,7 @@ var onGuests = map[op.Class]rule{
 		needs: []need{lockedByNoTask, outsideHA, asleep, machine},
 	},
 	op.GuestSetAside: {
-		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unprotected, unlocked, stopped, outsideHA},
+		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unprotected, unlocked, stopped, idleInHA},
 		form: map[string]string{"digest": "{digest}", "protection": "1"},
 		may: map[string]string{
 			"onboot": "0",

@@ -50,6 +50,17 @@ func outsideHA(_ op.Intent, seen op.Observed) []Difference {
 	return want(!seen.HAManaged, "a guest that HA does not manage", "HA manages it")
 }
 
+func idleInHA(in op.Intent, seen op.Observed) []Difference {
+	idle := seen.Status == "stopped" && slices.Contains([]string{"stopped", "disabled", "ignored"}, seen.HAState)
+	switch {
+	case !seen.HAManaged:
+		return nil
+	case !idle:
+		return want(false, "a guest that HA does not manage, or keeps stopped", "HA manages it, and may start it")
+	}
+	return want(in.Class != op.GuestDestroy || isSet(in.Params.Purge), "a guest that HA does not manage, or purge", "HA manages it")
+}
+
 func running(_ op.Intent, seen op.Observed) []Difference {
 	return want(seen.Status == "running", "a running guest", "it is "+seen.Status)
 }

@@ -22,7 +22,6 @@ const onTheNode = "do it on the node itself"
 
 // refusedOnSecondDay are the recorded calls that stay refused, each with the way out that its refusal must name.
 var refusedOnSecondDay = map[string]string{
-	"Remove a guest that HA manages":  "take it out of HA first",
 	"Initialize a disk with GPT":      onTheNode,
 	"Create a ZFS pool":               onTheNode,
 	"Create an OSD":                   onTheNode,
@@ -43,6 +42,10 @@ func TestRecordedSecondDay(t *testing.T) {
 		x := d.take(run)
 		d.alice.wantRefused(x.Method, withoutAPIRoot(x.Path), x.Body, advice)
 	}
+	removal := d.take("Remove a guest that HA manages")
+	d.alice.call(removal.Method, withoutAPIRoot(removal.Path), removal.Body)
+	d.until("a request to remove it", func() bool { return len(d.requests()) == 1 })
+	d.withdrawAll()
 	for _, c := range d.clicks() {
 		x := d.take(c.run)
 		if c.before != nil {

@@ -1,0 +1,42 @@
+package service
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+)
+
+func TestGuestInHAGoesIntoRecycleBin(t *testing.T) {
+	remove := func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.sim.SetHA(105, "stopped")
+		spec := destroy105()
+		_, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+		if err == nil || !strings.Contains(err.Error(), "remove it with purge") {
+			s.t.Fatalf("without purge: got %v, want a refusal that names it", err)
+		}
+		spec.Intent.Params.Purge = new(true)
+		s.approve(spec)
+		s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
+		sleep(2 * time.Second)
+	}
+	onDiskSite(t, "and is destroyed on its day", func(s diskSite) {
+		remove(s)
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "and is kept if HA starts it", func(s diskSite) {
+		remove(s)
+		s.call("PUT", "/cluster/ha/resources/105", "state", "started")
+		s.call("PUT", "/cluster/ha/resources/105", "state", "stopped")
+		sleep(diskUndo + 10*time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateKept, "")
+	})
+	onDiskSite(t, "and is held while HA may start it", func(s diskSite) {
+		remove(s)
+		s.sim.SetHA(105, "started")
+		sleep(diskUndo + 10*time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateDue, "")
+	})
+}
