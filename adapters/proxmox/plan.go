@@ -215,6 +215,7 @@ func (x *planner) noteStop() {
 func (x *planner) readRemaining(ctx context.Context) {
 	switch x.in.About().Takes {
 	case class.TakesGuest:
+		x.noteSuccessors(ctx)
 		if !x.purges() {
 			x.services(ctx, x.addRemainingService, x.unread)
 		}
@@ -245,6 +246,17 @@ func (x *planner) readRemaining(ctx context.Context) {
 	x.findSharers(ctx)
 	x.backups(ctx, x.vmid(), "")
 	x.describeBackups(ctx)
+}
+
+// noteSuccessors warns of the guests whose SDN addresses a destroy may delete.
+func (x *planner) noteSuccessors(ctx context.Context) {
+	successors, err := x.host.SameSDNAddress(ctx, x.seen)
+	if err != nil {
+		x.unread("other guests with its MAC addresses", err)
+	}
+	for _, s := range successors {
+		x.addRemaining(s.PlanItem())
+	}
 }
 
 // findSharers finds other guests that refer to the guest's volumes.

@@ -44,6 +44,9 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	if change := g.changeIn(l.Survey, l.Plan); change != "" {
 		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
 	}
+	if i := l.Survey.Obstacles.Index(op.FieldAddress); i >= 0 { // the guest itself is unchanged, so its days still count
+		return record(g.strand(l, StrandedRefused, "%s", l.Survey.Obstacles[i].Text))
+	}
 	lacksProtection := demand.ProtectBackup && !l.Backup.Protected
 	switch {
 	case len(l.Survey.Obstacles) > 0:

@@ -199,3 +199,15 @@ func sameSet(a, b []string) bool {
 	slices.Sort(b)
 	return slices.Equal(a, b)
 }
+
+// UnwarnedSuccessors returns an obstacle for each guest whose SDN address a delayed destroy may delete, unless the plan has warned
+// approvers of that. A standing order has no approvers who read the plan.
+func UnwarnedSuccessors(doc signedop.Document, plan op.Plan, seen op.Observed) (why op.Obstacles) {
+	for _, s := range seen.Successors {
+		if doc.StandingOrder != "" || !plan.WarnsOf(s) {
+			why = append(why, op.Obstaclef(op.FieldAddress,
+				"%s. Approvers must accept that: request the destroy again, and the new request warns them", s.Warning()))
+		}
+	}
+	return why
+}

@@ -31,6 +31,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if len(r.Plan.Obstacles) > 0 {
 		lines = append(lines, "It can't run yet: "+Plain(r.Plan.Obstacles.String()))
 	}
+	lines = append(lines, r.Plan.AddressWarnings()...)
 	lines = append(lines, r.Plan.PruneWarnings()...)
 	if r.AtOnce {
 		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")

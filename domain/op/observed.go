@@ -64,6 +64,9 @@ type Observed struct {
 	Unread []string `json:"-"`
 	// Stays lists volumes that the host can't remove with the guest, and why: their storage is offline or gone.
 	Stays VolumeProblems `json:"stays,omitempty"`
+	// Successors lists the guests whose SDN addresses a destroy may delete. Only set for a guest that may have waited, and never
+	// recorded.
+	Successors []Successor `json:"-"`
 	// Disks is nil where no disks were looked for.
 	Disks *DisksSeen `json:"disks,omitzero"`
 
@@ -117,6 +120,12 @@ type ConfigSeen struct {
 	Pending []string
 	// NotBackedUp lists the guest's own volumes that backups leave out, such as "mp0 (local:subvol-105-disk-1)".
 	NotBackedUp []string
+	// OnVNets lists the network interfaces that may be on a VNet of the SDN.
+	OnVNets []Interface
+	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
+	ProtectionOff bool
+	// ShutdownTimeout is how many seconds a Bulk Shutdown gives the guest; nil if the guest leaves that to the call.
+	ShutdownTimeout *int
 }
 
 // Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid isn't a change. If the guest had

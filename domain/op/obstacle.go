@@ -14,6 +14,7 @@ const (
 	FieldLock       = "lock"       // of the guest
 	FieldPending    = "pending"    // changes of a stopped virtual machine
 	FieldClones     = "clones"     // of the guest's disks
+	FieldAddress    = "address"    // of a successor, in the SDN
 	FieldUsers      = "users"      // other guests that use the guest's disks
 )
 

@@ -22,6 +22,7 @@ const (
 	PlanReplication PlanKind = "replication"  // a replication job
 	PlanBackupJob   PlanKind = "backup-job"   // a guest's entry in a backup job
 	PlanActiveJob   PlanKind = "active-job"   // a backup job that goes on while its guest waits; a note warns that it prunes
+	PlanAddress     PlanKind = "sdn-address"  // an address that another guest has too; a note warns that it may lose it
 	PlanHA          PlanKind = "ha"           // a guest's entry in HA
 	PlanMembership  PlanKind = "membership"   // a guest's membership in a resource pool
 	PlanACL         PlanKind = "acl"          // an access control entry
@@ -35,7 +36,7 @@ const (
 func PlanKinds() []PlanKind {
 	return []PlanKind{
 		PlanConfig, PlanPool, PlanVolume, PlanContent, PlanSnapshot, PlanBackup, PlanOtherBackup, PlanReplication, PlanBackupJob,
-		PlanActiveJob, PlanHA, PlanMembership, PlanACL, PlanClone, PlanDevice, PlanStorage, PlanGuest,
+		PlanActiveJob, PlanAddress, PlanHA, PlanMembership, PlanACL, PlanClone, PlanDevice, PlanStorage, PlanGuest,
 	}
 }
 

@@ -344,9 +344,11 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	}
 	all := len(p.Remains)
 	// Approvers look for the newest backups, so the oldest go first.
-	rest := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return i.Kind == op.PlanActiveJob })
+	isWarning := func(i op.PlanItem) bool { return i.Kind == op.PlanActiveJob || i.Kind == op.PlanAddress }
+	warnings := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return !isWarning(i) })
+	rest := slices.DeleteFunc(slices.Clone(p.Remains), isWarning)
 	slices.SortStableFunc(rest, func(a, b op.PlanItem) int { return cmp.Compare(b.Time, a.Time) })
-	p.Remains = append(p.ActiveJobs(), rest...) // warnings are dropped last
+	p.Remains = slices.Concat(warnings, rest) // warnings are dropped last
 	p.Unknown = append(slices.Clone(p.Unknown), op.PlanGap{})
 	for size() > maxPlanBytes {
 		if len(p.Remains) == 0 {

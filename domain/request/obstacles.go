@@ -41,6 +41,9 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	look, done := d.joinReview(ctx, r)
 	defer done()
 	found := d.findObstacles(look, r.Document, r.Plan)
+	if r.Wait == nil {
+		found = found.Without(op.FieldAddress) // the bare host would delete it, too
+	}
 	if r.After != "" {
 		found = found.Without(op.FieldStatus)
 	}
@@ -106,7 +109,7 @@ func (d *Desk) observeFor(
 	if err != nil {
 		return seen, nil, err
 	}
-	return seen, host.Unmet(doc.Intent(), doc, seen), nil
+	return seen, append(host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen)...), nil
 }
 
 // opThatEndedRun returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

@@ -121,7 +121,7 @@ type Plan struct {
 
 // A PlanItem is one object that an op affects.
 type PlanItem struct {
-	Kind         string    `json:"kind" enum:"config,disk-pool,volume,content,snapshot,backup,other-backup,replication,backup-job,active-job,ha,membership,acl,linked-clone,device,storage,guest"`
+	Kind         string    `json:"kind" enum:"config,disk-pool,volume,content,snapshot,backup,other-backup,replication,backup-job,active-job,sdn-address,ha,membership,acl,linked-clone,device,storage,guest"`
 	Name         string    `json:"name"`
 	Size         *int64    `json:"size,omitempty" doc:"Bytes, as provisioned; 0 if unknown, such as for a mount point without a limit."`
 	Made         time.Time `json:"made,omitzero" doc:"For snapshots and backups: the creation time, by the host's clock. For content: changes since this time are lost."`

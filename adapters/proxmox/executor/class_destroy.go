@@ -45,6 +45,11 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if seen.HAIgnored, err = h.IsIgnoredByHA(ctx, seen.VMID); err != nil {
 		return op.Observed{}, fmt.Errorf("look for an HA resource of %s: %w", a.Intent.Target, err)
 	}
+	if mayHaveWaited := seen.Protection || a.Planned; mayHaveWaited {
+		if seen.Successors, err = h.SameSDNAddress(ctx, seen); err != nil {
+			return op.Observed{}, fmt.Errorf("look for guests with a MAC address of %s: %w", a.Intent.Target, err)
+		}
+	}
 	if purge := a.Intent.Params.Purge; purge != nil && *purge {
 		return seen, nil
 	}

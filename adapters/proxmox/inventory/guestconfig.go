@@ -3,6 +3,7 @@ package inventory
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -86,7 +87,8 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	}
 	c.Seen.Config = op.ConfigSeen{
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
-		FenceLine: notes.Kept != "" && !notes.Stuck(),
+		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
+		ShutdownTimeout: shutdownTimeout(text["startup"]),
 	}
 	if c.Seen.UID != "" {
 		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)
@@ -102,6 +104,18 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 func (c *GuestConfig) Option(name string) string {
 	s, _ := api.Scalar(c.Raw[name])
 	return s
+}
+
+// shutdownTimeout returns the last "down" in the option startup (pve-common JSONSchema.pm#pve_parse_startup_order).
+func shutdownTimeout(startup string) (seconds *int) {
+	for part := range strings.SplitSeq(startup, ",") {
+		if value, ok := strings.CutPrefix(part, "down="); ok {
+			if n, err := strconv.Atoi(value); err == nil || errors.Is(err, strconv.ErrRange) {
+				seconds = &n
+			}
+		}
+	}
+	return seconds
 }
 
 func splitTags(text string) []string {
@@ -131,7 +145,7 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 
 // readNetworks collects the MACs in the order of the interfaces.
 func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
-	macs := make(map[int]string)
+	interfaces := make(map[int]op.Interface)
 	for key, value := range text {
 		m := netKey.FindStringSubmatch(key)
 		if m == nil {
@@ -141,22 +155,16 @@ func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
 		if err != nil {
 			continue
 		}
-		for part := range strings.SplitSeq(value, ",") {
-			// A machine's interface has MODEL=MAC or macaddr=MAC, and a container's has hwaddr=MAC.
-			name, mac, ok := strings.Cut(part, "=")
-			mayBeMAC := typ == op.QEMU || name == "hwaddr"
-			if ok && mayBeMAC && macForm.MatchString(mac) {
-				macs[n] = strings.ToUpper(mac)
-			}
+		if i, ok := parseInterface(typ, value); ok {
+			interfaces[n] = i
 		}
 	}
-	order := make([]int, 0, len(macs))
-	for n := range macs {
-		order = append(order, n)
-	}
-	slices.Sort(order)
-	for _, n := range order {
-		c.Seen.MACs = append(c.Seen.MACs, macs[n])
+	for _, n := range slices.Sorted(maps.Keys(interfaces)) {
+		i := interfaces[n]
+		c.Seen.MACs = append(c.Seen.MACs, i.MAC)
+		if i.MayBeOnVNet() {
+			c.Seen.Config.OnVNets = append(c.Seen.Config.OnVNets, i)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 // may refer to it. In a large cluster that takes seconds, so searches share the
 // reads. A search says how old a read may be, and never gets one that failed.
 
-// A Mention is something that a guest's configuration refers to: a volume, a device or a folder.
+// A Mention is something that a guest's configuration refers to: a volume, a device, a folder or a network interface.
 type Mention struct{ Key, Value string }
 
 // readsAtOnce limits how many configurations are read from a node at a time, by all searches
@@ -233,6 +233,10 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 	case err != nil: // a list, such as the raw LXC options
 	case volumeKey[typ].MatchString(key):
 		add(DriveVolume(text))
+	case netKey.MatchString(key):
+		if i, ok := parseInterface(typ, text); ok {
+			add(interfaceMention(i))
+		}
 	case key == "hookscript":
 		add(text)
 	case key == "cicustom":

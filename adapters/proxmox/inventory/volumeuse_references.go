@@ -50,6 +50,7 @@ type referenceSearch struct {
 	others         bool     // also read guests of other nodes that are online
 	owners         []int    // also search the snapshots of these guests
 	raw            bool     // also search raw LXC options, which takes another read
+	interfaces     bool     // search network interfaces, and nothing else
 	skipUnreadable bool     // and return those guests
 }
 
@@ -113,6 +114,10 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	guests, err := h.AllGuests(ctx)
 	if err != nil {
 		return nil, SkippedGuests{}, err
+	}
+	refers := s.Refers
+	s.Refers = func(r Reference) bool {
+		return strings.HasPrefix(r.Value, interfacePrefix) == s.interfaces && refers(r)
 	}
 	l := &runningSearch{referenceSearch: s, host: h, began: api.ReadSince(ctx), off: make(map[string]bool)}
 	l.shared = host.SharedSince(ctx, l.began)

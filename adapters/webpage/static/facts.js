@@ -68,6 +68,10 @@ export function backupWarning(plan) {
 export const pruneWarnings = ({ remains }) => remains.filter(i => i.kind === 'active-job' && i.note)
   .map(i => ({ title: `Job ${i.name} deletes older backups`, more: `${i.note}.` }));
 
+// addressWarnings says which other guests may lose their IP addresses.
+export const addressWarnings = ({ remains }) => remains.filter(i => i.kind === 'sdn-address')
+  .map(i => ({ title: 'Another guest may lose its IP address', more: `${i.note}.` }));
+
 export function backupFact(plan) {
   const backup = backupOf(plan);
   if (backup === 'none') return stateText('look', 'None');

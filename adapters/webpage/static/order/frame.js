@@ -126,7 +126,7 @@ const kinds = {
   replication: 'Replication jobs', 'backup-job': 'Its place in backup jobs', ha: 'Its place in HA',
   membership: 'Its place in pools', acl: 'Permissions',
   'active-job': 'Backup jobs that go on', 'linked-clone': 'Linked clones', device: 'Physical disks',
-  storage: 'Storage definitions', guest: 'Guests',
+  storage: 'Storage definitions', guest: 'Guests', 'sdn-address': 'Addresses of other guests',
 };
 
 const field = (name, value, wide) => element('div', { class: wide && 'all', key: name }, element('dt', {}, name), element('dd', {}, value));

@@ -3,7 +3,7 @@
 
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { backupFact, backupWarning, describe, factList, guestFacts, openInHost, pruneWarnings, upText } from '../facts.js';
+import { addressWarnings, backupFact, backupWarning, describe, factList, guestFacts, openInHost, pruneWarnings, upText } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
 import { hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
@@ -276,6 +276,7 @@ function warnings(request, guest, fresh, signed) {
     !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
     backupWarning(fresh ?? plan),
+    ...addressWarnings(plan),
     ...pruneWarnings(plan),
   ].filter(Boolean);
   return all.length > 0 && element('section', { class: 'note look', key: 'warnings' }, icon('alert'),
@@ -290,7 +291,7 @@ function besides(request, guest, fresh, session) {
   const { plan } = request;
   const notes = plan.takes_away.filter(i => i.note && !/^[a-z]+\d*$/.test(i.note))
     .map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
-  const remains = plan.remains.filter(i => !['backup', 'active-job'].includes(i.kind)).map(i => i.name);
+  const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind)).map(i => i.name);
   return element('section', { key: 'besides' },
     element('h2', {}, 'Not part of what you sign'),
     factList([

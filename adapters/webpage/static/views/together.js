@@ -4,7 +4,7 @@
 import { textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { backupWarning, pruneWarnings } from '../facts.js';
+import { addressWarnings, backupWarning, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
@@ -80,7 +80,8 @@ export async function show(place, [list], context) {
     const title = open.length === 0 ? 'Nothing is left to sign here'
       : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
-    const pruned = open.flatMap(({ request }) => pruneWarnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
+    const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
+    const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
@@ -104,6 +105,9 @@ export async function show(place, [list], context) {
             element('h2', { key: title }, title),
             element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(warnedTarget))}.`),
           ]))),
+        addresses.length > 0 && element('section', { class: 'note look', key: 'addresses' }, icon('alert'),
+          element('div', {}, element('h2', {}, 'Other guests may lose their IP addresses'),
+            addresses.map(text => element('p', { key: text }, text)))),
         pruned.length > 0 && element('section', { class: 'note look', key: 'pruned' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
         lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),

@@ -229,7 +229,7 @@ func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 func requestedText(w io.Writer, r *requests.OpRequest) {
 	obstaclesText(w, r)
 	hasNotes := r.GuestInBin || r.GuestWaits || !r.KeptAt.IsZero()
-	if len(r.Obstacles) > 0 || hasNotes || len(pruneWarnings(r)) > 0 {
+	if len(r.Obstacles) > 0 || hasNotes || len(planWarnings(r)) > 0 {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)

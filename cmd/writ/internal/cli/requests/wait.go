@@ -124,8 +124,16 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 	if r.State == "open" {
-		order.PlanTexts(w, "NOTE, the service says:", append(notes, pruneWarnings(r)...))
+		order.PlanTexts(w, "NOTE, the service says:", append(notes, planWarnings(r)...))
 	}
+}
+
+// planWarnings says which other guests may lose their addresses, and then which jobs prune.
+func planWarnings(r *requests.OpRequest) []string {
+	if r.Plan == nil {
+		return nil
+	}
+	return append(r.Plan.Op().AddressWarnings(), pruneWarnings(r)...)
 }
 
 // pruneWarnings says which backup jobs prune the guest's backups while it waits, and how to stop that.

@@ -1,0 +1,82 @@
+package service
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+const (
+	fixedMAC     = "BC:24:11:00:00:05"
+	addressAlarm = "next (lxc 107) has the same MAC address (" + fixedMAC + ") on vnet1"
+)
+
+// createSuccessor creates a container with the fixed MAC address on the other node, whose guests can't use local disks of pve1.
+func (s diskSite) createSuccessor(bridge string) {
+	s.t.Helper()
+	s.call("POST", "/nodes/pve2/qemu", "vmid", "108", "name", "bystander", "net0", "virtio,bridge="+bridge)
+	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, Node: "pve2", VMID: 107, Name: "next", Disks: []string{"local-lvm:1"}})
+	s.must(err)
+	s.sim.EditGuest(107, map[string]string{"net0": "name=eth0,bridge=" + bridge + ",hwaddr=" + strings.ToLower(fixedMAC)})
+}
+
+func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
+	onDiskSite(t, "the successor comes during the wait", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
+		r := s.approve(destroy105())
+		s.createSuccessor("vnet1")
+		sleep(diskUndo / 2)
+		s.wantOnItsDay(addressAlarm)
+		if got := r.Plan.AddressWarnings(); len(got) > 0 {
+			s.t.Errorf("the first request warns: %q", got)
+		}
+		before, err := bin.Load(s.t.Context(), s.service.Store, bin.GuestStream(105))
+		s.must(err)
+
+		again := s.approve(destroy105())
+		if got := again.Plan.AddressWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], addressAlarm) {
+			s.t.Errorf("the second request warns: %q", got)
+		}
+		if !again.Wait.Since.Equal(before.Began.Since) {
+			s.t.Errorf("its days count from %s, want %s", again.Wait.Since, before.Began.Since)
+		}
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "approvers see a new successor before they sign", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
+		r, err := s.service.desk.Make(s.t.Context(), loadCaller, destroy105())
+		s.must(err)
+		s.createSuccessor("vnet1")
+		if got := s.service.desk.Obstacles(s.t.Context(), r); !got.Has(op.FieldAddress) || !strings.Contains(got.String(), addressAlarm) {
+			s.t.Errorf("got the obstacles %q", got)
+		}
+	})
+	for name, bridges := range map[string][2]string{"a plain bridge": {"vmbr0", "vmbr0"}, "another VNet": {"vnet1", "vnet2"}} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge="+bridges[0])
+			s.remove()
+			s.createSuccessor(bridges[1])
+			s.wantOnItsDay("")
+			readsOtherNode := false
+			for _, r := range s.sim.Requests() {
+				readsOtherNode = readsOtherNode || strings.HasSuffix(r.Path, "/108/pending")
+			}
+			if want := bridges[0] == "vnet1"; readsOtherNode != want {
+				s.t.Errorf("the other node's guests were read: got %t, want %t", readsOtherNode, want)
+			}
+		})
+	}
+	onDiskSite(t, "the successor is in the recycle bin, too", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
+		s.remove()
+		s.createSuccessor("vnet1")
+		s.sim.EditGuest(107, map[string]string{
+			"protection": "1", "description": inventory.BinLine(strings.Repeat("a", 32), op.Guest{Type: op.LXC, VMID: 107}, "2030-01-01"),
+		})
+		s.wantOnItsDay("")
+	})
+}
