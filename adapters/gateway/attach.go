@@ -58,6 +58,6 @@ func (g *Gateway) whyNotAttached(r *http.Request, a call.Attachment, owner bin.G
 	if sees, _ := g.cfg.Callers.Audits(r.Context(), r, owner.Order.Target); !sees {
 		return a.Param + ": the disk's guest waits to be destroyed, so no other guest can get it: ask an administrator"
 	}
-	return fmt.Sprintf("%s: %s, so no other guest can get its disks: keep it first (writ keep --%s %d)",
-		a.Param, owner.WaitText(), owner.Order.Target.Guest.Type, a.Owner)
+	return fmt.Sprintf("%s: %s, so no other guest can get its disks: keep it first (writ keep %d)",
+		a.Param, owner.WaitText(), a.Owner)
 }

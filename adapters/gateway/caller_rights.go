@@ -111,7 +111,22 @@ func restoreNeeds(in op.Intent) ([]need, error) {
 	if in.Target.Guest == nil || in.Params.Archive == "" || in.Params.Storage == "" {
 		return nil, errUnknownNeeds
 	}
-	return slices.Insert(archiveNeeds(in), 1, needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")), nil
+	needs := slices.Insert(archiveNeeds(in), 1, needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace"))
+	return append(needs, overrideNeeds(*in.Target.Guest, in.Params)...), nil
+}
+
+// overrideNeeds are the needs of a restore that replaces settings of the backup. They are those of changing these settings.
+func overrideNeeds(g op.Guest, p op.Params) (needs []need) {
+	add := func(overrides bool, privilege string) {
+		if overrides {
+			needs = append(needs, needOnGuest(g.VMID, privilege))
+		}
+	}
+	add(p.GuestName != "" && g.Type == op.QEMU, "VM.Config.Options")
+	add(p.GuestName != "" && g.Type == op.LXC, "VM.Config.Network")
+	add(p.Memory != nil, "VM.Config.Memory")
+	add(p.Cores != nil || p.Sockets != nil, "VM.Config.CPU")
+	return needs
 }
 
 // archiveNeeds are the needs of a restore on its guest and its backup.

@@ -85,7 +85,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 // removesDisk reports whether a call only removes one unused disk. Such a call can become an op.
 func removesDisk(c call.Call, disk *op.VolumeSeen) bool {
 	for name := range c.Params {
-		if !slices.Contains([]string{"delete", "digest", "background_delay"}, name) {
+		if !slices.Contains([]string{"delete", "digest", "background_delay", "force", "skiplock"}, name) {
 			return false
 		}
 	}

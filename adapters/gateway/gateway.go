@@ -219,8 +219,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:
-		const why = "no guest has this number, but a guest that gets it meanwhile would be replaced: leave it out"
-		ReplyError(w, c.Format, http.StatusBadRequest, "force: "+why, map[string]string{"force": why})
+		g.restoreToFreeNumber(w, r, c)
 	case errors.Is(err, orders.ErrNoGuest):
 		g.replyGuestMissing(w, r, c, v.Intent.Target)
 	case errors.As(err, &no):
@@ -232,6 +231,17 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	default:
 		ReplyData(w, c.Format, t.Order.UPID)
+	}
+}
+
+// restoreToFreeNumber forwards a restore with force that has no guest to replace. Without force, the host refuses it if a guest
+// gets the number meanwhile.
+func (g *Gateway) restoreToFreeNumber(w http.ResponseWriter, r *http.Request, c call.Call) {
+	setParam(r, c, "force=0")
+	if v := call.Judge(c); v.Kind == call.Passes {
+		g.forwardWrite(w, r, c, v, nil)
+	} else {
+		g.refuse(w, r, c, v)
 	}
 }
 

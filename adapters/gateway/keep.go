@@ -44,8 +44,7 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	// Tools send protection=0 with other changes, and don't mean to keep anything.
 	if !isPerson(r, who) || !onlyUnprotects(c) {
 		g.refuse(w, r, c, call.Verdict{
-			Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep --%s %d)",
-				x.Name(), at.Guest.Type, at.Guest.VMID),
+			Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep %d)", x.Name(), at.Guest.VMID),
 		})
 		return true
 	}

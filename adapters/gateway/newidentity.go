@@ -36,8 +36,8 @@ func (g *Gateway) refuseNewIdentity(w http.ResponseWriter, r *http.Request, c ca
 	if !deleted && !slices.ContainsFunc(c.Params[param], differs) {
 		return false
 	}
-	why := fmt.Sprintf("%s: %s, and writ recognises it by this value: keep it first (writ keep --%s %d)",
-		param, waiting.WaitText(), guest.Type, guest.VMID)
+	why := fmt.Sprintf("%s: %s, and writ recognises it by this value: keep it first (writ keep %d)",
+		param, waiting.WaitText(), guest.VMID)
 	g.refuse(w, r, c, call.Verdict{Why: why})
 	return true
 }

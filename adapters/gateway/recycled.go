@@ -106,7 +106,7 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 		refuseCaller(w, c, err)
 		return true
 	}
-	fix := fmt.Sprintf("keep it first (writ keep --%s %d)", x.Order.Target.Guest.Type, at.Guest.VMID)
+	fix := fmt.Sprintf("keep it first (writ keep %d)", at.Guest.VMID)
 	if x.State == bin.StateLeaving {
 		fix = "it was kept, so try again once it has left (writ bin ls)"
 	}

@@ -67,7 +67,5 @@ func (g *Gateway) missingTopicHint(ctx context.Context, in op.Intent) string {
 }
 
 func howToGrant(topic class.Topic) string {
-	return fmt.Sprintf(". To let people approve it, add the topic %s to the policy, "+
-		"by hand or with sudo writ setup --complete-policy yes",
-		topic)
+	return fmt.Sprintf(". To let people approve it, add the topic %s to the policy, by hand or with sudo writ setup", topic)
 }

@@ -62,6 +62,16 @@ func TestPlanPassesQueryAsIntent(t *testing.T) {
 			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 			Params: op.Params{Archive: "local:backup/a", Storage: "tank", Unique: &yes, AllowIdentityMismatch: &yes},
 		},
+		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&bwlimit=9&guest_name=web&memory=512&cores=2&sockets=1": {
+			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+			Params: op.Params{
+				Archive: "local:backup/a", BWLimit: new(9), GuestName: "web", Memory: new(512), Cores: new(2), Sockets: new(1),
+			},
+		},
+		"class=restore-overwrite&type=lxc&vmid=105&archive=local:backup/a&storage=tank&unprivileged=true": {
+			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.LXC, VMID: 105}},
+			Params: op.Params{Archive: "local:backup/a", Storage: "tank", Unprivileged: &yes},
+		},
 		"class=volume-delete&node=pve1&volume=tank:vm-105-disk-1": {
 			Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: "tank:vm-105-disk-1"},
 		},

@@ -136,7 +136,7 @@ func TestReplicationBlocksDestroyWithoutPurge(t *testing.T) {
 			t.Fatal("no replication job")
 		}
 		in := proxmoxtest.GuestIntent(op.GuestDestroy, kind)
-		want := []string{"replication: the guest is replicated (107-0 to pve2); remove that first, or sign with purge"}
+		want := []string{"replication: the guest is replicated (107-0 to pve2); remove that first, or order it with purge"}
 		if got := r.Plan(in).Obstacles.Strings(); !slices.Equal(got, want) {
 			t.Errorf("%s: obstacles: got %q, want %q", kind, got, want)
 		}

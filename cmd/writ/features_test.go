@@ -102,6 +102,12 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.params.allow_identity_mismatch":    "comes with OpStarted.intent.params",
 		"document.params.sync_time_on_resume":        "comes with OpStarted.intent.params",
 		"document.params.overrule_shutdown":          "comes with OpStarted.intent.params",
+		"document.params.bwlimit":                    "as above",
+		"document.params.guest_name":                 "as above",
+		"document.params.memory":                     "as above",
+		"document.params.cores":                      "as above",
+		"document.params.sockets":                    "as above",
+		"document.params.unprivileged":               "as above",
 		"document.params.call":                       "as above",
 		"document.params.caller":                     "as above",
 		"document.params.form":                       "as above",
@@ -172,6 +178,8 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	apart := []string{
 		// comes with OpStarted.intent.params
 		"document.params.start", "document.params.allow_identity_mismatch", "document.params.sync_time_on_resume",
+		"document.params.bwlimit", "document.params.guest_name", "document.params.unprivileged", // come with OpStarted.intent.params
+		"document.params.memory", "document.params.cores", "document.params.sockets", // as above
 		"document.at_once", "document.signed_at", "document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
 		// no valid policy has it
@@ -203,6 +211,8 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 	}
 	apart := []string{
 		"document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
+		"document.params.bwlimit", "document.params.guest_name", "document.params.unprivileged", // come with OpStarted.intent.params
+		"document.params.memory", "document.params.cores", "document.params.sockets", // as above
 		"document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 	}
 	isNewer := func(f *feature.Feature) bool {

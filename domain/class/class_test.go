@@ -183,7 +183,8 @@ func rightsOf(d *class.Description) string {
 		class.OthersArchive: "for another guest's archive",
 		class.StrayArchive:  "for an archive without a known owner",
 		class.InArchive:     "if the archive uses them", class.RemovingStorages: "with `cleanup_config`",
-		class.Starting: "with `start`",
+		class.Starting: "with `start`", class.NewName: "with a machine's `guest_name`", class.NewHostname: "with a container's `guest_name`",
+		class.NewMemory: "with `memory`", class.NewProcessors: "with `cores` or `sockets`",
 	}
 	var all []string
 	for _, r := range d.Rights {

@@ -54,6 +54,10 @@ const (
 	InArchive             // the configuration in the archive has such devices
 	RemovingStorages      // the op removes the storages on a pool (cleanup_config)
 	Starting              // the op starts the guest afterwards (start)
+	NewName               // a restore overrides a virtual machine's name
+	NewHostname           // a restore overrides a container's hostname
+	NewMemory             // a restore overrides the memory
+	NewProcessors         // a restore overrides cores or sockets
 )
 
 // A Look is a privilege without which the host hides something that the service reads.

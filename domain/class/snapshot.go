@@ -34,10 +34,19 @@ var snapshotRollback = Description{
 var snapshotDelete = Description{
 	Name: "snapshot-delete",
 	Requests: map[Kind]Request{
-		VM:        {Method: "DELETE", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}", Task: "qmdelsnapshot"},
-		Container: {Method: "DELETE", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}", Task: "vzdelsnapshot"},
+		VM: {
+			Method: "DELETE", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}",
+			May: map[string]string{"force": "{force}"}, Task: "qmdelsnapshot",
+		},
+		Container: {
+			Method: "DELETE", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}",
+			May: map[string]string{"force": "{force}"}, Task: "vzdelsnapshot",
+		},
 	},
-	Params:        []Param{{Name: "snapshot", Required: true}},
+	Params: []Param{
+		{Name: "snapshot", Required: true},
+		{Name: "force", Loss: "the snapshot even if replication needs it, or if a disk fails to delete its part (force)"},
+	},
 	Expects:       SnapshotThere,
 	Needs:         []Condition{Unlocked, NoTemplateToChange, DisksNotShared, DisksInPlace, DisksComplete},
 	Takes:         TakesSnapshot,

@@ -169,6 +169,11 @@ func namesNoStorage(v jsontext.Value) bool {
 	return json.Unmarshal(v, &in) == nil && in.Class == op.RestoreOverwrite && in.Params.Storage == ""
 }
 
+func forcesSnapshotDelete(v jsontext.Value) bool {
+	var in op.Intent
+	return json.Unmarshal(v, &in) == nil && in.Class == op.SnapshotDelete && in.Params.Force != nil
+}
+
 // changeOptions is the call of the topic vmid-reuse.
 const changeOptions = "PUT /cluster/options"
 
@@ -289,6 +294,17 @@ var features = append([]Feature{
 		ordered("allow_identity_mismatch"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.AllowIdentityMismatch != nil }),
 	)},
+	{"restore-options", AfterFifthRelease, "a restore with a bandwidth limit, or with settings that replace the backup's", slices.Concat(
+		ordered("bwlimit"), ordered("guest_name"), ordered("memory"), ordered("cores"), ordered("sockets"), ordered("unprivileged"),
+		[]mark{inRequest(func(_ request.Made, d signedop.Document) bool { return len(d.Params.RestoreOptions()) > 0 })},
+	)},
+	{"forced-snapshot-delete", AfterFifthRelease, "a snapshot-delete with the parameter force", []mark{
+		{op.TypeStarted, []string{"intent"}, []byte(`"force":`), forcesSnapshotDelete},
+		{client.TypeOrdered, []string{"intent"}, []byte(`"force":`), forcesSnapshotDelete},
+		inRequest(func(_ request.Made, d signedop.Document) bool {
+			return d.Class == op.SnapshotDelete && d.Params.Force != nil
+		}),
+	}},
 	{"sync-time", AfterFourthRelease, "a rollback with the parameter sync_time_on_resume", append(
 		ordered("sync_time_on_resume"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.SyncTimeOnResume != nil }),

@@ -75,7 +75,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
 		return failIf(len(apart) > 0, "volumes", "disks with the guest's number "+
 			"that its configuration does not name are on storages where it has no others (%s); "+
-			"delete them separately first, or sign without destroy_unreferenced_disks", list(apart))
+			"delete them separately first, or order it without destroying unreferenced disks", list(apart))
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
 		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
@@ -83,13 +83,14 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 			list(seen.Stays.Strings()))
 	case class.NotReplicated:
 		return failIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
-			"replication", "the guest is replicated (%s); remove that first, or sign with purge", list(seen.Replication))
+			"replication", "the guest is replicated (%s); remove that first, or order it with purge", list(seen.Replication))
 	case class.DisksInPlace:
 		elsewhere := disksElsewhere(in, seen)
 		return failIf(elsewhere != "", "volumes", "%s", elsewhere)
 	case class.DisksComplete:
 		gone := missingVolumes(seen)
-		return failIf(gone != "", "volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
+		return failIf(gone != "" && !isSet(in.Params.Force),
+			"volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
 	case class.SnapshotNameFree:
 		return failIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name",
 			in.Params.Snapshot)
@@ -115,7 +116,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(len(seen.Pool.Users) > 0, "target.pool", "it is in use by %s; take that away first", list(seen.Pool.Users))
 	case class.NoStorageOnPool:
 		return failIf(len(seen.Pool.Storages) > 0 && !isSet(in.Params.CleanupConfig),
-			"target.pool", "storages are defined on it (%s); remove them first, or sign with cleanup_config", list(seen.Pool.Storages))
+			"target.pool", "storages are defined on it (%s); remove them first, or order that together with the wipe (cleanup_config)", list(seen.Pool.Storages))
 	case class.DiskNotUsed:
 		return failIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
 	}
@@ -193,7 +194,7 @@ func disksLost(x signedop.Expect, seen op.Observed) op.Obstacles {
 	}
 	return op.Obstacles{op.Obstaclef("volumes",
 		"%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, "+
-			"or sign with a plan (writ sign --plan) that shows the volume as missing",
+			"or sign with a plan that shows the volume as missing",
 		list(d.Missing), list(d.NotAsked))}
 }
 

@@ -13,7 +13,7 @@ import (
 func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	var c comparison
 	if x.Snapshot != nil {
-		c.snapshot(in.Params.Snapshot, *x.Snapshot, seen.Snapshot)
+		c.snapshot(in.Params, *x.Snapshot, seen.Snapshot)
 	}
 	if x.Archive != nil {
 		c.volume("archive", in.Params.Archive, *x.Archive, seen.Archive)
@@ -74,13 +74,14 @@ func (m moment) String() string {
 	return time.Unix(int64(m), 0).UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
-func (c *comparison) snapshot(name string, x signedop.SnapshotExpect, seen *op.SnapshotSeen) {
+func (c *comparison) snapshot(p op.Params, x signedop.SnapshotExpect, seen *op.SnapshotSeen) {
+	name := p.Snapshot
 	if seen == nil || seen.Name != name {
 		c.why = append(c.why, op.Obstaclef("params.snapshot", "the guest has no snapshot %s", name))
 		return
 	}
 	c.differs("snapshot.time", moment(x.Time), moment(seen.Time))
-	if seen.State != "" {
+	if seen.State != "" && !isSet(p.Force) {
 		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): an action on it has not finished",
 			name, seen.State))
 	}

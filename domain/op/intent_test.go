@@ -128,6 +128,7 @@ func TestCloneIsDeep(t *testing.T) {
 	in := op.Intent{
 		Target: op.Target{Guest: &op.Guest{VMID: 1}, Pool: &op.Pool{Name: "a"}},
 		Params: op.Params{
+			BWLimit: &n, Memory: &n, Cores: &n, Sockets: &n, Unprivileged: &yes,
 			AllowIdentityMismatch: &yes, Purge: &yes, Force: &yes, Unique: &yes, Timeout: &n, CleanupDisks: &yes, CleanupConfig: &yes,
 			DestroyUnreferencedDisks: &yes, ForceStop: &yes, OverruleShutdown: &yes, LeaveProtected: &yes, Autostart: &yes, Start: &yes,
 			SyncTimeOnResume: &yes,

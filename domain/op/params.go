@@ -3,7 +3,9 @@ package op
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,7 +19,7 @@ import (
 // Its type is *bool, *int or string, and paramForms validates strings.
 type Params struct {
 	Purge *bool `json:"purge,omitempty" doc:"guest-destroy: also remove the guest from backup jobs, replication jobs and HA."`
-	Force *bool `json:"force,omitempty" doc:"guest-destroy of a container: stop it first."`
+	Force *bool `json:"force,omitempty" doc:"guest-destroy of a container: stop it first; snapshot-delete: also delete a snapshot that is incomplete or that replication needs."`
 
 	DestroyUnreferencedDisks *bool `json:"destroy_unreferenced_disks,omitempty" doc:"guest-destroy: also destroy disks that have the guest's number but are not in its configuration."`
 	ForceStop                *bool `json:"force_stop,omitempty" doc:"guest-shutdown: force the guest to stop if it does not shut down in time."`
@@ -32,6 +34,13 @@ type Params struct {
 
 	AllowIdentityMismatch *bool `json:"allow_identity_mismatch,omitempty" doc:"restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3."`
 	SyncTimeOnResume      *bool `json:"sync_time_on_resume,omitempty" doc:"snapshot-rollback of a virtual machine, since Proxmox VE 9.3: set its clock after a rollback with memory. Without it, the guest's agent option decides."`
+
+	BWLimit      *int   `json:"bwlimit,omitempty" minimum:"0" maximum:"1000000000" doc:"restore-overwrite: the bandwidth limit in KiB/s; 0 for none."`
+	GuestName    string `json:"guest_name,omitempty" maxLength:"255" doc:"restore-overwrite: the guest's name or hostname, instead of the backup's."`
+	Memory       *int   `json:"memory,omitempty" minimum:"16" maximum:"100000000" doc:"restore-overwrite: the guest's memory in MiB, instead of the backup's."`
+	Cores        *int   `json:"cores,omitempty" minimum:"1" maximum:"8192" doc:"restore-overwrite: the guest's cores, instead of the backup's."`
+	Sockets      *int   `json:"sockets,omitempty" minimum:"1" maximum:"8192" doc:"restore-overwrite of a virtual machine: its sockets, instead of the backup's."`
+	Unprivileged *bool  `json:"unprivileged,omitempty" doc:"restore-overwrite of a container: make it unprivileged, even if the backup's isn't."`
 
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`
 	CleanupConfig *bool `json:"cleanup_config,omitempty" doc:"storage-wipe of a pool: also remove the storages defined on it."`
@@ -56,6 +65,8 @@ var paramForms = map[string]func(string) error{
 	"archive":  CheckVolumeID,
 	"storage":  CheckStorageName,
 
+	"guest_name": checkGuestName,
+
 	"call":   checkedByCall,
 	"form":   checkedByCall,
 	"old":    checkedByCall,
@@ -64,6 +75,16 @@ var paramForms = map[string]func(string) error{
 	"set_aside": checkSetAside,
 	"digest":    checkDigest,
 	"day":       checkDay,
+}
+
+// dnsName matches the names of guests (pve-common JSONSchema.pm#pve_verify_dns_name).
+var dnsName = regexp.MustCompile(`^(?:[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?\.)*[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?$`)
+
+func checkGuestName(s string) error {
+	if len(s) > 255 || !dnsName.MatchString(s) {
+		return fmt.Errorf("%q is not a DNS name such as web-1", clip(s))
+	}
+	return nil
 }
 
 func checkSetAside(s string) error {
@@ -95,6 +116,8 @@ type ParamField struct {
 	Name string // in JSON
 	Doc  string // help text
 	At   any    // a pointer to the field: a **bool, a **int or a *string
+
+	least, most int // of a number
 }
 
 // Fields returns all parameters, set or not.
@@ -117,7 +140,9 @@ var paramTags = func() []ParamField {
 	var all []ParamField
 	for f := range reflect.TypeFor[Params]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		all = append(all, ParamField{Name: name, Doc: f.Tag.Get("doc")})
+		least, _ := strconv.Atoi(f.Tag.Get("minimum")) // only numbers have limits
+		most, _ := strconv.Atoi(f.Tag.Get("maximum"))
+		all = append(all, ParamField{Name: name, Doc: f.Tag.Get("doc"), least: least, most: most})
 	}
 	return all
 }()
@@ -168,8 +193,14 @@ func (p Params) check(c Class, t Target) error {
 	if p.Timeout != nil && (*p.Timeout < 1 || *p.Timeout > maxTimeout) {
 		return FieldErrorf("params.timeout", "got %d seconds, want 1 to %d", *p.Timeout, maxTimeout)
 	}
+	if p.Unprivileged != nil && !*p.Unprivileged { // the attempt's token would need Sys.Modify on the whole cluster
+		return FieldErrorf("params.unprivileged", "writ doesn't make a container privileged: leave it out, or restore to a free VMID")
+	}
 	for i, f := range paramTags {
 		value := values.Field(i)
+		if n, isNumber := value.Addr().Interface().(**int); isNumber && *n != nil && (**n < f.least || **n > f.most) {
+			return FieldErrorf("params."+f.Name, "got %d, want %d to %d", **n, f.least, f.most)
+		}
 		if value.Kind() != reflect.String || value.IsZero() {
 			continue
 		}
@@ -184,6 +215,33 @@ func (p Params) check(c Class, t Target) error {
 	return nil
 }
 
+// RestoreOptions describes the bandwidth limit of a restore, and the settings that replace the backup's.
+func (p Params) RestoreOptions() []string {
+	var all []string
+	if p.GuestName != "" {
+		all = append(all, "name: "+p.GuestName)
+	}
+	for _, n := range []struct {
+		format string
+		value  *int
+	}{{"memory: %d MiB", p.Memory}, {"cores: %d", p.Cores}, {"sockets: %d", p.Sockets}} {
+		if n.value != nil {
+			all = append(all, fmt.Sprintf(n.format, *n.value))
+		}
+	}
+	if p.Unprivileged != nil {
+		all = append(all, "unprivileged")
+	}
+	switch {
+	case p.BWLimit == nil:
+	case *p.BWLimit == 0:
+		all = append(all, "no bandwidth limit")
+	default:
+		all = append(all, fmt.Sprintf("bandwidth limit: %d KiB/s", *p.BWLimit))
+	}
+	return all
+}
+
 // Orderable reports whether callers can set the parameter, because a class has it that they can order.
 func (f ParamField) Orderable() bool {
 	return slices.ContainsFunc(class.All(), func(d *class.Description) bool {
@@ -191,15 +249,22 @@ func (f ParamField) Orderable() bool {
 	})
 }
 
-// notTaken returns the error for an unsupported parameter. It names the class that supports it if there is only one.
+// notTaken returns the error for an unsupported parameter. It names the target that supports it if there is only one, in the
+// same class or else in all.
 func notTaken(name string, c Class) error {
-	var only []string
+	var only, inClass []string
 	for _, d := range class.All() {
 		for on := range d.Requests {
 			if _, taken := d.Param(name, on); taken {
 				only = append(only, fmt.Sprintf("%s of a %s", d.Name, on))
+				if d.Name == string(c) {
+					inClass = append(inClass, only[len(only)-1])
+				}
 			}
 		}
+	}
+	if len(inClass) > 0 {
+		only = inClass
 	}
 	if len(only) == 1 {
 		return FieldErrorf("params."+name, "only %s has this parameter", only[0])

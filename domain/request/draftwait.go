@@ -55,7 +55,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	}}
 	switch {
 	case undo == 0 && !w.atOnce && w.setAside != "":
-		return w, refused(reasonNotNow, "", "%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), seen.Type, seen.VMID)
+		return w, refused(reasonNotNow, "", "%s is in the recycle bin: keep it first (writ keep %d)", g.Name(), seen.VMID)
 	case undo == 0 && !w.atOnce:
 		return w, nil
 	case !d.cfg.Bin:
@@ -121,7 +121,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
 		why = host.QuickObstacles(in, seen)
-		if seen.Status == "running" && !seen.HAManaged {
+		if seen.Status == "running" && !seen.HAManaged && !spec.AtGateway {
 			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}

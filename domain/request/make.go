@@ -278,7 +278,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(refused(reasonOther, "target", "%s", other))
 		}
 	}
-	forced := in.Params.Force != nil && *in.Params.Force
+	forced := in.Class == op.GuestDestroy && in.Params.Force != nil && *in.Params.Force
 	waitsWhileRunning := spec.In > 0 && spec.after == "" && seen.Status == "running"
 	if forced && waitsWhileRunning {
 		// The desk would see it running, assume that people have started it again, and withdraw the request.

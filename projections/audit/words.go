@@ -76,6 +76,7 @@ func intentWords(in op.Intent) string {
 	if p.Timeout != nil {
 		w.add("timeout", plural(uint64(max(0, *p.Timeout)), "second", "seconds"))
 	}
+	w = append(w, p.RestoreOptions()...)
 	text := fmt.Sprintf("%s on %s", in.Class, in.Target)
 	if len(w) > 0 {
 		text += " with " + w.String()

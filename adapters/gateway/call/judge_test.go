@@ -91,7 +91,7 @@ func TestJudgeRequests(t *testing.T) {
 			"by JSON", "POST", tools + guest + "/config", `{"delete":["scsi1","unused0"]}`,
 			"passes if qemu 911 is the client's own, the only user",
 		},
-		{"with force", "PUT", tools + guest + "/config", "delete=unused0&force=1", "refused: unused0"},
+		{"with force", "PUT", tools + guest + "/config", "delete=unused0&force=1", "passes if"},
 		{
 			"two of them", "PUT", tools + guest + "/config", "delete=unused0,unused1&protection=0",
 			"passes if qemu 911 is the client's own, the only user of the disk, and was never started; else passes if qemu 911 is the client's own, the only user of the disk, and was never started; else passes if qemu 911 is not protected",
@@ -130,7 +130,7 @@ func TestJudgeRequests(t *testing.T) {
 		},
 		{
 			"with a new size", "POST", tools + "/nodes/pve1/qemu",
-			"vmid=911&force=1&memory=512&storage=local&archive=" + old, "refused: memory",
+			"vmid=911&force=1&memory=512&storage=local&archive=" + old, "orders restore-overwrite",
 		},
 		{
 			"to where its disks were", "POST", tools + "/nodes/pve1/qemu", "vmid=911&force=1&archive=" + old,

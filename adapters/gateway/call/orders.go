@@ -2,6 +2,8 @@ package call
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,8 +24,36 @@ func asOp(c op.Class) rule {
 	}
 }
 
-// offByDefault are parameters that ops don't have. 0 is their default.
-var offByDefault = map[string]bool{"skiplock": true, "force": true, "keepActive": true}
+// ignored are the parameters that the host's calls have and their ops don't, by the task of the op. Each is left out if it has
+// this value, which is its default. Calls with parameters that the host doesn't know are refused, as they are there.
+var ignored = map[string]map[string]string{
+	"qmdestroy":  {"skiplock": "0"},
+	"qmreset":    {"skiplock": "0"},
+	"qmshutdown": {"skiplock": "0", "keepActive": "0"},
+	"qmstop":     {"skiplock": "0", "keepActive": "0", "timeout": anyNumber}, // how long the host waits for the process to end
+	"vzstop":     {"skiplock": "0"},
+	"qmrestore":  {"live-restore": "0", "ha-managed": "0"},
+	"vzrestore":  {"ignore-unpack-errors": "0", "ha-managed": "0"},
+}
+
+const anyNumber = "any number"
+
+func isIgnored(r class.Request, name, value string) bool {
+	want, listed := ignored[r.Task][name]
+	n, err := plainNumber(value)
+	return listed && (value == want || (want == anyNumber && err == nil && n >= 0))
+}
+
+// unsupported returns the refusal of a parameter that a class lacks.
+func unsupported(c op.Class, name string) error {
+	switch {
+	case c == op.RestoreOverwrite && driveName.MatchString(name):
+		return fmt.Errorf("%s: writ can't tell which data an override of a disk replaces: leave it out, or restore to a free VMID", name)
+	case c == op.RestoreOverwrite:
+		return fmt.Errorf("%s: writ doesn't support this parameter here: leave it out, or restore to a free VMID", clip(name))
+	}
+	return fmt.Errorf("%s: writ doesn't support this parameter here: leave it out", clip(name))
+}
 
 // omittedIfOff are parameters that ops only have if they are on, so that older versions of writ and of the host understand the others.
 var omittedIfOff = map[string]bool{"start": true, "allow-identity-mismatch": true}
@@ -33,7 +63,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 	if on == 0 {
 		return op.Intent{}, fmt.Errorf("this call orders no %s", c)
 	}
-	for name := range m.Params {
+	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
 		if _, inPath := m.named[name]; inPath {
 			continue
 		}
@@ -45,10 +75,10 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 		switch field, isField := class.Placeholder(template); {
 		case len(m.Params[name]) != 1:
 			return op.Intent{}, fmt.Errorf("%s: give it once", clip(name))
-		case !known && offByDefault[name] && value == "0":
-		case omittedIfOff[name] && value == "0":
+		case isIgnored(r, name, value):
 		case !known:
-			return op.Intent{}, fmt.Errorf("%s: writ doesn't support this parameter here: leave it out", clip(name))
+			return op.Intent{}, unsupported(c, name)
+		case value == "0" && (omittedIfOff[name] || (name == "force" && c == op.SnapshotDelete)):
 		case isField:
 			values[field] = value
 		case value != template:

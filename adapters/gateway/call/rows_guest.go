@@ -195,7 +195,7 @@ func changesGuest(m matched) Verdict {
 	var all []orders.Condition
 	for _, name := range m.list("delete") {
 		if detached.MatchString(name) {
-			all = append(all, orders.Condition{Fact: orders.NeverStarted, Disk: name, Why: destroysDisk(m, name)})
+			all = append(all, orders.Condition{Fact: orders.NeverStarted, Disk: name, Why: destroysDisk(name)})
 		}
 	}
 	if m.Unprotects() {
@@ -227,23 +227,22 @@ func (m matched) passesIf(all ...orders.Condition) Verdict {
 	return Verdict{Kind: Refused, Why: all[0].Why, PassesIf: all}
 }
 
-func destroysDisk(m matched, name string) string {
-	return name + ": the disk would be destroyed. To order that: writ request --class volume-delete --node " +
-		m.named["node"] + " " + orders.VolumePlaceholder
+func destroysDisk(name string) string {
+	return name + ": the disk would be destroyed: send only delete=" + name + " to the guest's configuration, which people can approve"
 }
 
 // deletesDisk returns an objection to deleting a disk. Detaching one is allowed. The same call deletes a detached disk,
-// which is named unusedN.
+// which is named unusedN. Force only matters for disks that are attached (qemu-server API2/Qemu.pm#update_vm_api).
 func deletesDisk(m matched) string {
 	for _, param := range []string{"delete", "idlist"} {
 		for _, name := range m.list(param) {
 			switch {
-			case detached.MatchString(name) && param == "delete" && !m.on("force"):
+			case detached.MatchString(name) && param == "delete":
 			case detached.MatchString(name):
-				return destroysDisk(m, name)
+				return destroysDisk(name)
 			case name == "vmstate":
 				return "vmstate: the suspended guest's memory would be lost: resume the guest instead"
-			case m.on("force"):
+			case m.on("force") && driveName.MatchString(strings.ToLower(name)), m.on("force") && name == "cdrom":
 				return "force: it destroys the disk instead of detaching it: leave it out"
 			}
 		}

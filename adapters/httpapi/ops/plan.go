@@ -50,6 +50,12 @@ type planInput struct {
 	AllowIdentityMismatch    string `query:"allow_identity_mismatch" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	SyncTimeOnResume         string `query:"sync_time_on_resume" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Same as the operation's parameter of this name."`
+	BWLimit                  int    `query:"bwlimit" minimum:"0" maximum:"1000000000" doc:"Same as the operation's parameter of this name."`
+	GuestName                string `query:"guest_name" maxLength:"255" doc:"Same as the operation's parameter of this name."`
+	Memory                   int    `query:"memory" minimum:"16" maximum:"100000000" doc:"Same as the operation's parameter of this name."`
+	Cores                    int    `query:"cores" minimum:"1" maximum:"8192" doc:"Same as the operation's parameter of this name."`
+	Sockets                  int    `query:"sockets" minimum:"1" maximum:"8192" doc:"Same as the operation's parameter of this name."`
+	Unprivileged             string `query:"unprivileged" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 }
@@ -67,10 +73,10 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 			Snapshot:         in.Snapshot, Archive: in.Archive, Storage: in.Storage,
 			AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
 			SyncTimeOnResume:      boolOf(in.SyncTimeOnResume),
+			Timeout:               numberOf(in.Timeout), BWLimit: numberOf(in.BWLimit),
+			GuestName: in.GuestName, Unprivileged: boolOf(in.Unprivileged),
+			Memory: numberOf(in.Memory), Cores: numberOf(in.Cores), Sockets: numberOf(in.Sockets),
 		},
-	}
-	if in.Timeout != 0 {
-		i.Params.Timeout = &in.Timeout
 	}
 	if in.VMID != 0 || in.Type != "" {
 		i.Target.Guest = &op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}
@@ -237,4 +243,12 @@ func opItems(views []PlanItem) []op.PlanItem {
 		items = append(items, i)
 	}
 	return items
+}
+
+// numberOf returns nil for a number that the query lacks.
+func numberOf(n int) *int {
+	if n == 0 {
+		return nil
+	}
+	return &n
 }

@@ -90,16 +90,23 @@ func valueForm(value string, known map[string]string) *regexp.Regexp {
 		case **bool:
 			return api.BooleanForm
 		case **int:
+			if name == "timeout" {
+				return timeoutForm
+			}
 			return numberForm
 		}
 	}
-	return map[string]*regexp.Regexp{"storage": inventory.StorageForm, "snapshot": snapshotForm, "set_aside": notesForm}[name]
+	return map[string]*regexp.Regexp{
+		"storage": inventory.StorageForm, "snapshot": snapshotForm, "set_aside": notesForm, "guest_name": guestNameForm,
+	}[name]
 }
 
 var (
-	notesForm    = regexp.MustCompile(`(?s).*`) // a guest's own notes, with or without writ's line
-	numberForm   = regexp.MustCompile(`^[1-9][0-9]{0,5}$`)
-	snapshotForm = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{1,39}$`)
+	notesForm     = regexp.MustCompile(`(?s).*`) // a guest's own notes, with or without writ's line
+	timeoutForm   = regexp.MustCompile(`^[1-9][0-9]{0,5}$`)
+	numberForm    = regexp.MustCompile(`^(?:0|[1-9][0-9]{0,9})$`)
+	guestNameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]{0,254}$`)
+	snapshotForm  = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{1,39}$`)
 )
 
 // taskOf returns the type and id of the task that an attempt's request starts.

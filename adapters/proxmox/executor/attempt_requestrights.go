@@ -42,6 +42,14 @@ func (t Attempt) appliesTo(c class.Case) bool {
 		return t.query().Get("cleanup-config") == "1"
 	case class.Starting:
 		return t.query().Get("start") == "1"
+	case class.NewName:
+		return t.query().Has("name")
+	case class.NewHostname:
+		return t.query().Has("hostname")
+	case class.NewMemory:
+		return t.query().Has("memory")
+	case class.NewProcessors:
+		return t.query().Has("cores") || t.query().Has("sockets")
 	case class.InArchive:
 	}
 	return false

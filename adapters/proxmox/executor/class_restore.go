@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -33,6 +34,7 @@ func restoreDriver() *Driver {
 			setBool(query, "unique", in.Params.Unique)
 			setBool(query, "start", in.Params.Start)
 			setBool(query, "allow-identity-mismatch", in.Params.AllowIdentityMismatch)
+			setOverrides(query, g.Type, in.Params)
 			return op.Request{Method: http.MethodPost, Path: guestsPath(seen.Node, g.Type), Query: query.Encode()}
 		},
 		ExtraRights: archivedRights,
@@ -48,6 +50,23 @@ func restoreDriver() *Driver {
 			return err
 		},
 		Probe: withUnreadGuests(probeRestore),
+	}
+}
+
+// setOverrides sets the bandwidth limit of a restore, and the settings that replace the backup's.
+func setOverrides(query url.Values, typ op.GuestType, p op.Params) {
+	for name, n := range map[string]*int{"bwlimit": p.BWLimit, "memory": p.Memory, "cores": p.Cores, "sockets": p.Sockets} {
+		if n != nil {
+			query.Set(name, strconv.Itoa(*n))
+		}
+	}
+	setBool(query, "unprivileged", p.Unprivileged)
+	switch {
+	case p.GuestName == "":
+	case typ == op.LXC:
+		query.Set("hostname", p.GuestName)
+	default:
+		query.Set("name", p.GuestName)
 	}
 }
 

@@ -40,7 +40,10 @@ func snapshotDrivers() []*Driver {
 			Recheck:  sameConfig,
 			Probe:    withUnreadGuests(probeSnapshotDelete),
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
-				return op.Request{Method: http.MethodDelete, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)}
+				query := url.Values{}
+				setBool(query, "force", in.Params.Force)
+				path := snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)
+				return op.Request{Method: http.MethodDelete, Path: path, Query: query.Encode()}
 			},
 		},
 		{
@@ -296,7 +299,8 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	}
 	exists := p.isAnnouncedSnapshot(snap)
 	isMarked := exists && snap.State != ""
-	halfDeleted := isMarked || s.Now.Lock == "snapshot-delete"
+	wasMarked := p.Before.Snapshot != nil && p.Before.Snapshot.State != "" // force also deletes incomplete snapshots
+	halfDeleted := (isMarked && !wasMarked) || s.Now.Lock == "snapshot-delete"
 	gone := fmt.Sprintf("the guest has no such snapshot %s any more", name)
 	switch {
 	case p.taskSucceeded() && exists:
@@ -321,6 +325,9 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 		return s.reached(ctx, gone, nil)
 	case !exists:
 		return s.unclear(op.EffectUnknown, gone+", and writ can't tell who deleted it"), nil
+	}
+	if wasMarked {
+		return s.unchanged(fmt.Sprintf("snapshot %s of the same time is there, and incomplete as before", name)), nil
 	}
 	return s.unchanged(fmt.Sprintf("snapshot %s of the same time is there, and whole", name)), nil
 }

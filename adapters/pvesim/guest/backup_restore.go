@@ -69,6 +69,22 @@ func (r *restore) failure(text string) string {
 	return "unable to restore " + r.kind.Word() + " " + strconv.Itoa(r.vmid) + " - " + text
 }
 
+// refuseOverrides returns why the caller may not replace settings of the archive, or "". The rights for disks are checked with
+// their storages.
+// (qemu-server: PVE::API2::Qemu#check_vm_modify_config_perm, pve-container: PVE::LXC#check_ct_modify_config_perm)
+func (r *restore) refuseOverrides() string {
+	for _, k := range slices.Sorted(maps.Keys(r.given)) {
+		if k == "unprivileged" || cluster.DriveKey.MatchString(k) {
+			continue
+		}
+		allowedByPool := r.pool != "" && r.c.Rights().All("/pool/"+r.pool, privFor(k)) == ""
+		if text := r.c.Rights().All("/vms/"+strconv.Itoa(r.vmid), privFor(k)); text != "" && !allowedByPool {
+			return text
+		}
+	}
+	return ""
+}
+
 // refuseArchive returns why the caller may not read the archive, or "". The archive needn't exist.
 func (r *restore) refuseArchive() string {
 	name, failure := r.s.storages.VolumeNamed(r.archive)

@@ -37,6 +37,7 @@ func restoreCT(c *backupCall) {
 	}
 	for _, check := range []func() string{
 		func() string { return c.s.guests.MayCreate(c.Call, over) },
+		r.refuseOverrides,
 		r.refuseArchive,
 	} {
 		if text := check(); text != "" {

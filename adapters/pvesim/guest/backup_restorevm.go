@@ -33,6 +33,7 @@ func restoreVM(c *backupCall) {
 			}
 			return c.Rights().All("/vms/"+strconv.Itoa(r.vmid), "VM.PowerMgmt")
 		},
+		r.refuseOverrides,
 	} {
 		if text := check(); text != "" {
 			c.FailTyped(text)

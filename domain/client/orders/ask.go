@@ -41,7 +41,7 @@ func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m clien
 	}
 	refusal := refused("people can't be asked: %v", no)
 	if no.Reason == string(gate.OutOfScope) && w.guest == nil && !w.in.About().GrantedByTopic {
-		refusal.Why += ". If the storage is newer than the policy, sudo writ setup --complete-policy yes adds a rule for all storages"
+		refusal.Why += ". If the storage is newer than the policy, sudo writ setup offers to add a rule for all storages"
 	}
 	if why != "" && w.guest == nil {
 		refusal.Why += ". " + why

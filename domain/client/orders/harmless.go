@@ -24,7 +24,9 @@ type Condition struct {
 	Why string
 }
 
-// VolumePlaceholder is replaced in Condition.Why by the flag that names the disk's volume, whose id the call doesn't have.
+// VolumePlaceholder stood for a disk's volume in Condition.Why.
+//
+// Deprecated: refusals no longer name the volume, and nothing replaces this text.
 const VolumePlaceholder = "--volume ID"
 
 // A Fact is the property that a condition requires.
@@ -263,8 +265,7 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	return "", nil
 }
 
-// unsafeToDelete returns why a client may not delete a disk of a guest, with the disk's own name in the
-// advice, or "".
+// unsafeToDelete returns why a client may not delete a disk of a guest, or "".
 func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond Condition) (string, error) {
 	disk := l.Seen.Volume
 	switch {
@@ -272,6 +273,8 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 		return "", nil // only its name is left
 	case disk == nil:
 		return cond.Why, nil
+	case cond.Fact == NeverStarted && disk.VMID != 0 && disk.VMID != l.Seen.VMID:
+		return "", nil // the host only removes the entry of another guest's disk (qemu-server QemuServer.pm#try_deallocate_drive)
 	case len(disk.Users) > 0 && cond.Fact == NeverStarted:
 		return fmt.Sprintf("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
 	case len(disk.Users) > 0:
@@ -306,7 +309,7 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 			return "", nil
 		}
 	}
-	return strings.Replace(cond.Why, VolumePlaceholder, "--volume "+disk.ID, 1), nil
+	return cond.Why, nil
 }
 
 // neverUsed reports whether no guest has run on a disk that was made for the client's own guest.

@@ -106,7 +106,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		case err != nil:
 			return err
 		case g.InBin():
-			return refused("%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), g.Order.Target.Guest.Type, vmid)
+			return refused("%s is in the recycle bin: keep it first (writ keep %d)", g.Name(), vmid)
 		}
 	}
 	if why := d.cfg.Engine.Protects(in.Target); why != "" && c.Topic == class.Unprotection && in.Target.Guest != nil {

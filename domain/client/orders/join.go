@@ -134,8 +134,7 @@ func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, 
 
 // rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
 func (w opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
-	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, order it yourself: writ request --%s %d",
-		m.Why, w.guest.Type, w.guest.VMID)
+	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, order it yourself: writ request %d", m.Why, w.guest.VMID)
 	rejected := decision{rejection: refused("%s", why)}
 	if !h.Refuses(w.in, w.guest, now) {
 		rejected.event = &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}
@@ -154,12 +153,23 @@ func (d *Desk) taskOfNewOrder(ctx context.Context, ordered *client.Ordered) Task
 // repeats reports whether the call repeats a matching order. Other options make it another call, unless that order is about to
 // remove the target: the host would then have nothing left for a second call.
 func (w opCall) repeats(before Task) bool {
-	if w.in.Params.Equal(before.Order.Intent.Params) {
+	if withoutDefaults(w.in.Params).Equal(withoutDefaults(before.Order.Intent.Params)) {
 		return true
 	}
 	isUnderWay := !before.untried && before.Phase != Ended
 	takes := w.in.About().Takes
 	return isUnderWay && (takes == class.TakesGuest || takes == class.TakesPool || takes == class.TakesSnapshot)
+}
+
+// withoutDefaults leaves out the switches that are off, which the page sends and tools don't.
+func withoutDefaults(p op.Params) op.Params {
+	for _, f := range p.Fields() {
+		at, isSwitch := f.At.(**bool)
+		if isSwitch && *at != nil && !**at && at != &p.SyncTimeOnResume { // its default depends on the guest
+			*at = nil
+		}
+	}
+	return p
 }
 
 // isWithPeople reports whether people are deciding on an order, or have recently refused it.

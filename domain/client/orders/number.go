@@ -96,8 +96,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 		switch no, ok := errors.AsType[*request.RefusedError](err); {
 		case ok && no.Reason == string(gate.OutOfScope): // its lines for the policy wouldn't survive in a tool's error
 			return fmt.Sprintf("Take another number, because no role may destroy it at once "+
-				"(writ bin destroy --%s %d shows how to allow that)",
-				seen.Type, seen.VMID), nil
+				"(writ bin destroy %d shows how to allow that)", seen.VMID), nil
 		case ok:
 			return fmt.Sprintf("People can't be asked to destroy it at once: %v", no), nil
 		case err != nil:

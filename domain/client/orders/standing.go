@@ -78,6 +78,12 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 	if d.cfg.Standing == nil || (inDoubt && !a.Click) {
 		return verdict{why: whyAsked(standing.ErrNone, keeps, warning)}, nil
 	}
+	// Signers of standing orders have agreed to deleting snapshots, but not to breaking a replication for that. Some tools send
+	// force with every call, and a healthy snapshot goes without it.
+	unforced := o.Intent.Class == op.SnapshotDelete && o.Intent.Params.Force != nil
+	if unforced {
+		a.Intent.Params.Force = nil
+	}
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}
@@ -95,6 +101,8 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 		}}, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
+	case errors.As(err, &notReady) && unforced:
+		return verdict{why: "no standing order covers force, and it can't be deleted without: " + notReady.Error()}, nil
 	case errors.As(err, &notReady):
 		return verdict{}, refused("%v", notReady)
 	case err != nil:

@@ -92,7 +92,7 @@ func (j *Job) pendingKeeps(guest op.Observed) (why op.Obstacles) {
 		}
 		keep := "withdraw request " + other.Request.Short()
 		if g := other.Order.Target.Guest; g != nil {
-			keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
+			keep = fmt.Sprintf("run writ keep %d", g.VMID)
 		}
 		why = append(why, op.Obstaclef("kept",
 			"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, "+

@@ -212,6 +212,10 @@ func requestOf(in op.Intent, node string) op.Request {
 		if g := in.Target.Guest; g != nil && g.Type == op.LXC {
 			form.Set("ostemplate", in.Params.Archive)
 			form.Set("restore", "1")
+			if form.Has("name") {
+				form["hostname"] = form["name"]
+				form.Del("name")
+			}
 		} else {
 			form.Set("archive", in.Params.Archive)
 			if in.Params.Storage == "" {
@@ -244,15 +248,22 @@ func orderedForm(p op.Params) url.Values {
 	for name, value := range map[string]*bool{
 		"purge": p.Purge, "force": p.Force, "unique": p.Unique, "cleanup-disks": p.CleanupDisks, "cleanup-config": p.CleanupConfig,
 		"destroy-unreferenced-disks": p.DestroyUnreferencedDisks, "forceStop": p.ForceStop,
-		"overrule-shutdown": p.OverruleShutdown, "start": p.Start,
+		"overrule-shutdown": p.OverruleShutdown, "start": p.Start, "unprivileged": p.Unprivileged,
 		"allow-identity-mismatch": p.AllowIdentityMismatch, "sync-time-on-resume": p.SyncTimeOnResume,
 	} {
 		if value != nil {
 			form.Set(name, map[bool]string{false: "0", true: "1"}[*value])
 		}
 	}
-	if p.Timeout != nil {
-		form.Set("timeout", strconv.Itoa(*p.Timeout))
+	for name, n := range map[string]*int{
+		"timeout": p.Timeout, "bwlimit": p.BWLimit, "memory": p.Memory, "cores": p.Cores, "sockets": p.Sockets,
+	} {
+		if n != nil {
+			form.Set(name, strconv.Itoa(*n))
+		}
+	}
+	if p.GuestName != "" {
+		form.Set("name", p.GuestName)
 	}
 	return form
 }

@@ -135,7 +135,7 @@ func wholeSnapshot(in op.Intent, seen op.Observed) []Difference {
 		return nil
 	}
 	return append(want(seen.Snapshot.Name == in.Params.Snapshot, "snapshot "+in.Params.Snapshot, "snapshot "+seen.Snapshot.Name),
-		want(seen.Snapshot.State == "", "a complete snapshot", "it is in state "+seen.Snapshot.State)...)
+		want(seen.Snapshot.State == "" || isSet(in.Params.Force), "a complete snapshot", "it is in state "+seen.Snapshot.State)...)
 }
 
 func noSuchSnapshot(in op.Intent, seen op.Observed) []Difference {

@@ -3,9 +3,9 @@
 
 export const classes = [
   {"name":"guest-destroy","on":["qemu","lxc"],"params":[{"name":"purge","loss":"its places in backup jobs, replication and HA (purge)"},{"name":"force","on":["lxc"],"loss":"whatever it is doing: a running container is stopped first (force)"},{"name":"destroy_unreferenced_disks","loss":"disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"}],"order":"Destroy","outcome":"destroyed","headline":"DESTROY {target}","losses":["its configuration and snapshots","{volumes}"],"takes":true},
-  {"name":"restore-overwrite","on":["qemu","lxc"],"params":[{"name":"archive","required":true},{"name":"storage","on":["qemu"]},{"name":"storage","required":true,"on":["lxc"]},{"name":"unique"},{"name":"start"},{"name":"allow_identity_mismatch"}],"expects":"archive","order":"Replace","outcome":"replaced","headline":"RESTORE A BACKUP OVER {target}","losses":["its configuration and snapshots","{volumes}","all of this even if the restore of {archive} fails half-way"],"takes":true,"restores":true},
+  {"name":"restore-overwrite","on":["qemu","lxc"],"params":[{"name":"archive","required":true},{"name":"storage","on":["qemu"]},{"name":"storage","required":true,"on":["lxc"]},{"name":"unique"},{"name":"start"},{"name":"allow_identity_mismatch"},{"name":"bwlimit"},{"name":"guest_name"},{"name":"memory"},{"name":"cores"},{"name":"sockets","on":["qemu"]},{"name":"unprivileged","on":["lxc"]}],"expects":"archive","order":"Replace","outcome":"replaced","headline":"RESTORE A BACKUP OVER {target}","losses":["its configuration and snapshots","{volumes}","all of this even if the restore of {archive} fails half-way"],"takes":true,"restores":true},
   {"name":"snapshot-rollback","on":["qemu","lxc"],"params":[{"name":"snapshot","required":true},{"name":"start"},{"name":"sync_time_on_resume","on":["qemu"]}],"expects":"snapshot","order":"Roll back","outcome":"rolled back","headline":"ROLL BACK to snapshot {snapshot}: {target}","losses":["everything written to its disks, and every change of its configuration, since snapshot {snapshot}","whatever it is doing: a running guest is stopped first, as by pulling the plug"],"takes":true},
-  {"name":"snapshot-delete","on":["qemu","lxc"],"params":[{"name":"snapshot","required":true}],"expects":"snapshot","order":"Delete","outcome":"deleted","part":"snapshot","headline":"DELETE SNAPSHOT {snapshot} of {target}","losses":["the way back to snapshot {snapshot}"],"takes":true},
+  {"name":"snapshot-delete","on":["qemu","lxc"],"params":[{"name":"snapshot","required":true},{"name":"force","loss":"the snapshot even if replication needs it, or if a disk fails to delete its part (force)"}],"expects":"snapshot","order":"Delete","outcome":"deleted","part":"snapshot","headline":"DELETE SNAPSHOT {snapshot} of {target}","losses":["the way back to snapshot {snapshot}"],"takes":true},
   {"name":"volume-delete","on":["volume"],"params":[],"expects":"volume","order":"Delete","outcome":"deleted","headline":"DELETE {target}","losses":["volume {volume} with all that is on it; the host does not ask whether something uses it"],"takes":true},
   {"name":"backup-delete","on":["volume"],"params":[],"expects":"volume","order":"Delete","outcome":"deleted","headline":"DELETE BACKUP {volume} (node {node})","losses":["backup {volume}, with its notes and log"],"takes":true},
   {"name":"storage-wipe","on":["zfs","lvm","lvmthin","directory"],"params":[{"name":"cleanup_disks","loss":"what else is on the disks that it lies on: they are wiped (cleanup_disks)"},{"name":"cleanup_config","loss":"the storages defined on it (cleanup_config)"}],"expects":"pool","order":"Wipe","outcome":"wiped","headline":"WIPE {target}","losses":["everything on {pool}"],"takes":true},
@@ -57,7 +57,7 @@ export const calls = [
 // What each parameter is, and what the command line says of it.
 export const parameters = {
   purge: { is: "truth", doc: "guest-destroy: also remove the guest from backup jobs, replication jobs and HA." },
-  force: { is: "truth", doc: "guest-destroy of a container: stop it first." },
+  force: { is: "truth", doc: "guest-destroy of a container: stop it first; snapshot-delete: also delete a snapshot that is incomplete or that replication needs." },
   destroy_unreferenced_disks: { is: "truth", doc: "guest-destroy: also destroy disks that have the guest's number but are not in its configuration." },
   force_stop: { is: "truth", doc: "guest-shutdown: force the guest to stop if it does not shut down in time." },
   overrule_shutdown: { is: "truth", doc: "guest-stop: abort a running shutdown." },
@@ -69,6 +69,12 @@ export const parameters = {
   timeout: { is: "whole", doc: "guest-shutdown, guest-reboot: seconds that the guest has to shut down." },
   allow_identity_mismatch: { is: "truth", doc: "restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3." },
   sync_time_on_resume: { is: "truth", doc: "snapshot-rollback of a virtual machine, since Proxmox VE 9.3: set its clock after a rollback with memory. Without it, the guest's agent option decides." },
+  bwlimit: { is: "whole", doc: "restore-overwrite: the bandwidth limit in KiB/s; 0 for none." },
+  guest_name: { is: "text", doc: "restore-overwrite: the guest's name or hostname, instead of the backup's." },
+  memory: { is: "whole", doc: "restore-overwrite: the guest's memory in MiB, instead of the backup's." },
+  cores: { is: "whole", doc: "restore-overwrite: the guest's cores, instead of the backup's." },
+  sockets: { is: "whole", doc: "restore-overwrite of a virtual machine: its sockets, instead of the backup's." },
+  unprivileged: { is: "truth", doc: "restore-overwrite of a container: make it unprivileged, even if the backup's isn't." },
   cleanup_disks: { is: "truth", doc: "storage-wipe of a pool: also wipe its disks." },
   cleanup_config: { is: "truth", doc: "storage-wipe of a pool: also remove the storages defined on it." },
   call: { is: "text", doc: "host-call: the method and path of the call." },

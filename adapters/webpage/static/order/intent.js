@@ -71,7 +71,12 @@ function checkTarget({ node, guest, volume, pool, disk }) {
 
 function checkParams(order) {
   const given = order.params;
-  const rules = { snapshot: isSnapshot, archive: isVolume, storage: isStorage, timeout: seconds => seconds >= 1 && seconds <= 86_400 };
+  const within = (least, most) => n => n >= least && n <= most;
+  const rules = {
+    snapshot: isSnapshot, archive: isVolume, storage: isStorage, timeout: within(1, 86_400), bwlimit: within(0, 1_000_000_000),
+    memory: within(16, 100_000_000), cores: within(1, 8192), sockets: within(1, 8192), unprivileged: on => on,
+    guest_name: name => name.length <= 255 && name.split('.').every(part => /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?$/.test(part)),
+  };
   for (const [name, value] of Object.entries(given)) {
     if (!paramOf(order, name)) throw new Malformed(`params.${name}`, `${order.class} has no such parameter here`);
     if (rules[name] && !rules[name](value)) throw new Malformed(`params.${name}`, 'invalid value');

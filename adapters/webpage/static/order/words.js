@@ -54,11 +54,17 @@ const poolWords = ({ kind, name, volume_group: group }) => `${kind} pool ${group
 
 const lostVolumes = volumes => volumes.length > 0 ? volumes.map(v => `volume ${v}`) : ['no volume: the guest is expected to have none'];
 
-const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest }) => [
+const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest, ...options }) => [
   `the guest that is in ${archive}, ${storage ? `its volumes on storage ${storage}` : 'each volume on the storage that it was on'}`,
   ...(unique ? ['with an identity and MAC addresses of its own (unique)'] : []),
+  ...restoreOptions(options),
   ...(anyGuest ? ["possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)"] : []),
 ];
+
+const restoreOptions = ({ guest_name: name, memory, cores, sockets, unprivileged, bwlimit }) => [
+  name && `name: ${name}`, memory && `memory: ${memory} MiB`, cores && `cores: ${cores}`, sockets && `sockets: ${sockets}`,
+  unprivileged && 'unprivileged', bwlimit === 0 ? 'no bandwidth limit' : bwlimit && `bandwidth limit: ${bwlimit} KiB/s`,
+].filter(Boolean);
 
 // expectationWords lists what binds the order to what the signers saw, as names and values.
 export function expectationWords({ expect: x, params }) {

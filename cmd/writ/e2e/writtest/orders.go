@@ -82,7 +82,12 @@ func Orders() []signedop.Document {
 		restore(ct(op.RestoreOverwrite, op.Params{}), "backups:backup/vzdump-lxc-106-2026_11_01-02_00_00.tar.zst"),
 		restore(vm(op.RestoreOverwrite, op.Params{AllowIdentityMismatch: &yes, Start: &yes}), backup),
 		snapshot(vm(op.SnapshotRollback, op.Params{SyncTimeOnResume: &yes})), snapshot(ct(op.SnapshotRollback, op.Params{Start: &yes})),
-		snapshot(vm(op.SnapshotDelete, op.Params{})), snapshot(ct(op.SnapshotDelete, op.Params{})),
+		snapshot(vm(op.SnapshotDelete, op.Params{})), snapshot(ct(op.SnapshotDelete, op.Params{Force: &yes})),
+		restore(vm(op.RestoreOverwrite, op.Params{
+			GuestName: "web-4", Memory: new(2048), Cores: new(2), Sockets: new(1), BWLimit: new(51200),
+		}), backup),
+		restore(ct(op.RestoreOverwrite, op.Params{Unprivileged: &yes, BWLimit: new(0)}),
+			"backups:backup/vzdump-lxc-106-2026_11_01-02_00_00.tar.zst"),
 		on(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"},
 			signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}),
 		on(op.BackupDelete, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),

@@ -105,6 +105,9 @@ func describeRestored(w io.Writer, p op.Params) {
 	if isTrue(p.Unique) {
 		fmt.Fprint(w, "    - with an identity and MAC addresses of its own (unique)\n")
 	}
+	for _, option := range p.RestoreOptions() {
+		fmt.Fprintf(w, "    - %s\n", option)
+	}
 	if isTrue(p.AllowIdentityMismatch) {
 		fmt.Fprint(w, "    - possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)\n")
 	}

@@ -187,7 +187,7 @@ func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const why = "no other guest can get its disks: keep it first (writ keep --qemu 911)"
+			const why = "no other guest can get its disks: keep it first (writ keep 911)"
 			w := newWorld(t)
 			disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
 			w.waits(911)

@@ -284,11 +284,6 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 			"POST", "/nodes/pve1/vzdump", "vmid=911&storage=local&mode=stop&remove=0&compress=gzip",
 			"400 compress: a backup in stop mode of a running guest",
 		},
-		// "Does not exist" would look like a success to some tools.
-		{
-			"POST", "/nodes/pve1/qemu",
-			"vmid=310&force=1&storage=local-lvm&archive=local%3Abackup%2Fvzdump-qemu-100-2026_01_01-00_00_00.vma.zst", "400 force: ",
-		},
 	} {
 		if a := w.call(w.gateway, c.method, c.path, c.params); !strings.HasPrefix(a.Status, c.want) {
 			t.Errorf("%s %s %s: got %s, want %s", c.method, c.path, c.params, a.Status, c.want)

@@ -190,7 +190,7 @@ func TestOtherToolCannotAskForNumberInRecycleBin(t *testing.T) {
 
 func TestGatewayRefusesToCloneGuestInRecycleBin(t *testing.T) {
 	t.Parallel()
-	const clone, why = "/nodes/pve1/qemu/105/clone", "keep it first (writ keep --qemu 105)"
+	const clone, why = "/nodes/pve1/qemu/105/clone", "keep it first (writ keep 105)"
 	w := newRecyclingWorld(t)
 	w.remove(105)
 	tool, person := w.call(w.gateway, "POST", clone, "newid=300").Status, w.page("alice").call("POST", clone, "newid=300").Message

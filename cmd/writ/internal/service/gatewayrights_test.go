@@ -71,7 +71,7 @@ func TestAnswersNameOnlyGuestsAndJobsThatCallerMaySee(t *testing.T) {
 	w := newBackupSite(t)
 	w.addJob("nightly", "vmid=105&"+keepThree)
 	w.sim.EditGuest(100, map[string]string{"unused0": "local-lvm:vm-100-disk-7", "scsi5": "local-lvm:vm-911-disk-0"})
-	w.sim.EditGuest(911, map[string]string{"unused0": "local-lvm:vm-100-disk-0"})
+	w.sim.EditGuest(911, map[string]string{"unused0": "local-lvm:vm-911-disk-0"})
 	w.start()
 	alice, owner := w.page("alice"), w.pageWith("owner", "PVEVMAdmin", "/vms/911")
 	ofStorages, ofWeb := w.pageWith("storer", "PVEDatastoreAdmin", "/storage"), w.pageWith("web", "PVEVMUser", "/vms/105")

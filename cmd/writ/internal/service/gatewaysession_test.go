@@ -26,7 +26,7 @@ type pageRequest struct {
 // refusedClicks are the clicks that the gateway refuses, with its answer.
 var refusedClicks = map[string]string{
 	"/nodes/pve1/termproxy": "a shell on a node can bypass writ: open it on the node itself. " +
-		"To let people approve it, add the topic shell to the policy, by hand or with sudo writ setup --complete-policy yes",
+		"To let people approve it, add the topic shell to the policy, by hand or with sudo writ setup",
 }
 
 // noCeph is how a host without Ceph answers the page.

@@ -204,7 +204,7 @@ func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
 	alice := w.page("alice")
-	alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup --complete-policy yes")
+	alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup")
 	for e, err := range w.service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err != nil || bytes.Contains(e.Data, []byte("termproxy")) {
 			t.Errorf("older versions can't read %s: %v", e.Data, err)
