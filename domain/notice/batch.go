@@ -40,6 +40,9 @@ func merge(all []Notice) Notice {
 	if len(all) == 1 {
 		return n
 	}
+	if n.burst.burst != "" {
+		return mergeBurst(all)
+	}
 	title, warned := n.member.title, make(map[string]int)
 	var warnings, whys, lines, nonces, short []string
 	noUndo := 0

@@ -15,6 +15,9 @@ import (
 // cannotGo is how long after its day a guest may still be in the recycle bin before people are notified.
 const cannotGo = 10 * time.Minute
 
+// toKeepIt begins the last line of a notice about one guest.
+const toKeepIt = "\nTo keep it: "
+
 // A waitingTarget is a guest or volume that waits for a request.
 type waitingTarget struct {
 	request.Request
@@ -32,7 +35,7 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 		keep = fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID)
 	}
 	return Notice{
-		ID: "bin-" + w.Nonce.Short() + "-" + what, Kind: GuestRecycled, At: at, Title: title, Text: text + "\nTo keep it: " + keep,
+		ID: "bin-" + w.Nonce.Short() + "-" + what, Kind: GuestRecycled, At: at, Title: title, Text: text + toKeepIt + keep,
 		Details: map[string]string{
 			"request": w.Nonce.Short(), "target": w.target.String(), "requested_by": w.RequestedBy,
 			"asked_by": w.AskedBy, "by_agent": strconv.FormatBool(w.ByAgent),
@@ -80,6 +83,9 @@ func OfWait(r request.Request, d signedop.Document, now time.Time) *Notice {
 // moves, a day before it is destroyed, and if it can't be.
 func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	w := waitingTarget{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprint("Guest ", r.Guest.VMID))}
+	if r.StandingOrder != "" {
+		return ofStanding(w, now)
+	}
 	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
 	if waits && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)

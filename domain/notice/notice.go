@@ -53,6 +53,9 @@ type Notice struct {
 	view   string   // the web page's view to link to; empty: the first one
 	people []string // who can act on it; nil: it concerns everybody
 	member batchMember
+	burst  burstMember
+	// coveredBy is the kind of notice that says the same to people; empty if there is none.
+	coveredBy Kind
 }
 
 // Urgent reports whether a person has to act.
@@ -96,11 +99,16 @@ type Recipient struct {
 	Program bool
 }
 
+func (r Recipient) gets(k Kind) bool {
+	return slices.Contains(r.Kinds, k) || (len(r.Kinds) == 0 && k != Seal)
+}
+
 func (r Recipient) wants(n Notice) bool {
 	if n.Kind == PolicyChanged {
 		return true
 	}
-	if (len(r.Kinds) > 0 || n.Kind == Seal) && !slices.Contains(r.Kinds, n.Kind) {
+	repeats := n.coveredBy != "" && !r.Program && r.gets(n.coveredBy)
+	if !r.gets(n.Kind) || repeats {
 		return false
 	}
 	if len(r.People) == 0 || n.people == nil {

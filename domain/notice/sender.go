@@ -197,7 +197,11 @@ func (d *delivery) pollState(ctx context.Context, items chan<- item) {
 }
 
 func (d *delivery) handle(ctx context.Context, i item) error {
-	for _, n := range i.now {
+	single, err := d.sendBursts(ctx, i.now)
+	if err != nil {
+		return err
+	}
+	for _, n := range single {
 		if err := d.sendOrHold(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
 			return err
 		}

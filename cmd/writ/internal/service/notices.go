@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 // leadershipCheck is how often notifications check whether this instance still leads.
@@ -86,7 +87,8 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		if err != nil {
 			return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 		}
-		return notice.OfOp(event, s.documentOf(ctx, op.HeaderOf(event).Nonce)), nil
+		doc := s.documentOf(ctx, op.HeaderOf(event).Nonce)
+		return notice.UnderUndo(notice.OfOp(event, doc), undoOf(ctx, s.standingOrders, doc.StandingOrder)), nil
 	}
 	if e.Type == hostversion.TypeSeen {
 		var seen hostversion.Seen
@@ -119,6 +121,18 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		return s.noticeOfRequest(ctx, n, notice.OfExpiry)
 	}
 	return nil, nil //nolint:nilnil // no notification
+}
+
+// undoOf returns the undo of a standing order; 0 if there is none, or it can't be read.
+func undoOf(ctx context.Context, book *standing.Book, order op.Nonce) time.Duration {
+	if order == "" {
+		return 0
+	}
+	r, err := book.Record(ctx, order)
+	if err != nil || r.Order == nil {
+		return 0
+	}
+	return r.Order.Unverified().UndoTime()
 }
 
 // documentOf returns an op's signed document, for the names in it. It is empty if it can't be read: the notice matters more.

@@ -1,0 +1,39 @@
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+)
+
+func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim))
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
+	}, emptyPolicy, "alice", "bob")
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo)
+	alice.open("/")
+	for vmid := 104; vmid <= 107; vmid++ {
+		s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("ci-", vmid), Disks: []string{"local-lvm:4"}})
+		by := alice
+		if vmid == 107 {
+			by = bob
+		}
+		by.asksWhy(vmid, "cleanup")
+	}
+	alice.goes("#/bin")
+	alice.sees("alice removed 3 guests")
+	alice.looks("burst")
+	alice.clicks("Keep all 3")
+	alice.sees("3 guests were kept", "One guest can still be kept")
+	alice.seesNo("Keep all")
+	for vmid := 104; vmid <= 107; vmid++ {
+		if g, there := s.sim.Guest(vmid); !there || g.Protection != (vmid == 107) {
+			t.Errorf("the host has %+v", g)
+		}
+	}
+}
