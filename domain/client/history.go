@@ -20,12 +20,13 @@ const maxSightings = 16
 type History struct {
 	Client string
 
-	at      time.Time // of the newest event
-	vmids   map[int]*vmidHistory
-	orders  map[op.Nonce]*Order
-	byUPID  map[string]*Order
-	newest  []*Order // the oldest first; older ones than Memory are forgotten
-	refused []*Refused
+	at       time.Time // of the newest event
+	vmids    map[int]*vmidHistory
+	orders   map[op.Nonce]*Order
+	byUPID   map[string]*Order
+	newest   []*Order            // the oldest first; older ones than Memory are forgotten
+	byTarget map[string][]*Order // the same, by the target's key
+	refused  []*Refused
 }
 
 // A vmidHistory is what a client knows about one VMID.
@@ -76,7 +77,10 @@ type Order struct {
 
 // NewHistory returns the history of a client without events.
 func NewHistory(client string) *History {
-	return &History{Client: client, vmids: make(map[int]*vmidHistory), orders: make(map[op.Nonce]*Order), byUPID: make(map[string]*Order)}
+	return &History{
+		Client: client, vmids: make(map[int]*vmidHistory),
+		orders: make(map[op.Nonce]*Order), byUPID: make(map[string]*Order), byTarget: make(map[string][]*Order),
+	}
 }
 
 // check returns why an event can't follow.
@@ -140,20 +144,33 @@ func (h *History) apply(e Event, revision uint64) {
 		h.orders[e.Nonce] = o
 		h.byUPID[e.UPID] = o
 		h.newest = append(h.newest, o)
+		key := o.Intent.Target.Key()
+		h.byTarget[key] = append(h.byTarget[key], o)
 		for h.at.Sub(h.newest[0].At) > Memory {
-			delete(h.orders, h.newest[0].Nonce)
-			delete(h.byUPID, h.newest[0].UPID)
-			h.newest = h.newest[1:]
+			h.forgetOldest()
 		}
 	case *Refused:
 		if i := slices.IndexFunc(h.newest, func(o *Order) bool { return o.Nonce == e.Nonce }); i >= 0 {
 			// Others may be reading the order, so it is replaced, not changed.
 			o := &Order{Ordered: h.newest[i].Ordered, Refused: e}
+			onTarget := h.byTarget[o.Intent.Target.Key()]
+			onTarget[slices.Index(onTarget, h.newest[i])] = o
 			h.newest[i] = o
 			h.orders[o.Nonce] = o
 			h.byUPID[o.UPID] = o
 		}
 		h.refused = append(slices.DeleteFunc(h.refused, func(r *Refused) bool { return !e.At.Before(r.Until) }), e)
+	}
+}
+
+func (h *History) forgetOldest() {
+	o := h.newest[0]
+	h.newest = h.newest[1:]
+	delete(h.orders, o.Nonce)
+	delete(h.byUPID, o.UPID)
+	key := o.Intent.Target.Key()
+	if h.byTarget[key] = h.byTarget[key][1:]; len(h.byTarget[key]) == 0 {
+		delete(h.byTarget, key)
 	}
 }
 

@@ -121,12 +121,8 @@ func formatTime(t time.Time) string { return t.UTC().Format("2 January 15:04 UTC
 
 // OrdersOn returns the orders of a client about one target, newest first.
 func (h *History) OrdersOn(t op.Target) []*Order {
-	var all []*Order
-	for _, o := range slices.Backward(h.newest) {
-		if o.Intent.Target.Key() == t.Key() {
-			all = append(all, o)
-		}
-	}
+	all := slices.Clone(h.byTarget[t.Key()])
+	slices.Reverse(all)
 	return all
 }
 

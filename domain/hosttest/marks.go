@@ -1,8 +1,10 @@
 package hosttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -30,10 +32,14 @@ func (m marker) Observe(_ context.Context, a host.Attempt) (op.Observed, error) 
 }
 
 func (marker) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
-	r := op.Request{Method: "PUT", Path: "/config"}
-	if a.Intent.Class == op.GuestSetAside && seen.Config.NotesFull && seen.Config.Autostart {
-		r.Query = "onboot=0"
+	query := url.Values{"digest": {a.Intent.Params.Digest}}
+	if a.Intent.Class == op.GuestSetAside {
+		query.Set("protection", "1")
+		if seen.Config.NotesFull && seen.Config.Autostart {
+			query.Set("onboot", "0")
+		}
 	}
+	r := op.Request{Method: "PUT", Path: fmt.Sprintf("/nodes/%s/%s/%d/config", seen.Node, seen.Type, seen.VMID), Query: query.Encode()}
 	return r, "writ@pve!launch", nil
 }
 
@@ -53,7 +59,7 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	g.Digest = fmt.Sprintf("%.40s", op.DigestOf([]byte(g.Digest)).String())
 	g.Config.FenceLine = false
 	if l.Class == op.GuestKeep {
-		g.Config.Autostart = g.Config.Autostart || g.Config.StartedAtBoot || p.Autostart != nil
+		g.Config.Autostart = g.Config.Autostart || *cmp.Or(p.Autostart, &g.Config.StartedAtBoot)
 		g.Config.StartedAtBoot = false
 		g.Protection = g.Protection && p.LeaveProtected != nil
 		g.InBin, g.WritID = "", ""

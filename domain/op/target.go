@@ -2,6 +2,7 @@ package op
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -144,7 +145,7 @@ func PoolKindOf(on class.Kind) PoolKind {
 func (t Target) Key() string {
 	switch {
 	case t.Guest != nil:
-		return fmt.Sprintf("guest/%d", t.Guest.VMID)
+		return "guest/" + strconv.Itoa(t.Guest.VMID)
 	case t.Volume != "":
 		return VolumeKey + t.Volume
 	}

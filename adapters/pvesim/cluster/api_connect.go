@@ -64,7 +64,7 @@ func (s *Service) work(c *Call, then func()) {
 		then()
 		return
 	}
-	at := daemonOf{c.Node, c.m.Protected}
+	at := daemonOf{c.Node, c.m.Protected && !s.cluster.Load.OneQueue}
 	w := s.workers[at]
 	if w == nil {
 		w = &workers{}

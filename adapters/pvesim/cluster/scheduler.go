@@ -108,6 +108,8 @@ func (s *Scheduler) Done() <-chan struct{} { return s.done }
 type Load struct {
 	Request time.Duration // each request
 	Image   time.Duration // extra time for each disk image in the content list of a file-based storage
+	// OneQueue lets both daemons of a node share three workers, as if they had to share its processors.
+	OneQueue bool
 }
 
 // Pace is how long the stages of a task take, without waiting for locks.

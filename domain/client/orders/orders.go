@@ -120,6 +120,7 @@ type Desk struct {
 	recycled map[op.Nonce]time.Time
 	origins  map[op.Nonce]origin
 	stays    map[op.Nonce]stay
+	past     map[op.Nonce]pastOrder
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
@@ -131,6 +132,7 @@ func NewDesk(ctx context.Context, cfg Config) *Desk {
 		recycled: make(map[op.Nonce]time.Time),
 		origins:  make(map[op.Nonce]origin),
 		stays:    make(map[op.Nonce]stay),
+		past:     make(map[op.Nonce]pastOrder),
 	}
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d

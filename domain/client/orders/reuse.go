@@ -1,7 +1,6 @@
 package orders
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -14,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -66,37 +64,26 @@ func (d *Desk) otherUse(
 		if !endsUse || o.Nonce == current {
 			continue
 		}
-		earlier, err := journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
+		earlier, err := d.pastOf(ctx, o)
 		if err != nil {
 			return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
 		}
+		applied := !earlier.appliedAt.IsZero()
 		// Tools can give the next guest the identity of the last one. Then it is another one if the
 		// last one is known to be gone.
-		if !earlier.Applied() && !olderThanGuest(o, m) && o.Guest.Compare(guest) == op.MatchSame {
+		if !applied && !olderThanGuest(o, m) && o.Guest.Compare(guest) == op.MatchSame {
 			continue
 		}
-		if earlier.Applied() {
-			if takes == class.TakesGuest && earlier.Launching.At.After(begun) {
+		if applied {
+			if takes == class.TakesGuest && earlier.appliedAt.After(begun) {
 				restored = true
 			}
 			if !o.At.Before(before) {
 				known = true
 			}
 		}
-		at := o.At
-		if earlier.Launching != nil {
-			at = earlier.Since
-		}
-		// The bin empties itself long after the client saw its removal end, and frees the number for the client's next guest.
-		if earlier.Started != nil && earlier.Started.Standing != nil {
-			removed, err := d.recycledAt(ctx, d.task(ctx, o))
-			if err != nil {
-				return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
-			}
-			at = cmp.Or(removed, at)
-		}
-		ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still",
-			guest.VMID, d.ago(at))
+		ended(earlier.endedAt, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still",
+			guest.VMID, d.ago(earlier.endedAt))
 	}
 	if !known {
 		ended(begun, "began to make a guest under number %d %s ago, and had used the number before: it may mean the earlier guest",

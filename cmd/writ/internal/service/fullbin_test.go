@@ -56,6 +56,7 @@ type binSite struct {
 	service *Service
 	nodes   []string
 	guests  int
+	pace    pvesim.Pace
 
 	mu       sync.Mutex
 	requests map[string]int // by path, without numbers
@@ -97,7 +98,7 @@ var numberInPath = regexp.MustCompile(`/\d+`)
 // startCluster makes the nodes, the guests for the recycle bin, and guest 100, which stays.
 func (s *binSite) startCluster(l pvesim.Listen) {
 	var err error
-	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, OnRequest: func(r pvesim.Request) {
+	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, Pace: s.pace, OnRequest: func(r pvesim.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.requests[numberInPath.ReplaceAllString(strings.TrimPrefix(r.Path, "/api2/json"), "/N")]++

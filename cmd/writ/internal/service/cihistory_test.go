@@ -1,0 +1,262 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// ciPerson removes the guests of a ciHistory in the host's page. A tool would have to wait an hour before it uses a VMID again.
+var ciPerson = orders.Caller{Client: "ci@pve", AuthID: "ci@pve", Page: true}
+
+// A ciHistory writes the past of a ciSite: stays in the recycle bin under one standing order. It runs the service's own desks and
+// engine, but on the fake host, and by a clock that starts in the past and skips the waits.
+type ciHistory struct {
+	ciSite
+	clock.System
+
+	behind   atomic.Int64
+	store    eventstore.Store
+	host     *hosttest.Host
+	engine   *engine.Engine
+	requests *request.Desk
+	orders   *orders.Desk
+	made     chan request.Request
+	waiting  []string // the streams of the guests that were removed last
+}
+
+func (h *ciHistory) Now() time.Time { return time.Now().UTC().Add(-time.Duration(h.behind.Load())) }
+
+func (h *ciHistory) skip(d time.Duration) {
+	h.host.Do(func(host *hosttest.Host) { host.ClockBehind = time.Duration(h.behind.Add(-int64(d))) })
+}
+
+// ciRound is the time that one call of stay skips.
+const ciRound = ciUndo + time.Minute
+
+// writeHistory lets write add some rounds of stays to the ledger of a site that isn't started yet.
+func (s ciSite) writeHistory(rounds int, write func(*ciHistory)) {
+	s.tb.Helper()
+	store, err := pebblestore.Open(s.conf.Store.Embedded.Path, pebblestore.Options{FS: unsyncedFS{vfs.Default}})
+	s.must(err)
+	defer func() { s.must(store.Close()) }()
+	h := s.newHistory(store, rounds)
+	defer h.stop()
+	write(h)
+}
+
+func (s ciSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
+	s.tb.Helper()
+	h := &ciHistory{ciSite: s, store: store, host: hosttest.New(), made: make(chan request.Request, 1000)}
+	h.host.Detailed, h.host.AllClasses, h.host.Undated = true, true, true
+	h.skip(-time.Duration(rounds)*ciRound - time.Hour)
+	ctx, log := s.tb.Context(), slog.New(slog.DiscardHandler)
+	who := journal.Identity{Site: gate.Site{Agent: s.conf.Agent, Ledger: string(store.LedgerID())}, Instance: s.conf.Instance}
+	policies, book := engine.NewPolicyBook(store, who, h), standing.NewBook(store, h)
+	file, err := config.ReadPolicy(s.conf.Policy.Path)
+	s.must(err)
+	_, err = policies.Enforce(ctx, file.Document, file.Source)
+	s.must(err)
+	h.engine, err = engine.New(ctx, engine.Config{
+		Identity: who, Store: store, Policies: policies, Host: h.host, Executors: h.host.Executors(), Clock: h, Random: newClaim, Log: log,
+		Pending: noRequests{}.Open, StandingOrders: book, Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(h.host),
+		Started: h.host.Started, FindBackup: h.host.FindBackup, RollbackDetection: leader.Detection{HostTime: h.host.Time},
+	})
+	s.must(err)
+	<-h.engine.Ready()
+	hasSpace := func() error { return nil }
+	h.requests, err = request.NewDesk(request.Config{
+		Identity: who, Store: store, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, Random: newClaim, Bin: true,
+		Requests: noRequests{}, StandingOrders: book, CheckSpace: hasSpace, Frozen: func(context.Context) error { return nil },
+		OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
+		Guests:  func(context.Context) ([]string, error) { return slices.Clone(h.waiting), nil },
+	})
+	s.must(err)
+	desk, err := standing.NewDesk(standing.Config{
+		Identity: who, Store: store, Book: book, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, CheckSpace: hasSpace,
+	})
+	s.must(err)
+	s.allowRemovals(desk, who.Site.Audience(), ciPerson.Client, h.Now())
+	h.orders = orders.NewDesk(ctx, orders.Config{
+		Book:  client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch }),
+		Store: store, Engine: h.engine, Host: ordersHost{h.host}, Requests: reportingDesk{h.requests, h.made}, Standing: desk,
+		Clock: h, Random: newClaim, UPID: taskOf, Link: op.Nonce.Short, Log: log,
+	})
+	return h
+}
+
+func (h *ciHistory) stop() {
+	h.orders.Stop()
+	h.must(h.engine.Stop(context.WithoutCancel(h.tb.Context())))
+}
+
+// stay makes a guest under each VMID, removes it, and lets the recycle bin destroy it.
+func (h *ciHistory) stay(vmids ...int) {
+	h.tb.Helper()
+	h.finish(h.remove(vmids...))
+}
+
+// remove makes a guest under each VMID, and puts it into the recycle bin.
+func (h *ciHistory) remove(vmids ...int) (made []request.Request) {
+	h.tb.Helper()
+	h.waiting = nil
+	for _, vmid := range vmids {
+		h.waiting = append(h.waiting, bin.GuestStream(vmid))
+	}
+	for _, vmid := range vmids {
+		h.host.Make(vmid)
+		in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}}
+		_, err := h.orders.Order(h.tb.Context(), ciPerson, in)
+		h.must(err)
+	}
+	for range vmids {
+		r := <-h.made
+		if r.StandingOrder == "" || r.Wait == nil || r.Wait.State != bin.StateWaiting {
+			h.tb.Fatalf("got %+v, want a guest that waits under the standing order", r)
+		}
+		made = append(made, r)
+	}
+	return made
+}
+
+// finish lets the day of some requests come.
+func (h *ciHistory) finish(made []request.Request) {
+	h.tb.Helper()
+	ctx := h.tb.Context()
+	h.skip(ciUndo + 2*time.Second)
+	h.must(h.requests.Reconcile(ctx))
+	for i := range made {
+		if a := h.engine.Wait(ctx, made[i].Nonce); a.Outcome != job.Succeeded {
+			h.tb.Fatalf("%s: got %v: %s", made[i].Plan.Target, a.Outcome, a.Detail)
+		}
+	}
+	h.skip(ciRound - ciUndo - 2*time.Second)
+	for range 2 { // the guests end, and then their requests
+		h.must(h.requests.Reconcile(ctx))
+	}
+}
+
+// A reportingDesk reports the requests that the gateway makes in the background.
+type reportingDesk struct {
+	*request.Desk
+
+	made chan<- request.Request
+}
+
+func (d reportingDesk) Make(ctx context.Context, by request.Caller, spec request.Spec) (request.Request, error) {
+	r, err := d.Desk.Make(ctx, by, spec)
+	if err != nil {
+		r.Why = err.Error()
+	}
+	d.made <- r
+	return r, err
+}
+
+// A countingStore counts the events that are read from streams.
+type countingStore struct {
+	eventstore.Store
+
+	events atomic.Int64
+}
+
+func (s *countingStore) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
+	return func(yield func(eventstore.Recorded, error) bool) {
+		for e, err := range s.Store.ReadStream(ctx, stream, from) {
+			if s.events.Add(1); !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+// This counts what BenchmarkCILoad/reused-vmid and ended-stays time.
+func TestEarlierStaysAddNoReads(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	const few, many = 10, 40
+	store := &countingStore{Store: storetest.NewMemory(faultLedger)}
+	h := newCISite(t, 1).newHistory(store, many+1)
+	defer h.stop()
+	var reads [many + 1][3]int64
+	for stays := range reads {
+		store.events.Store(0)
+		made := h.remove(reusedVMID)
+		reads[stays][0] = store.events.Swap(0)
+		if all, _, err := h.requests.ListBin(t.Context(), request.Caller{ReadsAll: true}); err != nil || len(all) != 1 {
+			t.Fatalf("got %d guests, %v", len(all), err)
+		}
+		reads[stays][1] = store.events.Swap(0)
+		h.finish(made)
+		reads[stays][2] = store.events.Swap(0)
+	}
+	for i, what := range []string{"a removal", "the list", "the destroy"} {
+		// The engine's own checks run in real time, and add a few reads.
+		if before, after := reads[few][i], reads[many][i]; after > before+(many-few)/2 {
+			t.Errorf("%s reads %d events after %d stays, and %d after %d", what, after, many, before, few)
+		}
+	}
+}
+
+// noRequests lists the requests of a new ledger.
+type noRequests struct{}
+
+func (noRequests) Open(context.Context) ([]op.Nonce, error) { return nil, nil }
+
+func (noRequests) List(context.Context, string, request.Query, eventstore.Position) ([]op.Nonce, string, error) {
+	return nil, "", nil
+}
+
+// An ordersHost adds what removals don't need to the fake host.
+type ordersHost struct{ *hosttest.Host }
+
+func (ordersHost) MayReuseVMID(context.Context, int) (bool, error) { return true, nil }
+
+func (ordersHost) TaskLog(context.Context, string) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// An unsyncedFS doesn't wait for the disk when it writes a ledger's log.
+type unsyncedFS struct{ vfs.FS }
+
+func (fs unsyncedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(name, category)
+	return unsyncedFile{f}, err
+}
+
+func (fs unsyncedFS) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.ReuseForWrite(old, name, category)
+	return unsyncedFile{f}, err
+}
+
+type unsyncedFile struct{ vfs.File }
+
+func (unsyncedFile) SyncData() error { return nil }

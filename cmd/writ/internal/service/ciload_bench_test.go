@@ -1,0 +1,187 @@
+package service
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/projections/audit"
+)
+
+var ciShrink = flag.Int("ci-shrink", 1, "BenchmarkCILoad divides its sizes by this, such as 10 for a profile")
+
+// BenchmarkCILoad measures a CI system's use of a standing order with undo. Each result is a multiple of its baseline, and has the
+// goal 1.2. Run it with -benchtime 1x.
+func BenchmarkCILoad(b *testing.B) {
+	b.Run("burst", func(b *testing.B) { benchBurst(b, 200 / *ciShrink, 1000 / *ciShrink) })
+	b.Run("reused-vmid", func(b *testing.B) { benchReusedVMID(b, 100 / *ciShrink, 1000 / *ciShrink) })
+	b.Run("ended-stays", func(b *testing.B) { benchEndedStays(b, 1000 / *ciShrink, 10_000 / *ciShrink) })
+}
+
+// benchBurst removes guests at the gateway, and as many at the own address of a second host.
+func benchBurst(b *testing.B, removals, guests int) {
+	b.Helper()
+	for b.Loop() {
+		bare := newCISite(b, guests)
+		bare.startCluster(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+		bare.sim.SetLoad(ciLoad)
+		direct := newCITool(b, bare.server.URL, ciPoll).removeAll(b, firstInBin, removals)
+
+		s := newCISite(b, guests)
+		s.start()
+		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		sleep(2 * time.Second) // until the service's first checks are over
+		s.sim.SetLoad(ciLoad)
+		s.calls()
+		took := newCITool(b, s.service.GatewayURL, ciPoll).removeAll(b, firstInBin, removals)
+		calls, _ := s.calls()
+		s.awaitWaiting(removals)
+		b.ReportMetric(direct.Seconds(), "s-host")
+		b.ReportMetric(took.Seconds(), "s-gateway")
+		b.ReportMetric(took.Seconds()/direct.Seconds(), "times-host")
+		b.ReportMetric(float64(calls)/float64(removals), "calls/removal")
+	}
+}
+
+// awaitWaiting is wantWaiting in real time. A task can end a moment before its guest's wait has begun.
+func (s ciSite) awaitWaiting(guests int) {
+	s.tb.Helper()
+	sleep(time.Second)
+	s.wantWaiting(guests)
+}
+
+// signIn returns a client that clicks as ciPerson.
+func (s ciSite) signIn() ciTool {
+	s.tb.Helper()
+	s.sim.AddUser(ciPerson.AuthID, "secret")
+	s.sim.Grant("/", ciPerson.AuthID, "Administrator", true)
+	page := newCITool(s.tb, s.service.GatewayURL, 2*time.Millisecond)
+	page.header = http.Header{"X-Requested-With": {"XMLHttpRequest"}}
+	var session struct {
+		Ticket string `json:"ticket"`
+		CSRF   string `json:"CSRFPreventionToken"`
+	}
+	s.must(page.call(s.tb.Context(), http.MethodPost, "/access/ticket?password=secret&username="+ciPerson.AuthID, &session))
+	page.header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(session.Ticket))
+	page.header.Set("CSRFPreventionToken", session.CSRF)
+	return page
+}
+
+// compareInTurns reports the medians of a measure at two sizes, and their ratio. The sizes take turns, so that other load affects both.
+func compareInTurns(b *testing.B, name string, turns int, measure func(size int) time.Duration) {
+	b.Helper()
+	var took [2][]time.Duration
+	for range turns {
+		for size := range took {
+			took[size] = append(took[size], measure(size))
+		}
+	}
+	median := func(all []time.Duration) float64 {
+		return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
+	}
+	b.ReportMetric(median(took[0]), "ms-"+name+"-few")
+	b.ReportMetric(median(took[1]), "ms-"+name+"-many")
+	b.ReportMetric(median(took[1])/median(took[0]), "times-"+name)
+}
+
+// reusedVMID is a number that no guest of a site has.
+const reusedVMID = 150
+
+// benchReusedVMID removes guests under a VMID that has been through the recycle bin. The host answers at once, so that it hides nothing.
+func benchReusedVMID(b *testing.B, few, many int) {
+	b.Helper()
+	var sites [2]ciSite
+	var pages [2]ciTool
+	for i, stays := range []int{few, many} {
+		sites[i] = newCISite(b, 10)
+		sites[i].writeHistory(stays, func(h *ciHistory) {
+			for range stays {
+				h.stay(reusedVMID)
+			}
+		})
+		sites[i].start()
+		pages[i] = sites[i].signIn()
+	}
+	remove := func(size int) time.Duration {
+		s := sites[size]
+		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: reusedVMID, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
+		s.must(err)
+		took := pages[size].removeAll(b, reusedVMID, 1)
+		s.must(s.service.desk.Refresh(b.Context(), reusedVMID)) // which waits for the keeper
+		s.wantWaiting(1)
+		s.sim.DestroyGuest(reusedVMID)
+		s.must(s.service.desk.Refresh(b.Context(), reusedVMID))
+		return took
+	}
+	for b.Loop() {
+		compareInTurns(b, "first", 1, remove) // after a start, the service reads the VMID's history once
+		compareInTurns(b, "removal", 15, remove)
+	}
+}
+
+// benchEndedStays reads the state of services in whose recycle bins 100 guests wait.
+func benchEndedStays(b *testing.B, few, many int) {
+	b.Helper()
+	const waiting = 100
+	var sites [2]ciSite
+	stays := [2]int{few, many}
+	for i := range sites {
+		s := newCISite(b, waiting+1)
+		s.writeHistory(stays[i]/waiting, func(h *ciHistory) {
+			for round := range stays[i] / waiting {
+				// Half of the guests have the VMIDs of those that wait in the end. The others have new ones.
+				var vmids []int
+				for n := range waiting / 2 {
+					vmids = append(vmids, firstInBin+n, 1000+round*waiting+n)
+				}
+				h.stay(vmids...)
+			}
+		})
+		sites[i] = s
+	}
+	for _, s := range sites {
+		s.start()
+		s.signIn().removeAll(b, firstInBin, waiting)
+		s.awaitWaiting(waiting)
+	}
+	for b.Loop() {
+		for _, command := range []string{"status", "bin"} {
+			compareInTurns(b, command, 21, func(size int) time.Duration { return sites[size].timeCommand(command) })
+		}
+		compareInTurns(b, "audit-of-stay", 1, func(size int) time.Duration {
+			began := time.Now()
+			r, err := audit.Verify(b.Context(), audit.NewStoreReader(sites[size].service.Store), audit.Options{})
+			if err != nil || !r.Sound || r.Counts.Ops.Succeeded != uint64(2*stays[size]+waiting) { // each stay has two ops
+				b.Fatalf("got %v and %+v with %.1000s, want a sound record of %d stays", err, r.Counts, fmt.Sprint(r.Findings), stays[size])
+			}
+			return time.Since(began) / time.Duration(stays[size]+waiting/2)
+		})
+	}
+}
+
+// timeCommand runs a command of writ that lists the recycle bin, and returns how long it took.
+func (s ciSite) timeCommand(name string) time.Duration {
+	s.tb.Helper()
+	var out bytes.Buffer
+	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
+	root.AddCommand(requests.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now}, "bench")...)
+	root.SetArgs([]string{name, "--url", s.service.URL})
+	began := time.Now()
+	err := root.ExecuteContext(s.tb.Context())
+	took := time.Since(began)
+	if !strings.Contains(out.String(), "web0") {
+		s.tb.Fatalf("writ %s: %v\n%s", name, err, &out)
+	}
+	return took
+}
