@@ -30,7 +30,10 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	if s, marked := g.unmark(l); marked {
 		return s
 	}
-	return record(&MarksRemoved{Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero()})
+	return record(&MarksRemoved{
+		Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero(),
+		Successors: successorsForRecord(l.Successors), AutostartOff: len(l.Successors) > 0 && g.Autostart && !l.Guest.Config.Autostart,
+	})
 }
 
 // A removal says what an op must do to give a kept guest its old configuration.
@@ -60,8 +63,9 @@ func (g Guest) removalOf(l Look) (removal, bool) {
 
 	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now
 	peopleMayRelyOnIt := lostLine && !keptByPerson
-	hadAutostart := g.Autostart || l.Autostart
-	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: hadAutostart && !seen.Config.Autostart}
+	// The next boot would start two guests with one MAC address.
+	getsAutostart := (g.Autostart || l.Autostart) && len(l.Successors) == 0
+	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: getsAutostart && !seen.Config.Autostart}
 	liftsProtection := seen.Protection && !r.leaveProtected
 
 	switch {
@@ -92,8 +96,11 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	if r.leaveProtected {
 		s.Params.LeaveProtected = new(true)
 	}
-	if r.autostart && !l.Guest.Config.StartedAtBoot {
+	switch byNotes := l.Guest.Config.StartedAtBoot; {
+	case r.autostart && !byNotes:
 		s.Params.Autostart = new(true)
+	case len(l.Successors) > 0 && byNotes:
+		s.Params.Autostart = new(false)
 	}
 	return s, true
 }

@@ -4,7 +4,35 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 )
+
+// This file says what stands between a kept guest and a start.
+
+// maxSuccessors limits the record. Careless clones can share one address by the hundred.
+const maxSuccessors = 5
+
+func successorsForRecord(all []op.Successor) (names []string) {
+	for _, s := range all[:min(len(all), maxSuccessors)] {
+		names = append(names, journal.FitText(fmt.Sprintf("%s has %s", s, s.MAC)))
+	}
+	return names
+}
+
+// SuccessorText tells people which other guests have a MAC address of the kept guest; empty if none has.
+func (e *MarksRemoved) SuccessorText() string {
+	if len(e.Successors) == 0 {
+		return ""
+	}
+	text := "its MAC address is in use, because " + strings.Join(e.Successors, ", and ") +
+		": stop the other guest, or change one of the addresses, before you start it"
+	if e.AutostartOff {
+		text += "; its autostart stays off until you turn it on"
+	}
+	return text
+}
 
 // LostText tells people what a kept guest's storages have lost, and how to start it all the same; empty if nothing is missing.
 func (e *MarksRemoved) LostText(vmid int) string {

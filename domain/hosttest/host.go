@@ -191,6 +191,9 @@ func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
 	return nil, nil
 }
 
+// SameMAC implements request.Host. No two guests share an address.
+func (*Host) SameMAC(context.Context, op.Observed) ([]op.Successor, error) { return nil, nil }
+
 // RetentionOf implements request.Host. The host has no backup jobs.
 func (h *Host) RetentionOf(context.Context, int) (retention.Cluster, error) {
 	return retention.Cluster{}, nil

@@ -56,7 +56,7 @@ type Params struct {
 	Digest         string `json:"digest,omitempty" maxLength:"64" doc:"guest-set-aside, guest-keep: the digest of the configuration to change."`
 	Day            string `json:"day,omitempty" maxLength:"10" doc:"guest-set-aside: the day on which the guest may be destroyed."`
 	LeaveProtected *bool  `json:"leave_protected,omitempty" doc:"guest-keep: leave the guest's protection as it is, because people have changed it."`
-	Autostart      *bool  `json:"autostart,omitempty" doc:"guest-keep: turn autostart on, although the guest's notes don't say that it was on."`
+	Autostart      *bool  `json:"autostart,omitempty" doc:"guest-keep: turn autostart on, or leave it off, whatever the guest's notes say."`
 }
 
 // paramForms validates string parameters. Every string parameter needs an entry, because it becomes part of a request.

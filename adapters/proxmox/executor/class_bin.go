@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +41,7 @@ func binDrivers() []*Driver {
 			if p.LeaveProtected == nil || !*p.LeaveProtected {
 				query.Set("delete", "protection")
 			}
-			wantsAutostart := p.Autostart != nil && *p.Autostart
-			if config.StartedAtBoot || wantsAutostart {
+			if wantsAutostart := *cmp.Or(p.Autostart, &config.StartedAtBoot); wantsAutostart {
 				query.Set("onboot", "1")
 			}
 			return query

@@ -37,6 +37,9 @@ type advance struct {
 	policy  *gate.Policy
 	look    bin.Look
 	terms   bin.Terms // of the policy
+
+	successors         []op.Successor // see bin.Look
+	searchedSuccessors bool
 }
 
 // Advance moves a guest on as far as possible after a person has acted on it, and returns its state.
@@ -214,6 +217,7 @@ func (a *advance) gatherService() {
 	l.Wanted = entry.readWanted
 	l.SeenAt = entry.seenAt
 	l.Backup = entry.backup
+	l.Successors = a.successors
 	l.Outage = a.Heartbeat()
 	l.Keep, l.Halted = nil, ""
 	if entry.pendingKeepOf == a.guest.Request {

@@ -46,6 +46,8 @@ type Host interface {
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// MissingFiles returns the files that a guest's configuration refers to, but that its storages lack.
 	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
+	// SameMAC returns the interfaces of other guests that have one of a guest's MAC addresses.
+	SameMAC(ctx context.Context, seen op.Observed) ([]op.Successor, error)
 	// RetentionOf reads which jobs back a guest up, and what they prune.
 	RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error)
 	// ListDisks returns a guest's volumes as its node lists them. It leaves out those that it can't list.

@@ -59,7 +59,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		if g.Left.Protected {
 			says = append(says, "it is still protected, because people may rely on that")
 		}
-		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.UncoveredText())
+		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText())
 	}
 	join := func(texts ...string) string {
 		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")

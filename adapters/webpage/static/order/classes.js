@@ -85,5 +85,5 @@ export const parameters = {
   digest: { is: "text", doc: "guest-set-aside, guest-keep: the digest of the configuration to change." },
   day: { is: "text", doc: "guest-set-aside: the day on which the guest may be destroyed." },
   leave_protected: { is: "truth", doc: "guest-keep: leave the guest's protection as it is, because people have changed it." },
-  autostart: { is: "truth", doc: "guest-keep: turn autostart on, although the guest's notes don't say that it was on." },
+  autostart: { is: "truth", doc: "guest-keep: turn autostart on, or leave it off, whatever the guest's notes say." },
 };
