@@ -25,6 +25,8 @@ func callNeeds(in op.Intent) ([]need, error) {
 	switch {
 	case c.IsJob(), c.Topic == class.VMIDReuse, c.Topic == class.CephCopies, c.Path == class.MaintenancePath:
 		return []need{needAny("/", "Sys.Modify")}, nil
+	case c.IsBackup():
+		return append(guests("VM.Backup"), needAny("/storage/"+c.Form.Get("storage"), "Datastore.AllocateSpace")), nil
 	case c.JoinedPool() != "":
 		return []need{needAny("/pool/"+c.JoinedPool(), "Pool.Allocate")}, nil
 	case c.Storage() != "":

@@ -26,6 +26,8 @@ const unprotected = "protected=0"
 func readOld(ctx context.Context, s Session, c op.Call) (digest string, err error) {
 	var now map[string]string
 	switch t := c.Target(); {
+	case c.IsBackup():
+		return "", readBackupsAtRisk(ctx, s, c)
 	case c.Topic == class.DiskReassign:
 		return readDiskAndReceiver(ctx, s, c)
 	case c.Topic == class.Unprotection:

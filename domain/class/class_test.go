@@ -182,6 +182,7 @@ func rightsOf(d *class.Description) string {
 		class.OwnedBackup: "for a backup with a known owner", class.StrayBackup: "for a backup without one",
 		class.OthersArchive: "for another guest's archive",
 		class.StrayArchive:  "for an archive without a known owner",
+		class.RetentionFull: "if the retention is full",
 		class.InArchive:     "if the archive uses them", class.RemovingStorages: "with `cleanup_config`",
 		class.Starting: "with `start`", class.NewName: "with a machine's `guest_name`", class.NewHostname: "with a container's `guest_name`",
 		class.NewMemory: "with `memory`", class.NewProcessors: "with `cores` or `sockets`",

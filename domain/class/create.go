@@ -56,7 +56,11 @@ var (
 	backupRights = []Right{
 		{Privilege: "VM.Backup", On: OnGuest},
 		{Privilege: "Datastore.AllocateSpace", On: OnGivenStorage},
+		{Privilege: "Datastore.Allocate", On: OnGivenStorage, When: RetentionFull, Why: "make a backup when the retention is full"},
 	}
+	// keepsAll lifts the limit at which the host refuses a backup with remove=0. It needs a further right.
+	keepsAll = map[string]string{"prune-backups": "keep-all=1"}
+
 	backupLooks = []Look{
 		{Object: "/vms", Privilege: "VM.Backup", Why: seeBackups},
 		{Object: "/storage", Privilege: "Datastore.AllocateSpace", Why: seeBackups, Instead: "Datastore.Allocate"},
@@ -66,7 +70,7 @@ var (
 var vzdump = Request{
 	Method: "POST", Path: "/nodes/{node}/vzdump",
 	Must: map[string]string{"vmid": "{vmid}", "storage": "{storage}", "mode": "snapshot", "remove": "0"},
-	Task: "vzdump",
+	May:  keepsAll, Task: "vzdump",
 }
 
 // vzdumpOffline has the compression and notes that Proxmox VE's own page proposes.
@@ -76,5 +80,5 @@ var vzdumpOffline = Request{
 		"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0", "compress": "zstd",
 		"notes-template": "{{guestname}}",
 	},
-	Task: "vzdump",
+	May: keepsAll, Task: "vzdump",
 }

@@ -77,6 +77,9 @@ type Call struct {
 // MaintenancePath is the path of the call that switches HA's maintenance mode of a node.
 const MaintenancePath = "/nodes/{node}/maintenance"
 
+// BackupPath is the path of the call that makes a backup.
+const BackupPath = "/nodes/{node}/vzdump"
+
 // Calls returns all calls that people can approve.
 func Calls() []Call { return slices.Clone(calls) }
 
@@ -104,6 +107,14 @@ var calls = []Call{
 	{
 		Topic: Retention, Method: "PUT", Path: "/pools/{id}", Must: map[string]string{"vms": ""}, Open: true,
 		Title: "Add guests to pool {id}", Headline: "ADD GUESTS TO POOL {id}, whose backup job deletes backups", Losses: poolLosses,
+	},
+	{
+		// With lockwait=0 it can't queue behind another backup, which would change what it prunes.
+		Topic: Retention, Method: "POST", Path: BackupPath, Open: true,
+		Must:  map[string]string{"vmid": "", "storage": "", "lockwait": "0"},
+		Title: "Back up guest {vmid} and delete older backups", Headline: "BACK UP AND PRUNE guest {vmid} on storage {storage}",
+		Losses: []string{"some or all of the backups under backups-at-risk, and no others: " +
+			"after the new backup, the host deletes those that the retention doesn't keep"},
 	},
 	{
 		Topic: StorageRemoval, Method: "DELETE", Path: "/storage/{storage}",

@@ -58,6 +58,7 @@ const (
 	NewHostname           // a restore overrides a container's hostname
 	NewMemory             // a restore overrides the memory
 	NewProcessors         // a restore overrides cores or sockets
+	RetentionFull         // the guest has as many backups as the storage's retention keeps
 )
 
 // A Look is a privilege without which the host hides something that the service reads.

@@ -130,6 +130,12 @@ func lacksFormerOption(v jsontext.Value) bool {
 	return e.Class == op.GuestKeep && !query.Has("description")
 }
 
+// liftsRetention reports whether an OpLaunching is that of a backup with a retention of its own.
+func liftsRetention(v jsontext.Value) bool {
+	var e op.Launching
+	return json.Unmarshal(v, &e) == nil && (e.Class == op.BackupCreate || e.Class == op.BackupOffline)
+}
+
 func endsOneRun(u *signedop.Unverified) bool { return u.UnverifiedDocument().Expect.Run != nil }
 
 func lacksUUID(d signedop.Document) bool {
@@ -311,6 +317,10 @@ var features = append([]Feature{
 	)},
 	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", clientCalls(
 		`PUT /nodes/[^/]+/maintenance`,
+	)},
+	{"full-retention", AfterFifthRelease, "a backup of a guest whose retention is full", append(
+		clientCalls(`POST /nodes/[^/]+/vzdump`),
+		mark{op.TypeLaunching, []string{}, []byte("prune-backups=keep-all"), liftsRetention},
 	)},
 	{"ha-guest", AfterFifthRelease, "a rollback, restore or removal of a guest that HA manages", []mark{
 		member(op.TypeLaunching, "observed.ha_state"),

@@ -29,6 +29,7 @@ type Call struct {
 const (
 	OldContainers = "running-containers" // the VMIDs that a bulk migration restarts
 	OldRetention  = "storage-prune-backups"
+	OldAtRisk     = "backups-at-risk" // those that a backup may prune
 )
 
 // MaxCallForm limits the encoded parameters of a host-call, and its old values.
@@ -180,8 +181,11 @@ func (c Call) Target() Target {
 	return t
 }
 
-// OtherGuests returns the guests besides the target that receive a disk, are restarted, or lose copies.
+// OtherGuests returns the guests besides the target that receive a disk, are restarted, or lose copies or backups.
 func (c Call) OtherGuests() []int {
+	if c.IsBackup() {
+		return vmidsIn(c.Form["vmid"])
+	}
 	if c.Topic == class.ReplicationRemoval {
 		guest, _, _ := strings.Cut(c.Named["id"], "-")
 		return vmidsIn([]string{guest})
@@ -203,6 +207,9 @@ func vmidsIn(lists []string) (vmids []int) {
 // StopsNode reports whether the call reboots its node or shuts it down.
 func (c Call) StopsNode() bool { return c.Topic == class.NodeReboot || c.Topic == class.NodeShutdown }
 
+// IsBackup reports whether the call makes a backup of one guest, and prunes its older ones.
+func (c Call) IsBackup() bool { return c.Path == class.BackupPath }
+
 // IsJob reports whether the call adds or changes a backup job.
 func (c Call) IsJob() bool { return strings.HasPrefix(c.Path, "/cluster/backup") }
 
@@ -214,11 +221,11 @@ func (c Call) JoinedPool() string {
 	return cmp.Or(c.Named["id"], c.Form.Get("poolid"))
 }
 
-// Storage returns the storage that the call removes, or whose backups it lets the host prune. It is empty for other topics, and for
-// a pool, whose jobs the call doesn't name.
+// Storage returns the storage that the call removes, or whose backups it lets the host prune. It is empty for other topics, for
+// a pool, whose jobs the call doesn't name, and for a backup, which only affects its own guest.
 func (c Call) Storage() string {
 	switch {
-	case c.JoinedPool() != "":
+	case c.JoinedPool() != "", c.IsBackup():
 		return ""
 	case c.IsJob():
 		return cmp.Or(c.Setting("storage"), "local") // the host's default

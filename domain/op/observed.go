@@ -77,6 +77,9 @@ type Observed struct {
 	Pool     *PoolSeen     `json:"pool,omitempty"`
 	Disk     *DiskSeen     `json:"disk,omitempty"`
 
+	// RetentionFull: the host would refuse another backup of the guest, unless it lifts the retention. Never recorded.
+	RetentionFull bool `json:"-"`
+
 	// Old are the present values of what a host-call replaces, encoded like Params.Old.
 	Old string `json:"old,omitempty"`
 

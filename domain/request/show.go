@@ -194,7 +194,8 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 
 // takesFromWaiting reports whether a request would take data from a guest that waits for the day of another request.
 func (h History) takesFromWaiting(g bin.Guest) bool {
-	waitsForAnother := g.IsHeld() && g.Request != h.Made.Nonce
+	hasRecord := g.Request != "" // not if the request has no guest, or the record can't be read
+	waitsForAnother := hasRecord && g.IsHeld() && g.Request != h.Made.Nonce
 	sameGuest := !g.Order.Identity.Other(bin.IdentityIn(h.Order))
 	return waitsForAnother && sameGuest && bin.CanBeHeld(h.Order.Intent())
 }

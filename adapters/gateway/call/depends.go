@@ -17,6 +17,8 @@ type Host interface {
 	RetentionOfPool(pool string) (retention.Cluster, error)
 	// HasNoBackups reports whether a storage provably has no backup under any of the VMIDs.
 	HasNoBackups(storage string, vmids []int) bool
+	// Shelf returns a guest's backups on a storage, as the caller sees them, with their retention on a node.
+	Shelf(node, storage string, vmid int) (retention.Shelf, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers(node string, vmids []int) ([]op.Target, error)
 	// MayReboot reports whether the caller may reboot a guest without approval.

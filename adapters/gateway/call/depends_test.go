@@ -39,6 +39,8 @@ func (h host) RetentionOfPool(string) (retention.Cluster, error) { return h.Rete
 
 func (host) HasNoBackups(string, []int) bool { return false }
 
+func (host) Shelf(string, string, int) (retention.Shelf, error) { return retention.Shelf{}, nil }
+
 func (host) MayReboot(guest op.Target) (bool, error) { return guest.Guest.VMID == 301, nil }
 
 func (host) MayStop(guest op.Target) (bool, error) { return guest.Guest.VMID < 200, nil }

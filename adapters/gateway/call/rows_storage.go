@@ -138,6 +138,7 @@ func losesKey(m matched) string {
 //
 // With remove=0, the host refuses to make more backups than the retention keeps. With keep-all it doesn't, but that parameter takes
 // the same right as reading the storage's settings (pve-manager VZDump.pm#exec_backup_task, API2/VZDump.pm).
+// Without that right, only pruning makes room, and people must approve it.
 func backsUp(m matched) Verdict {
 	v := m.inItsMode(m.keepsBackups())
 	isFinal := v.Kind == Refused && len(v.PassesIf) == 0
@@ -147,9 +148,24 @@ func backsUp(m matched) Verdict {
 	return m.depends(func(h Host) (Verdict, error) {
 		if _, err := h.Settings("/storage/" + cmp.Or(m.Params.Get("storage"), "local")); err == nil {
 			v.Adds = keepAll
+		} else if v.Kind == Passes && m.mustPrune(h) {
+			m.Params = maps.Clone(m.Params)
+			m.Params["lockwait"] = []string{"0"}
+			return m.hostCall(), nil
 		}
 		return v, nil
 	})
+}
+
+// mustPrune reports whether a backup of one guest asks for pruning, and the host would refuse it without.
+func (m matched) mustPrune(h Host) bool {
+	id, err := vmid(m.Params.Get("vmid"))
+	namesOneGuest := err == nil && len(m.Params["vmid"]) == 1 && !m.on("all") && !m.Params.Has("pool") && !m.Params.Has("exclude")
+	if !namesOneGuest || !m.Params.Has("storage") || m.Params.Get("remove") == "0" || m.on("protected") {
+		return false
+	}
+	shelf, err := h.Shelf(m.named["node"], m.Params.Get("storage"), id)
+	return err == nil && shelf.Full()
 }
 
 const keepAll = "prune-backups=keep-all=1"

@@ -185,7 +185,12 @@ func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 			n.addOptional(requestNeed(object, r.Privilege, len(reach.Storages) == 0, r.Why), c)
 		}
 	case class.OnGivenStorage:
-		n.onStorages(c, nil, r.Privilege)
+		switch {
+		case r.Why == "":
+			n.onStorages(c, nil, r.Privilege)
+		case n.own: // the service user has it anyway. The API token doesn't get it for this, because it could empty a storage
+			n.addOptional(requestNeed("/storage", r.Privilege, true, r.Why), c)
+		}
 	case class.OnArchiveStorage:
 		// The privilege on all storages is enough for nearly every archive. The rest need one that could
 		// empty a storage.

@@ -50,6 +50,8 @@ func (t Attempt) appliesTo(c class.Case) bool {
 		return t.query().Has("memory")
 	case class.NewProcessors:
 		return t.query().Has("cores") || t.query().Has("sockets")
+	case class.RetentionFull:
+		return t.query().Has("prune-backups")
 	case class.InArchive:
 	}
 	return false

@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,17 +18,9 @@ import (
 // backupDriver backs up a guest while it runs, and keeps all earlier backups.
 func backupDriver() *Driver {
 	return &Driver{
-		Class:   op.BackupCreate,
-		Observe: observeGuest,
-		Compose: func(in op.Intent, seen op.Observed) op.Request {
-			query := url.Values{
-				"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"snapshot"},
-				"remove": {"0"},
-			}
-			return op.Request{
-				Method: http.MethodPost, Path: "/nodes/" + url.PathEscape(seen.Node) + "/vzdump", Query: query.Encode(),
-			}
-		},
+		Class:    op.BackupCreate,
+		Observe:  observeBackup,
+		Compose:  composeBackup(url.Values{"mode": {"snapshot"}}),
 		NoEffect: backupTaskTexts,
 		// The host ignores guests on other nodes (pve-manager API2/VZDump.pm#vzdump).
 		NothingToDo: "OK",
@@ -39,21 +32,33 @@ func backupDriver() *Driver {
 // offlineDriver backs a guest up while it is shut down.
 func offlineDriver() *Driver {
 	d := backupDriver()
-	online := d.Compose
 	d.Class, d.Probe = op.BackupOffline, probeOffline
-	d.Compose = func(in op.Intent, seen op.Observed) op.Request {
-		r := online(in, seen)
-		r.Query = url.Values{
-			"vmid":           {api.FormatVMID(in.Target.Guest.VMID)},
-			"storage":        {in.Params.Storage},
-			"mode":           {"stop"},
-			"remove":         {"0"},
-			"compress":       {"zstd"},
-			"notes-template": {"{{guestname}}"},
-		}.Encode()
-		return r
-	}
+	d.Compose = composeBackup(url.Values{"mode": {"stop"}, "compress": {"zstd"}, "notes-template": {"{{guestname}}"}})
 	return d
+}
+
+// observeBackup reads the guest, and whether its retention is full. If that can't be read, the backup is still tried: it never
+// prunes, and the host says why it refuses.
+func observeBackup(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	seen, err := observeGuest(ctx, h, a)
+	if err != nil || !seen.Found {
+		return seen, err
+	}
+	if shelf, err := h.Shelf(ctx, seen.Node, a.Intent.Params.Storage, seen.VMID); err == nil {
+		seen.RetentionFull = shelf.Full()
+	}
+	return seen, nil
+}
+
+func composeBackup(options url.Values) func(op.Intent, op.Observed) op.Request {
+	return func(in op.Intent, seen op.Observed) op.Request {
+		query := url.Values{"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "remove": {"0"}}
+		maps.Copy(query, options)
+		if seen.RetentionFull {
+			query.Set("prune-backups", "keep-all=1")
+		}
+		return op.Request{Method: http.MethodPost, Path: "/nodes/" + url.PathEscape(seen.Node) + "/vzdump", Query: query.Encode()}
+	}
 }
 
 // probeOffline finds out whether a backup was made, and what became of the guest, which the task shuts down and starts again.

@@ -26,20 +26,35 @@ func TestBackupMade(t *testing.T) {
 			})
 		})
 	}
-	t.Run("earlier backups stay if the retention is full", func(t *testing.T) {
-		r := proxmoxtest.NewClassRig(t, true)
+}
+
+func TestBackupAtFullRetentionKeepsEarlierOnes(t *testing.T) {
+	fill := func(r *proxmoxtest.ClassRig) {
 		r.Sim.AddStorage(pvesim.Storage{
 			ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "backup"}, PruneBackups: "keep-last=1",
 		})
-		o := r.Dump(pvesim.QEMU)
 		r.Node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)})
 		r.Backup(107)
 		r.Node("pve1", pvesim.NodeControl{Skew: new(time.Duration(0))})
-		if e := o.Play(); e.Effect == op.EffectDone {
-			t.Error("the backup was made, which only pruning allows")
-		}
-		if got := r.Backups(); got != 1 {
-			t.Errorf("backups: got %d, want the earlier one", got)
+	}
+	for _, class := range []op.Class{op.BackupCreate, op.BackupOffline} {
+		t.Run(string(class), func(t *testing.T) {
+			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
+				r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Running = true })
+				fill(r)
+				o := r.Order(op.Intent{Class: class, Target: proxmoxtest.Target(op.QEMU, 107), Params: op.Params{Storage: "local"}})
+				if e := o.Play(); e.Effect != op.EffectDone || r.Backups() != 2 {
+					t.Errorf("got %s (%v) and %d backups, want the earlier one and a new one", e.Effect, e.Err, r.Backups())
+				}
+			})
+		})
+	}
+	t.Run("filled after the look", func(t *testing.T) {
+		r := proxmoxtest.NewClassRig(t, true)
+		o := r.Dump(pvesim.QEMU)
+		fill(r)
+		if e := o.Play(); e.Effect != op.EffectNone || r.Backups() != 1 {
+			t.Errorf("got %s and %d backups, want no effect, and the earlier one", e.Effect, r.Backups())
 		}
 	})
 }

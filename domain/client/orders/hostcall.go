@@ -136,7 +136,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 
 // reachesStorages reports whether a call can take disks or backups from guests other than its target.
 func reachesStorages(c op.Call) bool {
-	return c.Topic == class.Retention || c.Topic == class.StorageRemoval
+	return (c.Topic == class.Retention && !c.IsBackup()) || c.Topic == class.StorageRemoval
 }
 
 // dataAtRisk says what such a call can take from a guest.

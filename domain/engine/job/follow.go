@@ -189,9 +189,12 @@ func (j *Job) taskOutcome() string {
 		return "the host answered at once"
 	case j.task.forgotten:
 		return "the host no longer knows the task"
-	default:
-		return fmt.Sprintf("the task ended with %q", j.task.exitStatus)
 	}
+	said := fmt.Sprintf("the task ended with %q", j.task.exitStatus)
+	if cause := host.CauseInLog(j.task.exitStatus, j.task.log); cause != "" {
+		said += fmt.Sprintf(" (its log says: %q)", cause)
+	}
+	return said
 }
 
 const (

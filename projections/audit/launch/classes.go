@@ -81,6 +81,7 @@ var onGuests = map[op.Class]rule{
 	op.BackupCreate: {
 		call: "POST {node}/vzdump", task: "vzdump", benign: true, needs: []need{unlocked},
 		form: map[string]string{"vmid": "{vmid}", "storage": "{storage}", "mode": "snapshot", "remove": "0"},
+		may:  map[string]string{"prune-backups": "keep-all=1"},
 	},
 	op.BackupOffline: {
 		call: "POST {node}/vzdump", task: "vzdump", needs: []need{unlocked, outsideHA, running},
@@ -88,6 +89,7 @@ var onGuests = map[op.Class]rule{
 			"vmid": "{vmid}", "storage": "{storage}", "mode": "stop", "remove": "0",
 			"compress": "zstd", "notes-template": "{{guestname}}",
 		},
+		may: map[string]string{"prune-backups": "keep-all=1"},
 	},
 }
 

@@ -1,0 +1,90 @@
+package service
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+const (
+	vzdumpPath = "/nodes/pve1/vzdump"
+	backupNow  = "storage=nas&vmid=911&mode=snapshot&compress=zstd&notes-template=%7B%7Bguestname%7D%7D&remove="
+)
+
+// newBackupUser returns a person who may back up guests, but not change a storage, which keeps the last two backups.
+func newBackupUser(t *testing.T) page {
+	t.Helper()
+	w := newCallSite(t)
+	w.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}, PruneBackups: "keep-last=2"})
+	w.start()
+	dave := w.pageWith("dave", "PVEVMAdmin", "/vms")
+	w.sim.Grant("/storage", "dave@pve", "PVEDatastoreUser", true)
+	return dave
+}
+
+func TestBackupThatMustPruneWaitsForApproval(t *testing.T) {
+	t.Parallel()
+	dave := newBackupUser(t)
+	w := dave.w
+	oldest := w.addBackups(911, "nas", 1)
+	w.behind.Store(int64(time.Minute))
+	dave.finish(dave.call("POST", vzdumpPath, backupNow+"1").text())
+	w.behind.Store(0)
+	if w.backups(911) != 2 {
+		t.Fatalf("below the limit: got %d backups, want 2", w.backups(911))
+	}
+
+	r := dave.asks("POST", vzdumpPath, backupNow+"1")
+	c, err := w.documentOf(r).Params.ParseCall()
+	if err != nil || "nas:backup/"+c.Old.Get(op.OldAtRisk) != oldest || c.Form.Get("lockwait") != "0" {
+		t.Fatalf("got %+v, %v, want only %s at risk, and no wait for other backups", c, err, oldest)
+	}
+	w.sign(r)
+	dave.call("POST", vzdumpPath, backupNow+"1")
+	if o := w.endedOp(r.Nonce); o.Succeeded == nil || w.backups(911) != 2 || w.hasVolume(oldest) {
+		t.Errorf("got %+v and %d backups, want the oldest replaced", o.Failed, w.backups(911))
+	}
+	w.wantSound()
+}
+
+func TestApprovedBackupPrunesOnlyWhatApproversSaw(t *testing.T) {
+	t.Parallel()
+	dave := newBackupUser(t)
+	w := dave.w
+	w.addBackups(911, "nas", 2)
+	r := dave.asks("POST", vzdumpPath, backupNow+"1")
+	w.sign(r)
+	if _, err := w.sim.AddBackup(911, "nas"); err != nil {
+		t.Fatal(err)
+	}
+	if again := dave.asks("POST", vzdumpPath, backupNow+"1"); again.Nonce == r.Nonce || w.backups(911) != 3 {
+		t.Errorf("got %d backups, want all 3, and a new request", w.backups(911))
+	}
+}
+
+func TestBackupWithoutPruneIsLeftToTheHost(t *testing.T) {
+	t.Parallel()
+	dave := newBackupUser(t)
+	dave.w.addBackups(911, "nas", 2)
+	if a := dave.call("POST", vzdumpPath, backupNow+"0"); a.Success != 1 || len(dave.w.requests()) > 0 || dave.w.backups(911) != 2 {
+		t.Errorf("got %s, want the host's own task, and no request", a.body)
+	}
+}
+
+func TestFailedBackupNamesCauseFromItsLog(t *testing.T) {
+	t.Parallel()
+	dave := newBackupUser(t)
+	w := dave.w
+	w.addBackups(911, "nas", 2)
+	r := dave.asks("POST", vzdumpPath, backupNow+"1")
+	w.sign(r)
+	w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "archive", Text: "no space left"})
+	dave.call("POST", vzdumpPath, backupNow+"1")
+	if o := w.endedOp(r.Nonce); o.Failed == nil || !strings.Contains(o.Failed.Message, "no space left") {
+		t.Errorf("got %s, %+v, want it failed, with the cause", o.State, o.Failed)
+	}
+}
