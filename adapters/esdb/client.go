@@ -26,6 +26,7 @@ type client struct {
 	attempt  *connectAttempt // nil: not connecting
 	hint     string          // the leader's address, according to another node
 	failures int             // consecutive failures to connect
+	down     error           // of the last attempt to connect
 	closed   bool
 	dialling sync.WaitGroup // the goroutine of attempt
 }
@@ -56,16 +57,7 @@ func (c *client) acquire(ctx context.Context) (*nodeConn, error) {
 		defer c.mu.Unlock()
 		return c.conn, nil
 	}
-	c.dropConn()
-	if c.attempt == nil {
-		c.attempt = &connectAttempt{done: make(chan struct{})}
-		a := c.attempt
-		pause := backoffAfter(c.failures)
-		hint := c.hint
-		c.hint = ""
-		c.dialling.Go(func() { c.run(a, pause, hint) }) //nolint:contextcheck // it outlives this caller
-	}
-	a := c.attempt
+	a := c.reconnect() //nolint:contextcheck // it outlives this caller
 	c.mu.Unlock()
 	select {
 	case <-a.done:
@@ -73,6 +65,30 @@ func (c *client) acquire(ctx context.Context) (*nodeConn, error) {
 	case <-ctx.Done():
 		return nil, contextError(ctx)
 	}
+}
+
+// reconnect returns the running attempt to connect, or starts one. c.mu is held.
+func (c *client) reconnect() *connectAttempt {
+	c.dropConn()
+	if c.attempt == nil {
+		c.attempt = &connectAttempt{done: make(chan struct{})}
+		a, pause, hint := c.attempt, backoffAfter(c.failures), c.hint
+		c.hint = ""
+		c.dialling.Go(func() { c.run(a, pause, hint) })
+	}
+	return c.attempt
+}
+
+// outage returns the error of the last attempt to connect, without waiting. After a failure it starts the next attempt, so that
+// an outage also ends if no caller waits.
+func (c *client) outage() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.down == nil || c.closed {
+		return nil
+	}
+	c.reconnect()
+	return c.down
 }
 
 // backoffAfter returns the pause after a number of consecutive failures.
@@ -97,7 +113,7 @@ func (c *client) run(a *connectAttempt, pause time.Duration, hint string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(a.done)
-	c.attempt = nil
+	c.attempt, c.down = nil, a.err
 	switch {
 	case c.closed:
 		if a.conn != nil {

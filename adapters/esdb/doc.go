@@ -31,8 +31,8 @@
 // because every append has event ids and an exact expected revision: the server compares the ids at that
 // revision, however old the events are. It never compares the content, so ids must be derived from it.
 //
-// The package retries reads until their timeout. Subscriptions resume after the last delivered event until
-// their context ends.
+// The package retries reads until their timeout, unless the caller asks for [eventstore.FailFast].
+// Subscriptions resume after the last delivered event until their context ends.
 //
 // # Requirements
 //

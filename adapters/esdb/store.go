@@ -215,6 +215,11 @@ func (s *Store) repeat(ctx context.Context, do func(context.Context, *nodeConn) 
 	ctx, cancel := s.client.call(ctx)
 	defer cancel()
 	for failures := 1; ; failures++ {
+		if eventstore.FailsFast(ctx) {
+			if err := s.client.outage(); err != nil { //nolint:contextcheck // its attempt outlives this caller
+				return err
+			}
+		}
 		l, err := s.client.acquire(ctx)
 		if err == nil {
 			err = do(ctx, l)

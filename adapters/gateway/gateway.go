@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -93,6 +94,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
+	}
+	if c.Reads() { // people need the host's page to stop a guest, even while the ledger's database is down
+		r = r.WithContext(eventstore.FailFast(r.Context()))
 	}
 	if g.refuseLongList(w, r, c) {
 		return

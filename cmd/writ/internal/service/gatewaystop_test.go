@@ -194,6 +194,15 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 	}()
 	outage()
 	for _, alice.at = range []string{leader.GatewayURL, standby.GatewayURL} {
+		began := time.Now()
+		for _, path := range []string{"/cluster/resources", "/nodes/pve1/qemu/105/status/current", "/cluster/tasks"} {
+			if a := alice.call("GET", path, ""); a.Success != 1 {
+				t.Errorf("%s: got %s", path, a.body)
+			}
+		}
+		if took := time.Since(began); took > 8*time.Second { // a read that waits for the database takes 10 s
+			t.Errorf("%s: the page took %s to load", alice.at, took)
+		}
 		if !alice.stops(105) {
 			t.Errorf("%s: the guest is still running", alice.at)
 		}
