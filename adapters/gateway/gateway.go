@@ -114,6 +114,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	saveOwnNotes(r, c)
 	saveOwnTags(r, c)
+	g.sendViewerToNode(r, c)
 	if g.keep(w, r, c) || g.refuseLockout(w, r, c) {
 		return
 	}

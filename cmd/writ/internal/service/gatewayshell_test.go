@@ -216,3 +216,12 @@ func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 		t.Errorf("the host got %d calls for a shell", n)
 	}
 }
+
+func TestSPICEViewerIsNotSentToWritsMachine(t *testing.T) {
+	t.Parallel()
+	w := newShellSite(t)
+	w.start()
+	if a := w.page("alice").call("POST", "/nodes/pve1/spiceshell", "proxy=writ.example.org"); !strings.Contains(a.body, "//pve1:3128") {
+		t.Errorf("got %s, want the node as proxy", a.body)
+	}
+}
