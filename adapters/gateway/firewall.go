@@ -11,10 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/firewall"
 )
 
-const clusterFirewall = "/cluster/firewall"
-
-func nodeFirewall(node string) string { return "/nodes/" + node + "/firewall" }
-
 // refuseLockout refuses to turn the firewall on if it would close writ's own ports. It reports whether it has answered. It reads as
 // the caller, so the refusal reveals nothing.
 func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.Call) bool {
@@ -39,8 +35,9 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 	case len(closed) > 0:
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
 			"the firewall would close writ's ports on node %s, and lock you out. "+
-				"First add and enable these rules at the top of Datacenter > Firewall: %s",
-			node, strings.Join(firewall.AcceptRules(closed), "; "))})
+				"First create the IP set %s under Datacenter > Firewall > IPSet, unless it exists. It always includes the local network. "+
+				"Then add and enable these rules at the top of Datacenter > Firewall: %s",
+			node, firewall.Management, strings.Join(firewall.AcceptRules(closed), "; "))})
 	default:
 		return false
 	}
@@ -64,10 +61,10 @@ func optionsAfter(c call.Call, node string, o firewall.Options) firewall.Options
 		}
 	}
 	switch strings.TrimSuffix(c.Path, "/options") {
-	case clusterFirewall:
+	case firewall.ClusterPath:
 		apply("enable", &o.Enable)
 		apply("policy_in", &o.PolicyIn)
-	case nodeFirewall(node), nodeFirewall("localhost"):
+	case firewall.NodePath(node), firewall.NodePath("localhost"):
 		apply("enable", &o.NodeEnable)
 	}
 	return o
@@ -75,41 +72,11 @@ func optionsAfter(c call.Call, node string, o firewall.Options) firewall.Options
 
 // closedBy returns those of a node's ports that a change of the firewall's options would close.
 func closedBy(ctx context.Context, s Session, c call.Call, node string, ports []int) ([]int, error) {
-	ofCluster, err := readSettings(ctx, s, clusterFirewall+"/options")
-	if err != nil {
+	read := firewall.Reader(func(path string, into any) error { return s.Read(ctx, path, "", into) })
+	now, err := read.Options(node)
+	if err != nil || now.ClosesPorts() || !optionsAfter(c, node, now).ClosesPorts() {
 		return nil, err
 	}
-	ofNode, err := readSettings(ctx, s, nodeFirewall(node)+"/options")
-	if err != nil {
-		return nil, err
-	}
-	now := firewall.Options{Enable: ofCluster["enable"], PolicyIn: ofCluster["policy_in"], NodeEnable: ofNode["enable"]}
-	if now.ClosesPorts() || !optionsAfter(c, node, now).ClosesPorts() {
-		return nil, nil
-	}
-	rules, err := readRules(ctx, s, node)
+	rules, err := read.Rules(node)
 	return firewall.Closed(rules, ports), err
-}
-
-// readRules returns the rules of a node in the host's order, with the members of groups in their place.
-func readRules(ctx context.Context, s Session, node string) ([]firewall.Rule, error) {
-	var all []firewall.Rule
-	for _, at := range []string{nodeFirewall(node), clusterFirewall} {
-		var rules []firewall.Rule
-		if err := s.Read(ctx, at+"/rules", "", &rules); err != nil {
-			return nil, err
-		}
-		for _, rule := range rules {
-			if rule.Type != "group" || !rule.Applies() {
-				all = append(all, rule)
-				continue
-			}
-			var members []firewall.Rule
-			if err := s.Read(ctx, clusterFirewall+"/groups/"+rule.Action, "", &members); err != nil {
-				return nil, err
-			}
-			all = append(all, members...)
-		}
-	}
-	return all, nil
 }

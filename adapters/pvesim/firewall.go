@@ -13,13 +13,14 @@ import (
 type firewalls struct {
 	options map[string]row  // by owner
 	rules   map[string]rows // by owner
+	sets    map[string]bool // the names of the datacenter's IP sets
 }
 
 // An owner returns whose firewall a call is about.
 type owner func(*cluster.Call) string
 
 func firewallMethods() []cluster.Method {
-	f := firewalls{options: make(map[string]row), rules: make(map[string]rows)}
+	f := firewalls{options: make(map[string]row), rules: make(map[string]rows), sets: make(map[string]bool)}
 	datacenter := func(*cluster.Call) string { return "" }
 	node := func(c *cluster.Call) string { return "node " + c.Node.Name }
 	group := func(c *cluster.Call) string { return "group " + c.Params["group"] }
@@ -32,7 +33,21 @@ func firewallMethods() []cluster.Method {
 		f.ruleMethods("/cluster/firewall/rules", datacenter, cluster.OnRoot),
 		f.ruleMethods("/nodes/{node}/firewall/rules", node, cluster.OnNode),
 		f.ruleMethods("/cluster/firewall/groups/{group}", group, cluster.OnRoot),
+		[]cluster.Method{cluster.Post("/cluster/firewall/ipset", cluster.Method{
+			Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Handle: f.addSet,
+			Params: map[string]cluster.Param{"name": cluster.Required(cluster.StringParam), "comment": cluster.StringParam},
+		})},
 	)
+}
+
+func (f firewalls) addSet(c *cluster.Call) {
+	name := c.Params["name"]
+	if f.sets[name] {
+		c.FailParam("name", "IPSet '"+name+"' already exists")
+		return
+	}
+	f.sets[name] = true
+	c.OK(nil)
 }
 
 func (f firewalls) optionMethods(
@@ -75,6 +90,12 @@ func (f firewalls) ruleMethods(path string, of owner, on func(...string) func(*c
 		c.OK(all)
 	}
 	add := func(c *cluster.Call) {
+		// Even the set management must be defined before a rule can name it.
+		set, isSet := strings.CutPrefix(c.Params["source"], "+")
+		if set = strings.TrimPrefix(set, "dc/"); isSet && !f.sets[set] {
+			c.FailParam("source", "no such ipset '"+set+"'")
+			return
+		}
 		rule := row{"enable": 0}
 		copyFirewallParams(c, rule, texts...)
 		f.rules[of(c)] = slices.Insert(f.rules[of(c)], 0, rule) // a new rule comes first

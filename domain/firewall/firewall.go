@@ -1,8 +1,7 @@
-// Package firewall works out whether Proxmox VE's firewall closes a port of a node.
+// Package firewall works out whether Proxmox VE's firewall closes writ's ports on a node, or opens them too far.
 package firewall
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,12 +13,11 @@ type Options struct {
 	NodeEnable       string
 }
 
-// ClosesPorts reports whether the node drops connections that no rule accepts. By default, the datacenter's firewall is off, a
-// node's is on, and the policy is DROP.
-func (o Options) ClosesPorts() bool {
-	on := o.Enable != "" && o.Enable != "0" && o.NodeEnable != "0"
-	return on && o.PolicyIn != "ACCEPT"
-}
+// isOn reports whether the node applies its rules. By default, the datacenter's firewall is off, and a node's is on.
+func (o Options) isOn() bool { return o.Enable != "" && o.Enable != "0" && o.NodeEnable != "0" }
+
+// ClosesPorts reports whether the node drops connections that no rule accepts. The default policy is DROP.
+func (o Options) ClosesPorts() bool { return o.isOn() && o.PolicyIn != "ACCEPT" }
 
 // A Rule is a rule as the host's API lists it.
 type Rule struct {
@@ -83,13 +81,4 @@ func lists(list string, port int) bool {
 		}
 	}
 	return false
-}
-
-// AcceptRules returns the lines of a firewall's file that open TCP ports.
-func AcceptRules(ports []int) []string {
-	var lines []string
-	for _, port := range ports {
-		lines = append(lines, fmt.Sprintf("IN ACCEPT -p tcp -dport %d", port))
-	}
-	return lines
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
@@ -16,7 +17,8 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 	alice := w.page("alice")
 	const (
 		options, ofNode = "/cluster/firewall/options", "/nodes/pve1/firewall/options"
-		rule, accepts   = "IN ACCEPT -p tcp -dport 7420", "type=in&action=ACCEPT&proto=tcp&dport=7420"
+		rule            = "IN ACCEPT -source +dc/management -p tcp -dport 7420"
+		accepts         = "type=in&action=ACCEPT&source=%2Bdc/management&proto=tcp&dport=7420"
 	)
 	passes := func(method, path, form string) {
 		t.Helper()
@@ -31,6 +33,11 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 	}
 	w.calls.take()
 	alice.wantRefused("PUT", options, "enable=1", rule)
+	alice.wantRefused("PUT", options, "enable=1", "create the IP set management")
+	if a := alice.call("POST", "/cluster/firewall/rules", accepts); !strings.Contains(a.body, "no such ipset") {
+		t.Errorf("a rule before its set: got %s", a.body)
+	}
+	passes("POST", "/cluster/firewall/ipset", "name=management")
 	passes("POST", "/cluster/firewall/rules", accepts) // disabled
 	passes("POST", "/nodes/pve2/firewall/rules", accepts+"&enable=1")
 	alice.wantRefused("PUT", options, "enable=2&policy_in=REJECT", rule)

@@ -26,7 +26,7 @@ var refusedOnSecondDay = map[string]string{
 	"Create a ZFS pool":               onTheNode,
 	"Create an OSD":                   onTheNode,
 	"Stop an OSD":                     onTheNode,
-	"Turn the datacenter firewall on": "IN ACCEPT -p tcp -dport 7420",
+	"Turn the datacenter firewall on": "IN ACCEPT -source +dc/management -p tcp -dport 7420",
 }
 
 // The recording has the calls of a second day in Proxmox VE's page that sent an administrator around writ. The policy lets stops pass,

@@ -2,6 +2,7 @@
 package thisnode
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,25 @@ func PortRules(c *config.Config) []string {
 		return nil
 	}
 	return firewall.AcceptRules(c.PublicPorts())
+}
+
+// PortAdvice returns what people must know besides PortRules.
+func PortAdvice(c *config.Config) []string {
+	if len(PortRules(c)) == 0 {
+		return nil
+	}
+	advice, gateway := []string{firewall.SetAdvice}, c.PublicGatewayPort()
+	if gateway != 0 {
+		advice = append(advice,
+			fmt.Sprintf("if you have rules for port %d, use the same ones for the gateway's port %d", firewall.APIPort, gateway))
+	}
+	for _, port := range c.PublicPorts() {
+		if port != gateway {
+			advice = append(advice,
+				fmt.Sprintf("for phones in another network, open only the page: IN ACCEPT -source THEIR_NETWORK -p tcp -dport %d", port))
+		}
+	}
+	return advice
 }
 
 // ClusterKeyText explains why a key of the cluster shouldn't approve.

@@ -148,6 +148,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkUserConfig(ctx)
 	dr.diagnosis.Checks = append(dr.diagnosis.Checks, policy...)
 	dr.checkListening()
+	dr.checkOwnPorts(ctx)
 	dr.checkReadable(ctx)
 	dr.checkOwnCertificates()
 	dr.checkPage(ctx)

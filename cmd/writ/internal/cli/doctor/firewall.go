@@ -43,6 +43,7 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 	nodes, err := dr.host.Access.NodeAddresses(ctx)
 	f := newFirewall(nodes, ownAddresses(ctx, dr.conf.Host.Proxmox), emergency)
 	f.Rules = append(f.Rules, thisnode.PortRules(dr.conf)...)
+	f.Missing = append(f.Missing, thisnode.PortAdvice(dr.conf)...)
 	if err != nil {
 		f.Missing = append(f.Missing, "add the addresses of all nodes, which can't be read: "+err.Error())
 	}

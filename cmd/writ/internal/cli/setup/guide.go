@@ -340,8 +340,8 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	}
 	if rules := thisnode.PortRules(g.conf); len(rules) > 0 {
 		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\n"+
-			"in [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n",
-			strings.Join(rules, "\n  "))
+			"in [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n\nThat opens them to those who can reach port 8006. Also:\n  - %s\n",
+			strings.Join(rules, "\n  "), strings.Join(thisnode.PortAdvice(g.conf), "\n  - "))
 	}
 	if len(r.Next) == 0 {
 		fmt.Fprintf(w, "\n%s\n", headline)

@@ -76,9 +76,13 @@ func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
 	c := &config.Config{Listen: "0.0.0.0:7420"}
 	c.Serve.ProxmoxListen = ":8007"
 	machine.NodeFolder = t.TempDir()
-	want := []string{"IN ACCEPT -p tcp -dport 7420", "IN ACCEPT -p tcp -dport 8007"}
+	want := []string{"IN ACCEPT -source +dc/management -p tcp -dport 7420", "IN ACCEPT -source +dc/management -p tcp -dport 8007"}
 	if got := thisnode.PortRules(c); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+	advice := strings.Join(thisnode.PortAdvice(c), "\n")
+	if !strings.Contains(advice, "--name management") || !strings.HasSuffix(advice, "THEIR_NETWORK -p tcp -dport 7420") {
+		t.Errorf("want the command for the set, and a rule for phones that only opens the page, in\n%s", advice)
 	}
 	if c.Listen = config.DefaultListen; !slices.Equal(thisnode.PortRules(c), want[1:]) {
 		t.Errorf("with a page behind a proxy: got %q", thisnode.PortRules(c))

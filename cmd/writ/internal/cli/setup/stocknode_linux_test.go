@@ -129,7 +129,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	screen := pressEnter(t, s.without("--key")[1:])
 	for _, want := range []string{
 		"Certificate [own]", "Phones can't make passkeys", "to make one [new]",
-		"Without a passphrase", "IN ACCEPT -p tcp", "All is set up.",
+		"Without a passphrase", "IN ACCEPT -source +dc/management", "--name management", "All is set up.",
 	} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)
@@ -148,7 +148,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	}
 	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
 	_, said := writtest.Run(t, doctorOnly, "doctor", "--bypass", "--config", s.path("writ.yaml"))
-	if want := "IN ACCEPT -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
+	if want := "+dc/management -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
 		t.Errorf("want %q in\n%s", want, said)
 	}
 	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_alice")
