@@ -70,6 +70,34 @@ func (a *API) registerPolicy() {
 			}
 			return &policyOutput{Body: summaryOf(p, a.Now())}, nil
 		})
+	huma.Register(a.API, a.Get(huma.Operation{
+		OperationID: "policy-document", Path: "/v1/policy/document", Summary: "Show the whole policy in force",
+		Description: "Commands that change the policy compare their result with this. The policy file may differ from it.",
+	}, WholePolicy{}, "The policy in force.", nil, route.ScopeRead), a.wholePolicy)
+}
+
+// A WholePolicy is the policy in force, as it is recorded.
+type WholePolicy struct {
+	Serial uint64         `json:"serial" doc:"The policy's serial number in the ledger."`
+	Policy map[string]any `json:"policy" doc:"The policy, with the keys of a policy file."`
+}
+
+type wholePolicyOutput struct{ Body WholePolicy }
+
+func (a *API) wholePolicy(ctx context.Context, _ *struct{}) (*wholePolicyOutput, error) {
+	p, err := a.cfg.Policy(ctx)
+	if err != nil {
+		return nil, a.Fault(ctx, "read the policy", err)
+	}
+	whole := WholePolicy{Serial: p.Serial()}
+	recorded, err := op.Marshal(p.Document())
+	if err == nil {
+		err = op.Unmarshal(recorded, &whole.Policy)
+	}
+	if err != nil {
+		return nil, a.Fault(ctx, "encode the policy", err)
+	}
+	return &wholePolicyOutput{Body: whole}, nil
 }
 
 func summaryOf(p *gate.Policy, now time.Time) PolicySummary {

@@ -286,7 +286,7 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 	m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
 	m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
 	m.do("people revoke carol --yes", 2, "no person")
-	m.do("people revoke alice "+phone.keyName(), 2, "revoked_at", "All browsers of alice will be signed out", "--yes")
+	m.do("people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
 	if read(t, m.conf.Policy.Path) != before {
 		t.Fatal("the policy was changed without consent")
 	}

@@ -142,23 +142,8 @@ func (p *Policy) canSign(now time.Time, r *role, person, requestedBy string, off
 func (p *Policy) Shortages(now time.Time) []string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
-		r := p.roles[name]
-		able, offWeb := 0, 0
-		for _, h := range r.holders {
-			if p.canSign(now, r, h, "", false) {
-				able++
-			}
-			if p.canSign(now, r, h, "", true) {
-				offWeb++
-			}
-		}
-		switch {
-		case able < r.quorum:
-			all = append(all, fmt.Sprintf("role %s requires %d people, but only %d of its holders have a valid key", name, r.quorum, able))
-		case offWeb < r.offWeb:
-			all = append(all, fmt.Sprintf("role %s: %d must sign off the web, "+
-				"but only %d of its holders have a valid key for that, other than a passkey",
-				name, r.offWeb, offWeb))
+		if why := p.shortage(now, p.roles[name], ""); why != "" {
+			all = append(all, why)
 		}
 	}
 	return all

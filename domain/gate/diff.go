@@ -14,6 +14,22 @@ import (
 // Diff describes in sentences how a policy differs from the one before. It returns at least one. New keys come first,
 // because long notices get shortened. Neither policy has to be valid.
 func Diff(before, after PolicyDocument) []string {
+	var sentences []string
+	for _, c := range Changes(before, after) {
+		sentences = append(sentences, c.Text)
+	}
+	return sentences
+}
+
+// A Change is one sentence of Diff.
+type Change struct {
+	Text string
+	// Weaker means that a demand has dropped, or that more is allowed. New people and keys don't count as that.
+	Weaker bool
+}
+
+// Changes is Diff, and also says which changes make the policy weaker.
+func Changes(before, after PolicyDocument) []Change {
 	var d diff
 	people := namesOf(before.People, after.People)
 	for _, name := range people {
@@ -26,7 +42,7 @@ func Diff(before, after PolicyDocument) []string {
 	for _, name := range people {
 		was, had := before.People[name]
 		is, has := after.People[name]
-		d.flag(had, has, name+" is new in the policy.", name+" is no longer in the policy.")
+		d.weakerIf(false).flag(had, has, name+" is new in the policy.", name+" is no longer in the policy.")
 		for _, k := range was.Keys {
 			d.key(name, k, is)
 		}
@@ -37,43 +53,59 @@ func Diff(before, after PolicyDocument) []string {
 		case !has:
 			d.say("The role %s was removed.", name)
 		case !had:
-			d.say("The role %s is new: %s can approve %s.", name, is.Approvers(), strings.Join(is.Powers(), "; "))
+			d.weakerIf(!before.hasEqualOf(is)).
+				say("The role %s is new: %s can approve %s.", name, is.Approvers(), strings.Join(is.Powers(), "; "))
 		default:
 			d.role(name, was, is)
 		}
 	}
-	d.list(before.Unsigned(), after.Unsigned(), "Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
+	d.list(before.Unsigned(), after.Unsigned(), func(int) bool { return true },
+		"Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
 	d.value("The tolerance for clocks", before.ClockSkew, after.ClockSkew)
-	if len(d) == 0 {
+	if len(d.changes) == 0 {
 		d.say("Only the order of entries changed.")
 	}
-	return d
+	return d.changes
 }
 
-type diff []string
+type diff struct{ changes []Change }
 
-func (d *diff) say(format string, args ...any) { *d = append(*d, fmt.Sprintf(format, args...)) }
+// A marker adds sentences to a diff, and marks them as weaker or not.
+type marker struct {
+	to     *diff
+	weaker bool
+}
 
-func (d *diff) flag(was, is bool, on, off string) {
+func (d *diff) weakerIf(weaker bool) marker { return marker{d, weaker} }
+
+func (m marker) say(format string, args ...any) {
+	m.to.changes = append(m.to.changes, Change{fmt.Sprintf(format, args...), m.weaker})
+}
+
+func (d *diff) say(format string, args ...any) { d.weakerIf(false).say(format, args...) }
+
+func (m marker) flag(was, is bool, on, off string) {
 	switch {
 	case is && !was:
-		*d = append(*d, on)
+		m.say("%s", on)
 	case was && !is:
-		*d = append(*d, off)
+		m.say("%s", off)
 	}
 }
 
-func (d *diff) value(what, was, is string) {
+func (d *diff) value(what, was, is string) { d.weakerIf(false).value(what, was, is) }
+
+func (m marker) value(what, was, is string) {
 	if was != is {
-		d.say("%s changed from %s to %s.", what, cmp.Or(was, "none"), cmp.Or(is, "none"))
+		m.say("%s changed from %s to %s.", what, cmp.Or(was, "none"), cmp.Or(is, "none"))
 	}
 }
 
-// list describes each new and each missing item with a format.
-func (d *diff) list(was, is []string, added, removed string) {
-	for _, item := range is {
+// list describes each new and each missing item with a format. weakens judges a new item by its index.
+func (d *diff) list(was, is []string, weakens func(int) bool, added, removed string) {
+	for i, item := range is {
 		if !slices.Contains(was, item) {
-			d.say(added, item)
+			d.weakerIf(weakens(i)).say(added, item)
 		}
 	}
 	for _, item := range was {
@@ -93,12 +125,12 @@ func (d *diff) key(name string, was Key, now Person) {
 	switch {
 	case is.RevokedAt == was.RevokedAt:
 	case is.RevokedAt == "":
-		d.say("%s is no longer revoked.", key)
+		d.weakerIf(true).say("%s is no longer revoked.", key)
 	default:
-		d.say("%s is revoked from %s.", key, is.RevokedAt)
+		d.weakerIf(endsLater(was.RevokedAt, is.RevokedAt)).say("%s is revoked from %s.", key, is.RevokedAt)
 	}
 	d.value("The first valid time of "+key, was.NotBefore, is.NotBefore)
-	d.value("The expiry of "+key, was.NotAfter, is.NotAfter)
+	d.weakerIf(endsLater(was.NotAfter, is.NotAfter)).value("The expiry of "+key, was.NotAfter, is.NotAfter)
 	d.value("The format of "+key, was.Format, is.Format)
 	d.value("The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))
 	if was.Key != is.Key || was.Comment != is.Comment {
@@ -108,20 +140,27 @@ func (d *diff) key(name string, was Key, now Person) {
 
 func (d *diff) role(name string, was, is Role) {
 	role, inFormat := "The role "+name, strings.ReplaceAll(name, "%", "%%")
-	d.list(was.Holders, is.Holders, "%s can now approve as "+inFormat+".", "%s can no longer approve as "+inFormat+".")
+	d.list(was.Holders, is.Holders, func(int) bool { return false },
+		"%s can now approve as "+inFormat+".", "%s can no longer approve as "+inFormat+".")
 	if was.Quorum != is.Quorum {
-		d.say("%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
+		d.weakerIf(is.Quorum < was.Quorum).say("%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
 	}
-	d.flag(was.RequesterCounts, is.RequesterCounts, role+" now counts the requester's own approval.",
-		role+" no longer counts the requester's own approval.")
-	d.flag(was.FIDO.Touch, is.FIDO.Touch, role+" now needs a touch of the key.", role+" no longer needs a touch of the key.")
-	d.flag(was.FIDO.PIN, is.FIDO.PIN, role+" now needs a PIN.", role+" no longer needs a PIN.")
+	d.weakerIf(is.RequesterCounts).flag(was.RequesterCounts, is.RequesterCounts,
+		role+" now counts the requester's own approval.", role+" no longer counts the requester's own approval.")
+	d.weakerIf(!is.FIDO.Touch).flag(was.FIDO.Touch, is.FIDO.Touch,
+		role+" now needs a touch of the key.", role+" no longer needs a touch of the key.")
+	d.weakerIf(!is.FIDO.PIN).flag(was.FIDO.PIN, is.FIDO.PIN, role+" now needs a PIN.", role+" no longer needs a PIN.")
 	if was.OffWeb != is.OffWeb {
-		d.say("%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
+		d.weakerIf(is.OffWeb < was.OffWeb).
+			say("%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
 	}
-	d.list(was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
-	d.value("The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
-	d.value("The longest lifetime of a standing order in the role "+name, was.MaxStandingLifetime, is.MaxStandingLifetime)
+	// Powers begins with the rules, in their order.
+	d.list(was.Powers(), is.Powers(), func(i int) bool { return i >= len(is.Allow) || !was.includes(is.Allow[i]) },
+		"The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
+	d.weakerIf(lastsLonger(was.MaxLifetime, is.MaxLifetime)).
+		value("The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
+	d.weakerIf(lastsLonger(cmp.Or(was.MaxStandingLifetime, was.MaxLifetime), cmp.Or(is.MaxStandingLifetime, is.MaxLifetime))).
+		value("The longest lifetime of a standing order in the role "+name, was.MaxStandingLifetime, is.MaxStandingLifetime)
 }
 
 func approvals(n int) string {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -24,15 +23,9 @@ type ConfirmedPasskey struct {
 	Roleless bool `json:"-"`
 }
 
-// ConfirmPasskey adds the passkey with a number to the policy file, and puts that in force. A wrong number
-// changes nothing, and returns a *route.Problem with the status 404.
-func (c *Client) ConfirmPasskey(ctx context.Context, policyPath, person, number string) (ConfirmedPasskey, error) {
-	addKey := func(key gate.Key) (op.Digest, error) { return config.AddKey(policyPath, person, key) }
-	return c.ConfirmPasskeyBy(ctx, policyPath, person, number, addKey)
-}
-
-// ConfirmPasskeyBy is ConfirmPasskey for a caller that writes the policy itself. write returns the new file's digest.
-func (c *Client) ConfirmPasskeyBy(
+// ConfirmPasskey fetches the passkey with a number, has write add it to the policy file, and puts that in force. write returns
+// the new file's digest. Commands use it through package policychange.
+func (c *Client) ConfirmPasskey(
 	ctx context.Context, policyPath, person, number string, write func(gate.Key) (op.Digest, error),
 ) (ConfirmedPasskey, error) {
 	at := "/v1/passkeys/" + url.PathEscape(person) + "/" + url.PathEscape(number)

@@ -40,7 +40,7 @@ func KeptPolicies(policy string) (paths []string, err error) {
 }
 
 // ReplacePolicy replaces a policy file, and keeps a copy of the old version. It also keeps the new one, which people
-// may overwrite in an editor. Every command that changes the policy must use it.
+// may overwrite in an editor. Commands use it through package policychange.
 func ReplacePolicy(path string, text []byte) error {
 	if err := KeepPolicy(path); err != nil {
 		return err

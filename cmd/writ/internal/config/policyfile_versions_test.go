@@ -61,17 +61,6 @@ func TestReplacePolicyKeepsEveryVersionButTheTemplate(t *testing.T) {
 	}
 }
 
-func TestAddKeyKeepsTheOldVersion(t *testing.T) {
-	old := emptyTemplate + "clock_skew: 1s\n"
-	path := policyFileWith(t, old)
-	if _, err := config.AddKey(path, "alice", passkey(t)); err != nil {
-		t.Fatal(err)
-	}
-	if got := keptVersions(t, path); !slices.Contains(got, old) {
-		t.Errorf("got the versions %q", got)
-	}
-}
-
 func TestPolicyStaysIfItsVersionCantBeKept(t *testing.T) {
 	old := emptyTemplate + "clock_skew: 1s\n"
 	path := policyFileWith(t, old)

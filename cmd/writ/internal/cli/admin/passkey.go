@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 )
 
 func newPasskeyCmd(a *app) *cobra.Command {
@@ -21,6 +22,7 @@ func newPasskeyCmd(a *app) *cobra.Command {
 
 func newPasskeyConfirmCmd(a *app) *cobra.Command {
 	var path string
+	var o policychange.Options
 	cmd := &cobra.Command{
 		Use: "confirm PERSON NUMBER", Short: "Add a person's new passkey to the policy",
 		Long: `Adds a passkey to the policy file and puts the policy in force. Run it where the service runs, as a
@@ -36,23 +38,31 @@ maker of the passkey can sign in their name.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.confirmPasskey(cmd.Context(), path, args[0], args[1])
+			return a.confirmPasskey(cmd.Context(), path, o, args[0], args[1])
 		},
 	}
 	config.RegisterFlag(cmd.Flags(), &path)
+	o.Register(cmd.Flags())
 	return cmd
 }
 
-func (a *app) confirmPasskey(ctx context.Context, path, person, number string) error {
+func (a *app) confirmPasskey(ctx context.Context, path string, o policychange.Options, person, number string) error {
 	c, err := config.Load(path, os.Environ())
 	if err != nil {
 		return err
 	}
-	service, err := apiclient.Of(c).Open() // on the service's machine it needs no token
+	if o.Service, err = apiclient.Of(c).Open(); err != nil { // on the service's machine it needs no token
+		return err
+	}
+	change, err := policychange.Open(ctx, c, o)
 	if err != nil {
 		return err
 	}
-	made, err := service.ConfirmPasskey(ctx, c.Policy.Path, person, number)
+	change.Effect(ctx, a.Now()).Print(a.Err)
+	if err := change.AgreeToDraft(ctx, a.Console, true); err != nil {
+		return err
+	}
+	made, err := change.ConfirmPasskey(ctx, o.Service, person, number)
 	if err != nil {
 		return err
 	}

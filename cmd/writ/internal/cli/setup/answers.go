@@ -205,7 +205,7 @@ func (g *guide) useKeyFile() error {
 	if thisnode.IsClusterKey(line, nil) {
 		g.say("Warning: this key is %s.", thisnode.ClusterKeyText)
 	}
-	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
+	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return err
 }
 

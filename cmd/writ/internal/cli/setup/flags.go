@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -49,6 +50,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 		checkFlag("recycle-bin", f.recycleBin, parseStay),
 		yesOrNo("approve-stop", f.approveStop),
 		yesOrNo("complete-policy", f.completePolicy),
+		yesOrNo("request-again", f.requestAgain),
 		yesOrNo("wipe-rights", f.wipeRights),
 		checkFlag("notices", f.notices, parseRecipient),
 		checkFlag("mail-server", f.mailServer, parseMailServer),
@@ -63,7 +65,8 @@ func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 			return console.Usagef("--key: %w", err)
 		}
 	}
-	if f.adminToken == "" && f.adminPassword == "" && !a.CanAsk() {
+	f.amends = f.hasAnswers() && isSetUp(f.config)
+	if !f.hasLogin() && !f.amends && !a.CanAsk() {
 		return errNoPassword(f.admin)
 	}
 	needsMailPassword := f.mailUser != "" && f.mailUser != none
@@ -82,6 +85,18 @@ func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 		return err
 	}
 	return a.checkPageFlags(ctx, f)
+}
+
+// isSetUp reports whether an earlier run has enrolled a person, and got the service's secrets from the host.
+func isSetUp(configPath string) bool {
+	c, err := config.Load(configPath, os.Environ())
+	if err != nil {
+		return false
+	}
+	policy, err := config.ReadPolicy(c.Policy.Path)
+	isEmpty := err == nil && len(policy.Document.People) == 0
+	_, unread := pvehost.Settings(c)
+	return !isEmpty && len(unread) == 0
 }
 
 func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
@@ -116,7 +131,7 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 // warnOfIgnoredFlags prints and returns a warning for each flag that only applies to new files, and that the files don't match.
 // Setup adds no key later, because a script that runs again would bring back a key that people have removed.
 func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, error) {
-	p, err := readPolicyDraft(c.Policy.Path)
+	p, err := config.ReadPolicy(c.Policy.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +139,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 	if warning := whyNotEnrolled(p, f); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	if rule, _ := everyday.Rule(p.Document()); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
+	if rule, _ := everyday.Rule(p.Document); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
 		warnings = append(warnings,
 			fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.Path))
 	}
@@ -137,8 +152,8 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 }
 
 // whyNotEnrolled says how to add --person and --key to the policy. It returns "" if the policy has them.
-func whyNotEnrolled(p policyDraft, f setupFlags) string {
-	people := p.Document().People
+func whyNotEnrolled(p *config.PolicyFile, f setupFlags) string {
+	people := p.Document.People
 	_, known := people[f.person]
 	line, key, err := readPublicKey(f.key)
 	if err != nil { // there is no --key

@@ -9,13 +9,18 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
@@ -43,7 +48,11 @@ type guide struct {
 	// withoutNotices is the configuration without the answer about notices; empty unless that answer names a recipient.
 	withoutNotices string
 
-	service  *apiclient.Client // nil unless setup has started it
+	login   *hostLogin
+	reloads bool // the running service only has to load the policy
+	again   bool // setup replaces the requests that the change strands
+
+	service  *apiclient.Client // nil unless setup has started it, or had it load the policy
 	warnings []string
 }
 
@@ -51,42 +60,44 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 	g := &guide{
 		app:     a,
 		f:       f,
+		login:   login,
 		conf:    c,
 		asks:    f.asks(a.Console),
 		systemd: runsInSystemd(ctx, f.config),
 		secrets: make(map[string]string),
 	}
-	if g.policy, err = readPolicyDraft(c.Policy.Path); err != nil {
+	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
 		return err
 	}
-	doc := g.policy.Document()
-	g.fresh = len(doc.People) == 0 && len(doc.Roles) == 0
-	host, err := login.at(ctx, c)
-	if err != nil {
-		return err
+	g.fresh = g.policy.isEmpty()
+	if !f.amends || f.hasLogin() {
+		host, err := login.at(ctx, c)
+		if err != nil {
+			return err
+		}
+		if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
+			return err
+		}
 	}
-	if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
-		return err
-	}
-	return g.run(ctx, host, login.leave)
+	return g.run(ctx)
 }
 
-func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err error) {
+func (g *guide) run(ctx context.Context) (err error) {
 	if g.config, err = yamledit.Read(g.f.config); err != nil { // with the addresses of the nodes
 		return err
 	}
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
 		return err
 	}
-	if err := g.ask(ctx, host); err != nil {
+	if err := g.ask(ctx); err != nil {
 		return err
 	}
 	r := setupResult{Config: g.f.config, Policy: g.policy.Path, Next: []string{}}
-	changed, err := g.change(ctx, host, &r)
+	changed, err := g.change(ctx, &r)
 	if err != nil {
 		return err
 	}
-	leave()
+	g.login.leave()
 	if changed {
 		if err := g.bringUp(ctx); err != nil {
 			return err
@@ -99,6 +110,11 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	}
 	if g.needsManualStart(ctx, changed) {
 		r.Next = startCommands(g.f)
+	}
+	if g.again && g.service != nil {
+		r.Next = append(r.Next, g.requestAgain(ctx, r.Stranded)...)
+	} else if len(r.Stranded) > 0 {
+		r.Next = append(r.Next, requestCommand(r.Stranded))
 	}
 	if r.Gateway == "" && r.Guest != 0 {
 		r.Next = append(r.Next, firstRequest(r.Guest, privateKey(g.key))...)
@@ -117,22 +133,35 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 // needsManualStart reports whether the user has to start or restart the service.
 func (g *guide) needsManualStart(ctx context.Context, changed bool) bool {
 	if changed {
-		return !g.systemd
+		return !g.systemd && !g.reloads
 	}
 	return !isRunning(ctx, g.conf)
 }
 
 // ask collects the answers.
-func (g *guide) ask(ctx context.Context, host *setupSession) error {
-	if err := g.findSelf(ctx, host); err != nil {
+func (g *guide) ask(ctx context.Context) error {
+	if err := g.findSelf(ctx, g.login.session); err != nil {
 		return err
 	}
-	questions := []func(context.Context) error{g.askPerson, g.askRecycleBin, g.askStop, g.askGaps}
-	if g.f.start == "" { // otherwise the service runs elsewhere, such as in a container
-		questions = append(questions, g.askPage, g.askNotices)
-	}
-	for _, ask := range append(questions, g.askKey) {
-		if err := ask(ctx); err != nil {
+	f := g.f
+	hasPage := f.certificate != "" || f.pagePort != 0 || f.gatewayPort != 0
+	runsHere := f.start == "" // otherwise the service runs elsewhere, such as in a container
+	for _, question := range []struct {
+		ask     func(context.Context) error
+		applies bool
+	}{
+		{g.askPerson, true},
+		{g.askRecycleBin, !f.amends || f.recycleBin != ""},
+		{g.askStop, !f.amends || f.approveStop != ""},
+		{g.askGaps, !f.amends || f.completePolicy != ""},
+		{g.askPage, runsHere && (!f.amends || hasPage)},
+		{g.askNotices, runsHere && (!f.amends || f.notices != "")},
+		{g.askKey, true},
+	} {
+		if !question.applies {
+			continue
+		}
+		if err := question.ask(ctx); err != nil {
 			return err
 		}
 	}
@@ -165,20 +194,31 @@ func (g *guide) loadDraft() (*config.Config, error) {
 }
 
 // change shows everything that would change, and changes it if the user agrees.
-func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) (changed bool, err error) {
-	steps, err := g.hostSteps(ctx, g.conf, host, g.policy.Document(), g.f.wipeRights)
-	if err != nil {
-		return false, err
+func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err error) {
+	addsGateway := g.route != nil && g.conf.Serve.ProxmoxListen == ""
+	makesGuest := !g.f.noGuest && (g.fresh || addsGateway)
+	var host *setupSession
+	var steps []access.Step
+	if g.login.session != nil || makesGuest || g.touchesHost(ctx) {
+		if host, err = g.login.at(ctx, g.conf); err != nil {
+			return false, err
+		}
+		if steps, err = g.hostSteps(ctx, g.conf, host, g.policy.Document(), g.f.wipeRights); err != nil {
+			return false, err
+		}
 	}
-	changesFiles := g.config.Changed() || g.policy.Changed() || len(g.secrets) > 0
-	if !changesFiles && len(steps) == 0 && g.route == nil {
+	makesSecret := slices.ContainsFunc(steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
+	needsRestart := g.fresh || g.config.Changed() || len(g.secrets) > 0 || g.route != nil || makesSecret
+	// Without systemd, setup leaves it to the user to load a draft.
+	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
+	effect := g.policy.Effect(ctx, g.Now())
+	awaitsReload := g.reloads && !g.policy.HasDraft() && len(effect.Changes) > 0
+	if !needsRestart && !g.policy.Changed() && !awaitsReload && len(steps) == 0 {
 		g.testNotices(ctx)
 		return false, nil
 	}
-	addsGateway := g.route != nil && g.conf.Serve.ProxmoxListen == ""
-	makesGuest := !g.f.noGuest && (g.fresh || addsGateway)
-	g.showFiles()
-	r.Affected = g.sayAffected(ctx, g.conf, g.policy)
+	r.Effect = effect
+	g.showFiles(effect)
 	if len(steps) > 0 || makesGuest {
 		g.say("\nThis will be changed on the host:\n")
 		for _, s := range steps {
@@ -186,6 +226,14 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 		}
 		if makesGuest {
 			g.say("  a test guest without a disk: %s", firstGuest)
+		}
+	}
+	if g.systemd || g.reloads || g.needsPasskey {
+		if err := g.policy.AgreeToDraft(ctx, g.Console, g.asks); err != nil {
+			return false, err
+		}
+		if g.again, err = g.askRequestAgain(ctx, effect.Stranded); err != nil {
+			return false, err
 		}
 	}
 	if !g.f.yes {
@@ -209,12 +257,29 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 	return true, g.writeFiles()
 }
 
-func (g *guide) showFiles() {
-	for _, d := range []*yamledit.Draft{g.config, g.policy.Draft} {
-		if d.Changed() {
-			g.say("\nThis will be changed in %s:\n%s", d.Path, d.Difference())
-		}
+// touchesHost reports whether the host's rights must change. It reads them with the service's own token, which needs no password.
+func (g *guide) touchesHost(ctx context.Context) bool {
+	doc := g.policy.Document()
+	before, _ := config.ParsePolicy(g.policy.Path, []byte(g.policy.Before)) // it was parsed when it was opened
+	if g.f.wipeRights != "" || !reflect.DeepEqual(doctor.ReachOf(before.Document), doctor.ReachOf(doc)) {
+		return true
 	}
+	settings, _ := pvehost.Settings(g.conf) // isSetUp has read the secrets
+	reader, err := pvehost.New(settings, nil)
+	if err != nil {
+		return false
+	}
+	defer reader.Close()
+	// If the host can't be read, the change still needs nothing new there. The diagnosis at the end reports the cause.
+	steps, _ := g.hostSteps(ctx, g.conf, &setupSession{reader: reader}, doc, "")
+	return len(steps) > 0
+}
+
+func (g *guide) showFiles(effect policychange.Effect) {
+	if g.config.Changed() {
+		g.say("\nThis will be changed in %s:\n%s", g.config.Path, g.config.Difference())
+	}
+	effect.Print(g.Err)
 	if g.needsPasskey {
 		g.say("\nThe passkey of %s will be added once you have made it.", g.person)
 	}
@@ -227,7 +292,7 @@ func (g *guide) showFiles() {
 	if r := g.route; r != nil && r.source != nil {
 		g.say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), copyName))
 	}
-	if g.systemd {
+	if g.systemd && !g.reloads {
 		g.say("\nThe service will be enabled and restarted.")
 	}
 }
@@ -275,6 +340,15 @@ func (g *guide) writeFiles() (err error) {
 
 // bringUp starts the service, checks it, and enrols the person's passkey.
 func (g *guide) bringUp(ctx context.Context) error {
+	if g.reloads {
+		_, err := g.policy.Apply(ctx)
+		if g.reloads = err == nil; g.reloads {
+			g.service = g.policy.Service()
+			g.say("The policy is in force.")
+			return g.diagnose(ctx)
+		}
+		g.say("Warning: %v.", err) // such as at a standby
+	}
 	stop, err := g.start(ctx)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 	before := s.files()
 	s.setup(0, "All is set up.", "--yes")
 	s.setup(0, "Nothing needs to change.", "--yes", "--notices", "none")
-	s.setup(2, "+         undo: 30d", "--recycle-bin", "30 days") // it shows the change, and can't ask
+	s.setup(2, "+         undo: 30d", "--diff", "--recycle-bin", "30 days") // it shows the change, and can't ask
 	if s.files() != before {
 		t.Fatalf("the files have changed:\n%s", s.files())
 	}
@@ -131,7 +131,7 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 		t.Fatalf("after --recycle-bin:\n%s", s.files())
 	}
 	s.setup(0, "guest-reboot", "--yes", "--complete-policy", "yes", "--approve-stop", "no")
-	s.setup(0, "- without_approval:", "--yes", "--approve-stop", "yes")
+	s.setup(0, "Without approval, no longer allowed: guest-stop", "--yes", "--approve-stop", "yes")
 }
 
 func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
@@ -221,7 +221,7 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	blob := ssh.Marshal(struct{ Type, Curve, Point, Site string }{ssh.KeyAlgoSKECDSA256, "nistp256", string(point), "writ.example.org"})
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
-	p.addKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
+	p.AddKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
 	must(t, p.Write())
 	before := s.files()
 	for _, other := range []string{"https://new.example.org", "https://writ.example.org:444", "none"} {

@@ -3,6 +3,8 @@ package setup
 import (
 	"os"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 )
 
 func must(t *testing.T, err error) {
@@ -17,4 +19,10 @@ func read(t *testing.T, path string) string {
 	text, err := os.ReadFile(path)
 	must(t, err)
 	return string(text)
+}
+
+// readPolicyDraft begins a change of a file that no service has loaded.
+func readPolicyDraft(path string) (policyDraft, error) {
+	change, err := policychange.Against(path, nil, policychange.Options{})
+	return policyDraft{change}, err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
@@ -25,7 +26,11 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-type inviteFlags struct{ config, role, number, secondPerson, approveShell, destroyNow, retireOld string }
+type inviteFlags struct {
+	config, role, number, secondPerson, approveShell, destroyNow, retireOld string
+
+	policy policychange.Options
+}
 
 // An inviteResult is the output of invite.
 type inviteResult struct {
@@ -35,7 +40,8 @@ type inviteResult struct {
 	Confirmed bool     `json:"confirmed"`
 	Retired   []string `json:"retired_keys,omitempty"` // once the passkey is confirmed
 	Warnings  []string `json:"warnings,omitempty"`
-	Affected  []string `json:"affected_requests,omitempty"` // by the changed policy
+
+	policychange.Effect
 }
 
 func newInviteCmd(a *app) *cobra.Command {
@@ -60,6 +66,7 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	}
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
+	f.policy.Register(fl)
 	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everydayRole)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
 	fl.StringVar(&f.secondPerson, "second-person", "",
@@ -75,7 +82,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err := signedop.CheckName(person); err != nil {
 		return console.Usagef("%v", err)
 	}
-	e, err := a.openEnrolment(ctx, f.config, person)
+	e, err := a.openEnrolment(ctx, f, person)
 	if err != nil {
 		return err
 	}
@@ -110,15 +117,17 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
-	if e.policy.Changed() {
-		a.say("This will be changed in %s:\n%s", e.policy.Path, e.policy.Difference())
-		r.Affected = append(a.sayAffected(ctx, e.conf, e.policy), a.sayLostApprovals(ctx, e.conf, retired)...)
+	r.Effect = e.policy.Effect(ctx, a.Now())
+	r.Print(a.Err)
+	if err := e.policy.AgreeToDraft(ctx, a.Console, true); err != nil {
+		return err
 	}
+	goesAlone := !wasAlone && f.secondPerson != "" && !second && len(retired) == 0 && e.policy.lastHolder("", a.Now()) == e.person
 	switch {
 	case f.number != "":
 		err = e.confirm(ctx, f.number)
-	case joined && e.hasPasskey():
-		err = e.writeRole(ctx)
+	case goesAlone, joined && e.hasPasskey():
+		_, err = e.policy.Apply(ctx)
 	case a.CanAsk():
 		err = e.await(ctx)
 	default:
@@ -134,19 +143,19 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 }
 
 // openEnrolment checks everything that could fail after a person has made a passkey.
-func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e enrolment, err error) {
+func (a *app) openEnrolment(ctx context.Context, f inviteFlags, person string) (e enrolment, err error) {
 	e = enrolment{app: a, person: person}
-	if e.conf, err = config.Load(configPath, os.Environ()); err != nil {
+	if e.conf, err = config.Load(f.config, os.Environ()); err != nil {
 		return e, err
 	}
 	if _, err := e.conf.PageURL(); err != nil || e.conf.TokensFile == "" {
 		return e, errors.New("the service has no page that people can sign in to: " +
 			"run writ setup, and answer its question about the certificate")
 	}
-	if e.policy, err = readPolicyDraft(e.conf.Policy.Path); err != nil {
+	if e.policy, err = openPolicy(ctx, e.conf, f.policy); err != nil {
 		return e, err
 	}
-	if err := errors.Join(e.policy.Check(), checkPolicyWritable(e.policy.Path)); err != nil {
+	if err := errors.Join(e.policy.Check(), policychange.CheckWritable(e.policy.Path)); err != nil {
 		return e, err
 	}
 	e.person = e.policy.spellingOf(person)
@@ -175,7 +184,7 @@ func (e enrolment) checkCaller() error {
 	for _, t := range file.Tokens {
 		switch {
 		case t.Name != e.person || t.Token().IsPersonal():
-		case t.Owner != "" && t.Owner != e.person:
+		case t.Owner != "" && !strings.EqualFold(t.Owner, e.person):
 			return console.Usagef("%[1]s is the name of a token that belongs to %[2]s: "+
 				"choose another name, or run writ token revoke %[1]s", t.Name, t.Owner)
 		default:
@@ -190,14 +199,6 @@ func (e enrolment) checkCaller() error {
 func (e enrolment) hasPasskey() bool {
 	page, _ := e.conf.PageURL()
 	return hasPasskey(e.policy.Document().People[e.person], page)
-}
-
-func (e enrolment) writeRole(ctx context.Context) error {
-	if err := e.policy.Write(); err != nil {
-		return err
-	}
-	_, err := putInForce(ctx, e.conf, e.policy)
-	return err
 }
 
 func rolesOf(doc gate.PolicyDocument, person string) []string {
@@ -248,6 +249,10 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 		"Must a second person approve from now on", already)
 	if err != nil || second == already {
 		return second, err
+	}
+	if !second && e.policy.lastHolder("", e.Now()) == e.person {
+		e.policy.workAlone(e.person)
+		return false, nil
 	}
 	if len(r.Holders) < 2 || r.Quorum > 1 {
 		return false, console.Usagef("--second-person: the role %s needs two holders and quorum: 1 for this: edit %s",
@@ -398,6 +403,9 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 	}
 	if f.approveShell != "" {
 		command += " --approve-shell " + f.approveShell
+	}
+	if f.policy.LoadDraft != "" {
+		command += " --load-draft " + string(f.policy.LoadDraft)
 	}
 	if f.config != config.DefaultPath() {
 		command += " --config " + files.ShellQuote(f.config)

@@ -50,7 +50,7 @@ func (g *guide) planKey(ctx context.Context) error {
 		return err
 	}
 	g.newKey = &newKey{path: path, line: line, private: private, passphrase: passphrase}
-	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
+	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return nil
 }
 

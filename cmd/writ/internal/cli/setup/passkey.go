@@ -14,8 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 // An enrolment registers a person's passkey, and then writes the policy with it.
@@ -113,10 +111,7 @@ func (e enrolment) confirm(ctx context.Context, typed string) error {
 		return console.Usagef("%q is not the number on the page, which has eight digits", typed)
 	}
 	number := parts[1] + "-" + parts[2]
-	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.Path, e.person, number, func(key gate.Key) (op.Digest, error) {
-		e.policy.addKey(e.person, key)
-		return op.DigestOf(e.policy.Bytes()), e.policy.Write()
-	})
+	_, err := e.policy.ConfirmPasskey(ctx, e.service, e.person, number)
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Status == http.StatusNotFound {
 		return console.Usagef("%s has no new passkey with the number %s: compare it with the page", e.person, typed)
 	}

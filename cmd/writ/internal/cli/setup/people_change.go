@@ -1,32 +1,30 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 const changeLong = `
 
-The command shows the change first, and names each role that can no longer be met. It fails unless
-the service has put the changed policy in force. Run it with sudo where the service runs.`
+The command first shows how the result differs from the policy in force, and names the roles,
+requests and standing orders that this affects. It fails unless the service has put the changed
+policy in force. Run it with sudo where the service runs.`
 
 func newRevokeCmd(a *app) *cobra.Command {
 	return a.newChangeCmd(&cobra.Command{
@@ -35,17 +33,22 @@ func newRevokeCmd(a *app) *cobra.Command {
 count. KEY is the start of its fingerprint, as writ people shows it. You can omit KEY if the person
 has only one key left.` + changeLong,
 		Example: "  sudo writ people revoke alice\n  sudo writ people revoke alice rYc8Cz1T",
-	}, 1, 2, (*personChange).revoke)
+	}, 1, 2, retiring(), (*personChange).revoke)
 }
 
 func newRemoveCmd(a *app) *cobra.Command {
-	return a.newChangeCmd(&cobra.Command{
+	f := retiring()
+	cmd := a.newChangeCmd(&cobra.Command{
 		Use: "remove PERSON", Short: "Remove a person, with their keys and tokens",
-		Long: `Removes a person from the policy, and revokes their token and the tokens that act for them. It
-never lowers a quorum: a role that has too few other holders keeps the name, and all of the
-person's keys are revoked instead.` + changeLong,
+		Long: `Removes a person from the policy, and revokes their token and the tokens that act for them. A
+role that has too few other holders keeps the name, and all of the person's keys are revoked instead.
+
+If only one person is left, it offers to let them approve their own requests. That takes an answer
+or --second-person no: --yes never lowers a quorum.` + changeLong,
 		Example: "  sudo writ people remove ben",
-	}, 1, 1, (*personChange).remove)
+	}, 1, 1, f, (*personChange).remove)
+	cmd.Flags().Var(&f.secondPerson, "second-person", "whether a second person must still approve, if only one is left: yes or no")
+	return cmd
 }
 
 func newAddKeyCmd(a *app) *cobra.Command {
@@ -53,13 +56,23 @@ func newAddKeyCmd(a *app) *cobra.Command {
 		Use: "add-key PERSON FILE", Short: "Let a person sign in the terminal with an SSH key",
 		Long:    "Adds a public SSH key to a person. Give its file, or its line in quotes. No role changes." + changeLong,
 		Example: "  sudo writ people add-key alice id_ed25519.pub",
-	}, 2, 2, (*personChange).addKey)
+	}, 2, 2, new(changeFlags), (*personChange).addKey)
 }
+
+type changeFlags struct {
+	config       string
+	yes          bool
+	secondPerson policychange.Answer
+	policy       policychange.Options
+}
+
+func retiring() *changeFlags { return &changeFlags{policy: policychange.Options{Retires: true}} }
 
 // A personChange changes one person in the policy.
 type personChange struct {
 	*app
 
+	f      changeFlags
 	conf   *config.Config
 	policy policyDraft
 	result changeResult
@@ -73,16 +86,15 @@ type changeResult struct {
 	Revoked       []string `json:"revoked_keys,omitempty"`
 	RevokedTokens []string `json:"revoked_tokens,omitempty"`
 	Warnings      []string `json:"warnings,omitempty"`
-	Affected      []string `json:"affected_requests,omitempty"`
 	PolicySerial  uint64   `json:"policy_serial"` // of the policy in force
+
+	policychange.Effect
 }
 
 // newChangeCmd completes a command whose first argument is a person. prepare gets the other arguments.
 func (a *app) newChangeCmd(
-	cmd *cobra.Command, least, most int, prepare func(*personChange, context.Context, []string) error,
+	cmd *cobra.Command, least, most int, f *changeFlags, prepare func(*personChange, context.Context, []string) error,
 ) *cobra.Command {
-	var path string
-	var yes bool
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {
 			return console.Usagef("write it as: writ people %s; see %s --help", cmd.Use, cmd.CommandPath())
@@ -90,30 +102,31 @@ func (a *app) newChangeCmd(
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := a.openChange(path, args[0])
+		c, err := a.openChange(cmd.Context(), *f, args[0])
 		if err == nil {
 			err = prepare(c, cmd.Context(), args[1:])
 		}
 		if err == nil {
-			err = c.apply(cmd.Context(), yes)
+			err = c.apply(cmd.Context())
 		}
 		return err
 	}
-	config.RegisterFlag(cmd.Flags(), &path)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "make the change without asking")
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	f.policy.Register(cmd.Flags())
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "make the change without asking")
 	return cmd
 }
 
-func (a *app) openChange(configPath, person string) (c *personChange, err error) {
-	c = &personChange{app: a}
-	if c.conf, err = config.Load(configPath, os.Environ()); err != nil {
+func (a *app) openChange(ctx context.Context, f changeFlags, person string) (c *personChange, err error) {
+	c = &personChange{app: a, f: f}
+	if c.conf, err = config.Load(f.config, os.Environ()); err != nil {
 		return nil, err
 	}
-	if c.policy, err = readPolicyDraft(c.conf.Policy.Path); err != nil {
+	if c.policy, err = openPolicy(ctx, c.conf, f.policy); err != nil {
 		return nil, err
 	}
 	c.result.Person = c.policy.spellingOf(person)
-	return c, errors.Join(c.policy.Check(), checkPolicyWritable(c.policy.Path))
+	return c, errors.Join(c.policy.Check(), policychange.CheckWritable(c.policy.Path))
 }
 
 func (c *personChange) unknownPerson() error {
@@ -144,7 +157,16 @@ func (c *personChange) remove(ctx context.Context, _ []string) error {
 		return err
 	}
 	keys := c.policy.keysOf(person)
-	if len(keys) == 0 && len(c.result.RevokedTokens) == 0 && !c.isStillInForce(ctx) {
+	// The policy in force still has the person after a run that only changed the file.
+	isKnown := len(keys) > 0 || len(c.result.RevokedTokens) > 0 || c.policy.InForce().Document().HasPerson(person, c.Now())
+	if !isKnown && c.f.secondPerson != policychange.No {
+		return c.unknownPerson()
+	}
+	alone, err := c.offerWorkingAlone(ctx)
+	if err != nil {
+		return err
+	}
+	if !isKnown && !alone {
 		return c.unknownPerson()
 	}
 	for _, k := range keys {
@@ -160,15 +182,16 @@ func (c *personChange) remove(ctx context.Context, _ []string) error {
 // findTokens finds the tokens that a person may know: their own, and those of the programs that act for them.
 func (c *personChange) findTokens() error {
 	person := c.result.Person
+	isTheirs := func(name, owner string) bool { return strings.EqualFold(cmp.Or(owner, name), person) }
 	for _, t := range c.conf.Tokens {
-		if t.Name == person || t.Owner == person {
-			c.warn("the token %s stays valid: delete it under tokens in the configuration, and restart the service", t.Name)
+		if isTheirs(t.Name, t.Owner) {
+			c.warn("the token %s is only refused while %s is removed: delete it under tokens in the configuration", t.Name, person)
 		}
 	}
 	for _, client := range c.conf.Clients.Certificates {
-		if client.Name == person || client.Owner == person {
-			c.warn("the certificate %s stays valid: "+
-				"delete it under clients in the configuration, and restart the service", client.Name)
+		if isTheirs(client.Name, client.Owner) {
+			c.warn("the certificate %s is only refused while %s is removed: delete it under clients in the configuration",
+				client.Name, person)
 		}
 	}
 	if c.conf.TokensFile == "" {
@@ -179,21 +202,11 @@ func (c *personChange) findTokens() error {
 		return err
 	}
 	for _, t := range file.Tokens {
-		if t.Owner == person || (t.Name == person && t.Owner == "") {
+		if isTheirs(t.Name, t.Owner) {
 			c.result.RevokedTokens = append(c.result.RevokedTokens, t.Name)
 		}
 	}
 	return nil
-}
-
-// isStillInForce reports whether the service has the person, as after a run that only changed the file.
-func (c *personChange) isStillInForce(ctx context.Context) bool {
-	service, err := apiclient.Local(c.conf)
-	if err != nil {
-		return false
-	}
-	policy, err := service.Policy(ctx)
-	return err == nil && slices.ContainsFunc(policy.Keys, func(k httpapi.PolicyKey) bool { return k.Person == c.result.Person })
 }
 
 func (c *personChange) addKey(_ context.Context, args []string) error {
@@ -211,7 +224,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	keys := c.policy.keysOf(person)
 	switch i := slices.IndexFunc(keys, func(k listedKey) bool { return k.fingerprint == key.Fingerprint }); {
 	case i < 0:
-		c.policy.addKey(person, gate.Key{Key: line, Format: signedop.SSH.String()})
+		c.policy.AddKey(person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	case !keys[i].isValid(c.Now()):
 		return console.Usagef("%s has this key already, and it %s: make a new one",
 			person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
@@ -229,12 +242,17 @@ func (c *personChange) warn(format string, args ...any) {
 }
 
 // apply shows the change, asks, and puts it in force.
-func (c *personChange) apply(ctx context.Context, yes bool) error {
+func (c *personChange) apply(ctx context.Context) error {
 	if err := c.policy.Check(); err != nil {
 		return err
 	}
 	c.preview(ctx)
-	if !yes {
+	if c.policy.Service() != nil && !c.f.policy.Retires { // nothing may keep people from writing a retirement
+		if err := c.policy.AgreeToDraft(ctx, c.Console, !c.f.yes); err != nil {
+			return err
+		}
+	}
+	if !c.f.yes {
 		agreed, err := c.Confirm(ctx, "Change it?")
 		if err != nil {
 			return err
@@ -244,12 +262,11 @@ func (c *personChange) apply(ctx context.Context, yes bool) error {
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
-	// The files are changed even if the service is down, so that it doesn't start with a lost key.
 	if err := c.policy.Write(); err != nil {
 		return err
 	}
 	tokensErr := c.revokeTokens()
-	serial, err := putInForce(ctx, c.conf, c.policy)
+	serial, err := c.policy.Apply(ctx)
 	if err := errors.Join(tokensErr, err); err != nil {
 		return err
 	}
@@ -259,20 +276,20 @@ func (c *personChange) apply(ctx context.Context, yes bool) error {
 
 func (c *personChange) preview(ctx context.Context) {
 	r := &c.result
-	if c.policy.Changed() {
-		c.say("This will be changed in %s:\n%s\n", c.policy.Path, c.policy.Difference())
-	} else {
+	r.Effect = c.policy.Effect(ctx, c.Now())
+	r.Print(c.Err)
+	if !c.policy.Changed() {
 		c.say("%s needs no change. The service will load it again.", c.policy.Path)
 	}
+	c.say("")
 	if len(r.Revoked) > 0 && c.policy.Changed() {
 		c.say("All browsers of %s will be signed out.", r.Person)
 	}
 	if len(r.RevokedTokens) > 0 {
 		c.say("These tokens will be revoked: %s", strings.Join(r.RevokedTokens, ", "))
 	}
-	r.Affected = c.sayLostApprovals(ctx, c.conf, r.Revoked)
-	r.Warnings = append(r.Warnings, c.policy.newShortages(c.Now())...)
 	console.PrintWarnings(console.SafeWriter{W: c.Err}, r.Warnings)
+	r.Warnings = append(r.Warnings, r.Unmet...)
 }
 
 func (c *personChange) revokeTokens() error {
@@ -285,70 +302,4 @@ func (c *personChange) revokeTokens() error {
 		})
 		return nil
 	})
-}
-
-// putInForce has the service load a written policy, and returns its serial. A signal wouldn't say whether that has worked.
-func putInForce(ctx context.Context, c *config.Config, p policyDraft) (serial uint64, err error) {
-	if serial, err = reload(ctx, c, p); err != nil {
-		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", p.Path, err)
-	}
-	return serial, nil
-}
-
-func reload(ctx context.Context, c *config.Config, p policyDraft) (serial uint64, err error) {
-	if files.Missing(c.SocketPath()) {
-		return 0, fmt.Errorf("no service listens at %s, so start the service", c.SocketPath())
-	}
-	file, err := config.ReadPolicy(p.Path)
-	if err != nil {
-		return 0, err
-	}
-	service, err := apiclient.Local(c)
-	if err != nil {
-		return 0, err
-	}
-	reply, err := service.Do(ctx, http.MethodPost, "/v1/policy/reload", map[string]op.Digest{"policy_sha256": file.Source})
-	if err != nil {
-		return 0, err
-	}
-	if reply.Problem != nil {
-		return 0, reply.Problem
-	}
-	inForce, err := service.Policy(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if want, _ := p.Document().Digest(); inForce.SHA256 != want { // it has compiled, so it has a digest
-		return 0, errors.New("the file was changed again meanwhile")
-	}
-	return inForce.Serial, nil
-}
-
-// sayLostApprovals names the open requests that were approved with some keys, and returns those lines.
-func (a *app) sayLostApprovals(ctx context.Context, c *config.Config, fingerprints []string) (lines []string) {
-	if len(fingerprints) == 0 {
-		return nil
-	}
-	service, err := apiclient.Local(c)
-	if err != nil {
-		return nil // putting the policy in force reports it
-	}
-	open, err := service.OpenRequests(ctx)
-	if err != nil {
-		a.say("Open requests may lose an approval. The service can't say which: %v", err)
-		return nil
-	}
-	for i := range open {
-		r := &open[i]
-		for _, approval := range r.Approvals {
-			if slices.Contains(fingerprints, approval.Key) {
-				lines = append(lines, fmt.Sprintf("%.8s  %s of %s: the approval of %s no longer counts",
-					r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name), approval.Person))
-			}
-		}
-	}
-	if len(lines) > 0 {
-		a.say("This affects open requests:\n\n  %s\n", strings.Join(lines, "\n  "))
-	}
-	return lines
 }

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,6 +99,13 @@ func (p policyDraft) removePerson(person string, now time.Time) (kept []string) 
 	for _, k := range p.keysOf(person) {
 		p.revoke(person, k, now)
 	}
+	for _, k := range p.keysOf(person) { // so that every instance knows that the person has left: see gate.PolicyDocument.HasPerson
+		end := strconv.Quote(k.RevokedAt)
+		p.Set(end, "people", person, "keys", k.index, "not_after")
+		if k.NotBefore >= k.RevokedAt { // it must be before not_after
+			p.Set("", "people", person, "keys", k.index, "not_before")
+		}
+	}
 	return kept
 }
 
@@ -112,43 +118,4 @@ func (p policyDraft) tryRemove(path ...any) bool {
 		return false
 	}
 	return true
-}
-
-// newShortages describes the roles that could be met before the changes, and can't afterwards.
-func (p policyDraft) newShortages(now time.Time) []string {
-	file, err := config.ParsePolicy(p.Path, []byte(p.Before))
-	if err != nil {
-		return nil // readPolicyDraft has parsed it
-	}
-	before, after := file.Document, p.Document()
-	var all []string
-	for _, shortage := range shortages(after, now) {
-		if !slices.Contains(shortages(before, now), shortage) {
-			all = append(all, shortage+", so it can no longer be met")
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(after.Roles)) {
-		role, able := after.Roles[name], ableHolders(after, name, now)
-		if !role.RequesterCounts && len(able) == role.Quorum && len(ableHolders(before, name, now)) > role.Quorum {
-			all = append(all,
-				fmt.Sprintf("role %s can no longer be met for requests of %s, because another person must approve them",
-					name, strings.Join(able, " or ")))
-		}
-	}
-	return all
-}
-
-func shortages(doc gate.PolicyDocument, now time.Time) []string {
-	policy, err := gate.Compile(doc, 1)
-	if err != nil {
-		return nil // check reports it
-	}
-	return policy.Shortages(now)
-}
-
-// ableHolders returns the holders of a role who have a valid key.
-func ableHolders(doc gate.PolicyDocument, role string, now time.Time) []string {
-	return slices.DeleteFunc(slices.Clone(doc.Roles[role].Holders), func(holder string) bool {
-		return !slices.ContainsFunc(listKeys(doc.People[holder]), func(k listedKey) bool { return k.isValid(now) })
-	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -101,26 +102,22 @@ var (
 
 // enrol adds the person to the policy file, with roles that only need their signature.
 func (p firstPerson) enrol(policyPath string) error {
-	text, err := files.ReadText(policyPath, files.MaxYAMLBytes)
+	change, err := policychange.Against(policyPath, nil, policychange.Options{})
 	if err != nil {
 		return err
 	}
+	return p.enrolIn(change)
+}
+
+func (p firstPerson) enrolIn(change *policychange.Change) error {
 	roles := strings.NewReplacer("@person@", p.name, "@vmids@", p.vmids).Replace(firstRoles)
-	enrolled := noPeople.ReplaceAllLiteralString(string(text), config.Enrolment(p.name, p.line, signedop.SSH))
-	enrolled = noRoles.ReplaceAllLiteralString(enrolled, roles)
-	// Check it before replacing the file: the VMIDs may be an invalid range.
-	policy, err := config.ParsePolicy(policyPath, []byte(enrolled))
-	if err != nil {
-		return err
-	}
-	if len(policy.Document.People) == 0 || len(policy.Document.Roles) == 0 {
+	change.Text = noPeople.ReplaceAllLiteralString(change.Text, config.Enrolment(p.name, p.line, signedop.SSH))
+	change.Text = noRoles.ReplaceAllLiteralString(change.Text, roles)
+	if doc := change.Document(); change.Err == nil && (len(doc.People) == 0 || len(doc.Roles) == 0) {
 		return fmt.Errorf("%s: people and roles are written in a way that can't be filled in: "+
-			"enrol yourself as its comments say", policyPath)
+			"enrol yourself as its comments say", change.Path)
 	}
-	if _, err := policy.Compile(1); err != nil {
-		return err
-	}
-	return config.ReplacePolicy(policyPath, []byte(enrolled))
+	return change.Write()
 }
 
 // ordersAlone describes the person's rights.

@@ -18,12 +18,13 @@ import (
 
 // setupPolicy enrols the first person unless the policy has people or roles. It returns the quoted
 // path of their private key.
-func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (private string, err error) {
-	policy, err := config.ReadPolicy(path)
+func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (private string, err error) {
+	policy, err := openPolicy(ctx, c, f.policy)
 	if err != nil {
 		return "", err
 	}
-	if len(policy.Document.People) > 0 || len(policy.Document.Roles) > 0 {
+	path := policy.Path
+	if !policy.isEmpty() {
 		a.say("The policy %s names people or roles already and stays as it is.", path)
 		return privateKey(f.key), nil
 	}
@@ -48,11 +49,16 @@ func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (priva
 	if err != nil {
 		return "", err
 	}
-	if err := person.enrol(path); err != nil {
+	if err := person.enrolIn(policy.Change); err != nil {
 		return "", err
 	}
 	a.say("Enrolled %s in %s, with the key %s.\n%s", person.name, path, person.key.Fingerprint, person.ordersAlone())
 	return privateKey(key), nil
+}
+
+func (p policyDraft) isEmpty() bool {
+	doc := p.Document()
+	return len(doc.People) == 0 && len(doc.Roles) == 0
 }
 
 // privateKey returns the path of a public key's private key.

@@ -3,15 +3,12 @@ package setup
 import (
 	"net"
 	"runtime"
-	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 func TestRestoreFindsItsGuestByMACAddress(t *testing.T) {
@@ -49,12 +46,5 @@ func TestRestoreInPackageKeepsPolicyAndTrustFromService(t *testing.T) {
 		if onlyReads == (p.to == tokens) {
 			t.Errorf("got %+v, want that the service only owns its tokens, and can read the rest", p)
 		}
-	}
-}
-
-func TestReadOnlyPolicyComesWithAdvice(t *testing.T) {
-	err := explainReadOnly(files.Error("write in", "/etc/writ", syscall.EROFS), "/etc/writ/policy.yaml")
-	if !strings.Contains(err.Error(), "site/policy.yaml") || !strings.Contains(err.Error(), "writ token create NAME --web") {
-		t.Errorf("got %v", err)
 	}
 }

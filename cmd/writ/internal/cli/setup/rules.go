@@ -1,7 +1,7 @@
 package setup
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -44,73 +45,25 @@ owner:
   allow:
     - classes: [guest-destroy]
       on: {vmids: ["@vmids@"]}
-# Settles operations whose outcome is unknown.
+# Settles operations whose outcome is unknown, and ends a freeze. Neither has a request, so one person is enough.
 resolver:
   holders: [@person@]
   quorum: 1
   requester_counts: true
   max_lifetime: 1h
-  resolve: true`
+  resolve: true
+  unfreeze: true`
 
-// A policyDraft is a policy file with changes that aren't written yet.
-type policyDraft struct{ *yamledit.Draft }
+// A policyDraft is a change of the policy, with the edits that setup knows.
+type policyDraft struct{ *policychange.Change }
 
-func readPolicyDraft(path string) (policyDraft, error) {
-	if _, err := config.ReadPolicy(path); err != nil {
-		return policyDraft{}, err
-	}
-	d, err := yamledit.Read(path)
-	return policyDraft{d}, err
-}
-
-// document returns what the draft says. It may still lack the first person's key.
-func (p policyDraft) Document() gate.PolicyDocument {
-	file, err := config.ParsePolicy(p.Path, []byte(p.Text))
-	if err != nil && p.Err == nil {
-		p.Err = err
-	}
-	return file.Document
-}
-
-// check returns the problems of the changed policy.
-func (p policyDraft) Check() error {
-	file, err := config.ParsePolicy(p.Path, []byte(p.Text))
-	if err == nil {
-		_, err = file.Compile(1)
-	}
-	return errors.Join(p.Err, err)
-}
-
-// write never leaves an invalid policy, with which the service wouldn't start.
-func (p policyDraft) Write() error {
-	if err := p.Check(); err != nil && p.Changed() {
-		return err
-	}
-	if p.Changed() {
-		if err := config.KeepPolicy(p.Path); err != nil {
-			return err
-		}
-	}
-	if err := p.Draft.Write(); err != nil {
-		return err
-	}
-	return config.KeepPolicy(p.Path)
+func openPolicy(ctx context.Context, c *config.Config, o policychange.Options) (policyDraft, error) {
+	change, err := policychange.Open(ctx, c, o)
+	return policyDraft{change}, err
 }
 
 func (p policyDraft) addRoles(person, vmids string) {
 	p.Set(strings.NewReplacer("@person@", yamledit.Word(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
-}
-
-func (p policyDraft) addKey(person string, key gate.Key) {
-	entry := fmt.Sprintf("{key: %q, format: %s}", key.Key, key.Format)
-	if len(key.Origins) > 0 {
-		entry = config.KeyLine(key)
-	}
-	if len(p.Document().People) == 0 {
-		p.Set(yamledit.Entry(person, yamledit.Entry("keys", yamledit.Entry(yamledit.End, entry))), "people")
-		return
-	}
-	p.Add(entry, "people", person, "keys")
 }
 
 func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
@@ -239,6 +192,9 @@ func (p policyDraft) gaps() []gap {
 			if _, there := doc.Roles[ownerRole]; there && c == op.StorageWipe {
 				g.role = ownerRole
 			}
+			if isGuarded(doc, c, g.role) {
+				continue
+			}
 		}
 		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && onText(o.rule.On) == onText(g.rule.On) })
 		if i < 0 {
@@ -248,6 +204,21 @@ func (p policyDraft) gaps() []gap {
 		gaps[i].rule.Classes = append(gaps[i].rule.Classes, c)
 	}
 	return gaps
+}
+
+// isGuarded reports whether allowing a class on all storages would let one role do what another one guards. A wipe takes
+// everything on a storage, so it also counts what stricter roles guard there.
+func isGuarded(doc gate.PolicyDocument, c op.Class, in string) bool {
+	for name, role := range doc.Roles {
+		guards := func(rule gate.Rule) bool {
+			wipesGuarded := c == op.StorageWipe && len(rule.On.Storages) > 0 && doc.Roles[in].DemandsLessThan(role)
+			return slices.Contains(rule.Classes, c) || wipesGuarded
+		}
+		if name != in && slices.ContainsFunc(role.Allow, guards) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p policyDraft) fill(gaps []gap) {

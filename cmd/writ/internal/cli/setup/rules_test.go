@@ -24,7 +24,7 @@ func defaultPolicy(t *testing.T, vmids string) policyDraft {
 	p.setRecycleBin(usualRecycleBin)
 	p.setStopNeedsApproval(false)
 	p.fill(p.gaps())
-	p.addKey("alice", gate.Key{Key: newAlice(t).line, Format: "ssh"})
+	p.AddKey("alice", gate.Key{Key: newAlice(t).line, Format: "ssh"})
 	must(t, p.Write())
 	return p
 }
@@ -125,7 +125,7 @@ func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
 	must(t, err)
 	_, err = e.askSecondPerson(t.Context(), "yes", role)
 	must(t, err)
-	e.policy.addKey(e.person, gate.Key{Key: newAlice(t).line, Format: "ssh"})
+	e.policy.AddKey(e.person, gate.Key{Key: newAlice(t).line, Format: "ssh"})
 	must(t, e.policy.Check())
 	doc := e.policy.Document()
 	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{everydayRole}) {
@@ -177,6 +177,7 @@ func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
 	p, err := readPolicyDraft(s.path("policy.yaml"))
 	must(t, err)
 	p.Set("", "roles", ownerRole, "unfreeze")
+	p.Set("", "roles", "resolver", "unfreeze")
 	must(t, p.Write())
 	if code, said := s.run("--yes"); code != 0 || !strings.Contains(said, warning) {
 		t.Errorf("exit code %d, want 0 and a warning:\n%s", code, said)

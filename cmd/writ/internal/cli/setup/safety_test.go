@@ -119,7 +119,7 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 	if got := s.files(); strings.Count(got, "# Zoë's notes") != 2 || !strings.Contains(got, "undo: 30d # agreed in May") {
 		t.Errorf("got\n%s", got)
 	}
-	s.setup(0, "protect_backup", "--yes", "--recycle-bin", "none")
+	s.setup(0, "protect_backup", "--diff", "--yes", "--recycle-bin", "none")
 	if config.PolicyOrNil(s.path("policy.yaml")).Document().HasUndo() {
 		t.Errorf("got\n%s", s.files())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
 
@@ -31,7 +32,8 @@ Then it shows what it will change in its files and on the host. Once you agree, 
 rights and a test guest, starts the service with page and gateway, and shows a QR code with which
 you make your passkey.
 
-Run it again to change an answer. The defaults are then what you have, and change nothing.
+Run it again to change an answer. The defaults are then what you have, and change nothing. With a
+flag such as --recycle-bin it only changes that, and only needs the password to change the host.
 
 Every question has a flag. With --yes or without a terminal, it asks nothing more, and opens no
 port without --certificate or --gateway-port. If you also leave out the flags for recycle bin,
@@ -61,7 +63,11 @@ type setupFlags struct {
 	notices, noticesSecret                  string
 	mailServer, mailUser, mailFrom          string
 
-	route *pageRoute // what --certificate names
+	requestAgain string
+	policy       policychange.Options
+
+	route  *pageRoute // what --certificate names
+	amends bool       // the flags change some answers of an earlier run
 }
 
 // asks reports whether setup asks questions that scripts of earlier versions don't expect.
@@ -74,14 +80,19 @@ func (f setupFlags) findsSelf(c *console.Console) bool {
 }
 
 // guided reports whether setup goes beyond the host's rights and a first key.
-func (f setupFlags) guided(c *console.Console) bool {
-	hasAnswer := cmp.Or(f.recycleBin, f.approveStop, f.completePolicy, f.certificate, f.notices) != ""
+func (f setupFlags) guided(c *console.Console) bool { return f.asks(c) || f.hasAnswers() }
+
+func (f setupFlags) hasAnswers() bool {
 	hasPort := f.pagePort != 0 || f.gatewayPort != 0
-	return f.asks(c) || hasAnswer || hasPort
+	return hasPort || cmp.Or(f.recycleBin, f.approveStop, f.completePolicy, f.certificate, f.notices, string(f.policy.LoadDraft)) != ""
 }
+
+func (f setupFlags) hasLogin() bool { return f.adminToken != "" || f.adminPassword != "" }
 
 func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
+	fl.StringVar(&f.requestAgain, "request-again", "", "whether to request the guests again that a longer recycle bin strands: yes or no")
+	f.policy.Register(fl)
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
 	fl.StringVar(&f.completePolicy, "complete-policy", "",
 		"whether to add the classes, topics and storages that the policy lacks: yes or no")
@@ -136,7 +147,8 @@ type setupResult struct {
 	Page     string   `json:"page,omitempty"`
 	Gateway  string   `json:"gateway,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	Affected []string `json:"affected_requests,omitempty"` // by the changed policy
+
+	policychange.Effect
 }
 
 func newSetupCmd(a *app) *cobra.Command {
@@ -222,7 +234,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 	if f.guided(a.Console) {
 		return a.guideThrough(ctx, c, f, login)
 	}
-	key, err := a.setupPolicy(ctx, c.Policy.Path, f)
+	key, err := a.setupPolicy(ctx, c, f)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package setup
+package policychange
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// checkPolicyWritable reports early whether the policy can be changed, and says what to do if its folder is read-only.
-func checkPolicyWritable(path string) error {
+// CheckWritable reports early whether the policy can be changed, and says what to do if its folder is read-only.
+func CheckWritable(path string) error {
 	return explainReadOnly(files.CheckWritable(filepath.Dir(path)), path)
 }
 

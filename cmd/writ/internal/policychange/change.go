@@ -1,0 +1,200 @@
+// Package policychange is the one way in which commands change the policy. The ledger knows which policy is in force. The file
+// may be ahead of it, behind it or broken, so every change is compared with the ledger's policy.
+//
+// A command opens a change, edits it, shows its effect, asks for agreement, and applies it.
+package policychange
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Change is an edit of the policy that isn't in force yet. Edit it with Set and Add.
+type Change struct {
+	*yamledit.Draft
+
+	opts    Options
+	inForce *gate.Policy      // nil if there is none, or if it is unknown
+	unknown error             // why the policy in force can't be read
+	service *apiclient.Client // nil unless it is running
+	shared  bool              // other instances may use the ledger
+
+	onDisk  []byte // the file as it was read or last written; nil if it is missing
+	isDraft bool   // the change builds on edits that aren't in force, and that the user hasn't agreed to
+	// replaces means that the change builds on the policy in force instead of the file, which moves to aside.
+	replaces bool
+	aside    string
+}
+
+// Open begins a change of a configuration's policy, whether or not its service is running.
+func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) {
+	inForce, service, unknown := readInForce(ctx, conf, o.Service)
+	c, err := Against(conf.Policy.Path, inForce, o)
+	if err != nil {
+		return nil, err
+	}
+	c.service, c.unknown, c.shared = service, unknown, conf.Store.Remote()
+	if unknown != nil {
+		// Missing evidence doesn't prove that the file is in force.
+		c.isDraft = o.LoadDraft != Yes && !c.Document().IsTemplate()
+	}
+	return c, nil
+}
+
+// Against begins a change for a caller that knows the policy in force, and runs no service. inForce is nil if there is none.
+func Against(path string, inForce *gate.Policy, o Options) (c *Change, err error) {
+	c = &Change{opts: o, inForce: inForce}
+	if c.onDisk, err = files.Read(path, files.MaxYAMLBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	file, broken := config.ReadPolicy(path)
+	differs := inForce != nil && (broken != nil || !(file.Document.SameAs(inForce.Document()) || c.wasAgreed(file)))
+	if differs && (o.LoadDraft == No || (o.Retires && o.LoadDraft != Yes)) {
+		return c, c.replaceFile(path)
+	}
+	if broken != nil && inForce != nil {
+		return nil, fmt.Errorf("%w\nCorrect the file. To go on from the policy in force instead, add --%s no", broken, loadDraftFlag)
+	}
+	if broken != nil {
+		return nil, broken
+	}
+	c.isDraft = differs && o.LoadDraft != Yes && !file.Document.IsTemplate() // as after a new installation on an old ledger
+	c.Draft, err = yamledit.Read(path)
+	return c, err
+}
+
+// InForce returns the policy in force. It is nil if there is none, or if it can't be read.
+func (c *Change) InForce() *gate.Policy { return c.inForce }
+
+// Service returns the client of the service, or nil if that isn't running.
+func (c *Change) Service() *apiclient.Client { return c.service }
+
+// HasDraft reports whether the file has other edits that aren't in force, and that the user hasn't agreed to.
+func (c *Change) HasDraft() bool { return c.isDraft }
+
+// Document returns what the changed policy says. It may be invalid.
+func (c *Change) Document() gate.PolicyDocument {
+	file, err := config.ParsePolicy(c.Path, []byte(c.Text))
+	if err != nil && c.Err == nil {
+		c.Err = err
+	}
+	return file.Document
+}
+
+// Check returns the problems of the changed policy.
+func (c *Change) Check() error {
+	file, err := config.ParsePolicy(c.Path, []byte(c.Text))
+	if err == nil {
+		_, err = file.Compile(1)
+	}
+	return errors.Join(c.Err, err)
+}
+
+// Changed reports whether the file has to be written.
+func (c *Change) Changed() bool { return c.replaces || c.Draft.Changed() }
+
+// AddKey adds a key to a person, who may be new.
+func (c *Change) AddKey(person string, key gate.Key) {
+	entry := fmt.Sprintf("{key: %q, format: %s}", key.Key, key.Format)
+	if len(key.Origins) > 0 {
+		entry = config.KeyLine(key)
+	}
+	if len(c.Document().People) == 0 {
+		c.Set(yamledit.Entry(person, yamledit.Entry("keys", yamledit.Entry(yamledit.End, entry))), "people")
+		return
+	}
+	c.Add(entry, "people", person, "keys")
+}
+
+// Write replaces the file, and keeps both versions for auditors. It never leaves an invalid policy, with which the service
+// wouldn't start. The service loads the file at its next start.
+func (c *Change) Write() error {
+	if !c.Changed() {
+		return c.Err
+	}
+	if err := c.Check(); err != nil {
+		return err
+	}
+	if now, _ := files.Read(c.Path, files.MaxYAMLBytes); !bytes.Equal(now, c.onDisk) {
+		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", c.Path)
+	}
+	if err := c.noteAgreed(); err != nil {
+		return err
+	}
+	if err := c.moveAside(); err != nil {
+		return err
+	}
+	if err := config.ReplacePolicy(c.Path, c.Bytes()); err != nil {
+		return err
+	}
+	c.Before, c.onDisk, c.replaces = c.Text, c.Bytes(), false
+	return nil
+}
+
+// Source returns the digest of the file, as it was read or last written. The service loads no other version.
+func (c *Change) Source() op.Digest { return op.DigestOf(c.onDisk) }
+
+// Apply writes the file and has the service load it. It returns the serial of the policy in force. The file is changed even if
+// the service is down, so that it doesn't start with a lost key.
+func (c *Change) Apply(ctx context.Context) (serial uint64, err error) {
+	if err := c.Write(); err != nil {
+		return 0, err
+	}
+	if serial, err = c.reload(ctx); err != nil {
+		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", c.Path, err)
+	}
+	return serial, nil
+}
+
+var errNotRunning = errors.New("no service listens on its socket, so start the service")
+
+// reload uses the socket, because a signal wouldn't say whether the policy was loaded.
+func (c *Change) reload(ctx context.Context) (serial uint64, err error) {
+	switch {
+	case c.service == nil && c.unknown != nil:
+		return 0, c.unknown
+	case c.service == nil:
+		return 0, errNotRunning
+	case c.isDraft:
+		return 0, c.errDraft()
+	}
+	inForce, err := c.service.Do(ctx, http.MethodPost, "/v1/policy/reload", map[string]op.Digest{"policy_sha256": c.Source()})
+	if err != nil {
+		return 0, err
+	}
+	if inForce.Problem != nil {
+		return 0, inForce.Problem
+	}
+	summary, err := c.service.Policy(ctx)
+	return summary.Serial, err
+}
+
+// ConfirmPasskey adds the new passkey with a number to a person, and puts the change in force. A wrong number changes nothing,
+// and returns a *route.Problem with the status 404.
+func (c *Change) ConfirmPasskey(
+	ctx context.Context, service *apiclient.Client, person, number string,
+) (apiclient.ConfirmedPasskey, error) {
+	if c.isDraft {
+		return apiclient.ConfirmedPasskey{}, c.errDraft()
+	}
+	return service.ConfirmPasskey(ctx, c.Path, person, number, func(key gate.Key) (op.Digest, error) {
+		c.AddKey(person, key)
+		if c.Err != nil {
+			return op.Digest{}, fmt.Errorf("%s has a layout that writ can't edit. "+
+				"Add this to the keys of %s yourself:\n%s", c.Path, person, config.KeyLine(key))
+		}
+		err := c.Write()
+		return c.Source(), err
+	})
+}

@@ -1,0 +1,121 @@
+package policychange
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// A draft is a policy file that differs from the policy in force. Its author may not want it loaded yet.
+
+// AgreeToDraft makes sure that the user wants the file's other edits in force too. A command calls it after it has shown the
+// effect, and before it changes anything, if it will make the service load the file. --yes is no answer, so asks is false then.
+func (c *Change) AgreeToDraft(ctx context.Context, con *console.Console, asks bool) error {
+	if !c.isDraft {
+		return nil
+	}
+	if asks && con.CanAsk() {
+		agreed, err := con.Confirm(ctx, "Put the file's other edits in force too?")
+		if c.isDraft = !agreed; agreed || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("nothing was changed, because %w", c.errDraft())
+}
+
+func (c *Change) errDraft() error {
+	if c.unknown != nil {
+		return fmt.Errorf("%s may have edits that are not in force. To load it as it is, add --%s yes. "+
+			"The policy in force can't be read: %w", c.Path, loadDraftFlag, c.unknown)
+	}
+	return fmt.Errorf("%s has edits that are not in force. To load them too, add --%s yes. "+
+		"To move them to another file, add --%[2]s no", c.Path, loadDraftFlag)
+}
+
+// replaceFile builds the change on the policy in force.
+func (c *Change) replaceFile(path string) error {
+	text, err := TextOf(path, c.inForce.Document())
+	c.Draft, c.replaces = yamledit.New(path, text), true
+	if c.onDisk != nil {
+		c.aside = path + ".draft"
+		for n := 2; files.Stat(c.aside) != nil; n++ {
+			c.aside = fmt.Sprintf("%s.draft-%d", path, n)
+		}
+	}
+	return err
+}
+
+// moveAside copies the draft, so the policy file is never missing.
+func (c *Change) moveAside() error {
+	switch {
+	case !c.replaces:
+		return nil
+	case c.onDisk == nil:
+		return files.WriteNew(c.Path, c.Bytes(), 0o644) // the service's user must read it, and it only has public keys
+	}
+	return files.WriteNew(c.aside, c.onDisk, 0o600)
+}
+
+// keysLeftInDraft names the keys that the change retires, and that loading the draft would bring back.
+func (c *Change) keysLeftInDraft(after gate.PolicyDocument, now time.Time) (names []string) {
+	text, err := files.DecodePlainText(c.onDisk)
+	if err != nil {
+		text = c.onDisk
+	}
+	draft, broken := config.ParsePolicy(c.Path, text)
+	people := c.inForce.Document().People
+	for _, person := range slices.Sorted(maps.Keys(people)) {
+		for _, k := range people[person].Keys {
+			held := strings.Contains(string(text), strings.Fields(k.Key)[1]) // the policy has compiled
+			if there, listed := draft.Document.People[person].Key(k.Fingerprint()); broken == nil && listed {
+				held = !there.HasEnded(now)
+			}
+			if held && !hasKey(after, person, k.Fingerprint(), now) {
+				names = append(names, fmt.Sprintf("%s's key (%s)", person, gate.ShortFingerprint(k.Fingerprint())))
+			}
+		}
+	}
+	return names
+}
+
+func hasKey(doc gate.PolicyDocument, person, fingerprint string, now time.Time) bool {
+	k, listed := doc.People[person].Key(fingerprint)
+	return listed && !k.HasEnded(now)
+}
+
+// A file that a command wrote while the service was down is no draft: a user has agreed to it. Otherwise a second command would
+// move it aside, and bring back the key that the first has retired. A note says which file was agreed to, under which policy.
+
+func agreedPath(policy string) string { return filepath.Join(config.PolicyVersions(policy), ".agreed") }
+
+func (c *Change) agreedText(doc gate.PolicyDocument) string {
+	digest, _ := doc.Digest() // a parsed policy can be encoded
+	return fmt.Sprintln(c.inForce.Serial(), digest)
+}
+
+func (c *Change) wasAgreed(file *config.PolicyFile) bool {
+	note, _ := files.Read(agreedPath(file.Path), 1024) // without a note, the file is a draft
+	return slices.Contains(slices.Collect(strings.Lines(string(note))), c.agreedText(file.Document))
+}
+
+// noteAgreed runs before the file is written. The note also names the file that is there, in case of a crash in between.
+func (c *Change) noteAgreed() error {
+	if c.inForce == nil || c.isDraft {
+		return nil
+	}
+	if err := files.MakeFolder(config.PolicyVersions(c.Path)); err != nil {
+		return err
+	}
+	base, _ := config.ParsePolicy(c.Path, []byte(c.Before)) // Against has parsed it
+	return files.Replace(agreedPath(c.Path), []byte(c.agreedText(base.Document)+c.agreedText(c.Document())))
+}

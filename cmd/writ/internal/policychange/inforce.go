@@ -1,0 +1,115 @@
+package policychange
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// readTimeout limits the wait for the service, and for the ledger. Neither may keep people from retiring a key.
+const readTimeout = 10 * time.Second
+
+// InForce returns the policy in force, or nil if none is on record. It asks the service, or else opens the ledger.
+func InForce(ctx context.Context, c *config.Config) (*gate.Policy, error) {
+	policy, _, err := readInForce(ctx, c, nil)
+	return policy, err
+}
+
+// readInForce also returns the client of the service, if that is running. A nil service means the local one.
+func readInForce(ctx context.Context, c *config.Config, service *apiclient.Client) (_ *gate.Policy, _ *apiclient.Client, err error) {
+	if service == nil {
+		service, err = apiclient.Local(c)
+	}
+	if err == nil {
+		var policy *gate.Policy
+		policy, err = askService(ctx, service, c.Policy.Path)
+		if _, answered := errors.AsType[*route.Problem](err); err == nil || answered {
+			return policy, service, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	store, unopened := ledger.Open(ctx, c, slog.New(slog.DiscardHandler))
+	if unopened != nil {
+		return nil, nil, fmt.Errorf("%w; and %w", err, unopened)
+	}
+	policy, err := InLedger(ctx, store)
+	return policy, nil, errors.Join(err, store.Close())
+}
+
+func askService(ctx context.Context, service *apiclient.Client, path string) (*gate.Policy, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	summary, err := service.Policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// This also works with a service of an older version, which can't return the document.
+	if file, err := config.ReadPolicy(path); err == nil {
+		if digest, _ := file.Document.Digest(); digest == summary.SHA256 {
+			return file.Compile(summary.Serial)
+		}
+	}
+	var whole struct {
+		Serial uint64              `json:"serial"`
+		Policy gate.PolicyDocument `json:"policy"`
+	}
+	if err := service.Get(ctx, "/v1/policy/document", &whole); err != nil {
+		return nil, err
+	}
+	return gate.Compile(whole.Policy, whole.Serial)
+}
+
+// InLedger returns the newest policy in an open ledger, or nil if it has none.
+func InLedger(ctx context.Context, store eventstore.Reader) (*gate.Policy, error) {
+	rec, err := store.Head(ctx, gate.PolicyStream)
+	if errors.Is(err, eventstore.ErrStreamNotFound) {
+		return nil, nil //nolint:nilnil // the service has never run
+	}
+	var loaded gate.Loaded
+	if err == nil {
+		err = op.Unmarshal(rec.Data, &loaded)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the policy on record: %w", err)
+	}
+	return gate.Compile(loaded.Policy, loaded.Serial)
+}
+
+// TextOf returns a policy as the text of a file. To keep people's comments, it prefers the file at path and that file's kept
+// versions, if one of them says the same.
+func TextOf(path string, doc gate.PolicyDocument) (string, error) {
+	versions, _ := config.KeptPolicies(path) // without them, only comments are lost
+	for _, version := range slices.Backward(append(versions, path)) {
+		if text, err := files.ReadText(version, files.MaxYAMLBytes); err == nil && says(text, doc) {
+			return string(text), nil
+		}
+	}
+	text, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	if err == nil && !says(text, doc) {
+		err = errors.New("the text would say something else")
+	}
+	if err != nil {
+		return "", fmt.Errorf("write the policy in force as YAML: %w", err)
+	}
+	return string(text), nil
+}
+
+func says(text []byte, doc gate.PolicyDocument) bool {
+	file, err := config.ParsePolicy("", text)
+	return err == nil && file.Document.SameAs(doc)
+}
