@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/op"
@@ -41,6 +42,7 @@ type BackupReader interface {
 	Retention(ctx context.Context) (retention.Cluster, error)
 	RetentionOfPool(ctx context.Context, pool string) (retention.Cluster, error)
 	HasNoBackups(ctx context.Context, storage string, vmids []int) bool
+	BackupTimes(ctx context.Context, storage string, vmids []int) (map[int][]time.Time, bool)
 }
 
 // A hostView reads the host for the verdict on one request.
@@ -68,6 +70,11 @@ func (h hostView) RetentionOfPool(pool string) (retention.Cluster, error) {
 // HasNoBackups implements call.Host.
 func (h hostView) HasNoBackups(storage string, vmids []int) bool {
 	return h.g.cfg.Backups.HasNoBackups(h.r.Context(), storage, vmids)
+}
+
+// BackupTimes implements call.Host.
+func (h hostView) BackupTimes(storage string, vmids []int) (map[int][]time.Time, bool) {
+	return h.g.cfg.Backups.BackupTimes(h.r.Context(), storage, vmids)
 }
 
 // RunningContainers implements call.Host. It reads as the service, because callers can migrate guests that they can't see.

@@ -49,7 +49,7 @@ func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 	return ch, nil
 }
 
-// Join returns what adding a list of guests to a pool changes. Only AddedGuests and TighterFor apply to it.
+// Join returns what adding a list of guests to a pool changes. Only AddedGuests, WeekShifts and TighterFor apply to it.
 func (c Cluster) Join(pool, vmids string) Change {
 	c.PoolsHidden = false // a guest whose pool can't be read then counts as new in this one
 	ch := Change{before: c, after: c, isPool: true}
@@ -193,6 +193,9 @@ func (ch Change) TighterFor(vmid int) (storages []string) {
 	}
 	for _, run := range tighterRuns(ch.before.Runs(vmid), after) {
 		storages = append(storages, run.Storage)
+	}
+	for _, shift := range ch.weekShiftsOf(vmid) {
+		storages = append(storages, shift.Storage)
 	}
 	slices.Sort(storages)
 	return slices.Compact(storages)

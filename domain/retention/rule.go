@@ -37,7 +37,7 @@ func parseRule(text string) (Rule, error) {
 // Prunes reports whether the rule may delete backups.
 func (r Rule) Prunes() bool { return r != Rule{} }
 
-// tighter reports whether r may delete backups that old keeps.
+// tighter reports whether r keeps fewer backups of some kind than old. For the other way to lose one, see movesWeeks.
 func (r Rule) tighter(old Rule) bool {
 	if !r.Prunes() || r == old {
 		return false

@@ -46,6 +46,9 @@ func (m matched) judgeAddedGuests(h Host, change retention.Change) Verdict {
 			return m.hostCall()
 		}
 	}
+	if losesToWeeks(h, change) {
+		return m.hostCall()
+	}
 	return Verdict{Kind: Passes}
 }
 

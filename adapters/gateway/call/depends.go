@@ -1,6 +1,8 @@
 package call
 
 import (
+	"time"
+
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/retention"
 )
@@ -19,6 +21,8 @@ type Host interface {
 	HasNoBackups(storage string, vmids []int) bool
 	// Shelf returns a guest's backups on a storage, as the caller sees them, with their retention on a node.
 	Shelf(node, storage string, vmid int) (retention.Shelf, error)
+	// BackupTimes returns when the backups on a storage were made, by VMID. It returns false unless it has seen all of them.
+	BackupTimes(storage string, vmids []int) (map[int][]time.Time, bool)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers(node string, vmids []int) ([]op.Target, error)
 	// MayReboot reports whether the caller may reboot a guest without approval.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/op"
@@ -40,6 +41,8 @@ func (h host) RetentionOfPool(string) (retention.Cluster, error) { return h.Rete
 func (host) HasNoBackups(string, []int) bool { return false }
 
 func (host) Shelf(string, string, int) (retention.Shelf, error) { return retention.Shelf{}, nil }
+
+func (host) BackupTimes(string, []int) (map[int][]time.Time, bool) { return nil, false }
 
 func (host) MayReboot(guest op.Target) (bool, error) { return guest.Guest.VMID == 301, nil }
 

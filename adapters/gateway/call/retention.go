@@ -2,6 +2,7 @@ package call
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/writ-pve/writ/domain/retention"
 )
@@ -46,8 +47,8 @@ func changesStorage(m matched) Verdict {
 	return m.dependsOnRetention(m.judgeStorage)
 }
 
-func (m matched) judgeStorage(_ Host, change retention.Change) Verdict {
-	if change.Tightens() {
+func (m matched) judgeStorage(h Host, change retention.Change) Verdict {
+	if change.Tightens() || losesToWeeks(h, change) {
 		return m.hostCall()
 	}
 	// With the digest, the host refuses the call if people have raised the retention since it was read. The digest covers all
@@ -57,4 +58,20 @@ func (m matched) judgeStorage(_ Host, change retention.Change) Verdict {
 		return Verdict{Kind: Passes, Adds: "digest=" + digest}
 	}
 	return Verdict{Kind: Passes}
+}
+
+// losesToWeeks reports whether a change that lowers no number may still prune an existing backup that would have stayed.
+func losesToWeeks(h Host, change retention.Change) bool {
+	shifts, vmids := change.WeekShifts(), make(map[string][]int)
+	for _, s := range shifts {
+		vmids[s.Storage] = append(vmids[s.Storage], s.VMID)
+	}
+	for storage := range vmids {
+		times, complete := h.BackupTimes(storage, vmids[storage])
+		mayLose := func(s retention.WeekShift) bool { return s.Storage == storage && s.MayLose(times[s.VMID]) }
+		if !complete || slices.ContainsFunc(shifts, mayLose) {
+			return true
+		}
+	}
+	return false
 }

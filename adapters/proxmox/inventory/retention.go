@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/retention"
@@ -162,14 +163,31 @@ func asParameter(value any) string {
 
 // HasNoBackups reports whether a storage provably has no backup under any of the VMIDs, on any node.
 func (h *Cluster) HasNoBackups(ctx context.Context, storage string, vmids []int) bool {
+	times, complete := h.BackupTimes(ctx, storage, vmids)
+	return complete && len(times) == 0
+}
+
+// BackupTimes returns when the backups on a storage were made, on any node, for those VMIDs that have some. It returns false if
+// a backup or its time may be missing.
+func (h *Cluster) BackupTimes(ctx context.Context, storage string, vmids []int) (map[int][]time.Time, bool) {
 	ctx = h.ReadOnce(ctx) // the guests share the storage's list
 	all, err := h.Storages(ctx)
 	all = slices.DeleteFunc(all, func(s Storage) bool { return s.Name != storage || !s.has("backup") })
 	if err != nil || len(all) == 0 {
-		return false
+		return nil, false
 	}
-	return !slices.ContainsFunc(vmids, func(vmid int) bool {
+	times := make(map[int][]time.Time)
+	for _, vmid := range vmids {
 		found, unseen, err := h.BackupsOf(ctx, "", vmid, all)
-		return err != nil || len(found) > 0 || len(unseen) > 0
-	})
+		if err != nil || len(unseen) > 0 {
+			return nil, false
+		}
+		for _, backup := range found {
+			if backup.CTime == nil {
+				return nil, false
+			}
+			times[vmid] = append(times[vmid], time.Unix(int64(*backup.CTime), 0))
+		}
+	}
+	return times, true
 }

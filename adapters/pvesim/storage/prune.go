@@ -2,14 +2,16 @@ package storage
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// PruneBackups removes all but the newest backups of a guest, or of each guest if vmid is 0, and returns their ids.
+// PruneBackups applies a retention to the backups of a guest, or of each guest if vmid is 0, and returns their ids.
 func (s *Storages) PruneBackups(t *cluster.Task, store, keep string, vmid int) (removed []string) {
 	return s.pruneOfType(t, store, keep, vmid, "")
 }
@@ -28,30 +30,63 @@ func (s *Storages) pruneOfType(t *cluster.Task, store, keep string, vmid int, gu
 	return removed
 }
 
-// outdated returns the backups among some volumes that a pruning removes. It only supports the retention option keep-last.
-// Without it, all backups stay.
-// (pve-storage: PVE::Storage::Plugin#prune_backups)
+// outdated returns the backups among some volumes that a pruning removes, the newest first. The nodes' time zone is UTC.
+// (pve-storage: PVE::Storage#prune_mark_backup_group)
 func outdated(volumes []*Volume, keep string) []*Volume {
-	last := 0
+	counts := map[string]int{}
 	for _, option := range cluster.SplitList(keep) {
-		if n, ok := strings.CutPrefix(option, "keep-last="); ok {
-			last, _ = strconv.Atoi(n)
+		name, value, _ := strings.Cut(option, "=")
+		if n, _ := strconv.Atoi(value); n > 0 {
+			counts[name] = n
 		}
 	}
-	if last == 0 {
+	if len(counts) == 0 || counts["keep-all"] > 0 {
 		return nil
 	}
 	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool { return v.Content != "backup" || v.Protected })
 	slices.SortFunc(backups, func(a, b *Volume) int { return cmp.Compare(b.CTime, a.CTime) })
-	seen := map[int]int{}
-	var old []*Volume
+	byGuest, stays := map[int][]*Volume{}, map[*Volume]bool{}
 	for _, v := range backups {
-		seen[v.VMID]++
-		if seen[v.VMID] > last {
-			old = append(old, v)
+		byGuest[v.VMID] = append(byGuest[v.VMID], v)
+	}
+	for _, group := range byGuest {
+		for _, option := range []string{"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly"} {
+			markPeriods(group, option, counts[option], stays)
 		}
 	}
-	return old
+	return slices.DeleteFunc(backups, func(v *Volume) bool { return stays[v] })
+}
+
+// markPeriods keeps the newest backup of some periods that have no kept backup yet, and gives up the others of those periods.
+func markPeriods(group []*Volume, option string, count int, stays map[*Volume]bool) {
+	covered, taken := map[string]bool{}, map[string]bool{}
+	for _, v := range group {
+		if stays[v] {
+			covered[periodOf(v, option)] = true
+		}
+	}
+	for _, v := range group {
+		period := periodOf(v, option)
+		if _, decided := stays[v]; decided || covered[period] {
+			continue
+		}
+		if !taken[period] && len(taken) == count {
+			return
+		}
+		stays[v], taken[period] = !taken[period], true
+	}
+}
+
+func periodOf(v *Volume, option string) string {
+	at := time.Unix(v.CTime, 0).UTC()
+	switch option {
+	case "keep-last":
+		return v.VolID
+	case "keep-weekly":
+		return fmt.Sprint(at.ISOWeek())
+	}
+	layouts := map[string]string{"keep-hourly": "2006-01-02 15", "keep-daily": time.DateOnly, "keep-monthly": "2006-01", "keep-yearly": "2006"}
+	return at.Format(layouts[option])
 }
 
 // previewPruning is GET prunebackups. Unlike the list of a storage's content, it shows every backup to the caller.
