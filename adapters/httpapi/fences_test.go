@@ -3,10 +3,12 @@ package httpapi_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -87,5 +89,40 @@ func TestRecoveryListsAProtectionUntilItsGuestIsGone(t *testing.T) {
 		if got, err := s.api.RecoveryWithoutHost(t.Context()); err != nil || len(got.Fenced) != c.listed {
 			t.Errorf("%s, from the host's last answer: got %+v, %v; want %d guests", name, got.Fenced, err, c.listed)
 		}
+	}
+}
+
+func TestRecoverySaysWhatBecomesOfFencedGuestInRecycleBin(t *testing.T) {
+	s := newSite(t, func(c *httpapi.Config) { c.Now = clocktest.From(since.Add(time.Hour)) })
+	st := viewtest.NewStory(t, s.store, viewtest.Nonce(1))
+	claim(st, signed(t, viewtest.Nonce(1), 24*time.Hour))
+	st.Append(&op.Launching{
+		Header: st.Header(), Node: "pve2", Credential: "writ@pve!x", Observed: op.Observed{Found: true, Protection: true},
+		Request: op.Request{Method: "DELETE", Path: "/nodes/pve2/qemu/105"},
+	})
+	st.Fenced()
+	st.Failed(op.KindNotExecuted, op.EffectNone)
+	s.queue.items = []recoveryqueue.Item{queued(st.Op.Nonce, op.StateFailedClean)}
+	g, head := bin.New(bin.GuestStream(105)), bin.Header{Request: st.Op.Nonce}
+	for _, c := range []struct {
+		after bin.Event
+		want  string
+	}{
+		{&bin.Ordered{Header: head, Order: bin.Order{Target: st.Op.Started.Target, SetAside: viewtest.Nonce(2)}}, "writ tries its destroy again"},
+		{&bin.Stranded{Header: head}, "until you request its destroy again"},
+	} {
+		var err error
+		if g, err = bin.Append(t.Context(), s.store, clocktest.Clock{}, g, c.after); err != nil {
+			t.Fatal(err)
+		}
+		if got := getRecovery(t, s).Fenced; len(got) != 1 || !strings.Contains(got[0].Detail, c.want) {
+			t.Errorf("after %s: got %+v, want %q", c.after.Type(), got, c.want)
+		}
+	}
+	// Removing the protection would keep the guest, so people aren't asked to.
+	st.Append(&op.FenceReleased{Header: st.Header(), Reason: "the guest is in the recycle bin, so it stays protected"})
+	s.queue.items, s.queue.left = nil, s.queue.items
+	if got := getRecovery(t, s).Fenced; len(got) != 0 {
+		t.Errorf("after the fence: got %+v", got)
 	}
 }

@@ -198,7 +198,7 @@ func TestRecoveryListsProtectedGuests(t *testing.T) {
 	})
 	said := mustRun(t, "recovery", "ls", "--url", s.URL)
 	for _, want := range []string{
-		"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ lifts it: until 03:12",
+		"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ takes care of it: until 03:12",
 		"guest-destroy cdcdcdcd…: LEFT TO YOU: qm set 105 --delete protection",
 	} {
 		if !strings.Contains(said, want) {

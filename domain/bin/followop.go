@@ -42,6 +42,7 @@ func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
 	voided := o.State == op.StateVoided
 	expired := !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying
 	failedForGood := o.Failed != nil && (o.State == op.StateFailed || o.Failed.Kind != op.KindInterrupted)
+	triedAgain := g.InBin() && WasFencedOff(o)
 	switch {
 	case !g.isOwnOp(o):
 		return StrandedRefused, "another order was submitted with its nonce"
@@ -49,10 +50,16 @@ func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
 		return "", ""
 	case voided:
 		return StrandedRefused, cmp.Or(o.Voided.Reason, "its order is void")
-	case failedForGood:
+	case failedForGood && !triedAgain:
 		return StrandedFailed, "its operation has failed: " + o.Failed.Message
 	}
 	return "", ""
+}
+
+// WasFencedOff reports whether an op's request never reached the host, for example because writ crashed right before it. The
+// fence has then protected the guest again, so a guest in the recycle bin is as it was, and its order is tried again.
+func WasFencedOff(o *op.Op) bool {
+	return o.State == op.StateFailedClean && o.Failed.Kind == op.KindNotExecuted && o.Fenced != nil
 }
 
 // interruption returns the event for a released order that can be tried again.

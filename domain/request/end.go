@@ -23,7 +23,8 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 		return nil
 	}
 	head := d.header(h, h.Made.Nonce, epoch)
-	if interrupted(o) && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
+	triedAgain := interrupted(o) || (h.inBin() && bin.WasFencedOff(o))
+	if triedAgain && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil
 	}
 	voided := o.State == op.StateVoided

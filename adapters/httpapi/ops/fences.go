@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -14,7 +15,7 @@ import (
 )
 
 // A FencedGuest is a guest that writ has protected because a request for it got lost.
-// The op has ended without an effect, and runs again once the protection is lifted.
+// The op has ended without an effect, and can't run again while the fence stands.
 type FencedGuest struct {
 	Nonce   string    `json:"nonce" doc:"The full nonce of the operation whose request was lost."`
 	OpID    string    `json:"op_id"`
@@ -50,7 +51,9 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 			return nil, err
 		}
 		leave := o.State == op.StateFailedClean && o.Released != nil && !o.Released.Lifted
-		needsPeople := leave && !a.writExpired(&o) && !a.isGone(look, &o)
+		// The protection of a guest in the recycle bin is its own, and people who remove it keep the guest.
+		inBin := o.Launching != nil && o.Launching.Observed.Protection && o.Started.Class == op.GuestDestroy
+		needsPeople := leave && !inBin && !a.writExpired(&o) && !a.isGone(look, &o)
 		if !o.FenceStands() && !needsPeople {
 			continue
 		}
@@ -59,6 +62,10 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 			Name: o.Started.Facts.Name, Attempt: o.Attempt, Since: o.Since.UTC(), LeftToPeople: leave, Detail: waiting[o.Nonce],
 		}
 		switch {
+		case inBin:
+			if g.Detail, err = a.nextInBin(ctx, &o); err != nil {
+				return nil, err
+			}
 		case leave:
 			g.Detail = o.Released.Reason
 		case g.Detail == "":
@@ -68,6 +75,20 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 	}
 	slices.SortStableFunc(guests, func(a, b FencedGuest) int { return a.Since.Compare(b.Since) })
 	return guests, nil
+}
+
+// nextInBin says what becomes of a guest in the recycle bin after the fence of its destroy.
+func (a *recoveryAPI) nextInBin(ctx context.Context, o *op.Op) (string, error) {
+	g, err := bin.Load(ctx, a.Ledger, bin.StreamOf(o.Started.Target))
+	switch isOrder := g.Request == o.Nonce; {
+	case err != nil:
+		return "", err
+	case g.State == bin.StateStranded:
+		return "the guest stays in the recycle bin until you request its destroy again, or keep it", nil
+	case g.IsHeld() && isOrder && bin.WasFencedOff(o):
+		return "the guest stays in the recycle bin, and writ tries its destroy again once the lost request can't arrive any more", nil
+	}
+	return "this order won't run again; writ bin ls shows what becomes of the guest", nil
 }
 
 // fencedGuestsTimeout is short, because people need the recovery queue most while the host is down.

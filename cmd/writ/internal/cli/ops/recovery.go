@@ -114,9 +114,9 @@ func protectedGuestsText(w io.Writer, guests []ops.FencedGuest) {
 	if len(guests) == 0 {
 		return
 	}
-	fmt.Fprint(w, "\nProtected against a late request (the op has ended without an effect, and runs again once this is lifted):\n")
+	fmt.Fprint(w, "\nProtected against a late request (the op has ended without an effect, and can't run again meanwhile):\n")
 	for _, g := range guests {
-		who := "writ lifts it"
+		who := "writ takes care of it"
 		if g.LeftToPeople {
 			who = "LEFT TO YOU"
 		}
