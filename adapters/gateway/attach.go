@@ -4,10 +4,15 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // refuseAttachment refuses to give a waiting guest's disk to another guest, which could overwrite it. It reports whether it has
@@ -16,42 +21,94 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 	if c.Reads() {
 		return false
 	}
-	for _, a := range c.Attachments() {
-		if a.Owner == 0 {
-			a.Owner = g.ownerInBin(r.Context(), a.Volume)
-		}
-		if a.Owner == 0 || a.Owner == a.To {
-			continue
-		}
-		if _, ok := g.identify(w, r, c); !ok {
-			return true
-		}
-		if err := g.mayAttach(r, a); err != nil {
-			refuseCaller(w, c, err)
-			return true
-		}
-		waiting, err := g.cfg.Orders.Waiting(r.Context(), a.Owner)
-		if err != nil {
-			ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
-			return true
-		}
-		if waiting != nil {
-			g.refuse(w, r, c, call.Verdict{Why: g.whyNotAttached(r, a, *waiting)})
-			return true
+	for _, a := range slices.Concat(c.Attachments(), c.Paths()) {
+		for _, owner := range g.possibleOwners(r.Context(), a) {
+			if owner != a.To && g.refuseDiskOf(w, r, c, a, owner) {
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// ownerInBin returns the VMID of the guest in the recycle bin that has a volume, or 0. Storage plugins of other vendors don't name
-// volumes after their guests.
-func (g *Gateway) ownerInBin(ctx context.Context, volume string) int {
-	for vmid, guest := range g.recycled(ctx) {
-		if slices.ContainsFunc(guest.Order.Disks, func(d bin.Disk) bool { return d.ID == volume }) {
-			return vmid
+// refuseDiskOf refuses an attachment if a guest waits, and the disk is its own. It reports whether it has answered.
+func (g *Gateway) refuseDiskOf(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment, owner int) bool {
+	if _, ok := g.identify(w, r, c); !ok {
+		return true
+	}
+	isCertain := a.Owner == owner
+	a.Owner = owner
+	if err := g.mayAttach(r, a); err != nil {
+		refuseCaller(w, c, err)
+		return true
+	}
+	waiting, err := g.cfg.Orders.Waiting(r.Context(), owner)
+	if err != nil {
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		return true
+	}
+	if waiting == nil {
+		return false
+	}
+	if !isCertain {
+		if isCertain, err = g.leadsToDiskOf(r.Context(), a, waiting); err != nil {
+			replyTryAgain(w, c, "writ can't check whose disk "+a.Param+" is", err)
+			return true
 		}
 	}
-	return 0
+	if isCertain {
+		g.refuse(w, r, c, call.Verdict{Why: g.whyNotAttached(r, a, *waiting)})
+	}
+	return isCertain
+}
+
+// numberInPath matches the VMID in any path to a disk. The device mapper doubles the dashes.
+var numberInPath = regexp.MustCompile(`(?:vm|base|subvol|basevol)-+([0-9]{3,9})-|/images/([0-9]{3,9})/`)
+
+// possibleOwners returns the guests whose disk an attachment may be. It asks the host nothing.
+func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids []int) {
+	if a.Owner != 0 {
+		return []int{a.Owner}
+	}
+	spelling := a.Volume
+	if strings.HasPrefix(spelling, "/") {
+		spelling = path.Clean(spelling)
+		for _, m := range numberInPath.FindAllStringSubmatch(spelling, -1) {
+			vmid, _ := strconv.Atoi(m[1] + m[2])
+			vmids = append(vmids, vmid)
+		}
+	}
+	// Storage plugins of other vendors don't name volumes after their guests.
+	isSpelled := func(d bin.Disk) bool {
+		_, name, _ := strings.Cut(d.ID, ":")
+		return op.Target{Volume: d.ID}.Owner() == 0 && strings.Contains(spelling, name)
+	}
+	for vmid, guest := range g.recycled(ctx) {
+		if slices.ContainsFunc(guest.Order.Disks, isSpelled) {
+			vmids = append(vmids, vmid)
+		}
+	}
+	slices.Sort(vmids)
+	return slices.Compact(vmids)
+}
+
+// leadsToDiskOf decides by the check for disks in use.
+func (g *Gateway) leadsToDiskOf(ctx context.Context, a call.Attachment, owner *bin.Guest) (bool, error) {
+	var disks []string
+	for _, d := range owner.Order.Disks {
+		disks = append(disks, d.ID)
+	}
+	if slices.Contains(disks, a.Volume) {
+		return true, nil
+	}
+	at, found, err := g.cfg.FindGuest(ctx, a.Owner) // it may have moved since its last check
+	if err != nil || !found {
+		return false, err
+	}
+	if a.Node == "localhost" { // which may be any node
+		a.Node = at.Node
+	}
+	return g.cfg.LeadsToDisk(ctx, a.Node, a.Volume, at.Node, disks)
 }
 
 func (g *Gateway) whyNotAttached(r *http.Request, a call.Attachment, owner bin.Guest) string {

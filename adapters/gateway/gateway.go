@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -36,6 +37,12 @@ type Config struct {
 	Backups  BackupReader
 	// FindGuest returns a guest's type and node, or false if there is no such guest.
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
+	// PeekGuest reads only the configuration of a guest at the target's node.
+	PeekGuest func(ctx context.Context, target op.Target) (op.Observed, error)
+	// Detach is keeper.Keeper.Detach. Optional.
+	Detach func(ctx context.Context, call keeper.Detach) (sent bool, err error)
+	// LeadsToDisk reports whether a volume id or path, as a guest on a node has it, leads to one of the disks on another node.
+	LeadsToDisk func(ctx context.Context, node, spelling, disksNode string, disks []string) (bool, error)
 	// VMIDs returns those of all guests.
 	VMIDs func(ctx context.Context) (map[int]bool, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
@@ -123,7 +130,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case len(v.PassesIf) > 0:
 		g.passIf(w, r, c, v)
 	case v.Kind == call.Passes:
-		g.forwardWrite(w, r, c, v, nil)
+		if !g.detachFromBin(w, r, c) && !g.startOutsideBin(w, r, c) {
+			g.forwardWrite(w, r, c, v, nil)
+		}
 	case v.Prunes:
 		g.prune(w, r, c, v)
 	case len(v.Many) > 0:

@@ -157,6 +157,16 @@ func (g *Gateway) orderOne(
 	if passes, err := g.needsNoApproval(ctx, r, who, in); passes || err != nil {
 		return "", err
 	}
+	// The guest's own time overrides the call's, even if it is longer (pve-manager API2/Nodes.pm#stopall).
+	seen, err := g.cfg.PeekGuest(ctx, at)
+	switch own := seen.Config.ShutdownTimeout; {
+	case err != nil:
+		return "", err
+	case !seen.Found:
+		return "", errors.New("it is not there")
+	case own != nil:
+		in.Params.Timeout = new(max(*own, 1))
+	}
 	t, err := g.cfg.Orders.Order(ctx, by, in)
 	if err != nil {
 		return "", err

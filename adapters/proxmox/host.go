@@ -93,6 +93,11 @@ func (h *Host) ForeignAttempts(ctx context.Context, known func(credential string
 	return h.service.ForeignAttempts(ctx, known)
 }
 
+// SetProtection implements host.Detacher.
+func (h *Host) SetProtection(ctx context.Context, seen op.Observed, on bool) error {
+	return h.launcher.SetProtection(ctx, seen, on)
+}
+
 // Mode returns which credentials destructive requests use.
 func (h *Host) Mode() access.TokenMode { return h.service.Mode() }
 

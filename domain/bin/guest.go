@@ -64,6 +64,8 @@ type Guest struct {
 	MarkedAt  time.Time `json:"marked_at,omitzero"`
 	Autostart bool      `json:"autostart,omitzero"` // before it was marked
 	Attempt   int       `json:"attempt,omitzero"`   // that was released last
+	// Detaching is set while writ may have lifted its protection: see detach.go.
+	Detaching *DetachBegan `json:"detaching,omitzero"`
 
 	// Cause and Reason say why it was stranded or kept, why its day has moved, or why its op was interrupted.
 	Cause  Cause         `json:"cause,omitzero"`
@@ -101,6 +103,9 @@ func (g Guest) Apply(e Event) (Guest, error) {
 		return g, err
 	}
 	next, head := g, e.Head()
+	if err := next.followDetach(e); err != nil {
+		return g, err
+	}
 	switch e := e.(type) {
 	case *Ordered:
 		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, NodeAhead: e.NodeAhead, Keeps: g.Keeps, Revoked: g.Revoked}

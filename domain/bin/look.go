@@ -20,7 +20,9 @@ type Look struct {
 	Unmarked   bool      // an op has removed them
 	// FencedUntil is the latest time at which a lost request to destroy the guest may still arrive. Only its protection stops that.
 	FencedUntil time.Time
-	Outage      Outage // the newest
+	// LiftAnswered: the host has answered the write that lifts the protection for a detach, so that write can't arrive later.
+	LiftAnswered bool
+	Outage       Outage // the newest
 
 	Plan op.Plan // of the order, as its approvers see it
 
@@ -95,6 +97,7 @@ const (
 	Mark       // runs a guest-set-aside
 	Unmark     // runs a guest-keep with Step.Params
 	Protect    // runs a backup-protect on Look.Backup
+	Reprotect  // sets the protection that was lifted for a detach
 )
 
 // A Step is what to do next about a guest.

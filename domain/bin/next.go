@@ -28,6 +28,9 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	case StateKept:
 		return g.recheck(l, now)
 	}
+	if g.Detaching != nil {
+		return g.endDetach(l, now)
+	}
 	if s, decided := g.followOp(l, now); decided {
 		return s
 	}

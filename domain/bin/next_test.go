@@ -2,6 +2,8 @@ package bin_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,7 +163,13 @@ func each(dims [][]variant, chosen []variant, f func([]variant)) {
 
 func TestNextInEverySituation(t *testing.T) {
 	recorded := make(map[string]bool)
-	for state, g := range guestsInEachState(t) {
+	guests := slices.Collect(maps.Values(guestsInEachState(t)))
+	detaching, err := guestsInEachState(t)[bin.StateDue].Apply(&bin.DetachBegan{Header: bin.Header{Request: nonce, At: day}, Digest: "d", Line: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, g := range append(guests, detaching) {
+		state := g.State
 		each(dimensions(), nil, func(variants []variant) {
 			s := situation{policy: terms, look: bin.Look{
 				Approvals: 1, ApprovedAt: start, MarkedAt: start,
@@ -180,7 +188,7 @@ func TestNextInEverySituation(t *testing.T) {
 				}
 				t.Fatalf("%s: %s", state, fmt.Sprintf(format, args...))
 			}
-			if _, released := step.Event.(*bin.Released); released != (harmless && state == bin.StateDue) {
+			if _, released := step.Event.(*bin.Released); released != (harmless && state == bin.StateDue && g.Detaching == nil) {
 				fail("released: %t", released)
 			}
 			switch {
@@ -204,7 +212,7 @@ func TestNextInEverySituation(t *testing.T) {
 		})
 	}
 	for _, typ := range bin.WaitEventTypes() {
-		if byRequests := typ == bin.TypeOrdered || typ == bin.TypeReplaced; recorded[typ] == byRequests {
+		if byCallers := typ == bin.TypeOrdered || typ == bin.TypeReplaced || typ == bin.TypeDetachBegan; recorded[typ] == byCallers {
 			t.Errorf("Next records %s: %t", typ, recorded[typ])
 		}
 	}
@@ -267,5 +275,23 @@ func TestMarksWithoutARecordStrandAGuestAfterADay(t *testing.T) {
 	}
 	if step := bin.Next(g, bin.Look{Guest: seen}, terms, g.At.Add(aDay)); step.Event == nil || step.Event.Type() != bin.TypeStranded {
 		t.Errorf("after a day: got %+v, want it stranded", step)
+	}
+}
+
+func TestStreamRejectsReleaseDuringDetachAndUnannouncedFingerprint(t *testing.T) {
+	head := bin.Header{Request: nonce, At: day}
+	due := guestsInEachState(t)[bin.StateDue]
+	g, err := due.Apply(&bin.DetachBegan{Header: head, After: []string{"g"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range []bin.Event{&bin.Released{Header: head}, &bin.DetachBegan{Header: head}, &bin.DetachEnded{Header: head, Config: "h"}} {
+		if _, err := g.Apply(e); err == nil {
+			t.Errorf("%s can follow", e.Type())
+		}
+	}
+	g, err = g.Apply(&bin.DetachEnded{Header: head, Config: "g"})
+	if err != nil || g.Began.Fingerprint.Config != "g" || due.Began.Fingerprint.Config != "f" {
+		t.Errorf("got %+v, %v; want only the new guest to have the new fingerprint", g.Began, err)
 	}
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -106,6 +107,15 @@ var rows = []Row{
 		return fmt.Sprintf("kept by %s, which bars every earlier order: %s", e.By, e.Reason)
 	}, collect(notice.Operation)),
 	row(bin.TypeMarksRemoved, bin.StreamPrefix, marksRemoved, collect(notice.Operation)),
+	row(bin.TypeDetachBegan, bin.StreamPrefix, func(e *bin.DetachBegan) string {
+		return fmt.Sprintf("its protection is lifted for a moment, so that %s can detach %s", e.By, strings.Join(e.Volumes, ", "))
+	}, collect(notice.Operation)),
+	row(bin.TypeDetachEnded, bin.StreamPrefix, func(e *bin.DetachEnded) string {
+		if e.Config == "" {
+			return "the detach has ended, without the expected change"
+		}
+		return "the volumes are detached, which doesn't count as a change"
+	}, collect(notice.Operation)),
 	row(bin.TypeVanished, bin.StreamPrefix, func(*bin.Vanished) string {
 		return "it no longer exists, although its order was not released"
 	}, collect(notice.Operation)),

@@ -322,6 +322,9 @@ var features = append([]Feature{
 		clientCalls(`POST /nodes/[^/]+/vzdump`),
 		mark{op.TypeLaunching, []string{}, []byte("prune-backups=keep-all"), liftsRetention},
 	)},
+	{"bin-detach", AfterFifthRelease, "a volume of another VMID is detached from a guest in the recycle bin", []mark{
+		{typ: bin.TypeDetachBegan},
+	}},
 	{"ha-guest", AfterFifthRelease, "a rollback, restore or removal of a guest that HA manages", []mark{
 		member(op.TypeLaunching, "observed.ha_state"),
 	}},

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -49,6 +50,8 @@ type Config struct {
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
+	// Detacher is optional: see keeper.Config.
+	Detacher host.Detacher
 	Requests Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)

@@ -19,7 +19,7 @@ func (d *Desk) newKeeper() *keeper.Keeper {
 	return keeper.New(keeper.Config{
 		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
 		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
-		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause,
+		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause, Detacher: c.Detacher,
 	})
 }
 
@@ -30,6 +30,15 @@ func (d *Desk) Refresh(ctx context.Context, vmid int) error {
 		return err
 	}
 	return d.keeper.Refresh(ctx, epoch, bin.GuestStream(vmid))
+}
+
+// Detach is keeper.Keeper.Detach.
+func (d *Desk) Detach(ctx context.Context, call keeper.Detach) (sent bool, _ error) {
+	epoch, err := d.leaderEpoch()
+	if err != nil {
+		return false, err
+	}
+	return d.keeper.Detach(ctx, epoch, call)
 }
 
 // A keepersDesk implements keeper.Desk.

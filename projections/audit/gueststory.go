@@ -114,6 +114,13 @@ func guestWords(g bin.Guest, ev bin.Event) string {
 		return fmt.Sprintf("The order of %s was carried out.", name)
 	case *bin.Kept:
 		return fmt.Sprintf("%s kept %s, which bars every earlier order: %s.", e.By, name, e.Reason)
+	case *bin.DetachBegan:
+		return fmt.Sprintf("The protection of %s was lifted, so that %s could detach %s.", name, e.By, strings.Join(e.Volumes, ", "))
+	case *bin.DetachEnded:
+		if e.Config == "" {
+			return fmt.Sprintf("The detach from %s ended without the expected change.", name)
+		}
+		return fmt.Sprintf("The volumes were detached from %s, which doesn't count as a change.", name)
 	case *bin.MarksRemoved:
 		if e.Protected {
 			return fmt.Sprintf("The wait of %s ended, and it stayed protected.", name)

@@ -35,7 +35,7 @@ type View struct{}
 func (View) Name() string { return "guests" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 2 }
+func (View) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -35,4 +37,19 @@ func (h *Launcher) closeBin(ctx context.Context, t Attempt, log *slog.Logger) {
 	if err := protectAgain(ctx, h.Connection, t); err != nil {
 		log.Warn("a guest in the recycle bin is not protected any more, so it will be kept", "err", err)
 	}
+}
+
+// SetProtection is host.Detacher's, for a guest in the recycle bin.
+func (h *Connection) SetProtection(ctx context.Context, seen op.Observed, on bool) (err error) {
+	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
+	if on {
+		err = (&fencing{host: h, attempt: Attempt{Guest: guest}}).setProtection(ctx, seen)
+	} else {
+		err = unprotect(ctx, h, seen, guest, &op.Protection{After: seen.Digest})
+	}
+	lost, failed := errors.AsType[*api.RequestError](err)
+	if errors.Is(err, errPending) || inventory.IsConfigConflict(err) || (failed && !lost.Written) {
+		return host.Definite(err)
+	}
+	return err
 }

@@ -66,14 +66,8 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 		Nodes: []string{q.Node}, owners: q.Owners, skipUnreadable: q.SkipUnreadable,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
-	paths := make(map[string]string)
-	byName := make(map[string][]string)
 	for _, volid := range q.VolIDs {
-		storage, name, _ := strings.Cut(volid, ":")
-		byName[withoutBase(name)] = append(byName[withoutBase(name)], volid)
-		for _, p := range g.byName(storage).paths(name) {
-			paths[p] = volid
-		}
+		storage, _, _ := strings.Cut(volid, ":")
 		spread, err := g.seenElsewhere(ctx, q.Node, storage)
 		if err != nil {
 			return nil, SkippedGuests{}, err
@@ -83,24 +77,10 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 		}
 		s.others = s.others || g.byName(storage).perhapsShared()
 	}
-	// Guests can also be given a folder on a container's disk.
-	at := func(place string) string {
-		for p, volid := range paths {
-			if isUnder(devicePath(place), p) || isUnder(normalPath(place), p) {
-				return volid
-			}
-		}
-		return ""
-	}
+	names := g.namesOf(q.Node, q.VolIDs)
 	s.Refers = func(r Reference) bool {
-		if q.Own != nil && r.Guest.Guest == *q.Own {
-			return false
-		}
-		if strings.HasPrefix(r.Value, "/") {
-			return at(r.Value) != ""
-		}
-		_, name, _ := strings.Cut(r.Value, ":")
-		return byName[withoutBase(name)] != nil || byName[baseOf(name)] != nil
+		isOwn := q.Own != nil && r.Guest.Guest == *q.Own
+		return !isOwn && names.mayInclude(r.Value)
 	}
 	found, skipped, err := findReferences(ctx, g.host, s)
 	if err != nil {
@@ -108,32 +88,88 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 	}
 	var uses []VolumeUse
 	for _, r := range found {
-		if r.Value == "" {
-			uses = append(uses, VolumeUse{Reference: r})
-			continue
-		}
-		if strings.HasPrefix(r.Value, "/") {
-			volid := at(r.Value)
-			storage, _, _ := strings.Cut(volid, ":")
-			if r.Guest.Node == q.Node || g.Everywhere(storage) {
-				uses = append(uses, VolumeUse{Reference: r, VolID: volid})
-			}
-			continue
-		}
-		storage, name, _ := strings.Cut(r.Value, ":")
-		for _, volid := range byName[withoutBase(name)] {
-			if means, whyUncertain := g.refersToSame(ctx, r, q.Node, volid); means {
-				uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain})
-			}
-		}
-		base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
-		for _, volid := range byName[baseOf(name)] {
-			if means, whyUncertain := g.refersToSame(ctx, base, q.Node, volid); means {
-				uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain, clone: true})
-			}
-		}
+		uses = append(uses, names.uses(ctx, r)...)
 	}
 	return uses, skipped, nil
+}
+
+// LeadsToDisk reports whether a guest on a node would use one of the disks of disksNode if its configuration had a volume id or a
+// path. It judges as [Storages.Users] does. A linked clone doesn't count, because it never writes to its base.
+func (h *Cluster) LeadsToDisk(ctx context.Context, node, spelling, disksNode string, disks []string) (bool, error) {
+	g, err := ReadStorages(ctx, h)
+	if err != nil {
+		return false, err
+	}
+	uses := g.namesOf(disksNode, disks).uses(ctx, Reference{Guest: Placement{Node: node}, Value: spelling})
+	return slices.ContainsFunc(uses, func(u VolumeUse) bool { return !u.clone }), nil
+}
+
+// volumeNames are all the ways in which guests can name some volumes of a node.
+type volumeNames struct {
+	storages *Storages
+	node     string
+	paths    map[string]string   // to volume ids
+	byName   map[string][]string // the same, by their names without storage and base
+}
+
+func (g *Storages) namesOf(node string, volids []string) volumeNames {
+	n := volumeNames{storages: g, node: node, paths: make(map[string]string), byName: make(map[string][]string)}
+	for _, volid := range volids {
+		storage, name, _ := strings.Cut(volid, ":")
+		n.byName[withoutBase(name)] = append(n.byName[withoutBase(name)], volid)
+		for _, p := range g.byName(storage).paths(name) {
+			n.paths[p] = volid
+		}
+	}
+	return n
+}
+
+// at returns the volume that a path leads to or into: guests can also be given a folder on a container's disk.
+func (n volumeNames) at(place string) string {
+	for p, volid := range n.paths {
+		if isUnder(devicePath(place), p) || isUnder(normalPath(place), p) {
+			return volid
+		}
+	}
+	return ""
+}
+
+// mayInclude reports whether a volume id or path may mean one of the volumes. It asks the host nothing.
+func (n volumeNames) mayInclude(value string) bool {
+	if strings.HasPrefix(value, "/") {
+		return n.at(value) != ""
+	}
+	_, name, _ := strings.Cut(value, ":")
+	return n.byName[withoutBase(name)] != nil || n.byName[baseOf(name)] != nil
+}
+
+// uses returns which of the volumes a reference means.
+func (n volumeNames) uses(ctx context.Context, r Reference) (uses []VolumeUse) {
+	g := n.storages
+	if r.Value == "" {
+		return []VolumeUse{{Reference: r}}
+	}
+	if strings.HasPrefix(r.Value, "/") {
+		volid := n.at(r.Value)
+		storage, _, _ := strings.Cut(volid, ":")
+		if volid != "" && (r.Guest.Node == n.node || g.Everywhere(storage)) {
+			uses = append(uses, VolumeUse{Reference: r, VolID: volid})
+		}
+		return uses
+	}
+	storage, name, _ := strings.Cut(r.Value, ":")
+	for _, volid := range n.byName[withoutBase(name)] {
+		if means, whyUncertain := g.refersToSame(ctx, r, n.node, volid); means {
+			uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain})
+		}
+	}
+	base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
+	for _, volid := range n.byName[baseOf(name)] {
+		if means, whyUncertain := g.refersToSame(ctx, base, n.node, volid); means {
+			uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain, clone: true})
+		}
+	}
+	return uses
 }
 
 // seenElsewhere reports whether guests of other nodes can use what a storage holds on a node, because the

@@ -249,7 +249,7 @@ func (c *call) deleteKey(g *Guest, key string) string {
 	if g.Kind == cluster.LXC && requiredInLXC {
 		return "unable to delete required option '" + key + "'"
 	}
-	if disk && g.Conf.Values["protection"] == "1" {
+	if isDrive := v != "" && cluster.DriveKey.MatchString(key); (disk || isDrive) && g.Conf.Values["protection"] == "1" {
 		if g.Kind == cluster.QEMU && cluster.UnusedKey.MatchString(key) {
 			return "can't remove unused disk '" + volid + "' - protection mode enabled"
 		}
@@ -264,8 +264,11 @@ func (c *call) deleteKey(g *Guest, key string) string {
 		return ""
 	}
 	delete(g.Conf.Values, key)
+	g.dropFromBootOrder(key)
 	forced := g.Kind == cluster.QEMU && c.On("force")
 	switch {
+	case !disk && g.Kind == cluster.LXC && cluster.DriveKey.MatchString(key) && strings.Contains(volid, ":"):
+		g.Conf.AddUnused(volid) // a container also lists the volumes of others
 	case !disk:
 	case cluster.UnusedKey.MatchString(key) || forced:
 		if g.Conf.Refers(volid) {
@@ -280,6 +283,19 @@ func (c *call) deleteKey(g *Guest, key string) string {
 		g.Conf.AddUnused(volid)
 	}
 	return ""
+}
+
+// dropFromBootOrder takes a deleted device out of the boot order. (qemu-server: PVE::API2::Qemu#update_vm_api)
+func (g *Guest) dropFromBootOrder(key string) {
+	order := strings.Split(cluster.Option(g.Conf.Values["boot"], "order"), ";")
+	i := slices.Index(order, key)
+	if i < 0 {
+		return
+	}
+	g.Conf.Values["boot"] = " "
+	if len(order) > 1 {
+		g.Conf.Values["boot"] = "order=" + strings.Join(slices.Delete(order, i, i+1), ";")
+	}
 }
 
 // unlinkDisks is PUT unlink, a config write that only deletes.

@@ -123,6 +123,7 @@ func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
 	}
 	if kind == cluster.QEMU {
 		out = append(append(out, s.machineMethods()...), s.stopAllMethods()...)
+		out = append(out, s.startAllMethods()...)
 	}
 	return out
 }

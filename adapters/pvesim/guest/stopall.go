@@ -28,16 +28,7 @@ func (s *Guests) stopAllMethods() []cluster.Method {
 // host's, its task doesn't wait for them. (pve-manager: PVE::API2::Nodes#stopall, PVE::API2::Cluster::BulkAction::Guest#shutdown)
 func (c *call) stopAll(taskType string, on *cluster.Node) {
 	s, listed := c.s, cluster.SplitList(c.Params["vms"])
-	refusal := c.Rights().All("/", "VM.PowerMgmt")
-	if refusal != "" {
-		for _, vmid := range listed {
-			if refusal = c.Rights().All("/vms/"+vmid, "VM.PowerMgmt"); refusal != "" {
-				break
-			}
-		}
-	}
-	if refusal != "" {
-		c.Forbid(refusal)
+	if !c.mayPowerAll(listed) {
 		return
 	}
 	force := !c.Has("force-stop") || c.On("force-stop")
@@ -48,10 +39,30 @@ func (c *call) stopAll(taskType string, on *cluster.Node) {
 			inScope := on == nil || g.Node == on
 			selected := len(listed) == 0 || slices.Contains(listed, id)
 			if inScope && selected && g.Running {
+				timeout := timeout
+				if own, err := strconv.Atoi(cluster.Option(g.Conf.Values["startup"], "down")); err == nil {
+					timeout = time.Duration(own) * time.Second
+				}
 				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "shutdown", force: force, timeout: &timeout}
 				s.tasks.Spawn(g.Node, g.Kind.Prefix()+"shutdown", id, t.User, p.stages()...)
 			}
 		}
 		return ""
 	}))
+}
+
+// mayPowerAll answers with an error unless the caller may start and stop all guests, or each of a list.
+func (c *call) mayPowerAll(listed []string) bool {
+	refusal := c.Rights().All("/", "VM.PowerMgmt")
+	if refusal != "" {
+		for _, vmid := range listed {
+			if refusal = c.Rights().All("/vms/"+vmid, "VM.PowerMgmt"); refusal != "" {
+				break
+			}
+		}
+	}
+	if refusal != "" {
+		c.Forbid(refusal)
+	}
+	return refusal == ""
 }

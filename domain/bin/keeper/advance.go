@@ -55,27 +55,36 @@ func (k *Keeper) Refresh(ctx context.Context, epoch uint64, stream string) error
 
 // advance moves a guest on as far as possible, and returns its state.
 func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urgency) (g bin.Guest, err error) {
-	var turn chan struct{}
 	k.editGuestEntry(stream, func(entry *guestEntry) {
-		turn = entry.lock
 		entry.readWanted = entry.readWanted || u == refresh
 		if u == personActed {
 			entry.failures, entry.retryAt = 0, time.Time{}
 		}
 	})
-	// Reconcile and callers often take up the same guest at once. The second op on it would fail, as the first changes its digest.
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return bin.New(stream), refusal.Unavailable("writ is still busy with the guest: try again")
+	done, err := k.takeTurn(ctx, stream)
+	if err != nil {
+		return bin.New(stream), err
 	}
+	defer done()
 	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
 	if err = a.run(ctx); err != nil {
 		a.backOff(err.Error(), time.Time{})
 	}
 	a.witness(ctx)
 	return a.guest, err
+}
+
+// takeTurn waits until no other caller works on a guest. Reconcile and callers often take up the same guest at once. The second op
+// on it would fail, as the first changes its digest.
+func (k *Keeper) takeTurn(ctx context.Context, stream string) (done func(), _ error) {
+	var turn chan struct{}
+	k.editGuestEntry(stream, func(entry *guestEntry) { turn = entry.lock })
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, refusal.Unavailable("writ is still busy with the guest: try again")
+	}
 }
 
 func (a *advance) run(ctx context.Context) error {
@@ -249,7 +258,13 @@ func (a *advance) gatherTerms(now time.Time) {
 // carryOut takes a step, and adds its result to the look.
 func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 	switch step.Do { //nolint:exhaustive // the others do nothing
+	case bin.Reprotect:
+		a.reprotect(ctx)
+		return nil
 	case bin.Read:
+		if a.guest.Detaching != nil {
+			return a.readDetaching(ctx)
+		}
 		return a.read(ctx)
 	case bin.Survey:
 		return a.survey(ctx)
@@ -334,6 +349,10 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 	}
 	if e.Type() == bin.TypeMarksRemoved {
 		a.look = bin.Look{}
+	}
+	if e.Type() == bin.TypeDetachEnded {
+		a.look = bin.Look{}
+		a.wakeNow() // a whole look finds starts and other changes
 	}
 	a.guest = g
 	return nil

@@ -119,6 +119,8 @@ type Config struct {
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
+	// Detacher is optional. Without it, no volume can leave a guest in the recycle bin.
+	Detacher host.Detacher
 	Desk     Desk
 	Clock    journal.Clock
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.

@@ -18,7 +18,6 @@ const (
 // createSuccessor creates a container with the fixed MAC address on the other node, whose guests can't use local disks of pve1.
 func (s diskSite) createSuccessor(bridge string) {
 	s.t.Helper()
-	s.call("POST", "/nodes/pve2/qemu", "vmid", "108", "name", "bystander", "net0", "virtio,bridge="+bridge)
 	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, Node: "pve2", VMID: 107, Name: "next", Disks: []string{"local-lvm:1"}})
 	s.must(err)
 	s.sim.EditGuest(107, map[string]string{"net0": "name=eth0,bridge=" + bridge + ",hwaddr=" + strings.ToLower(fixedMAC)})
@@ -29,7 +28,6 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
 		r := s.approve(destroy105())
 		s.createSuccessor("vnet1")
-		sleep(diskUndo / 2)
 		s.wantOnItsDay(addressAlarm)
 		if got := r.Plan.AddressWarnings(); len(got) > 0 {
 			s.t.Errorf("the first request warns: %q", got)
@@ -61,10 +59,9 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 			s.remove()
 			s.createSuccessor(bridges[1])
 			s.wantOnItsDay("")
-			readsOtherNode := false
-			for _, r := range s.sim.Requests() {
-				readsOtherNode = readsOtherNode || strings.HasSuffix(r.Path, "/108/pending")
-			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			readsOtherNode := s.requests["/nodes/pve2/lxc/N/pending"] > 0
 			if want := bridges[0] == "vnet1"; readsOtherNode != want {
 				s.t.Errorf("the other node's guests were read: got %t, want %t", readsOtherNode, want)
 			}

@@ -83,7 +83,8 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 
 		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policyInForce, OwnPorts: s.ownPorts,
-		VMIDs: s.vmids,
+		VMIDs:     s.vmids,
+		PeekGuest: s.peekGuest, Detach: s.desk.Detach, LeadsToDisk: s.host.LeadsToDisk,
 	})
 }
 

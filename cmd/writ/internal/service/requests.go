@@ -25,7 +25,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 	s.desk, err = request.NewDesk(request.Config{
 		Witness:  s.markOnHost,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.engine, Host: s.host,
-		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
+		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest, Detacher: s.host,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
 		},

@@ -1,0 +1,87 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// PlanDetach implements host.Detacher.
+func (h *Cluster) PlanDetach(ctx context.Context, target op.Target, drives []string) (host.DetachPlan, error) {
+	seen, config, err := h.ReadGuestConfig(ctx, target)
+	plan := host.DetachPlan{Seen: seen}
+	if err != nil || seen.Node != target.Node || slices.ContainsFunc(drives, func(key string) bool { return !config.holdsForeignDisk(key) }) {
+		return plan, err
+	}
+	for _, key := range drives {
+		plan.Volumes = append(plan.Volumes, config.Drives[key])
+	}
+	plan.After = config.fingerprintsWithout(drives)
+	return plan, nil
+}
+
+// holdsForeignDisk reports whether a drive holds a disk that provably has another VMID. The host frees a cloud-init disk when it
+// is detached, whichever guest owns it (qemu-server QemuServer.pm#vmconfig_register_unused_drive).
+func (c *GuestConfig) holdsForeignDisk(key string) bool {
+	volid := c.Drives[key]
+	if volid == "" || strings.HasPrefix(volid, "/") || strings.Contains(volid, "cloudinit") || c.DriveOption(key, "media") == "cdrom" {
+		return false
+	}
+	owner := cmp.Or(c.Owners[volid], op.ParseVolumeID(volid).DiskOwner)
+	return owner != 0 && owner != c.Seen.VMID && !slices.Contains(c.Seen.Volumes, volid)
+}
+
+// fingerprintsWithout returns the fingerprints that the configuration can have once drives with foreign disks are detached.
+func (c *GuestConfig) fingerprintsWithout(drives []string) []string {
+	next := GuestConfig{Seen: c.Seen, Raw: maps.Clone(c.Raw)}
+	for _, key := range slices.Sorted(slices.Values(drives)) {
+		delete(next.Raw, key)
+		if c.Seen.Type == op.LXC {
+			next.addUnused(c.Drives[key])
+		}
+	}
+	notes := ReadNotes(c.Option("description"))
+	// The host takes the drives out of the boot order (qemu-server API2/Qemu.pm#update_vm_api).
+	listed, _ := Property(c.Option("boot"), "order")
+	order := strings.Split(listed, ";")
+	rest := slices.DeleteFunc(slices.Clone(order), func(key string) bool { return slices.Contains(drives, key) })
+	switch len(rest) {
+	case len(order):
+	case 0: // it writes an empty value, and reads that back as a space or not at all
+		next.setOption("boot", " ")
+		withSpace := next.fingerprint(notes)
+		delete(next.Raw, "boot")
+		return []string{withSpace, next.fingerprint(notes)}
+	default:
+		next.setOption("boot", "order="+strings.Join(rest, ";"))
+	}
+	return []string{next.fingerprint(notes)}
+}
+
+// addUnused lists a volume as unused. A container does that with any volume that it detaches, also with another guest's
+// (pve-container LXC/Config.pm#vmconfig_apply_pending).
+func (c *GuestConfig) addUnused(volid string) {
+	for key := range c.Raw {
+		if detachedKey.MatchString(key) && DriveVolume(c.Option(key)) == volid {
+			return
+		}
+	}
+	for n := 0; ; n++ {
+		if key := "unused" + strconv.Itoa(n); c.Raw[key] == nil {
+			c.setOption(key, volid)
+			return
+		}
+	}
+}
+
+func (c *GuestConfig) setOption(key, value string) {
+	c.Raw[key], _ = jsontext.AppendQuote(nil, value) // an error only reports invalid UTF-8
+}

@@ -1,0 +1,302 @@
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// claimed returns a persistent volume of Kubernetes.
+func claimed(name string) pvesim.Volume {
+	return pvesim.Volume{VolID: "local-lvm:vm-9999-pvc-" + name, Node: "pve1", VMID: 9999, Content: "images", Format: "raw", Size: 1 << 30}
+}
+
+func loadWait(t *testing.T, s *Service, vmid int) bin.Guest {
+	t.Helper()
+	g, err := bin.Load(t.Context(), s.Store, bin.GuestStream(vmid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func TestVolumesOfOtherVMIDsLeaveGuestInRecycleBin(t *testing.T) {
+	t.Parallel()
+	const guest = "/nodes/pve1/qemu/105"
+	w := newRecyclingWorld(t)
+	for _, key := range []string{"scsi1", "scsi2", "scsi3", "scsi4"} {
+		if err := w.sim.AddVolume(claimed(key)); err != nil {
+			t.Fatal(err)
+		}
+		w.sim.EditGuest(105, map[string]string{key: claimed(key).VolID + ",backup=0,size=1G", "boot": "order=scsi0;scsi3"})
+	}
+	w.remove(105)
+	driver, before := w.page("csi"), loadWait(t, w.service, 105)
+	for name, a := range map[string]pageAnswer{
+		"its own disk":   driver.call("PUT", guest+"/unlink", "idlist=scsi0"),
+		"both kinds":     driver.call("PUT", guest+"/config", "delete=scsi1,scsi0"),
+		"force":          driver.call("PUT", guest+"/unlink", "idlist=scsi1&force=1"),
+		"another change": driver.call("PUT", guest+"/config", "delete=scsi1&cores=3"),
+		"an old digest":  driver.call("PUT", guest+"/config", "delete=scsi1&digest="+strings.Repeat("0", 40)),
+		"no right":       w.pageWith("ui-user", "PVEVMUser", "/vms/105").call("PUT", guest+"/unlink", "idlist=scsi1"),
+	} {
+		if g := loadWait(t, w.service, 105); a.Success != 0 || w.value(105, "scsi1") == "" || g.Events != before.Events {
+			t.Fatalf("%s: got %+v and %d events, want a refusal that lifts nothing", name, a, g.Events-before.Events)
+		}
+	}
+	now, _ := w.sim.Guest(105)
+	for _, c := range [][4]string{
+		{"scsi1", "PUT", "/config", "delete=scsi1&digest=" + now.Digest},
+		{"scsi2", "PUT", "/unlink", "idlist=scsi2&force=0"},
+		{"scsi3", "POST", "/config", "delete=scsi3,scsi4"},
+	} {
+		if a := driver.call(c[1], guest+c[2], c[3]); a.Success != 1 || w.value(105, c[0]) != "" || w.value(105, "protection") != "1" {
+			t.Fatalf("%v: got %+v, want the drive gone and the guest protected", c, a)
+		}
+	}
+	if err := w.service.desk.Refresh(t.Context(), 105); err != nil {
+		t.Fatal(err)
+	}
+	if g := loadWait(t, w.service, 105); g.State != bin.StateWaiting || !g.Day.Equal(before.Day) {
+		t.Errorf("the guest is %s (%s) until %s, want its wait to go on", g.State, g.Reason, g.Day)
+	}
+	w.wantSound()
+}
+
+func (s diskSite) removeWorker() {
+	s.t.Helper()
+	s.must(s.sim.AddVolume(claimed("a")))
+	s.createVM("scsi0", "local-lvm:1", "scsi1", claimed("a").VolID)
+	s.remove()
+}
+
+// detach lets writ lift the protection, and runs a function in place of the caller's call.
+func (s diskSite) detach(ctx context.Context, typ op.GuestType, drive string, call func()) (bool, error) {
+	return s.service.desk.Detach(ctx, keeper.Detach{
+		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: typ, VMID: 105}}, Drives: []string{drive}, By: "csi",
+		Send: func(string, func(bool)) { call() },
+	})
+}
+
+func (s diskSite) mustDetach(call func()) {
+	s.t.Helper()
+	if sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", call); !sent || err != nil {
+		s.t.Fatalf("got %t, %v; want the call sent", sent, err)
+	}
+}
+
+func (s diskSite) unlink() { s.call("PUT", onPVE1+"/unlink", "idlist", "scsi1") }
+
+func (s diskSite) wantProtection(want bool) {
+	s.t.Helper()
+	if g, _ := s.sim.Guest(105); g.Protection != want {
+		s.t.Fatalf("protected: got %t, want %t", g.Protection, want)
+	}
+}
+
+func (s diskSite) inject(f cluster.Fault) *cluster.InjectedFault {
+	s.t.Helper()
+	injected, err := s.sim.Inject(f)
+	s.must(err)
+	return injected
+}
+
+// crashedDetach records that a detach has begun, as a process that then crashes does.
+func (s diskSite) crashedDetach() {
+	s.t.Helper()
+	g := loadWait(s.t, s.service, 105)
+	plan, err := s.service.host.PlanDetach(s.t.Context(), g.Order.Target, []string{"scsi1"})
+	s.must(err)
+	began := g.BeginDetach("csi", plan)
+	began.Header = g.Began.Header
+	began.At = clock.System{}.Now().UTC()
+	_, err = bin.Append(s.t.Context(), s.service.Store, clock.System{}, g, began)
+	s.must(err)
+}
+
+func TestWaitGoesOnAfterDetach(t *testing.T) {
+	onDiskSite(t, "a machine", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(s.unlink)
+		s.wantProtection(true)
+		s.wantOnItsDay("")
+		if !slices.ContainsFunc(s.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == claimed("a").VolID }) {
+			s.t.Error("the volume went with the guest")
+		}
+	})
+	onDiskSite(t, "a container", func(s diskSite) {
+		s.must(s.sim.AddVolume(claimed("a")))
+		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 105, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		s.must(err)
+		s.sim.EditGuest(105, map[string]string{"mp0": claimed("a").VolID + ",mp=/srv,size=1G"})
+		spec := destroy105()
+		spec.Intent.Target.Guest.Type = op.LXC
+		s.approve(spec)
+		_, err = s.detach(s.t.Context(), op.LXC, "mp0", func() { s.call("PUT", "/nodes/pve1/lxc/105/config", "delete", "mp0") })
+		s.must(err)
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "the host refuses the call", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(func() {})
+		s.wantProtection(true)
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "the day comes during the call", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(func() {
+			sleep(diskUndo + 10*time.Second)
+			s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
+			s.unlink()
+		})
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "the protection can't be set for a while", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(func() {
+			s.unlink()
+			s.inject(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: onPVE1 + "/config", Status: 500, Times: 6})
+		})
+		s.wantProtection(false)
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "the lift arrives late", func(s diskSite) {
+		s.removeWorker()
+		s.inject(cluster.Fault{
+			Kind: cluster.FaultHold, Method: "PUT", Path: onPVE1 + "/config", Point: cluster.PointArrival, ClientGone: true, Delay: 5 * time.Second,
+		})
+		if sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", s.unlink); sent || err == nil {
+			s.t.Fatalf("got %t, %v; want an error", sent, err)
+		}
+		sleep(time.Minute)
+		s.wantOnItsDay("")
+	})
+	for name, lost := range map[string]map[string]string{
+		"a crash before the call": {"protection": ""}, "a crash after the call": {"protection": "", "scsi1": ""},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.removeWorker()
+			s.crashedDetach()
+			s.sim.EditGuest(105, lost)
+			s.wantProtection(false)
+			s.check()
+			s.wantProtection(true)
+			sleep(time.Minute)
+			s.wantOnItsDay("")
+		})
+	}
+}
+
+func TestOtherChangesDuringDetachStillCount(t *testing.T) {
+	onDiskSite(t, "another option", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(func() { s.call("PUT", onPVE1+"/config", "delete", "scsi1", "cores", "3") })
+		s.wantProtection(true)
+		s.wantOnItsDay("its configuration has changed")
+	})
+	onDiskSite(t, "an earlier change", func(s diskSite) {
+		s.removeWorker()
+		s.sim.EditGuest(105, map[string]string{"cores": "3"})
+		s.mustDetach(s.unlink)
+		s.wantOnItsDay("its configuration has changed")
+	})
+	onDiskSite(t, "a stranded guest", func(s diskSite) {
+		s.removeWorker()
+		s.sim.EditGuest(105, map[string]string{"cores": "3"})
+		s.check()
+		s.mustDetach(s.unlink)
+		s.wantProtection(true)
+		s.wantOnItsDay("its configuration has changed")
+	})
+	for name, use := range map[string]func(diskSite){
+		"people turn the protection off": func(s diskSite) { s.call("PUT", onPVE1+"/config", "protection", "0") },
+		"people start it":                func(s diskSite) { s.call("POST", onPVE1+"/status/start") },
+		"people start and stop it": func(s diskSite) {
+			s.call("POST", onPVE1+"/status/start")
+			s.call("POST", onPVE1+"/status/stop")
+		},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.removeWorker()
+			s.mustDetach(func() { use(s) })
+			sleep(10 * time.Second)
+			s.wantState(bin.GuestStream(105), bin.StateKept, "")
+			s.wantProtection(false)
+		})
+	}
+	onDiskSite(t, "people remove the protection right before writ", func(s diskSite) {
+		s.removeWorker()
+		s.inject(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: onPVE1 + "/config", Point: cluster.PointArrival, Delay: 4 * time.Second})
+		var person sync.WaitGroup
+		person.Go(func() {
+			sleep(time.Second)
+			s.call("PUT", onPVE1+"/config", "delete", "protection")
+		})
+		if sent, _ := s.detach(s.t.Context(), op.QEMU, "scsi1", s.unlink); sent {
+			s.t.Error("the call was sent")
+		}
+		person.Wait()
+		sleep(10 * time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateKept, "")
+	})
+}
+
+// loseDestroy lets the request of the guest's destroy get lost, as after a crash right before it, and waits for the fence.
+func (s diskSite) loseDestroy() op.Op {
+	s.t.Helper()
+	s.inject(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: onPVE1})
+	for range 600 {
+		sleep(time.Second)
+		o, err := journal.LoadOp(s.t.Context(), s.service.Store, s.service.Store.LedgerID(), loadWait(s.t, s.service, 105).Request)
+		s.must(err)
+		if o.FenceStands() {
+			return o
+		}
+	}
+	s.t.Fatal("no fence was raised")
+	return op.Op{}
+}
+
+func TestDetachNeverLiftsFence(t *testing.T) {
+	for name, void := range map[string]bool{"the fence stands": false, "its op was voided": true} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.removeWorker()
+			o := s.loseDestroy()
+			if void {
+				s.service.engine.Void(s.t.Context(), o.Nonce, "(gate)", "a test")
+			}
+			sleep(10 * time.Second)
+			sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", func() {})
+			if sent || err == nil || !strings.Contains(err.Error(), "stays protected") {
+				s.t.Errorf("got %t, %v; want the protection to stay", sent, err)
+			}
+		})
+	}
+}
+
+func TestLostDestroyOfGuestInRecycleBinIsTriedAgain(t *testing.T) {
+	onDiskSite(t, "after the fence", func(s diskSite) {
+		s.removeWorker()
+		o := s.loseDestroy()
+		sleep(10 * time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateDue, "is tried again")
+		s.wantProtection(true)
+		if r, err := s.service.desk.Get(s.t.Context(), loadCaller, o.Nonce); err != nil || r.State != request.StateOpen {
+			s.t.Errorf("the request is %s, %v; want it open", r.State, err)
+		}
+		sleep(15 * time.Minute)
+		s.wantOnItsDay("")
+	})
+}
