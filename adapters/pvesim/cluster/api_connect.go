@@ -50,7 +50,7 @@ type daemonOf struct {
 // workers are the processes of a daemon.
 type workers struct {
 	busy    int
-	waiting []func()
+	waiting []func(free time.Time) // each is called with the time at which a worker became free for it
 }
 
 // work calls then after a worker of the executing daemon has spent the configured time on the call. If that takes
@@ -73,22 +73,25 @@ func (s *Service) work(c *Call, then func()) {
 	if c.m.Protected || c.Node != c.front {
 		s.cluster.Clock.After(proxyTimeout, func() { c.Answer(bare(596, "Connection timed out")) })
 	}
-	w.waiting = append(w.waiting, func() {
-		s.cluster.Clock.After(takes, func() {
+	arrived := s.cluster.Clock.Now()
+	w.waiting = append(w.waiting, func(free time.Time) {
+		// In real time, timers fire late, and answers take time to compute. Neither may slow the calls that wait.
+		ends := arrived.Add(max(0, free.Sub(arrived)) + takes)
+		s.cluster.Clock.After(min(takes, ends.Sub(s.cluster.Clock.Now())), func() {
 			then()
 			w.busy--
-			w.next()
+			w.next(ends)
 		})
 	})
-	w.next()
+	w.next(arrived)
 }
 
-func (w *workers) next() {
+func (w *workers) next(free time.Time) {
 	if w.busy == workersPerDaemon || len(w.waiting) == 0 {
 		return
 	}
 	first := w.waiting[0]
 	w.waiting = w.waiting[1:]
 	w.busy++
-	first()
+	first(free)
 }
