@@ -82,8 +82,9 @@ func (d *Desk) otherUse(
 				known = true
 			}
 		}
-		ended(earlier.endedAt, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still",
-			guest.VMID, d.ago(earlier.endedAt))
+		if at := earlier.endedAt; last == nil || at.After(last.until) { // there can be a thousand older ones
+			ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still", guest.VMID, d.ago(at))
+		}
 	}
 	if !known {
 		ended(begun, "began to make a guest under number %d %s ago, and had used the number before: it may mean the earlier guest",

@@ -61,6 +61,18 @@ func (s ciSite) awaitWaiting(guests int) {
 	s.wantWaiting(guests)
 }
 
+// startAfterHistory starts the service, and waits until it has built its views.
+func (s ciSite) startAfterHistory() {
+	s.tb.Helper()
+	s.start()
+	for _, view := range s.service.views() {
+		for !view.Lag().CaughtUp {
+			s.must(view.Lag().Err)
+			sleep(50 * time.Millisecond)
+		}
+	}
+}
+
 // signIn returns a client that clicks as ciPerson.
 func (s ciSite) signIn() ciTool {
 	s.tb.Helper()
@@ -110,7 +122,7 @@ func benchReusedVMID(b *testing.B, few, many int) {
 				h.stay(reusedVMID)
 			}
 		})
-		sites[i].start()
+		sites[i].startAfterHistory()
 		pages[i] = sites[i].signIn()
 	}
 	remove := func(size int) time.Duration {
@@ -151,13 +163,13 @@ func benchEndedStays(b *testing.B, few, many int) {
 		sites[i] = s
 	}
 	for _, s := range sites {
-		s.start()
+		s.startAfterHistory()
 		s.signIn().removeAll(b, firstInBin, waiting)
 		s.awaitWaiting(waiting)
 	}
 	for b.Loop() {
 		for _, command := range []string{"status", "bin"} {
-			compareInTurns(b, command, 21, func(size int) time.Duration { return sites[size].timeCommand(command) })
+			compareInTurns(b, command, 31, func(size int) time.Duration { return sites[size].timeCommand(command) })
 		}
 		compareInTurns(b, "audit-of-stay", 1, func(size int) time.Duration {
 			began := time.Now()
