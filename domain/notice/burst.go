@@ -66,7 +66,8 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 		return all
 	}
 	why := fmt.Sprintf("Removed by %s, %s. No one is asked before the destroy.", w.AskedBy, w.UnderStandingOrder())
-	in := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), why)
+	in := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)),
+		strings.Join(append([]string{why}, w.Plan.PruneWarnings()...), "\n")) // no request has warned people
 	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is destroyed at "+clockTime(day))
 
 	lead := min(24*time.Hour, wait/2)
@@ -137,13 +138,23 @@ func isReady(burst []Notice, now time.Time) bool {
 	return !goesOn || overdue
 }
 
-// maxInBurst is how many guests the notice of a burst names.
-const maxInBurst = 20
+// The notice of a burst names so many guests, and has so many lines of their own texts.
+const (
+	maxInBurst    = 20
+	maxBurstLines = 4
+)
 
 // mergeBurst returns one notice for the members of a burst, of which the first is destroyed first.
 func mergeBurst(all []Notice) Notice {
 	n, first := all[0], all[0].burst
-	var guests []string
+	var guests, lines []string
+	for _, one := range all {
+		for line := range strings.SplitSeq(one.burst.text, "\n") {
+			if len(lines) < maxBurstLines && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
 	for _, one := range all[:min(len(all), maxInBurst)] {
 		guests = append(guests, one.burst.guest)
 	}
@@ -154,7 +165,7 @@ func mergeBurst(all []Notice) Notice {
 	n.ID = fmt.Sprint(n.ID, "-and-", len(all)-1)
 	n.Title = fmt.Sprintf("%s%d%s", first.title[0], len(all), first.title[1])
 	n.Text = fmt.Sprintf("%s\n%s\nTo keep them, and all that it has removed since: writ keep --removed-by %s --since %s",
-		first.text, strings.Join(guests, ", "), shellWord(first.client), since.UTC().Format("2006-01-02T15:04Z"))
+		strings.Join(lines, "\n"), strings.Join(guests, ", "), shellWord(first.client), since.UTC().Format("2006-01-02T15:04Z"))
 	return n
 }
 

@@ -161,6 +161,24 @@ func TestEachClientHasItsOwnBurst(t *testing.T) {
 	})
 }
 
+func TestBurstWarnsOfJobsThatPruneBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t)
+		for range 3 {
+			n.remove("ci", 48*time.Hour)
+		}
+		const warning = "job nightly will prune its backups"
+		n.mu.Lock()
+		for i := 1; i < 3; i++ {
+			n.bin[i].Plan.Remains = []op.PlanItem{{Kind: op.PlanActiveJob, Note: warning}}
+		}
+		n.mu.Unlock()
+		if got := n.person.take(6 * time.Minute); len(got) != 1 || strings.Count(got[0].Text, warning) != 1 {
+			t.Errorf("got %+v, want the warning once", got)
+		}
+	})
+}
+
 func TestVoidedOrderStrandsItsGuestsInOneNotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNight(t)

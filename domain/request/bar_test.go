@@ -409,7 +409,7 @@ func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
 				w.make(agent, spec)
 				clocktest.Pass(time.Hour)
 				c.keep(w)
-				if got := w.run(file); !strings.Contains(got.Detail, "run writ keep --qemu 105") {
+				if got := w.run(file); !strings.Contains(got.Detail, "run writ keep 105") {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
 				w.keepGuest()
