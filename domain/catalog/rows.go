@@ -68,11 +68,11 @@ var rows = []Row{
 		return fmt.Sprintf("signed by %s; submitted by %s", e.Person, e.SubmittedBy)
 	}, collect(notice.Approval), withhold("signature", func(e *request.Approved) { e.Signature = nil })),
 	row(request.TypeSubmitted, request.StreamPrefix, func(e *request.Submitted) string {
-		return "enough people have signed: op " + e.OpID
+		return "submitted as op " + e.OpID
 	}, collect(notice.Approval)),
 	row(request.TypeWithdrawn, request.StreamPrefix, requestWithdrawn, collect(notice.Approval)),
 	row(request.TypeExpired, request.StreamPrefix, func(*request.Expired) string {
-		return "expired before enough people had signed"
+		return "expired before it could run"
 	}, collect(notice.Approval)),
 
 	// Guests and volumes that wait. Their events name nonces, but a nonce is useless without signatures.

@@ -264,6 +264,10 @@ var features = append([]Feature{
 		{typ: bin.TypeOrdered},
 	}},
 	{"lifted-keep", AfterFourthRelease, "a standing order that lists guests under kept", []mark{inStandingOrder("kept")}},
+	{"standing-undo", AfterFifthRelease, "a policy with standing_undo, a standing order with undo, or a removal under it", append(
+		inDocument(func(d signedop.Document) bool { return d.StandingOrder != "" && d.SetAside != "" }),
+		member(gate.TypeLoaded, "policy.roles.*.allow.*.standing_undo"), inStandingOrder("undo"),
+	)},
 	{"node-clock", AfterFourthRelease, "a guest that waits on a node whose clock is some seconds off the service's", []mark{
 		member(request.TypeDrafted, "node_ahead_seconds"),
 		member(bin.TypeOrdered, "node_ahead_seconds"), member(bin.TypeReplaced, "node_ahead_seconds"),

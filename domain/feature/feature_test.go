@@ -204,6 +204,18 @@ func TestMachineWithoutUUIDIsAFeature(t *testing.T) {
 	}
 }
 
+func TestStandingUndoIsAFeature(t *testing.T) {
+	terms, _ := json.Marshal(map[string]string{"undo": "14d"})
+	order, _ := json.Marshal(map[string][]byte{"payload": terms})
+	made, _ := json.Marshal(map[string][]byte{"envelope": order})
+	policy := gate.PolicyDocument{Roles: map[string]gate.Role{"owner": {Allow: []gate.Rule{{StandingUndo: true}}}}}
+	for what, got := range map[string][]*feature.Feature{"order": feature.Of(standing.TypeMade, made), "rule": feature.OfPolicy(policy)} {
+		if !slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "standing-undo" }) {
+			t.Errorf("%s: got %v", what, got)
+		}
+	}
+}
+
 func TestStandingOrderWithKeptGuestsIsAFeature(t *testing.T) {
 	for member, want := range map[string]bool{"kept": true, "guests": false} {
 		listed, _ := json.Marshal(map[string]any{member: []signedop.GuestIdentity{{VMID: 105}}})

@@ -223,7 +223,8 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 		return
 	}
 	if doc := s.allowed.Document(); doc.SetAside != "" && !doc.AtOnce {
-		if why := unbacked(p.policy.Document().Roles[doc.Role].Allow, w.setAside(s.writ), e.Observed, e.Facts.Backup); why != "" {
+		rules := rulesFor(doc, p.policy.Document().Roles[doc.Role].Allow)
+		if why := unbacked(rules, w.setAside(s.writ), e.Observed, e.Facts.Backup); why != "" {
 			w.find(ExpectationUnmet, ev, e.OpID, "a guest that was backed up in the recycle bin, as the policy demands", why)
 		}
 	}

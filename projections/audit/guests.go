@@ -163,6 +163,8 @@ func (a *auditor) takeOrder(g bin.Guest, r *askedOp) (expected, found string) {
 		return "the order of its request: " + expected, found
 	case bin.IdentityIn(doc).Other(o.Identity):
 		return "the identity of the guest that its request expects", "that of another guest"
+	case doc.StandingOrder != "" && len(g.Replaced) > 0:
+		return "a removal under a standing order that begins a wait", "one that replaces the guest's order"
 	}
 	return "", ""
 }

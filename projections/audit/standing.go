@@ -49,15 +49,17 @@ type standingOrder struct {
 	uses    []gate.StandingUse
 	times   []time.Time // of the uses
 	ops     []*usedOp   // of the uses
+	renewed []time.Time // of the uses of the orders that it renews, until it was added
 }
 
 // hasUse reports whether a use, counted from 1, is on record.
 func (o *standingOrder) hasUse(n int) bool { return n >= 1 && n <= len(o.uses) }
 
-// A usedOp is an op that was counted against a standing order. The op's events set all fields but the first two.
+// A usedOp is an op that was counted against a standing order. The op's events set all fields but the first three.
 type usedOp struct {
 	event    eventstore.Recorded // that counted it, without data and metadata
 	own      *standing.OwnEvidence
+	waits    bool                // its guest goes into the recycle bin first
 	announce eventstore.Position // of the newest attempt
 	at       time.Time
 	sent     bool // its request reached the host

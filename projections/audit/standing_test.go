@@ -47,6 +47,41 @@ type intruder struct {
 	used  *standing.Used // by an op that has run
 }
 
+// newIntruder starts a service, under whose standing order guest 105 was destroyed.
+func newIntruder(t *testing.T, w *standingtest.World) *intruder {
+	t.Helper()
+	f := &intruder{World: w, t: t}
+	f.order = f.Order(func(s *signedop.StandingOrder) {
+		s.On.VMIDs, s.ExpiresAt = []string{"100-110"}, s.NotBefore.Add(2*time.Hour)
+	})
+	f.s = f.Start("node-a", 0)
+	<-f.s.Engine.Ready()
+	if _, err := f.s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, f.order)); err != nil {
+		t.Fatal(err)
+	}
+	own, err := f.Make(f.s, 105)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := f.Destroy(105, &own)
+	if _, err := f.s.Desk.Order(context.Background(), a); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.s.Engine.Wait(context.Background(), a.Nonce); got.Outcome != job.Succeeded {
+		t.Fatalf("the op has ended as %v: %s", got.Outcome, got.Detail)
+	}
+	for e, err := range f.Memory.ReadStream(context.Background(), eventstore.StreamID(standing.Stream(f.order.Nonce)), 1) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.used = new(standing.Used)
+		if err := op.Unmarshal(e.Data, f.used); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f
+}
+
 func (f *intruder) write(stream, correlation, typ string, data any) {
 	f.t.Helper()
 	_, err := journal.NewAppender(f.Memory, stream).Append(context.Background(), correlation, typ, func(uint64) ([]byte, error) {
@@ -220,36 +255,9 @@ func TestExceededStandingOrders(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var w *standingtest.World
 			synctest.Test(t, func(t *testing.T) {
-				f := &intruder{World: standingtest.New(t), t: t}
-				w, f.order = f.World, f.Order(func(s *signedop.StandingOrder) {
-					s.On.VMIDs, s.ExpiresAt = []string{"100-110"}, s.NotBefore.Add(2*time.Hour)
-				})
-				f.s = f.Start("node-a", 0)
+				w = standingtest.New(t)
+				f := newIntruder(t, w)
 				defer f.s.Stop()
-				<-f.s.Engine.Ready()
-				if _, err := f.s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, f.order)); err != nil {
-					t.Fatal(err)
-				}
-				own, err := f.Make(f.s, 105)
-				if err != nil {
-					t.Fatal(err)
-				}
-				a := f.Destroy(105, &own)
-				if _, err := f.s.Desk.Order(context.Background(), a); err != nil {
-					t.Fatal(err)
-				}
-				if got := f.s.Engine.Wait(context.Background(), a.Nonce); got.Outcome != job.Succeeded {
-					t.Fatalf("the op has ended as %v: %s", got.Outcome, got.Detail)
-				}
-				for e, err := range f.Memory.ReadStream(context.Background(), eventstore.StreamID(standing.Stream(f.order.Nonce)), 1) {
-					if err != nil {
-						t.Fatal(err)
-					}
-					f.used = new(standing.Used)
-					if err := op.Unmarshal(e.Data, f.used); err != nil {
-						t.Fatal(err)
-					}
-				}
 				c.forge(f)
 			})
 			report := verify(t, w.Memory, audit.Options{})

@@ -50,6 +50,9 @@ func (w *opsAuditor) opUnderStanding(ev *eventstore.Recorded, s *opState) {
 		if why := exceeding(terms, started.Target, withSeen(s.op.Launching.Facts, started.Intent, s.op.Launching.Observed)); why != "" {
 			exceeds("a target that the standing order is for", why)
 		}
+		if !damaged {
+			w.checkDays(ev, s, terms)
+		}
 	case op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed:
 		if u != nil && (s.op.Failed == nil || s.op.Failed.Effect != op.EffectNone) {
 			u.sent, u.done = true, s.op.Succeeded != nil
@@ -111,15 +114,18 @@ func (a *auditor) checkStanding() {
 			if !u.sent {
 				continue
 			}
-			sent = append(sent, u)
 			switch {
 			case o.voided > 0 && o.voided < u.announce:
 				exceeds(u, "no request announced after the standing order was withdrawn", "one that has reached the host")
 			case a.standing.frozenAt(u.announce):
 				exceeds(u, "no request announced while all standing orders are frozen", "one that has reached the host")
-			case !u.at.Before(terms.ExpiresAt):
+			case !u.waits && !u.at.Before(terms.ExpiresAt):
 				exceeds(u, "no request after "+stamp(terms.ExpiresAt), "one of "+stamp(u.at))
 			}
+			if u.waits {
+				continue // dates, limits and reuse apply to its count: a freeze can bunch such launches together
+			}
+			sent = append(sent, u)
 			if g := o.uses[i].Destroys; g != nil {
 				n := number{terms.Client, g.VMID}
 				numbers[n] = append(numbers[n], destroyed{*g, u})
@@ -255,6 +261,7 @@ func (a *auditor) standingMade(
 		bad(Contradiction, "the standing order whose stream it is", "one of nonce "+u.Nonce().Short())
 	default:
 		a.main.counts.StandingOrders++
+		s.renewed = a.standing.renewedUses(u.Unverified())
 		s.order, s.added = u, e.Position
 		a.checkAccepted(e, ev.PolicySerial, ev.At, ev.Signers, func(at time.Time, p *gate.Policy) gate.Acceptance {
 			return gate.AcceptStandingOrder(at, p, a.snapshot.site(ev.Agent), u)
@@ -313,7 +320,7 @@ func (a *auditor) standingUsed(
 		use.DestroyedHere = *ev.DestroyedHere
 	}
 	s.uses, s.times = append(s.uses, use), append(s.times, use.At)
-	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own})
+	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own, waits: doc.SetAside != ""})
 	exceeds := func(expected, found string) { a.main.find(StandingExceeded, e, "", expected, found) }
 	if doc.RequestedBy != terms.Client || !slices.Contains(terms.Classes, doc.Class) {
 		exceeds(fmt.Sprintf("%v for %s", terms.Classes, terms.Client), fmt.Sprintf("%s for %s", doc.Class, doc.RequestedBy))
@@ -323,6 +330,11 @@ func (a *auditor) standingUsed(
 	}
 	if over := overLimit(terms.Limits, s.times); over != "" {
 		exceeds(limitWords(terms.Limits), over+" counted")
+	} else if over := s.overRenewedLimit(); over != "" {
+		exceeds(limitWords(terms.Limits), over)
+	}
+	if expected, found := skipsBin(terms, doc, ev.At); expected != "" {
+		exceeds(expected, found)
 	}
 	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.VMIDCooldown {
 		found := fmt.Sprintf("one %s after the first, according to the service", ev.At.Sub(*before))

@@ -187,7 +187,11 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 // started describes the order and the decision about it.
 func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text string, details []string) {
 	text = fmt.Sprintf("Attempt %d was claimed by instance %s of agent %s: %s.", e.Attempt, e.Instance, e.Agent, intentWords(e.Intent))
-	details = append(details, "submitted by "+orUnknown(e.SubmittedBy))
+	submitted := "submitted by " + orUnknown(e.SubmittedBy)
+	if e.Standing != nil {
+		submitted += ", " + request.UnderOrderOf(peopleOf(e.Signers))
+	}
+	details = append(details, submitted)
 	if u, err := signedop.Parse(e.Envelope); err == nil {
 		d := u.UnverifiedDocument()
 		details = append(
@@ -198,12 +202,15 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		)
 	}
 	for _, s := range e.Signers {
-		details = append(details, fmt.Sprintf("signed by %s as %s, with key %s", s.Person, e.Role, s.Key))
+		signed := fmt.Sprintf("signed by %s as %s, with key %s", s.Person, e.Role, s.Key)
+		if e.Standing != nil {
+			signed = "its standing order was " + signed
+		}
+		details = append(details, signed)
 	}
 	if e.Standing != nil {
 		details = append(details,
-			fmt.Sprintf("the program ordered it automatically, as op %d under standing order %s, which these people signed",
-				e.Standing.Use, e.Standing.Order.Short()))
+			fmt.Sprintf("it needed no approval, as op %d under standing order %s", e.Standing.Use, e.Standing.Order.Short()))
 	}
 	if e.Keyless {
 		details = append(details, "it takes nothing away, and a rule of the policy lets its caller run it without a signature")
@@ -304,7 +311,7 @@ func resolvedWords(r *op.Resolved) []string {
 
 // requestSteps describes the op's request for approval and its state; empty if there is none.
 func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) {
-	people := 0
+	people, standing := 0, false
 	for i := range events {
 		e := &events[i]
 		if !strings.HasPrefix(string(e.Stream), request.StreamPrefix) {
@@ -319,8 +326,11 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 		var details []string
 		switch ev := ev.(type) {
 		case *request.Made:
-			text, details = madeWords(ev)
+			text, details, standing = madeWords(ev)
 			headline = "it was requested, and needs approvals"
+			if standing {
+				headline = "it was removed under a standing order, and waits for its day"
+			}
 		case *request.Approved:
 			people++
 			text = fmt.Sprintf("%s approved it, with key %s.", ev.Person, ev.Key)
@@ -328,6 +338,9 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 			headline = fmt.Sprintf("it was requested, and needs more than its %s", plural(uint64(people), "approval", "approvals"))
 		case *request.Submitted:
 			text = "Enough people had approved it, and the writ was submitted."
+			if standing {
+				text = "Its day had come, and it was submitted under its standing order."
+			}
 			headline = "it was requested and submitted"
 		case *request.Withdrawn:
 			text = "The request was withdrawn by " + ev.By + ": " + ev.Reason
@@ -348,18 +361,29 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 	return steps, headline
 }
 
-func madeWords(e *request.Made) (text string, details []string) {
+func madeWords(e *request.Made) (text string, details []string, standing bool) {
 	h, err := request.History{}.Apply(e)
 	if err != nil {
-		return "It was requested, but the document can't be read: " + err.Error(), nil
+		return "It was requested, but the document can't be read: " + err.Error(), nil, false
+	}
+	needs, standing := "it needs signatures of role "+h.Order.Role, h.Order.StandingOrder != ""
+	if standing {
+		needs = "it is under standing order " + h.Order.StandingOrder.Short() + ", and needs no approval"
 	}
 	text = fmt.Sprintf("%s requested %s.", orUnknown(e.AskedBy), intentWords(h.Order.Intent()))
 	return text, []string{
 		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s",
 			h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore), stamp(h.Order.ExpiresAt)),
-		"it needs signatures of role " + h.Order.Role,
+		needs,
 		"the plan showed what would be lost: " + plural(uint64(len(e.Plan.TakesAway)), "thing", "things"),
+	}, standing
+}
+
+func peopleOf(signers []op.Signer) (people []string) {
+	for _, s := range signers {
+		people = append(people, s.Person)
 	}
+	return people
 }
 
 // nonceOf returns the nonce of an op's stream or of its request's; empty for others.

@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
+	words "github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -15,9 +17,13 @@ type StandingOrder struct {
 	Approval
 
 	Nonce, Client, Reason string
+	Undo                  string // in words; empty if guests were destroyed at once
 	Signed                time.Time
 	Operations            []*Operation
 }
+
+// Under returns words such as "under alice's standing order".
+func (o *StandingOrder) Under() string { return request.UnderOrderOf(o.Approvers) }
 
 // A freeze stops all standing orders.
 type freeze struct {
@@ -46,6 +52,9 @@ func (p *replay) standingMade(e standing.Made) {
 	p.orders[e.Order] = &StandingOrder{
 		Approval: approvalOf(p.requesterNamed(doc.RequestedBy), e.Signers, newKeys, doc.Role, e.PolicySerial),
 		Nonce:    short(e.Order), Client: audit.SafeLine(doc.Client), Reason: text(doc.Reason), Signed: e.At,
+	}
+	if doc.Undo != "" {
+		p.orders[e.Order].Undo = words.DurationInWords(doc.UndoTime())
 	}
 }
 
