@@ -4,7 +4,7 @@ import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
 import {
-  askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, whyText,
+  askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, underOrderOf, whyText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -37,7 +37,7 @@ function requestRow(r, me) {
 const lookOf = (r, yours) =>
   r.no_undo ? { colour: 'harm', sign: 'alert', flag: 'No recycle bin' } : { colour: yours ? 'yours' : 'quiet', sign: 'sign' };
 
-const signedText = r => `${r.approvals.length} of ${r.needed} approved`;
+const signedText = r => r.standing ? 'Standing order' : `${r.approvals.length} of ${r.needed} approved`;
 
 const askedText = r => [`${askerText(r).replace(/,$/, '')}, `, time(r.made_at), `: “${r.reason}”`];
 
@@ -131,7 +131,8 @@ export function endedRow(o) {
   const { word, sign, colour } = outcomeOf(o);
   return row({
     key: o.nonce, href: `#/op/${o.nonce}`, colour, sign, title: named(newsText(o), o),
-    about: named(whyText(o), { name: o.before }) || (o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`),
+    about: named(whyText(o), { name: o.before }) ||
+      (o.standing_order ? `It ran ${underOrderOf(o.signers)}.` : o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`),
     state: word,
     small: time(o.since ?? o.began, 'clock'),
   });

@@ -28,7 +28,10 @@ export function keptText(g, { state, why = '', protected_until: fenced }, reason
 
 // mayWithdraw reports whether the reader may end a request, and with that keep its guest.
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
-  (session.scopes.includes('request') && [request.asked_by, request.requested_by].includes(session.name));
+  (session.scopes.includes('request') && [request.asked_by, request.requested_by, removerOf(request)].includes(session.name));
+
+// removerOf returns the person whose login or token on the host has removed a guest under a standing order.
+const removerOf = ({ standing, asked_by: client }) => standing && client.includes('@') && client.split('@')[0];
 
 const night = 12 * 3_600_000; // ms
 const removedAt = g => Date.parse(g.since ?? g.wait.at);

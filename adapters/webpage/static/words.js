@@ -216,3 +216,6 @@ export const countText = (n, one, many) => `${numbers[n] ?? n.toLocaleString('en
 // listText joins names: 'alice, bob and carol'.
 export const listText = (names, last = 'and') =>
   names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`;
+
+// underOrderOf names the people whose standing order allowed an operation. They have not approved the operation itself.
+export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';

@@ -12,7 +12,7 @@ const frame = {
 };
 const order = {
   ...frame, class: text, target, params, expect: expectations,
-  'set_aside?': text, 'at_once?': truth, 'after?': text, 'signed_at?': text,
+  'set_aside?': text, 'at_once?': truth, 'after?': text, 'signed_at?': text, 'standing_order?': text,
 };
 const resolution = { ...frame, attempt: whole, revision: whole, verdict: text, effect: text };
 
@@ -27,6 +27,7 @@ export function readOrder(payload) {
   checkIntent(document);
   checkSetAside(document);
   checkAfter(document);
+  checkStandingOrder(document);
   checkSignedAt(document);
   checkExpectations(document);
   return document;
@@ -48,6 +49,13 @@ function checkAfter({ after, nonce, class: cls }) {
   if (after === undefined) return;
   if (!isNonce(after) || after === nonce) throw new Malformed('after', 'not the number of another order');
   if (!['guest-destroy', 'restore-overwrite'].includes(cls)) throw new Malformed('after', 'this needs no stopped guest');
+}
+
+// checkStandingOrder is for guests that were removed under a standing order with undo. The page shows these, and never signs them.
+function checkStandingOrder({ standing_order: nonce, set_aside, at_once, after }) {
+  if (nonce === undefined) return;
+  if (!isNonce(nonce)) throw new Malformed('standing_order', 'not the number of a standing order');
+  if (set_aside === undefined || at_once || after !== undefined) throw new Malformed('standing_order', 'only for a guest that waits');
 }
 
 // checkSignedAt is for post-dated orders, which say when they were made.
@@ -98,7 +106,7 @@ function checkFrame(document) {
     nonce: isNonce(document.nonce),
     audience: isName(agent) && isHex(16)(rest.join('/')),
     role: isName(document.role),
-    requested_by: isName(document.requested_by),
+    requested_by: (document.standing_order ? document.requested_by.split('!') : [document.requested_by]).every(isName),
     not_before: isTime(document.not_before),
     expires_at: isTime(document.expires_at),
     reason: isText(document.reason, 1024),

@@ -165,6 +165,7 @@ function document(signed, sha256) {
       field('Reason', signed.reason, true),
       field('Requested by', signed.requested_by), field('Signed as', signed.role),
       field('Valid from', utcText(signed.not_before)), field('Valid until', utcText(signed.expires_at)),
+      signed.standing_order && field('Under this standing order', element('code', {}, signed.standing_order), true),
       signed.signed_at && field('Signed on', utcText(signed.signed_at)),
       signed.after && field('Only after this order has shut it down', element('code', {}, signed.after), true),
       signed.set_aside &&

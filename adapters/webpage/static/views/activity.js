@@ -5,7 +5,7 @@ import { answerText, callText, callerText, changeText, originText, outcomeOfChan
 import { element, icon, renew } from '../element.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
-import { capital, countText, fullStop, listText, named, newsText, outcomeOf, targetText, whyText } from '../words.js';
+import { capital, countText, fullStop, listText, named, newsText, outcomeOf, targetText, underOrderOf, whyText } from '../words.js';
 
 const day = 86_400_000;
 const spans = { week: 'This week', month: 'This month', year: 'This year', all: 'Any time' };
@@ -164,7 +164,9 @@ const rowOf = ({ op, change, gap, destroyed_outside: outside }) =>
   op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : outsideRow(outside);
 
 const opRow = o => ({
-  key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o), who: o.ended_by ?? listText(o.signers ?? [o.requested_by].filter(Boolean)),
+  key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o),
+  who: o.ended_by ?? (o.standing_order ? [o.requested_by, element('small', {}, underOrderOf(o.signers))]
+    : listText(o.signers ?? [o.requested_by].filter(Boolean))),
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
     element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`))],
 });

@@ -92,7 +92,8 @@ export async function show(place, _params, context) {
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
           : waiting.length > 0 &&
             `${one ? 'It is' : 'They are'} switched off and protected. ` +
-              `Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day` +
+              (waiting.some(g => g.missing) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
+              ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide' },
         unreadable > 0 && element('p', { key: 'unreadable' },

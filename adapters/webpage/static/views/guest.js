@@ -4,7 +4,7 @@ import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { isMoving, keeper, requester, stayNote } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, capital, kindText, listText, named, newsText, orderText, outcomeOf, whyText } from '../words.js';
+import { askerText, capital, kindText, listText, named, newsText, orderText, outcomeOf, underOrderOf, whyText } from '../words.js';
 
 export async function show(place, [number], context) {
   const { get, session } = context, vmid = Number(number);
@@ -82,9 +82,9 @@ function leadOf(guest) {
 }
 
 // endOf says when a guest was destroyed, who approved that, and since when it could have been kept.
-const endOf = ({ since, signers, request }) => ['Destroyed ', time(since, 'on'),
+const endOf = ({ since, signers, request, standing_order: standing }) => ['Destroyed ', time(since, 'on'),
   request?.set_aside_at && [', after it had been in the recycle bin since ', time(request.set_aside_at, 'within')], '. ',
-  signers?.length > 0 && `${listText(signers)} approved it.`];
+  standing ? `It was removed ${underOrderOf(signers)}.` : signers?.length > 0 && `${listText(signers)} approved it.`];
 
 function snapshotsText({ takes_away: all }) {
   const made = all.filter(i => i.kind === 'snapshot').map(i => i.time ?? 0), newest = Math.max(...made);

@@ -14,7 +14,7 @@ import { earlierDecisions, keeper, mayWithdraw, requester, stayNote } from '../s
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
-  plain, quotedReason, targetText, whyText,
+  plain, quotedReason, targetText, underOrderOf, whyText,
 } from '../words.js';
 
 export async function show(place, [nonce], context) {
@@ -79,8 +79,8 @@ export async function show(place, [nonce], context) {
       orderFrame(order, {
         seals: seals(request, me),
         folded: request.state !== 'open',
-        label: { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ??
-          'The order',
+        label: request.standing ? 'The order'
+          : { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ?? 'The order',
       });
     renew(place,
       element('div', { class: 'column', key: 'column' },
@@ -113,6 +113,7 @@ export async function show(place, [nonce], context) {
 
   // haveSigned names the people who have signed, the reader first.
   function haveSigned() {
+    if (request.standing) return `It was removed ${underOrderOf(request.standing.signed_by)}, and needs no approval.`;
     const people = request.approvals.map(a => a.person === me ? 'you' : a.person).sort((a, b) => (b === 'you') - (a === 'you'));
     return `${listText(people).replace('you', 'You')} ${people.length === 1 && people[0] !== 'you' ? 'has' : 'have'} signed.`;
   }
@@ -293,7 +294,7 @@ function besides(request, guest, fresh, session) {
     .map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
   const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind)).map(i => i.name);
   return element('section', { key: 'besides' },
-    element('h2', {}, 'Not part of what you sign'),
+    element('h2', {}, request.standing ? 'About the guest' : 'Not part of what you sign'),
     factList([
       [
         'Runs',
@@ -317,7 +318,7 @@ function besides(request, guest, fresh, session) {
 
 function seals(request, me) {
   const { approvals, state, may_sign: may, needed } = request, missing = needed - approvals.length, yours = may.includes(me);
-  return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
+  return !request.standing && (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
     approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person),
       element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
     state === 'open' && missing > 0 &&
@@ -350,7 +351,8 @@ function steps(request, op) {
     element('li', { key, class: style, 'aria-current': current && 'step' }, icon(sign, 'mark'), element('b', {}, text),
       at && time(at, 'seconds'));
   return element('section', { key: 'steps' }, element('ol', { class: 'steps' },
-    step('signed', 'safe', 'done', `Signed by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
+    request.standing ? step('signed', 'safe', 'done', `Removed ${underOrderOf(request.standing.signed_by)}`, request.made_at)
+      : step('signed', 'safe', 'done', `Signed by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
     sent && step('same', 'safe', 'done', op.target.guest ? 'Still the same machine' : 'Nothing has changed'),
     running ? step('now', 'yours', 'running',
       op.state === 'started' ? 'Looking at the target again' : 'Proxmox VE is working on it', undefined, true)
@@ -363,6 +365,7 @@ const alike = (a, b) => a.toLowerCase() === b.toLowerCase();
 export function standing(request, order, policy, session) {
   const command = `writ approve ${request.nonce.slice(0, 8)} --key FILE`;
   if (order.refused) return { why: 'This order can’t be signed.' };
+  if (order.signed.standing_order) return { why: 'A standing order covers this, so it takes no approval.' };
   if (order.lacksShutdown) return { why: 'The guest’s shutdown isn’t requested yet.' };
   if (!session.scopes.includes('submit') || !policy) return { why: 'You can read this, but not sign it: that needs the scope submit.' };
   // On the service's own machine callers aren't told apart. The key shows who has signed.

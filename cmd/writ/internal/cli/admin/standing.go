@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -109,7 +110,8 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "void ID|FILE --reason TEXT", Short: "Void a standing order",
-		Long: "No operation starts under it any more; running ones continue. A standing order that isn't in force\n" +
+		Long: "No operation starts under it any more; running ones continue. Its guests in the recycle bin are\n" +
+			"stranded: they stay until people keep them, or request them again. A standing order that isn't in force\n" +
 			"yet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
 		Args: console.OneArg("the standing order's id, or its file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -208,6 +210,9 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 		return
 	}
 	fmt.Fprintf(w, "  for       %s: %s\n", s.Client, strings.Join(s.Classes, ", "))
+	if s.Undo != "" {
+		fmt.Fprintf(w, "  undo      %s in the recycle bin\n", s.Undo)
+	}
 	fmt.Fprintf(w, "  used      %d times; left now: %s\n", s.Used, leftText(s.Limits))
 	fmt.Fprintf(w, "  until     %s\n", console.Time(s.ExpiresAt))
 	fmt.Fprintf(w, "  signed    by %s as %s\n", strings.Join(s.SignedBy, ", "), s.Role)
@@ -235,11 +240,11 @@ func standingListText(w io.Writer, list requests.StandingList) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
+	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tUNDO\tREASON")
 	for _, s := range list.StandingOrders {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
-			console.Time(s.ExpiresAt), console.OneLine(s.Reason))
+			console.Time(s.ExpiresAt), cmp.Or(s.Undo, "none"), console.OneLine(s.Reason))
 	}
 	_ = t.Flush()
 }

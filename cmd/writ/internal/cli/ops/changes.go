@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func newChangesCmd(a *app) *cobra.Command {
@@ -161,7 +162,9 @@ func activityRow(item ops.ActivityItem) string {
 		if len(o.Values) > 0 {
 			what += " (" + strings.Join(o.Values, "; ") + ")"
 		}
-		if len(o.Signers) > 0 {
+		if o.StandingOrder != "" {
+			what += ", " + request.UnderOrderOf(o.Signers)
+		} else if len(o.Signers) > 0 {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}
 		if o.Outcome == "withdrawn" && o.Detail != "" {

@@ -285,7 +285,7 @@ func viewOf(r requests.OpRequest) requestView {
 		Class:     op.Class(r.Class),
 		Target:    apiclient.TargetText(r.Target, ""),
 		Reason:    r.Reason,
-		Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
+		Approvals: approvalsText(&r),
 		Status:    statusOf(r),
 		Wait:      waitOf(r),
 		MaySign:   r.MaySign,

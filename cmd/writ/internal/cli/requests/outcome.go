@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // A requestOutcome is the output of commands that change a request.
@@ -66,8 +67,19 @@ func (a *app) showOutcomes(all outcomes) error {
 	return nil
 }
 
+// approvalsText counts a request's approvals.
+func approvalsText(r *requests.OpRequest) string {
+	if r.Standing != nil {
+		return "standing order"
+	}
+	return fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed)
+}
+
 // signersText lists who has approved a request, and who still can.
 func signersText(w io.Writer, r *requests.OpRequest) {
+	if s := r.Standing; s != nil {
+		fmt.Fprintf(w, "  removed %s %s, so it needs no approval\n", request.UnderOrderOf(s.SignedBy), op.Nonce(s.Order).Short())
+	}
 	for _, s := range r.Approvals {
 		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, console.Time(s.At))
 	}

@@ -99,9 +99,9 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.ByAgent {
 				asker += " (AI agent)"
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d of %d\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class,
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class,
 				cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state,
-				len(r.Approvals), r.Needed, asker, console.OneLine(r.Reason))
+				approvalsText(&r), asker, console.OneLine(r.Reason))
 		}
 		_ = t.Flush()
 	}
