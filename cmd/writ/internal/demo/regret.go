@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -19,41 +21,51 @@ const cleanerID = "cleaner@pve!nightly"
 type regret struct {
 	tool                 controller
 	before, inBin, after pvesim.Guest
-	asked                requested
+	listed               []requests.RecycledGuest // before the keep
 	retried              answer
-	wait                 time.Duration
-	other                pvesim.Guest // which the same standing order covers
+	other                pvesim.Guest // which the tool has removed, too
 }
 
-// sceneRegret keeps a machine whose destruction was already approved, and lets the tool that removed it try again.
+// sceneRegret rescues a machine that a tool has removed without an approval, and lets the tool try again.
 func sceneRegret() scene {
 	const vmid = 201
 	var r regret
 	return scene{
-		title: "Remove, keep, and the tool tries again",
-		story: "A cleanup tool removes VM 201 \"photos\" through the gateway, and bob and carol approve. The policy\n" +
-			"says undo: 14d for it, so it goes into the recycle bin first. It is kept, and the tool sees it again.",
+		title: "A tool removes too much, and people undo it",
+		story: "A cleanup tool has a standing order with undo: 14d, so its removals need no approval. One night\n" +
+			"it removes VM 202, and by mistake VM 201 \"photos\". That one is kept, and the tool sees it again.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if r.tool, err = addController(w.sim, cleanerID, w.service.GatewayURL, w.client, vmid); err != nil {
 				return err
 			}
-			if err := r.removeAndKeep(ctx, w); err != nil {
+			if err := r.removeBoth(ctx, w); err != nil {
 				return err
 			}
-			return r.retry(ctx, w)
+			return r.keepAndRetry(ctx, w)
 		},
 		claims: func(ctx context.Context, w *world) ([]claim, error) {
-			o, err := w.onRecord(ctx, r.asked.Nonce)
+			first := r.listed[0]
+			o, err := w.onRecord(ctx, op.Nonce(first.Nonce))
 			if err != nil {
 				return nil, err
 			}
+			left, err := w.recycled(ctx)
+			if err != nil {
+				return nil, err
+			}
+			var goes []int // without an approval
+			for _, g := range left {
+				if g.Standing != nil && g.Missing == "" && g.Wait.State == string(bin.StateWaiting) {
+					goes = append(goes, g.Target.Guest.VMID)
+				}
+			}
 			return []claim{
-				claimEqual("after both approvals it was still there, for 14 days, and protected", fmt.Sprint(r.wait, r.inBin.Protection),
+				claimEqual("after its removal it was still there, for 14 days, and protected", fmt.Sprint(waitOf(first), r.inBin.Protection),
 					fmt.Sprint(14*24*time.Hour, true)),
-				claimEqual("the approved order can't run any more", o.State.String(), op.StateVoided.String()),
-				claimEqual("the standing order works: it destroyed VM 202 at once", w.destroyed(r.other), 1),
-				claimEqual("it doesn't cover the kept machine: the retry was refused", r.retried.word(), "refused"),
-				claimEqual("the host was never asked to destroy VM 201", w.deleteRequests(vmid), 0),
+				claimEqual("its removal can't run any more", o.State.String(), op.StateVoided.String()),
+				claimEqual("VM 202 still waits for its day, and needs no approval", fmt.Sprint(goes), fmt.Sprint([]int{r.other.VMID})),
+				claimEqual("the standing order doesn't cover the kept machine: the retry was refused", r.retried.word(), "refused"),
+				claimEqual("the host was never asked to destroy either machine", w.deleteRequests(vmid)+w.deleteRequests(r.other.VMID), 0),
 				w.claimAlive("the machine is there, with all its disks", r.before),
 				claimEqual("after the retry, it has its old notes and autostart, and no protection", settingsOf(r.after),
 					settingsOf(r.before)),
@@ -62,38 +74,43 @@ func sceneRegret() scene {
 	}
 }
 
-func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
-	vmid := r.tool.vmid
-	if r.before, err = mustGuest(w, vmid); err != nil {
+// removeBoth adds a standing order with undo, and lets the tool remove its machine and the next one.
+func (r *regret) removeBoth(ctx context.Context, w *world) (err error) {
+	if _, err := w.letDestroy(ctx, signedop.StandingOrder{
+		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Undo: "14d", Reason: "OPS-129: the cleanup runs unattended",
+	}); err != nil {
 		return err
 	}
-	if err := r.tool.removeAndAwait(ctx); err != nil {
+	w.show.say("bob and carol sign a standing order: the tool may remove VMs 200-299, with 14 days to undo it")
+	second := r.tool
+	second.vmid++
+	if r.before, err = mustGuest(w, r.tool.vmid); err != nil {
 		return err
 	}
-	if r.asked, err = w.waitingRequest(ctx); err != nil {
+	if r.other, err = mustGuest(w, second.vmid); err != nil {
 		return err
 	}
-	for _, name := range []string{"bob", "carol"} {
-		if _, err := w.approve(ctx, w.token, r.asked, name); err != nil {
+	for _, c := range []controller{r.tool, second} {
+		if err := c.removeAndAwait(ctx); err != nil {
 			return err
 		}
 	}
-	var bin struct {
-		Guests []struct {
-			Since       time.Time `json:"since"`
-			DestroyedAt time.Time `json:"destroyed_at"`
-		} `json:"guests"`
-	}
-	if _, err := w.call(ctx, http.MethodGet, "/v1/bin", w.token, nil, &bin); err != nil {
+	if r.listed, err = w.recycled(ctx); err != nil {
 		return err
 	}
-	if len(bin.Guests) == 1 {
-		r.wait = bin.Guests[0].DestroyedAt.Sub(bin.Guests[0].Since).Round(time.Hour)
+	if len(r.listed) != 2 {
+		return fmt.Errorf("the recycle bin has %d machines after two removals", len(r.listed))
 	}
-	if r.inBin, err = mustGuest(w, vmid); err != nil {
-		return err
-	}
-	w.show.say("both approve. It waits for %d days now, switched off and protected", r.wait/(24*time.Hour))
+	w.show.say("the tool sees both removals succeed. The machines wait for %d days, switched off and protected",
+		waitOf(r.listed[0])/(24*time.Hour))
+	w.row("under a standing order: DELETE 201, 202", "in the recycle bin", w.effectsText())
+	r.inBin, err = mustGuest(w, r.tool.vmid)
+	return err
+}
+
+// keepAndRetry keeps the tool's machine, and lets the tool remove it again.
+func (r *regret) keepAndRetry(ctx context.Context, w *world) error {
+	vmid, before := r.tool.vmid, len(w.effects())
 	var kept requested
 	if status, err := w.call(ctx, http.MethodPost, fmt.Sprintf("/v1/bin/qemu/%d/keep", vmid),
 		w.token, map[string]string{"reason": "the photos were missed"}, &kept); err != nil {
@@ -101,29 +118,8 @@ func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
 	} else if status != http.StatusOK {
 		return fmt.Errorf("the machine was not kept: %s: %s", kept.Reason, kept.Detail)
 	}
-	w.show.say("a colleague misses the photos: writ keep --qemu %d", vmid)
-	w.row("remove VM 201, and keep it after all", "approved, then kept", w.effectsText())
-	return nil
-}
-
-// retry adds a standing order for the tool, and lets the tool remove the kept machine and another one.
-func (r *regret) retry(ctx context.Context, w *world) (err error) {
-	if _, err := w.letDestroy(ctx, signedop.StandingOrder{
-		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs unattended",
-	}); err != nil {
-		return err
-	}
-	w.show.say("bob and carol sign a standing order: the tool may destroy VMs 200-299 at once")
-	second := r.tool
-	second.vmid++
-	if r.other, err = mustGuest(w, second.vmid); err != nil {
-		return err
-	}
-	before := len(w.effects())
-	if err := second.removeAndAwait(ctx); err != nil {
-		return err
-	}
-	w.row("under a standing order: DELETE 202", "accepted", w.effectsSince(before))
+	w.show.say("in the morning, a colleague misses the photos: writ keep --qemu %d", vmid)
+	w.row("keep VM 201", "kept", w.effectsSince(before))
 	before = len(w.effects())
 	got, err := r.tool.remove(ctx)
 	if err != nil {
@@ -132,8 +128,19 @@ func (r *regret) retry(ctx context.Context, w *world) (err error) {
 	r.retried = got.answer()
 	w.show.answer("DELETE 201 again", r.retried)
 	w.row("under the same order: DELETE 201 again", r.retried.word(), w.effectsSince(before))
-	r.after, err = mustGuest(w, r.tool.vmid)
+	r.after, err = mustGuest(w, vmid)
 	return err
+}
+
+// recycled lists the recycle bin, the next machine to go first.
+func (w *world) recycled(ctx context.Context) ([]requests.RecycledGuest, error) {
+	var list requests.RecycledList
+	_, err := w.call(ctx, http.MethodGet, "/v1/bin", w.token, nil, &list)
+	return list.Guests, err
+}
+
+func waitOf(g requests.RecycledGuest) time.Duration {
+	return g.DestroyedAt.Sub(g.Since).Round(time.Hour)
 }
 
 // removeAndAwait removes the controller's machine, and waits for the task.

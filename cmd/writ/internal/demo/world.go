@@ -228,7 +228,7 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
         undo: 14d
-        standing: true
+        standing_undo: true
 `)
 	w.token, w.scriptToken = string(order.NewNonce()), string(order.NewNonce())
 	var config strings.Builder
