@@ -113,6 +113,22 @@ func (k Keep) LiftedBy(ctx context.Context, from journal.Ledger, order signedop.
 	return !given.isBefore(kept), err
 }
 
+// NotLifted returns the keeps that a standing order doesn't lift.
+func NotLifted(
+	ctx context.Context, from journal.Ledger, keeps []Keep, order signedop.StandingOrder, guest signedop.GuestIdentity,
+) (left []Keep, _ error) {
+	for _, k := range keeps {
+		lifted, err := k.LiftedBy(ctx, from, order, guest)
+		if err != nil {
+			return nil, err
+		}
+		if !lifted {
+			left = append(left, k)
+		}
+	}
+	return left, nil
+}
+
 // KeptSince returns the guests and volumes that were kept after a request was made.
 func KeptSince(ctx context.Context, from journal.Ledger, request op.Nonce) ([]Guest, error) {
 	requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0)

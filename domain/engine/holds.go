@@ -59,16 +59,6 @@ func (e *Engine) withoutLifted(ctx context.Context, keeps []bin.Keep, doc signed
 	if read.Err != nil || read.Record.Order == nil {
 		return keeps, read.Err
 	}
-	var left []bin.Keep
-	for _, k := range keeps {
-		// The gate checks the order's signatures after this read.
-		lifted, err := k.LiftedBy(ctx, e.cfg.Store, read.Record.Order.Unverified(), guest)
-		if err != nil {
-			return nil, err
-		}
-		if !lifted {
-			left = append(left, k)
-		}
-	}
-	return left, nil
+	// The gate checks the order's signatures after this read.
+	return bin.NotLifted(ctx, e.cfg.Store, keeps, read.Record.Order.Unverified(), guest)
 }

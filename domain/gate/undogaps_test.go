@@ -46,7 +46,7 @@ func TestUndoGaps(t *testing.T) {
 			want: []string{"roles.b.allow[0] [guest-destroy]: the rule has no undo" + bypass},
 		},
 		"standing orders": {
-			a: rules{standing}, want: []string{"roles.a.allow[0] [guest-destroy]: standing orders don't use the recycle bin"},
+			a: rules{standing}, want: []string{"roles.a.allow[0] [guest-destroy]: standing orders without undo don't use the recycle bin"},
 		},
 
 		"other classes of the rule": {

@@ -30,12 +30,15 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 const ledgerID = eventstore.LedgerID("3f9c2ab41d6e4a70")
 
 // A world is a ledger, a host, and the service that runs over them at the moment.
 type world struct {
+	mostWaiting int // requests of one caller
+
 	t      *testing.T
 	memory *storetest.Memory // the truth
 	host   *hosttest.Host
@@ -62,11 +65,12 @@ type world struct {
 
 // A service is one process. It crashes when its store is cut off.
 type service struct {
-	store  *storetest.Faulty
-	book   *engine.PolicyBook
-	engine *engine.Engine
-	desk   *request.Desk
-	full   error // why the ledger has no room
+	store    *storetest.Faulty
+	book     *engine.PolicyBook
+	engine   *engine.Engine
+	desk     *request.Desk
+	standing *standing.Desk
+	full     error // why the ledger has no room
 }
 
 func newWorld(t *testing.T) *world {
@@ -87,12 +91,13 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	if w.hasBin {
 		engineClock = idleClock{}
 	}
+	orders := standing.NewBook(s.store, clocktest.Clock{})
 	var err error
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Random: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) {
 			return hosttest.Pending(ctx, w.memory)
-		}, Lease: lease, RecoverEvery: w.recoverEvery,
+		}, Lease: lease, RecoverEvery: w.recoverEvery, StandingOrders: orders,
 		Waits: request.WaitsIn(s.store), ReadOwner: keeper.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
@@ -106,7 +111,14 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		CheckSpace: func() error {
 			return s.full
 		}, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
+		WaitingPerCaller: w.mostWaiting, StandingOrders: orders,
 	})
+	if err == nil {
+		s.standing, err = standing.NewDesk(standing.Config{
+			Identity: who, Store: s.store, Book: orders, Policies: s.book, Engine: s.engine, Host: w.host, Clock: clocktest.Clock{},
+			CheckSpace: func() error { return s.full },
+		})
+	}
 	if err != nil {
 		w.t.Fatalf("new desk: %v", err)
 	}

@@ -83,7 +83,10 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if g.Request == h.Made.Nonce {
 			continue // if it was kept since, it is void already
 		}
-		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.asRequested())
+		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
+		if err == nil && h.isStanding() {
+			keeps, err = d.withoutLifted(ctx, h, keeps)
+		}
 		if err != nil {
 			return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 		}

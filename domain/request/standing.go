@@ -2,6 +2,8 @@ package request
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,12 +91,12 @@ func (d *Desk) wakeVoided(ctx context.Context) {
 		}
 	}
 	d.mu.Unlock()
-	for order, entries := range guests {
+	for _, order := range slices.Sorted(maps.Keys(guests)) {
 		if r, err := d.standingRecord(ctx, order); err != nil || r.Voided == "" {
 			continue // the next call tries again
 		}
 		d.mu.Lock()
-		for _, entry := range entries {
+		for _, entry := range guests[order] {
 			entry.standingOrder = ""
 			d.keeper.Wake(bin.GuestStream(entry.owner))
 		}
@@ -179,8 +181,23 @@ func (h History) isFinal(a job.Answer) bool {
 	return !isTemporary(a.Reason)
 }
 
-// asRequested returns the request's document for a comparison with later keeps. The keeps from before a removal under a standing
-// order were checked when it was counted, and the engine checks all of them again.
+// withoutLifted returns a guest's keeps without those that a request's standing order lifts.
+func (d *Desk) withoutLifted(ctx context.Context, h History, keeps []bin.Keep) ([]bin.Keep, error) {
+	if len(keeps) == 0 {
+		return nil, nil
+	}
+	record, err := d.standingRecord(ctx, h.Order.StandingOrder)
+	if err != nil || record.Order == nil {
+		return keeps, err
+	}
+	guest, err := h.Order.IdentityExpected()
+	if err != nil {
+		return nil, err
+	}
+	return bin.NotLifted(ctx, d.cfg.Store, keeps, record.Order.Unverified(), guest)
+}
+
+// asRequested returns the request's document without its standing order, so that only later keeps bar it.
 func (h History) asRequested() signedop.Document {
 	doc := h.Order
 	doc.StandingOrder = ""

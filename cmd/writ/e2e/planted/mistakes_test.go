@@ -326,4 +326,42 @@ var mistakes = []mistake{
 		in:   "job.checkStandingAgain", change: alwaysFalse("underStandingOrder"),
 		test: "TestVoidBeforeTheLaunch",
 	},
+
+	// Standing orders with undo.
+	{
+		is:   "gate does not count the days of a standing order",
+		cost: "a fault in the keeper destroys a guest that people can still keep",
+		in:   "gate.checkStay", change: alwaysFalse("Before", "UndoTime"),
+		test: "TestRemovalsUnderStandingOrdersWithUndo",
+	},
+	{
+		is:   "destroy under an order with undo skips the recycle bin",
+		cost: "a tool destroys a guest at once, although people signed for two weeks of undo",
+		in:   "gate.checkUse", change: alwaysFalse("GuestDestroy"),
+		test: "TestRemovalsUnderStandingOrdersWithUndo",
+	},
+	{
+		is:   "audit does not count the days of a standing order",
+		cost: "a guest that was destroyed early passes if the gate has the same mistake",
+		in:   "audit.checkDays", change: alwaysFalse("launched", "undo"),
+		test: "TestAuditChecksTheDaysUnderAStandingOrder",
+	},
+	{
+		is:   "order without undo takes over beyond the limit",
+		cost: "the excess of a runaway tool is destroyed at once",
+		in:   "standing.undoWins", change: replacedCall("naming", "naming(nil, doc, own, facts, now)"),
+		test: "TestRemovalsBeyondTheLimitNeedApproval",
+	},
+	{
+		is:   "renewal starts the limits again",
+		cost: "a tool removes twice as many guests as people have signed for",
+		in:   "standing.whyNoUse", change: alwaysFalse("i", "0"),
+		test: "TestRenewalStrandsNoGuestAndDoublesNoLimit",
+	},
+	{
+		is:   "token counts as a click",
+		cost: "a tool's late call removes the next guest with the VMID, and no person is asked",
+		in:   "orders.clicks", change: replacedCall("user", "c.AuthID"),
+		test: "TestTokenIsNoClick",
+	},
 }

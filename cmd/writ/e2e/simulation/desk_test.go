@@ -30,7 +30,8 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			return err
 		},
 		OnGuest: p.opsOnGuest, Clock: p, Random: p.draw, CheckSpace: func() error { return nil },
-		Frozen: func(context.Context) error { return s.requests.frozen },
+		StandingOrders: p.standingOrders,
+		Frozen:         func(context.Context) error { return s.requests.frozen },
 	}))
 	p.standing = must(standing.NewDesk(standing.Config{
 		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders,

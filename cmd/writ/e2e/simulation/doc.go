@@ -12,7 +12,8 @@
 //     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim).
 //   - Requested histories (requested_test.go) are like these, but people request the destruction of guests, which
 //     wait for days, mostly in the recycle bin. Days pass quickly while nothing happens (desk_test.go). A tool with
-//     a standing order removes guests, too, and people sign files (tools_test.go). In some histories, the ledger is
+//     a standing order removes guests, too, and people sign files (tools_test.go). Another tool's standing order has
+//     undo, and people renew and void it (cleaner_test.go). In some histories, the ledger is
 //     replaced by a backup, or by one of an older version (restored_test.go).
 //
 // # Reproducible histories
@@ -52,6 +53,7 @@
 //     volumes or backups. Only an op that was announced before the wait may still be launched.
 //   - Unless people empty the recycle bin, no guest is destroyed before its day, or sooner than its approver was told.
 //     No waiting guest is destroyed after it was started or changed. The host lists every task in these histories.
+//   - Under a standing order with undo, no guest is destroyed before the order's days have passed, or after a void.
 //   - Each call shows a state that the guest's stream had meanwhile. A keep that succeeds is on record, and a guest
 //     leaves the recycle bin with its old configuration.
 //   - Only documents that people have approved are claimed, and not after an old copy of the ledger was accepted.

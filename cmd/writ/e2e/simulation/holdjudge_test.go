@@ -27,6 +27,7 @@ func (r *requests) announced(n op.Nonce, step int) {
 	if o == nil {
 		return
 	}
+	r.announcedUnderUndo(o, step)
 	if kind := r.hold(o); kind != "" && o.guest.wait.step < step {
 		r.sim.wrong("%s is launched as op %s, which is %s, although the guest has waited since step %d",
 			o.label(), n.Short(), kind, o.guest.wait.step)

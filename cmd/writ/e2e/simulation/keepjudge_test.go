@@ -58,6 +58,9 @@ func (r *requests) guestEvent(typ string, data []byte) {
 	}
 	s.tell(o.label(), "is", state, "after", typ, "of", e.Request.Short(), e.Cause)
 	r.reached(strings.TrimSpace(typ + " " + e.Cause))
+	if o.standing {
+		r.reached(strings.TrimSpace("under a standing order: " + typ + " " + e.Cause))
+	}
 	if (typ == "Released" && s.rng.per1000(400)) || s.rng.per1000(120) {
 		s.after(s.rng.within(2*time.Second), func() { r.interfere(o.vmid) })
 	}
@@ -92,7 +95,7 @@ func (r *requests) stateOf(vmid int) recordedState {
 
 // bar returns the kind of an order that a keep bars; empty if none does.
 func (r *requests) bar(o *opRequest) string {
-	if o.standing && r.lifted(o.guest) {
+	if o.standing && o.doc.SetAside == "" && r.lifted(o.guest) { // the cleaner's orders lift no keep
 		return ""
 	}
 	return r.older(o, o.guest.keep)

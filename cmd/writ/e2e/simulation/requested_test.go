@@ -33,6 +33,7 @@ type requests struct {
 	copying   bool                    // events are being copied into another ledger
 	listedAt  int                     // the step at which the recycle bin was last listed
 	frozen    error                   // why nothing is destroyed unattended
+	cleaning  cleaning
 
 	calls int       // of people, that haven't ended; guarded by the scheduler's lock
 	awake time.Time // until then, processes don't doze
@@ -56,6 +57,8 @@ var situations = map[string]int{
 	"guests waiting in an old ledger": 200, "kept from an old ledger": 200,
 	"replaced requests withdrawn": 200, "rollbacks accepted": 200, "DayMoved longer-undo": 200,
 	"keeps lost with the ledger": 200, "Stranded changed": 200, "Stranded expired": 200,
+	"under a standing order: Destroyed": 200, "under a standing order: GuestKept person": 200,
+	"under a standing order: Stranded refused": 200, "removals that a standing order with undo leaves to people": 200,
 	"GuestKept unprotected": 200, "GuestKept never-approved": 200,
 }
 
@@ -75,6 +78,10 @@ func ask(seed uint64, verbose io.Writer, into []byte) *sim {
 	defer s.world.pve.Close()
 	s.populate()
 	s.after(time.Minute, s.requests.live)
+	if d := diceFor(seed, "cleaner", 0); d.per1000(600) {
+		s.requests.cleaning.unattended = d.per1000(500)
+		s.after(time.Minute/2, s.requests.clean)
+	}
 	switch d := diceFor(seed, "backup", 0); d.upTo(6) {
 	case 0:
 		s.after(d.within(undo*5/4), s.requests.restore)
@@ -97,6 +104,7 @@ func newRequests(s *sim, undo time.Duration) *requests {
 	return &requests{
 		sim: s, undo: undo, direct: make(map[op.Nonce]*opRequest), guests: make(map[int]*guestRecord),
 		states: make(map[int][]recordedState), strays: make(map[int]bool), undos: []undoSince{{undo: undo}},
+		cleaning: cleaning{voided: make(map[op.Nonce]int), began: make(map[op.Nonce]int)},
 	}
 }
 
@@ -106,7 +114,7 @@ func undoPolicy(undo time.Duration, holders ...string) gate.PolicyDocument {
 	role := d.Roles["operator"]
 	ends := []op.Class{op.GuestDestroy, op.GuestShutdown}
 	role.Allow = []gate.Rule{
-		{Classes: ends, On: gate.On{VMIDs: []string{"100-102"}}, Undo: undo.String()},
+		{Classes: ends, On: gate.On{VMIDs: []string{"100-102"}}, Undo: undo.String(), StandingUndo: true},
 		{Classes: ends, On: gate.On{VMIDs: []string{"103-199"}}},
 	}
 	role.MaxLifetime = "168h"
@@ -126,7 +134,9 @@ func (r *requests) live() {
 		return
 	}
 	s.after(s.rng.between(r.undo/20, r.undo/5), r.live)
-	r.schedule(r.act)
+	if !r.cleaning.unattended || s.rng.per1000(250) {
+		r.schedule(r.act)
+	}
 	if s.rng.per1000(60) {
 		s.after(time.Minute, r.outage)
 	}
@@ -341,9 +351,9 @@ func (r *requests) answered(what string, err error) {
 	s.figures.Answers[what]++
 }
 
-// open returns the requests that people believe to be open.
+// open returns the requests that people believe to need approvals.
 func (r *requests) open() []*opRequest {
-	return slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool { return o.ended || o.lost || o.kept > 0 })
+	return slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool { return o.ended || o.lost || o.kept > 0 || o.standing })
 }
 
 // approve signs one request, or several with one signature. Sometimes people submit that signature for other requests, too.

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 // An opRequest is a request on record, a signed file or an op under a standing order, and what people did about it.
@@ -168,6 +169,12 @@ func (r *requests) appended(stream string, e eventstore.Proposed) {
 	if stream == gate.PolicyStream {
 		undo := regexp.MustCompile(`"undo":"(\w+)"`).FindSubmatch(e.Data)[1]
 		r.undos = append(r.undos, undoSince{must(time.ParseDuration(string(undo))), r.sim.now()})
+		if r.undos[len(r.undos)-1].undo > r.undo || bytes.Contains(e.Data, []byte(`"holders":["alice"]`)) {
+			r.cleaning.doubted = r.sim.step
+		}
+	}
+	if order, ok := standing.OrderOfStream(stream); ok {
+		r.standingEvent(order, e.Type)
 	}
 	n, isOp := op.NonceOfStream(stream)
 	if o := r.of(n); isOp && e.Type == op.TypeStarted && !r.copying {
@@ -208,11 +215,13 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 		known.binding = known.binding || made.Person == "bob"
 		return
 	}
-	o := &opRequest{order: &order{nonce: n, audience: s.audience}, document: made.Document, step: s.step, byTool: made.AskedBy == tool.Name}
+	o := &opRequest{order: &order{nonce: n, audience: s.audience}, document: made.Document, step: s.step}
+	o.byTool = made.AskedBy == tool.Name || made.AskedBy == cleaner.Name
 	if err := errors.Join(err, json.Unmarshal(made.Document, &o.doc)); err != nil {
 		s.wrong("request %s can't be read: %v", n.Short(), err)
 		return
 	}
+	o.standing, o.approved = o.doc.StandingOrder != "", o.doc.StandingOrder != ""
 	o.vmid, o.prize, o.waits = vmidOf(o.doc.Intent()), "nothing", o.doc.NotBefore.After(made.At)
 	for _, g := range r.guests {
 		if x := o.doc.Expect; (x.SMBIOSUUID != "" && x.SMBIOSUUID == g.now.UUID) || (len(x.MACs) > 0 && slices.Equal(x.MACs, g.now.MACs)) {
@@ -274,7 +283,7 @@ func (r *requests) claimed(n op.Nonce, envelope []byte) {
 		Payload []byte `json:"payload"`
 	}
 	o := r.of(n)
-	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || (!o.standing && !bytes.Equal(e.Payload, o.document)) {
+	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || (o.document != nil && !bytes.Equal(e.Payload, o.document)) {
 		r.sim.wrong("op %s was claimed, but its document is not approved (%v)", n.Short(), err)
 	}
 }
@@ -354,7 +363,11 @@ func (r *requests) waited(o *opRequest, looked int, wrong func(string, ...any)) 
 	if o.doc.SetAside == "" {
 		return
 	}
-	switch days, undo := s.now().Sub(g.recycled), r.undoInForce()-clockError; {
+	undo := r.undoInForce() - clockError
+	if o.standing {
+		undo = r.undo - clockError // the order's days, even if the policy demands fewer
+	}
+	switch days := s.now().Sub(g.recycled); {
 	case g.recycled.IsZero():
 		wrong("and was never in the recycle bin")
 	case o.doc.AtOnce:
@@ -468,7 +481,7 @@ func (r *requests) due(by time.Time) []*opRequest {
 	return slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool {
 		g := o.guest
 		// Documents without set_aside also sign what would be lost, which changes with each snapshot.
-		if g == nil || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" ||
+		if g == nil || (!o.binding && !r.staysCovered(o)) || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" ||
 			o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
 			return true
 		}

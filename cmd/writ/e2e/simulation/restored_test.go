@@ -100,6 +100,7 @@ func (r *requests) upgrade() {
 // copy makes a copy the newest one. Its events are recorded again, but nothing happens again.
 func (r *requests) copy(branch func() *copyOf) *copyOf {
 	clear(r.states)
+	clear(r.cleaning.voided)
 	r.copying = true
 	next := branch()
 	r.copying = false
