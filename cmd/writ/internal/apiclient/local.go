@@ -24,10 +24,13 @@ func Of(c *config.Config) Flags {
 
 // Local returns a client of the service of a configuration, whatever the environment says. It needs
 // neither a token nor a certificate, but only works for root and the service's user.
-func Local(c *config.Config) (*Client, error) {
+func Local(c *config.Config) (*Client, error) { return LocalAs(c, "") }
+
+// LocalAs is Local for a person of the policy. An empty name means the user who has run sudo.
+func LocalAs(c *config.Config, person string) (*Client, error) {
 	service, err := Flags{local: c}.Open()
 	if err == nil {
-		service.viaSocket(c.SocketPath(), "")
+		service.viaSocket(c.SocketPath(), person)
 	}
 	return service, err
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -146,6 +147,11 @@ func ParseTime(flag, s string) (time.Time, error) {
 		return time.Time{}, console.Usagef("%s: %q is not a time in whole seconds such as 2026-11-23T09:00:00Z", flag, s)
 	}
 	return t.UTC(), nil
+}
+
+// StandingFileName returns the usual name of a standing order's file.
+func StandingFileName(s signedop.StandingOrder) string {
+	return strings.NewReplacer("!", "-", "@", "-", "/", "-").Replace(s.Client) + "-" + string(s.Nonce)[:8] + ".standing"
 }
 
 // NewNonce returns 128 random bits. rand.Read never fails.

@@ -18,7 +18,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -31,6 +33,9 @@ type gatewayClientView struct {
 	GatewayOnly bool   `json:"gateway_only"`
 	Token       string `json:"token,omitempty"`
 	File        string `json:"token_file,omitempty"` // contains the token
+
+	undoorder.Result
+	policychange.Effect
 }
 
 func viewGatewayClient(c config.GatewayClient) gatewayClientView {
@@ -39,6 +44,8 @@ func viewGatewayClient(c config.GatewayClient) gatewayClientView {
 
 type gatewayClientFlags struct {
 	config, credential, secretFile, out string
+
+	cleanup cleanupFlags
 }
 
 func newGatewayClientAddCmd(a *app) *cobra.Command {
@@ -51,8 +58,12 @@ before you remove the old one.
 
 With --secret-file, writ keeps the token's secret and creates another one that only works at the
 gateway. With that one, the client can't bypass writ. If the client has known the token's secret,
-recreate the token first: pveum user token remove, then add.`,
-		Example: `  writ gateway client add terraform --credential terraform@pve!ci
+recreate the token first: pveum user token remove, then add.
+
+On a terminal, it offers a standing order with undo. Guests that the client has made and removes then
+go into the recycle bin, and are destroyed on their day without an approval. Scripts ask for that
+with --undo. To add it later, run the command again with the same credential.`,
+		Example: `  writ gateway client add terraform --credential terraform@pve!ci --undo 14d
   writ gateway client add terraform --credential terraform@pve!ci \
       --secret-file ci.secret --out terraform.token`,
 		Args: console.OneArg("the client's name"),
@@ -66,6 +77,7 @@ recreate the token first: pveum user token remove, then add.`,
 		"file with the API token's secret, for writ to keep: the client gets another one")
 	fl.StringVarP(&f.out, "out", "o", "",
 		"write the client's token to this new file, readable by you alone, in place of showing it")
+	f.cleanup.register(cmd)
 	return cmd
 }
 
@@ -99,24 +111,51 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if err != nil {
 		return err
 	}
+	plan, err := a.planCleanup(ctx, c, f.cleanup, name)
+	if err != nil {
+		return err
+	}
+	v, err := a.nameClient(ctx, c, f, name, plan != nil)
+	if err != nil {
+		return err
+	}
+	if plan != nil {
+		v.Effect = plan.effect
+		if v.Result, err = a.allowCleanup(ctx, plan); err != nil {
+			err = fmt.Errorf("the client has its name, but no standing order: %w\n"+
+				"To try again: writ gateway client add %s --credential '%s' --undo %s", err, name, f.credential, plan.signing.Order.Undo)
+		}
+	}
+	// The token is only shown once, so also after an error.
+	return errors.Join(a.Show(v, func(w io.Writer) { gatewayClientText(w, v) }), err)
+}
+
+// nameClient adds a client to the file. If mayExist, a client that has this credential already stays as it is.
+func (a *app) nameClient(
+	ctx context.Context, c *config.Config, f gatewayClientFlags, name string, mayExist bool,
+) (v gatewayClientView, err error) {
 	entry := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC().Truncate(time.Second)}
 	var own string // the secret that only works at the gateway
 	if f.secretFile != "" {
 		if err := files.CheckNew(f.out); err != nil {
-			return err
+			return v, err
 		}
 		secret, err := files.ReadToken(f.secretFile)
 		if err != nil {
-			return fmt.Errorf("--secret-file: %w", err)
+			return v, fmt.Errorf("--secret-file: %w", err)
 		}
 		if err := a.checkAtHost(ctx, c, f.credential+"="+string(secret)); err != nil {
-			return fmt.Errorf("--secret-file: %w", err)
+			return v, fmt.Errorf("--secret-file: %w", err)
 		}
 		entry, own = config.NewGatewayToken(name, f.credential, string(secret), a.Now())
 	}
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
+				if mayExist && other.Name == name && f.secretFile == "" {
+					entry = other
+					return nil
+				}
 				return fmt.Errorf("%s belongs to client %s: "+
 					"remove it first (writ gateway client remove %s --credential '%s')",
 					f.credential, other.Name, other.Name, f.credential)
@@ -131,14 +170,14 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 		return files.WriteNew(f.out, []byte(f.credential+"="+own+"\n"), 0o600)
 	})
 	if err != nil {
-		return err
+		return v, err
 	}
-	v := viewGatewayClient(entry)
+	v = viewGatewayClient(entry)
 	v.File = f.out
 	if own != "" && f.out == "" {
 		v.Token = f.credential + "=" + own
 	}
-	return a.Show(v, func(w io.Writer) { gatewayClientText(w, v) })
+	return v, nil
 }
 
 // checkAtHost returns an error if the host rejects an API token.
@@ -167,6 +206,7 @@ func gatewayClientText(w io.Writer, v gatewayClientView) {
 	case v.File != "":
 		fmt.Fprintf(w, "The client uses the token in %s at the gateway. It doesn't work at the host.\n", v.File)
 	}
+	v.Text(w)
 }
 
 func newGatewayClientLsCmd(a *app) *cobra.Command {

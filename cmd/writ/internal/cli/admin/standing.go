@@ -30,7 +30,7 @@ func newStandingCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "standing", Short: "Let programs run certain operations without approval",
 		Long: `A standing order lets one client of the Proxmox VE gateway run certain operations without asking,
-within limits and until a date. People sign it first:
+within limits and until a date. writ gateway client add offers the usual one. For other terms:
 
   writ sign --standing terms.yaml ...      writ sign --help shows the terms
   writ cosign terraform-6f1c9a0e.standing  if the role needs more people
@@ -38,7 +38,7 @@ within limits and until a date. People sign it first:
 
 writ freeze stops all standing orders.`,
 	}
-	cmd.AddCommand(newStandingAddCmd(a), newStandingLsCmd(a), newStandingShowCmd(a), newStandingVoidCmd(a))
+	cmd.AddCommand(newStandingAddCmd(a), newStandingLsCmd(a), newStandingShowCmd(a), newStandingRenewCmd(a), newStandingVoidCmd(a))
 	return cmd
 }
 

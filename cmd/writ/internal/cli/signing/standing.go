@@ -117,7 +117,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 		if err := a.fillStanding(ctx, f, &s); err != nil {
 			return err
 		}
-		name = fmt.Sprintf("%s-%s.standing", fileNamePart(s.Client), string(nonce)[:8])
+		name = order.StandingFileName(s)
 		raw, err = signedop.SealStandingOrder(s)
 	}
 	if err != nil {
@@ -243,15 +243,4 @@ func (a *app) identityOnHost(ctx context.Context, flags pvehost.Flags, g op.Gues
 			"because it can't be distinguished from a later one with the same VMID: %w", g.VMID, err)
 	}
 	return id, nil
-}
-
-// fileNamePart replaces characters that don't suit file names.
-func fileNamePart(client string) string {
-	name := []byte(client)
-	for i, c := range name {
-		if c == '!' || c == '@' {
-			name[i] = '-'
-		}
-	}
-	return string(name)
 }
