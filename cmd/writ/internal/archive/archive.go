@@ -47,6 +47,8 @@ type Manifest struct {
 	Position uint64    `json:"position"` // of its last event
 	Config   string    `json:"config"`   // absolute path of the configuration
 	Files    []string  `json:"files"`    // absolute paths, including Config
+	// PolicyInForce means that the policy among the files is no draft. Earlier versions took the file as it was.
+	PolicyInForce bool `json:"policy_in_force,omitempty"`
 }
 
 // A File is a small file of the installation.

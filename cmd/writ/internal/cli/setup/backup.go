@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 )
 
 // standardStream in place of a file name means standard input or output.
@@ -85,6 +87,10 @@ func (a *app) backup(ctx context.Context, configPath, to string) (err error) {
 	if err != nil {
 		return err
 	}
+	if contents, err = a.withPolicyInForce(ctx, c, contents); err != nil {
+		return err
+	}
+	m.PolicyInForce = true
 	copied, remove, err := a.copyLedger(ctx, c)
 	if err != nil {
 		return err
@@ -161,6 +167,27 @@ func readInstallation(c *config.Config, configPath string) ([]archive.File, erro
 		all = append(all, f)
 	}
 	return all, nil
+}
+
+// withPolicyInForce replaces a policy file that is a draft, broken or missing. A restore would load it, or fail.
+func (a *app) withPolicyInForce(ctx context.Context, c *config.Config, contents []archive.File) ([]archive.File, error) {
+	policy, err := policychange.Open(ctx, c, policychange.Options{LoadDraft: policychange.No})
+	switch {
+	case err != nil:
+		return nil, err
+	case policy.HasDraft():
+		_, err := policychange.InForce(ctx, c)
+		return nil, errors.Join(errors.New("the policy in force can't be read"), err)
+	case !policy.Changed():
+		return contents, nil
+	}
+	a.say("Warning: %s is not the policy in force. The backup holds the policy in force instead.", c.Policy.Path)
+	i := slices.IndexFunc(contents, func(f archive.File) bool { return f.Path == c.Policy.Path })
+	if i < 0 {
+		return append(contents, archive.File{Path: c.Policy.Path, Data: policy.Bytes(), Mode: 0o644}), nil
+	}
+	contents[i].Data = policy.Bytes()
+	return contents, nil
 }
 
 // serviceListens reports whether the service of a configuration is running on this machine.

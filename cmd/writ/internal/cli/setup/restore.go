@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
@@ -44,6 +47,7 @@ type restoreFlags struct {
 	config, state, within string
 	url, fingerprint      string
 	yes                   bool
+	policy                policychange.Options
 }
 
 func newRestoreCmd(a *app) *cobra.Command {
@@ -62,6 +66,7 @@ func newRestoreCmd(a *app) *cobra.Command {
 		"such as qemu/100, or none (default: found by its MAC address)")
 	fl.StringVar(&f.url, "url", "", "address of one node's API, if this machine is no node and can't use the backup's addresses")
 	fl.StringVar(&f.fingerprint, "fingerprint", "", "SHA-256 fingerprint of that node's certificate, if the backup doesn't cover it")
+	f.policy.Register(fl)
 	fl.BoolVar(&f.yes, "yes", false, "confirm that the old machine is off for good, and ask nothing")
 	return cmd
 }
@@ -285,6 +290,9 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.loadConfig(); err != nil {
 		return err
 	}
+	if err := r.restorePolicy(ctx, store); err != nil {
+		return err
+	}
 	if err := r.fitHost(ctx); err != nil {
 		return err
 	}
@@ -320,6 +328,28 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	reason := "restored the backup of " + backupTime(r.backup.MadeAt)
 	r.result.Audience, err = ledger.AcceptRollback(ctx, store, r.conf, reason, r.result.Attempts)
 	return err
+}
+
+// restorePolicy makes the policy file say what was in force, because the service loads it at its start. An older backup may
+// hold a draft, or a broken file.
+func (r *restoration) restorePolicy(ctx context.Context, store *ledger.Ledger) error {
+	path, o := r.conf.Policy.Path, r.f.policy
+	isUnchanged := func(p placement) bool { return p.to == path && files.Holds(path, string(p.Data)) }
+	if r.backup.PolicyInForce && slices.ContainsFunc(r.places, isUnchanged) {
+		return nil // it may retire a key that the stopped service still knew
+	}
+	inForce, err := policychange.InLedger(ctx, store)
+	if err != nil {
+		return err
+	}
+	o.LoadDraft = cmp.Or(o.LoadDraft, policychange.No)
+	change, err := policychange.Against(path, inForce, o)
+	if err != nil {
+		return err
+	}
+	r.result.Effect = change.Effect(ctx, r.Now())
+	r.result.Print(r.Err)
+	return change.Write()
 }
 
 // finish moves the ledger into its place, and starts the service.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -33,6 +34,8 @@ type restoreResult struct {
 
 	Keys   []validAccess `json:"keys"`
 	Tokens []validAccess `json:"tokens"`
+
+	policychange.Effect
 
 	Page     string   `json:"page_advice,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`

@@ -1,0 +1,67 @@
+package setup
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/archive"
+)
+
+// unloadedEdits are edits of the policy file that the service hasn't loaded.
+var unloadedEdits = map[string]func(string) string{
+	"broken": func(text string) string { return text + "benign: [\n" },
+	"draft":  func(text string) string { return strings.Replace(text, "max_lifetime: 1h", "max_lifetime: 2h", 1) },
+}
+
+// newSiteThatRan returns a site whose ledger knows its policy, and that policy.
+func newSiteThatRan(t *testing.T) (s *movingSite, policy string) {
+	t.Helper()
+	s = newMovingSite(t, []string{"pve1"})
+	s.restart()
+	<-s.service.Ready()
+	s.stop()
+	s.service = nil
+	must(t, os.Remove(s.backup))
+	return s, read(t, s.path("policy.yaml"))
+}
+
+func TestBackupHoldsThePolicyInForce(t *testing.T) {
+	for name, edit := range unloadedEdits {
+		t.Run(name, func(t *testing.T) {
+			s, inForce := newSiteThatRan(t)
+			must(t, os.WriteFile(s.path("policy.yaml"), []byte(edit(inForce)), 0o600))
+			s.command(0, "The backup holds the policy in force instead", "backup", s.backup)
+			s.loseFiles()
+			s.restore(0, "Restored ledger")
+			if got := read(t, s.path("policy.yaml")); got != inForce {
+				t.Errorf("the restored policy is\n%s", got)
+			}
+		})
+	}
+}
+
+func TestRestoreDoesNotLoadDraftOfOlderBackup(t *testing.T) {
+	for name, edit := range unloadedEdits {
+		t.Run(name, func(t *testing.T) {
+			s, inForce := newSiteThatRan(t)
+			s.command(0, "Wrote", "backup", s.backup)
+			folder := t.TempDir()
+			b, err := archive.Unpack(t.Context(), strings.NewReader(read(t, s.backup)), folder)
+			must(t, err)
+			i := slices.IndexFunc(b.Contents, func(f archive.File) bool { return f.Path == s.path("policy.yaml") })
+			b.PolicyInForce, b.Contents[i].Data = false, []byte(edit(inForce))
+			var older bytes.Buffer
+			must(t, archive.Write(t.Context(), &older, b.Manifest, b.Contents, filepath.Join(folder, "ledger"), filepath.Join(folder, "changes")))
+			must(t, os.WriteFile(s.backup, older.Bytes(), 0o600))
+			s.loseFiles()
+			s.restore(0, "It moves to "+s.path("policy.yaml.draft"))
+			if read(t, s.path("policy.yaml")) != inForce || read(t, s.path("policy.yaml.draft")) != edit(inForce) {
+				t.Errorf("the restored policy is\n%s", read(t, s.path("policy.yaml")))
+			}
+		})
+	}
+}
