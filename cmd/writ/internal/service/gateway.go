@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
@@ -28,7 +29,6 @@ type gatewayServer struct {
 	server  *http.Server
 	relay   *gateway.Relay
 	callers *gateway.Callers
-	clients atomic.Pointer[gateway.Clients]
 	// end closes consoles, which may stay open indefinitely.
 	end context.CancelFunc
 }
@@ -45,7 +45,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.clients.Store(new(named.Callers()))
+	clients := &clientsFile{conf: c, log: s.opts.Log, seen: seen, clients: named.Callers()}
 	host, _, err := pvehost.Endpoint(c)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), nil)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Transport: transport, Now: clock.System{}.Now,
-		Clients: func() gateway.Clients { return *g.clients.Load() }, Accepted: markKnown,
+		Clients: clients.current, Accepted: markKnown,
 	})
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
 		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
@@ -77,7 +77,6 @@ func (s *Service) startGateway(ctx context.Context) error {
 	limited := route.LimitListener(listener, maxGatewayConnections)
 	limited.WriteTimeout = gateway.Stall
 	s.gateway, s.GatewayURL = g, scheme+"://"+listener.Addr().String()
-	s.running.Go(func() { s.watchGatewayClients(running, seen) })
 	s.running.Go(func() {
 		defer transport.Close()
 		if err := serveGateway(g.server, limited); !errors.Is(err, http.ErrServerClosed) {
@@ -134,23 +133,33 @@ func (g *gatewayServer) stop(ctx context.Context) error {
 	return nil
 }
 
-// watchGatewayClients reloads the clients when their file changes, until ctx ends. An unreadable
-// file changes nothing.
-func (s *Service) watchGatewayClients(ctx context.Context, seen fs.FileInfo) {
-	c := s.opts.Config
-	path := c.Serve.ProxmoxClientsFile
-	for (clock.System{}).Wait(ctx, tokensEvery) == nil {
-		now := files.Stat(path)
-		if files.Unchanged(seen, now) {
-			continue
-		}
-		seen = now
-		named, err := c.ReadGatewayClients()
-		if err != nil {
-			s.opts.Log.Error("can't reload the gateway's clients, keeping the old ones", "file", path, "err", err)
-			continue
-		}
-		s.gateway.clients.Store(new(named.Callers()))
-		s.opts.Log.Info("the gateway's clients were reloaded", "file", path, "clients", len(named.Clients))
+// A clientsFile follows the file of the gateway's clients. It checks the file for every call, so that a client has its name,
+// and with it its standing order, as soon as the command that added it has ended.
+type clientsFile struct {
+	conf *config.Config
+	log  *slog.Logger
+
+	mu      sync.Mutex
+	seen    fs.FileInfo // before the last read
+	clients gateway.Clients
+}
+
+// current returns the clients. An unreadable file changes nothing.
+func (f *clientsFile) current() gateway.Clients {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	path := f.conf.Serve.ProxmoxClientsFile
+	now := files.Stat(path)
+	if files.Unchanged(f.seen, now) {
+		return f.clients
 	}
+	f.seen = now
+	named, err := f.conf.ReadGatewayClients()
+	if err != nil {
+		f.log.Error("can't reload the gateway's clients, keeping the old ones", "file", path, "err", err)
+		return f.clients
+	}
+	f.clients = named.Callers()
+	f.log.Info("the gateway's clients were reloaded", "file", path, "clients", len(named.Clients))
+	return f.clients
 }
