@@ -42,10 +42,9 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 	case len(chosen):
 		return false
 	case 0: // without a list, the host would start all guests
-		first := all[chosen[0]].Order.Target.Guest
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
 			"nothing was started, because the chosen guests are in the recycle bin: "+
-				"to get one back, click Keep on writ's page (writ keep --%s %d), or the guest's own Start", first.Type, first.VMID)})
+				"to get one back, click Keep on writ's page (writ keep %d), or the guest's own Start", chosen[0])})
 	default:
 		g.passSome(w, r, c, rest)
 	}

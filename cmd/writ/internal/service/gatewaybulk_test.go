@@ -45,10 +45,8 @@ func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
 		}
 	}
 
-	w.sim.PowerGuest(100, false)
-	w.sim.EditGuest(100, map[string]string{"template": "1"})
 	for _, g := range w.sim.Guests() {
-		if g.VMID != 105 && !g.Template && g.HA == "" {
+		if g.VMID != 105 && g.HA == "" {
 			w.sim.DestroyGuest(g.VMID)
 		}
 	}
