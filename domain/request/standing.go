@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -65,6 +66,7 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 		return nil
 	}
 	r.doc = c.Document
+	r.wait.drafted.Terms = keeper.TermsOf(p, c.Document, r.facts, c.Undo) // its role can demand another backup than the draft's
 	r.wait.drafted.UndoSeconds = int64(c.Undo / time.Second)
 	return nil
 }

@@ -396,6 +396,18 @@ func TestStandingOrderWaitsForTheBackupOfItsRule(t *testing.T) {
 	})
 }
 
+func TestStandingOrderIgnoresTheBackupOfAnotherRole(t *testing.T) {
+	inUndoWorld(t, func(_ *testing.T, w *world) {
+		rule := w.policy.Roles["operator"].Allow[0]
+		rule.Standing, rule.StandingUndo, rule.Backup = false, false, gate.BackupExists
+		w.policy.Roles["owner"] = gate.Role{Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", Allow: []gate.Rule{rule}}
+		w.enforce(w.service)
+		w.addOrder()
+		w.remove(105)
+		w.wantDestroyedIn(12)
+	})
+}
+
 func TestRenewalStrandsNoGuestAndDoublesNoLimit(t *testing.T) {
 	for _, per := range []string{"1d", ""} {
 		t.Run("per "+per, func(t *testing.T) {

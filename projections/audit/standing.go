@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -121,16 +122,18 @@ func overLimit(limits []signedop.Limit, times []time.Time) string {
 			if err != nil {
 				return err.Error()
 			}
-			n = 0
-			for i := len(times) - 1; i >= 0 && last.Sub(times[i]) < per; i-- {
-				n++
-			}
+			n = countWithin(times, last, per)
 		}
 		if n > l.Ops {
 			return strings.TrimSpace(fmt.Sprintf("%d ops %s", n, inWords(l.Per)))
 		}
 	}
 	return ""
+}
+
+// countWithin counts the sorted times that are less than a period before the last one.
+func countWithin(times []time.Time, last time.Time, per time.Duration) int {
+	return len(times) - sort.Search(len(times), func(i int) bool { return last.Sub(times[i]) < per })
 }
 
 func inWords(per string) string {

@@ -319,7 +319,11 @@ func (a *auditor) standingUsed(
 	if ev.DestroyedHere != nil {
 		use.DestroyedHere = *ev.DestroyedHere
 	}
-	s.uses, s.times = append(s.uses, use), append(s.times, use.At)
+	counted := use.At
+	if n := len(s.times); n > 0 && counted.Before(s.times[n-1]) {
+		counted = s.times[n-1] // a use that is dated back must not escape a limit
+	}
+	s.uses, s.times = append(s.uses, use), append(s.times, counted)
 	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own, waits: doc.SetAside != ""})
 	exceeds := func(expected, found string) { a.main.find(StandingExceeded, e, "", expected, found) }
 	if doc.RequestedBy != terms.Client || !slices.Contains(terms.Classes, doc.Class) {

@@ -63,13 +63,7 @@ func (o *standingOrder) overRenewedLimit() string {
 	last := o.times[len(o.times)-1]
 	for _, l := range o.order.Unverified().Limits {
 		per, _ := l.Period()
-		n := 0
-		for _, times := range [][]time.Time{o.renewed, o.times} {
-			for i := len(times) - 1; i >= 0 && per > 0 && last.Sub(times[i]) < per; i-- {
-				n++
-			}
-		}
-		if n > l.Ops {
+		if n := countWithin(o.renewed, last, per) + countWithin(o.times, last, per); per > 0 && n > l.Ops {
 			return fmt.Sprintf("%d ops %s counted, with those of the order that it renews", n, inWords(l.Per))
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -56,6 +57,7 @@ func (s *service) start() {
 		Guests: func(context.Context) ([]string, error) { return nil, nil },
 		Clock:  clocktest.Clock{}, Random: s.Random, CheckSpace: func() error { return nil },
 		Frozen: func(context.Context) error { return nil },
+		Bin:    true, StandingOrders: standing.NewBook(s.Store, clocktest.Clock{}),
 	})
 	if err != nil {
 		s.t.Fatal(err)

@@ -75,7 +75,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 		Executors: w.Host.Executors(), Clock: clocktest.Clock{}, Random: w.Random,
 		Log:     slog.New(slog.DiscardHandler),
 		Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) },
-		Lease:   lease, RecoverEvery: 30 * time.Second,
+		Lease:   lease, RecoverEvery: 30 * time.Second, Started: w.Host.Started,
 		OnLead: func(ctx context.Context) error {
 			_, err := s.Policies.Enforce(ctx, w.Policy, op.Digest{})
 			return err

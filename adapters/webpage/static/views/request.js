@@ -318,7 +318,8 @@ function besides(request, guest, fresh, session) {
 
 function seals(request, me) {
   const { approvals, state, may_sign: may, needed } = request, missing = needed - approvals.length, yours = may.includes(me);
-  return !request.standing && (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
+  if (request.standing) return false;
+  return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
     approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person),
       element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
     state === 'open' && missing > 0 &&

@@ -283,7 +283,8 @@ func (r *requests) claimed(n op.Nonce, envelope []byte) {
 		Payload []byte `json:"payload"`
 	}
 	o := r.of(n)
-	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || (o.document != nil && !bytes.Equal(e.Payload, o.document)) {
+	err := json.Unmarshal(envelope, &e)
+	if err != nil || o == nil || !o.approved || (o.document != nil && !bytes.Equal(e.Payload, o.document)) {
 		r.sim.wrong("op %s was claimed, but its document is not approved (%v)", n.Short(), err)
 	}
 }

@@ -41,6 +41,9 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	describeOldValues(w, d.Params)
 	fmt.Fprintln(w)
 	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
+	if d.StandingOrder != "" {
+		describeTerm(w, "Under", "standing order "+d.StandingOrder.Short()+", which people have signed in its place")
+	}
 	if d.After != "" {
 		describeTerm(w, "Only after", fmt.Sprintf("operation %s has stopped the guest", d.After.Short()))
 	}

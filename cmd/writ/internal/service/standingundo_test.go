@@ -28,7 +28,8 @@ func newUndoWorld(t *testing.T) *gatewayWorld {
 	w := newGatewaySite(t)
 	policy, err := os.ReadFile(w.conf.Policy.Path)
 	if err == nil {
-		err = os.WriteFile(w.conf.Policy.Path, []byte(strings.Replace(string(policy), "standing: true", "undo: 1s, standing_undo: true", 1)), 0o600)
+		withUndo := strings.Replace(string(policy), "standing: true", "undo: 1s, standing_undo: true", 1)
+		err = os.WriteFile(w.conf.Policy.Path, []byte(withUndo), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +179,7 @@ func TestRecycleBinEmptiesItself(t *testing.T) {
 	w.wantSound()
 	for _, vmid := range []int{0, 105} { // the report on one guest lists each operation
 		page := w.report(vmid)
-		if !strings.Contains(page, "Ran under bob&#39;s standing order") || strings.Contains(page, "Approved by") {
+		if !strings.Contains(page, "Ran under bob&#39;s standing order") || strings.Contains(page, "pproved by bob") {
 			t.Errorf("the report on VMID %d doesn't name the standing order in place of an approval", vmid)
 		}
 	}

@@ -73,6 +73,9 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		case v.said.State != "open":
 			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.State)
 			continue
+		case v.order.StandingOrder != "":
+			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())
+			continue
 		case slices.ContainsFunc(v.said.Approvals, func(s requests.Approval) bool { return s.Key == key }):
 			fmt.Fprintf(a.Err, "\nYou have approved request %s already, so it is left out.\n", v.order.Nonce.Short())
 			continue
