@@ -152,6 +152,8 @@ type planner struct {
 	drives map[string]string // the guest's own volumes by key
 	sizes  map[string]int64  // of drives
 	found  []*backup         // that remain
+
+	mountPaths map[string]string // of a container's volumes
 }
 
 func (x *planner) addLoss(i op.PlanItem)      { x.plan.TakesAway = append(x.plan.TakesAway, i) }

@@ -51,7 +51,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 		guest = subject.archive.Guest
 	default:
 		x.readArchives(ctx, []*backup{subject})
-		addNote(&subject.PlanItem, "this one is restored")
+		addNote(&subject.PlanItem, op.NoteRestored)
 		if defaults := subject.archive.DefaultStorages; x.in.Params.Storage == "" && len(defaults) > 0 {
 			var disks []string
 			for _, drive := range slices.Sorted(maps.Keys(defaults)) {
@@ -64,6 +64,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 			// pve-container API2/LXC.pm#create_vm makes new volumes for all of them.
 			addNote(&subject.PlanItem, "comes back EMPTY: "+strings.Join(a.Omits, ", "))
 		}
+		x.markNotRestored(subject)
 		x.addRemaining(subject.PlanItem)
 	}
 	rest := slices.DeleteFunc(x.found, func(b *backup) bool { return b == subject })
@@ -79,6 +80,31 @@ func (x *planner) describeBackups(ctx context.Context) {
 			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
 		}
 		x.addRemaining(b.PlanItem)
+	}
+}
+
+// markNotRestored marks the guest's volumes that the restored backup lacks.
+func (x *planner) markNotRestored(b *backup) {
+	if b.err != nil {
+		return
+	}
+	for _, key := range slices.Sorted(slices.Values(x.drivesNotIn(b.archive))) {
+		_, replaced := b.archive.Holds[key]
+		fate := op.FateGone
+		switch {
+		case replaced && b.Kind == op.PlanOtherBackup:
+			continue // all of its disks are others
+		case x.seen.Type == op.QEMU && strings.HasPrefix(key, "unused"):
+			continue // it stays as it is
+		case x.seen.Type == op.QEMU && !replaced:
+			fate = op.FateDetached
+		case slices.Contains(b.archive.Omits, key):
+			fate = op.FateEmpty
+		}
+		volid := x.drives[key]
+		if at := slices.IndexFunc(x.plan.TakesAway, func(i op.PlanItem) bool { return i.Name == volid }); at >= 0 {
+			x.plan.TakesAway[at].NotRestored = &op.NotRestored{Drive: key, Path: x.mountPaths[volid], Fate: fate}
+		}
 	}
 }
 

@@ -20,6 +20,8 @@ import (
 // snapshot.
 type section struct {
 	digest      string
+	protected   bool
+	mountPaths  map[string]string   // volume -> where a container has it
 	volumes     []string            // the guest's own, sorted
 	others      []string            // other volumes that it refers to
 	memory      string              // of a snapshot: the volume with the guest's memory
@@ -42,7 +44,7 @@ func (x *planner) section(ctx context.Context, query string) (section, error) {
 func sectionOf(c inventory.GuestConfig) section {
 	s := section{
 		digest: c.Seen.Digest, volumes: c.Seen.Volumes, where: make(map[string][]string), sizes: c.Sizes(),
-		discs:   make(map[string]bool),
+		discs: make(map[string]bool), mountPaths: make(map[string]string), protected: c.Seen.Protection,
 		unsaved: make(map[string]bool), owners: c.Owners, ownerErrors: c.OwnerErrors,
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Drives)) {
@@ -54,6 +56,7 @@ func sectionOf(c inventory.GuestConfig) section {
 		if !slices.Contains(s.volumes, volid) {
 			s.others = append(s.others, volid)
 		}
+		s.mountPaths[volid] = api.ClipTo(c.DriveOption(key, "mp"), 64)
 		if c.DriveOption(key, "media") == "cdrom" {
 			s.discs[volid] = true
 		}
@@ -85,7 +88,7 @@ func (x *planner) loseGuest(ctx context.Context) {
 	}
 	owned := map[string]string{} // volume -> where
 	sizes := map[string]int64{}
-	x.drives, x.sizes = map[string]string{}, sizes
+	x.drives, x.sizes, x.mountPaths = map[string]string{}, sizes, next.mountPaths
 	add := func(s section, volids []string, what string) {
 		for _, volid := range volids {
 			if err := s.ownerErrors[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
@@ -237,6 +240,7 @@ func (x *planner) loseChanges(ctx context.Context) {
 	case now.digest != x.seen.Digest:
 		x.unreadLoss("the guest's volumes", errChanged)
 	}
+	x.plan.RemovesProtection = now.protected && !then.protected
 	x.others = make(map[string]string)
 	foreign := slices.DeleteFunc(slices.Clone(then.others), func(volid string) bool {
 		return then.discs[volid] || strings.HasPrefix(volid, "/dev/")

@@ -23,7 +23,7 @@ func (x *planner) hostCall(ctx context.Context) {
 				x.plan.Stops = append(x.plan.Stops,
 					op.PlanItem{
 						Kind: op.PlanGuest, Name: fmt.Sprintf("%s/%d", g.Guest.Type, g.Guest.VMID),
-						Note: "is shut down with its node",
+						Note: "is shut down with its node, unless HA moves it",
 					})
 			}
 		}

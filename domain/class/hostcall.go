@@ -138,7 +138,7 @@ var calls = []Call{
 	{
 		Topic: NodeReboot, Method: "POST", Path: "/nodes/{node}/status", Must: map[string]string{"command": "reboot"},
 		Title: "Reboot node {node}", Headline: "REBOOT NODE {node}",
-		Losses: []string{"whatever its guests are doing: they are shut down, and only those that start at boot come back"},
+		Losses: []string{"whatever its guests are doing: they are shut down, and only those that start at boot or are in HA come back"},
 	},
 	{
 		Topic: NodeShutdown, Method: "POST", Path: "/nodes/{node}/status", Must: map[string]string{"command": "shutdown"},

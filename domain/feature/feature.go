@@ -329,6 +329,9 @@ var features = append([]Feature{
 	{"bin-detach", AfterFifthRelease, "a volume of another VMID is detached from a guest in the recycle bin", []mark{
 		{typ: bin.TypeDetachBegan},
 	}},
+	{"plan-warning", AfterFifthRelease, "a request to restore a backup that lacks a volume, or to roll a protection back", []mark{
+		member(request.TypeMade, "plan.*.*.not_restored"), member(request.TypeMade, "plan.removes_protection"),
+	}},
 	{"ha-guest", AfterFifthRelease, "a rollback, restore or removal of a guest that HA manages", []mark{
 		member(op.TypeLaunching, "observed.ha_state"),
 	}},

@@ -21,13 +21,17 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	m := batchMember{
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
-		warning: backupWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
+		warning: titleWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
 	}
 	title := strings.TrimSpace(intentText(d) + "? " + m.warning)
 	if m.noUndo {
 		title = request.NoBinLabel + ": " + title
 	}
-	lines := []string{m.why}
+	var lines []string
+	for _, warning := range r.Plan.Warnings() {
+		lines = append(lines, strings.TrimPrefix(warning.String(), m.warning+" ")) // which the title has
+	}
+	lines = append(lines, m.why)
 	if len(r.Plan.Obstacles) > 0 {
 		lines = append(lines, "It can't run yet: "+Plain(r.Plan.Obstacles.String()))
 	}
@@ -89,6 +93,9 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	return n
 }
 
+// ProtectionAdvice recommends what also works where writ is bypassed.
+const ProtectionAdvice = "Protect important guests in Proxmox VE: the host then refuses to destroy them, even in a node's shell."
+
 // OfOutside returns the notice of something that was destroyed without an op, or of tasks that were never read. It is nil if
 // people expect the former.
 func OfOutside(id op.ID, e journal.Event) *Notice {
@@ -103,6 +110,9 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		n.Text = "It is on record. Check whether it was meant to go."
 		if e.User != "" {
 			n.Text = fmt.Sprintf("If %s may do that without writ, say so in its configuration: host.proxmox.no_alarm_for", e.User)
+		}
+		if e.Target.Guest != nil && e.UPID != "" {
+			n.Text += "\n" + ProtectionAdvice + " writ doctor --bypass lists the guests without it."
 		}
 		n.Details = map[string]string{"target": e.Target.String(), "user": e.User, "task": e.UPID}
 	case *outside.TasksRead:

@@ -129,7 +129,7 @@ func TestNoticesOfWhatOthersDestroyed(t *testing.T) {
 	target := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	n := notice.OfOutside(op.ID{1}, &outside.Destroyed{Target: target, Name: "web-3", User: "root@pam", UPID: "UPID:x"})
 	if n == nil || !n.Urgent() || !strings.Contains(n.Title, "web-3") || !strings.Contains(n.Title, "by root@pam") ||
-		!strings.Contains(n.Text, "no_alarm_for") {
+		!strings.Contains(n.Text, "no_alarm_for") || !strings.Contains(n.Text, notice.ProtectionAdvice) {
 		t.Errorf("got %+v", n)
 	}
 	if n := notice.OfOutside(op.ID{1}, &outside.Destroyed{Target: target, User: "root@pam", UPID: "UPID:x", Expected: true}); n != nil {

@@ -70,11 +70,19 @@ func capitalize(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// backupWarning warns if a guest would be lost without a good backup.
-func backupWarning(c op.Class, p op.Plan) string {
-	if c != op.GuestDestroy && c != op.RestoreOverwrite {
-		return ""
+// titleWarning returns the worst that approvers must know, for a notice's title; empty if all is well.
+func titleWarning(c op.Class, p op.Plan) string {
+	if all := p.Warnings(); len(all) > 0 && !all[0].Advice {
+		return all[0].Title + "."
 	}
+	if c == op.GuestDestroy {
+		return backupWarning(p)
+	}
+	return ""
+}
+
+// backupWarning warns if a guest would be lost without a good backup.
+func backupWarning(p op.Plan) string {
 	var newest *op.PlanItem
 	unsure := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)
 	for _, item := range p.Remains {

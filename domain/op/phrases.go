@@ -14,6 +14,8 @@ const (
 	NoteOwnerUnchecked = "not checked whose it is"
 	// NoteWithout precedes the disks that a backup lacks.
 	NoteWithout = "WITHOUT "
+	// NoteRestored marks the backup that a restore uses.
+	NoteRestored = "this one is restored"
 	// GapBackups begins PlanGap.What if backups could not be listed.
 	GapBackups = "backups "
 )
@@ -25,6 +27,9 @@ func (i PlanItem) OwnerUnknown() bool {
 
 // Incomplete reports whether a backup lacks disks of its guest.
 func (i PlanItem) Incomplete() bool { return strings.Contains(i.Note, NoteWithout) }
+
+// IsRestored reports whether a restore uses this backup.
+func (i PlanItem) IsRestored() bool { return strings.Contains(i.Note, NoteRestored) }
 
 // AboutBackups reports whether the gap may hide backups.
 func (g PlanGap) AboutBackups() bool { return strings.HasPrefix(g.What, GapBackups) }

@@ -57,6 +57,8 @@ type Plan struct {
 	Obstacles Obstacles `json:"obstacles,omitempty"`
 	// Unknown lists what could not be read, and is missing in the other lists.
 	Unknown []PlanGap `json:"unknown,omitempty"`
+	// RemovesProtection: the guest is protected, and is rolled back to a snapshot in which it isn't.
+	RemovesProtection bool `json:"removes_protection,omitzero"`
 }
 
 // A PlanItem is a thing that a plan lists.
@@ -71,6 +73,8 @@ type PlanItem struct {
 	Note string `json:"note,omitempty"`
 	// Users lists others that use it, such as "qemu/106 scsi1".
 	Users []string `json:"users,omitempty"`
+	// NotRestored is set for a volume that the restored backup lacks.
+	NotRestored *NotRestored `json:"not_restored,omitzero"`
 	// Verification is "ok" or "failed" if a Proxmox Backup Server has verified the backup. It changes, so it isn't
 	// recorded.
 	Verification string `json:"-"`

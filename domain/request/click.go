@@ -6,13 +6,18 @@ import "regexp"
 // words are part of the format.
 type Click struct {
 	Person string
-	Button string // such as Remove
+	Button string // such as Remove; empty for a host-call
 }
 
 // String returns the start of the reason. The person's address and further sentences may follow.
-func (c Click) String() string { return c.Person + " clicked " + c.Button + " in Proxmox VE" }
+func (c Click) String() string {
+	if c.Button == "" {
+		return c.Person + " asked for this in Proxmox VE"
+	}
+	return c.Person + " clicked " + c.Button + " in Proxmox VE"
+}
 
-var clickForm = regexp.MustCompile(`^(\S+) clicked ([A-Za-z ]{1,24}) in Proxmox VE` +
+var clickForm = regexp.MustCompile(`^(\S+) (?:clicked ([A-Za-z ]{1,24})|asked for this) in Proxmox VE` +
 	`(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
 
 // DecodeClick returns the click in a reason, and the sentences after it. Any requester can write such a reason, so check who

@@ -123,6 +123,23 @@ type Plan struct {
 	Remains   []PlanItem `json:"remains" nullable:"false" doc:"What remains, such as backups."`
 	Obstacles []string   `json:"obstacles" nullable:"false" doc:"What would stop the operation now, and what to do about it."`
 	Unknown   []PlanGap  `json:"unknown" nullable:"false" doc:"What couldn't be read, and is therefore missing from the lists."`
+
+	RemovesProtection bool          `json:"removes_protection,omitzero" doc:"The guest is protected, and is rolled back to a snapshot in which it isn't."`
+	Warnings          []PlanWarning `json:"warnings,omitempty" nullable:"false" doc:"What people should read first about a restore or rollback, the worst first."`
+}
+
+// A PlanWarning is an op.Warning.
+type PlanWarning struct {
+	Title  string `json:"title"`
+	Text   string `json:"text"`
+	Advice bool   `json:"advice,omitzero" doc:"Nothing is known to be wrong."`
+}
+
+// NotRestored is an op.NotRestored.
+type NotRestored struct {
+	Drive string  `json:"drive" example:"mp0"`
+	Path  string  `json:"path,omitempty" doc:"Where a container mounts it."`
+	Fate  op.Fate `json:"fate" enum:"empty,gone,detached" doc:"Its state after the restore. A detached disk stays, as an unused one."`
 }
 
 // A PlanItem is one object that an op affects.
@@ -134,6 +151,8 @@ type PlanItem struct {
 	Note         string    `json:"note,omitempty" doc:"Details, for people."`
 	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Other objects that refer to this one."`
 	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"For backups: the result of the last verification by Proxmox Backup Server, or unknown. The result can change, so requests omit it; get the plan for the backup's deletion instead."`
+
+	NotRestored *NotRestored `json:"not_restored,omitempty" doc:"For volumes: the backup that is restored lacks it."`
 }
 
 // A PlanGap is something that could not be read.
@@ -150,6 +169,10 @@ func PlanOf(p op.Plan) Plan {
 		Stops: planItems(p.Stops), Remains: planItems(p.Remains),
 		Obstacles: append([]string{}, p.Obstacles.Strings()...), Unknown: make([]PlanGap, 0, len(p.Unknown)),
 	}
+	v.RemovesProtection = p.RemovesProtection
+	for _, w := range p.Warnings() {
+		v.Warnings = append(v.Warnings, PlanWarning(w))
+	}
 	for _, g := range p.Unknown {
 		v.Unknown = append(v.Unknown, PlanGap(g))
 	}
@@ -163,6 +186,7 @@ func planItems(items []op.PlanItem) []PlanItem {
 	views := make([]PlanItem, 0, len(items))
 	for _, i := range items {
 		v := PlanItem{Kind: string(i.Kind), Name: i.Name, Size: i.Size, Note: i.Note, Users: i.Users}
+		v.NotRestored = (*NotRestored)(i.NotRestored)
 		if i.Kind == op.PlanBackup || i.Kind == op.PlanOtherBackup {
 			v.Verification = "unknown"
 			if i.Verification == "ok" || i.Verification == "failed" {
@@ -225,7 +249,7 @@ func (p Plan) Op() op.Plan {
 	in := IntentBody{Class: p.Class, Target: TargetBody(p.Target)}.Op()
 	out := op.Plan{
 		Class: in.Class, Target: in.Target, TakesAway: opItems(p.TakesAway), Stops: opItems(p.Stops), Remains: opItems(p.Remains),
-		Obstacles: op.DecodeObstacles(p.Obstacles),
+		Obstacles: op.DecodeObstacles(p.Obstacles), RemovesProtection: p.RemovesProtection,
 	}
 	for _, g := range p.Unknown {
 		out.Unknown = append(out.Unknown, op.PlanGap(g))
@@ -237,6 +261,10 @@ func opItems(views []PlanItem) []op.PlanItem {
 	var items []op.PlanItem
 	for _, v := range views {
 		i := op.PlanItem{Kind: op.PlanKind(v.Kind), Name: v.Name, Size: v.Size, Note: v.Note, Users: v.Users}
+		i.NotRestored = (*op.NotRestored)(v.NotRestored)
+		if v.Verification != "unknown" {
+			i.Verification = v.Verification
+		}
 		if !v.Made.IsZero() {
 			i.Time = v.Made.Unix()
 		}

@@ -2,7 +2,7 @@
 
 import { element, hostLink, icon } from './element.js';
 import { roundSize } from './order/words.js';
-import { isAboutBackups, isOwnerUnknown, missingIn } from './phrases.js';
+import { isAboutBackups, isOwnerUnknown, isRestored, missingIn } from './phrases.js';
 import { dayText, spanText, time } from './time.js';
 
 export const factList = pairs => element('dl', { class: 'facts' }, pairs.filter(([, ...value]) => value.flat(Infinity).some(Boolean))
@@ -46,7 +46,10 @@ export function trafficText({ traffic = [] }) {
 }
 
 // backupOf returns the guest's newest backup in a plan, 'none' or 'unknown'. Earlier guests with its number can have backups, too.
+// For a restore, it returns the backup that is restored, unless that is another guest's.
 export function backupOf({ remains, unknown }) {
+  const restored = remains.find(i => i.kind === 'backup' && isRestored(i));
+  if (restored) return isOwnerUnknown(restored) ? 'unknown' : restored;
   const backups = remains.filter(i => i.kind === 'backup').sort((a, b) => (a.made ?? '') < (b.made ?? '') ? 1 : -1);
   return backups.find(b => !isOwnerUnknown(b)) ?? (backups.length > 0 || unknown.some(isAboutBackups) ? 'unknown' : 'none');
 }
@@ -56,13 +59,16 @@ const whyBackupUnknown = ({ unknown }) =>
 
 // backupWarning warns if a guest would be lost without a good backup.
 export function backupWarning(plan) {
-  if (!['guest-destroy', 'restore-overwrite'].includes(plan.class)) return undefined;
+  if (plan.class !== 'guest-destroy') return undefined;
   const backup = backupOf(plan), missing = missingIn(backup);
   if (backup === 'none') return { title: 'There is no backup' };
   if (backup === 'unknown') return { title: 'There may be no backup', more: `${whyBackupUnknown(plan)}.` };
   if (backup.verification === 'failed') return { title: 'The backup is damaged' };
   return missing && { title: 'The backup is incomplete', more: `It lacks ${missing}.`, lacks: missing };
 }
+
+// planWarnings are the service's own warnings about a restore or rollback.
+export const planWarnings = ({ warnings = [] }) => warnings.map(({ title, text }) => ({ title, more: text }));
 
 // pruneWarnings says which backup jobs delete the guest's older backups while it waits, and how to stop each.
 export const pruneWarnings = ({ remains }) => remains.filter(i => i.kind === 'active-job' && i.note)

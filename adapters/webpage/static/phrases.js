@@ -33,6 +33,9 @@ export function differenceOf({ field, text }) {
 // isOwnerUnknown reports whether a backup may be of an earlier guest with the same number.
 export const isOwnerUnknown = ({ note = '' }) => /can't tell whose it is|not checked whose it is/.test(note);
 
+// isRestored reports whether a restore uses this backup.
+export const isRestored = ({ note = '' }) => note.includes('this one is restored');
+
 // missingIn returns the disks that a backup lacks.
 export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
 

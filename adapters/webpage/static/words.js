@@ -150,7 +150,7 @@ export function interruptionOf({ class: name, plan: { stops } }) {
   if (name === 'host-call' && stops.length > 0) {
     return {
       title: `${countText(stops.length, 'guest is', 'guests are')} running there`,
-      more: `${listText(stops.map(s => s.name))} will be shut down.`,
+      more: `${listText(stops.map(s => s.name))} will be shut down, unless HA moves them.`,
     };
   }
   if (stops.length === 0 || /^guest-(stop|shutdown|reboot|reset)$/.test(name)) return undefined;

@@ -65,7 +65,7 @@ func reason(w opCall, m client.Meaning, why string) string {
 	if w.by.Page {
 		did := request.Click{Person: personOf(w.by.Client), Button: buttonLabel(w.in.Class)}.String()
 		if w.in.About().CarriesCall {
-			did = personOf(w.by.Client) + " asked for this in Proxmox VE"
+			did = request.Click{Person: personOf(w.by.Client)}.String()
 		}
 		said = append(said, did+from)
 		if m.Verdict != client.Means && !m.Unseen {

@@ -28,6 +28,9 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 	default:
 		// Some tools show no line but the first.
 		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+notice.Time(r.ExpiresAt))
+		for _, warning := range r.Plan.Warnings() {
+			log = append(log, warning.String())
+		}
 		for _, a := range r.Approvals {
 			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, notice.Time(a.At)))
 		}

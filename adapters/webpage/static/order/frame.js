@@ -68,7 +68,7 @@ function losses(signed, words, lost) {
   return element('div', { key: 'lost' },
     element('h3', { class: words.takes && 'lost' }, heading),
     element('ul', { class: 'things' },
-      disks.length > 0 && element('li', {}, count(disks.length, 'disk') + withSize(disks)),
+      disks.length > 0 && element('li', {}, count(disks.length, diskWord(signed)) + withSize(disks)),
       rest.map(l => element('li', {}, capital(l)))),
     waits && element('p', {}, 'Until then it stays in the recycle bin, and one click keeps it.'),
     withoutBin(signed) && element('p', {}, withoutBin(signed)),
@@ -80,8 +80,8 @@ function losses(signed, words, lost) {
 
 // theCall shows the exact call of a host-call.
 const theCall = ({ call, caller }, changes) => element('div', { key: 'call' },
-  element('h3', {}, 'What it changes'),
-  element('ul', { class: 'things' }, changes.map(change => element('li', {}, element('code', {}, change)))),
+  element('h3', {}, changes.length > 0 ? 'What it changes' : 'The call'),
+  changes.length > 0 && element('ul', { class: 'things' }, changes.map(change => element('li', {}, element('code', {}, change)))),
   element('p', {}, `Once it is approved, ${caller} repeats this call, and writ sends it once: `, element('code', {}, call)));
 
 // lossOfAll adds up what several orders take away: 'Lost for good: 3 guests, 4 disks with 96 GiB'. It is empty if they take nothing.
@@ -90,7 +90,8 @@ export function lossOfAll(orders) {
   const disks = taking.flatMap(({ signed, lost = [] }) => lostDisks(signed, orderWords(signed), lost));
   const allSigned = disks.every(d => d.size !== undefined);
   const counts = [
-    [taking.filter(({ signed }) => signed.class === 'guest-destroy').length, 'guest'], [disks.length, 'disk', allSigned && withSize(disks)],
+    [taking.filter(({ signed }) => signed.class === 'guest-destroy').length, 'guest'],
+    [disks.length, taking.some(({ signed }) => diskWord(signed) === 'volume') ? 'volume' : 'disk', allSigned && withSize(disks)],
     ...['snapshot', 'backup'].map(kind => [all.filter(i => i.kind === kind).length, kind]),
   ].filter(([n]) => n > 0).map(([n, one, more]) => count(n, one) + (more || ''));
   const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
@@ -99,6 +100,9 @@ export function lossOfAll(orders) {
 
 // A shutdown also names the guest's disks, and takes none away.
 const lostDisks = (signed, words, lost) => disksOf(signed, lost).filter(d => lost.includes(d) || words.losses.includes(`volume ${d.name}`));
+
+// A volume that is deleted on its own can also be a file, such as an ISO image.
+const diskWord = signed => signed.class === 'volume-delete' ? 'volume' : 'disk';
 
 const count = (n, one) => `${n}\u00a0${one}${n === 1 ? '' : 's'}`;
 
@@ -116,12 +120,12 @@ const labels = {
   'config digest': 'SHA-1 of its configuration',
   status: 'State',
   'snapshot of': 'Snapshot made',
-  plan: 'SHA-256 of everything that would be lost',
+  plan: 'SHA-256 of its plan',
 };
 
 // What the kinds of things in the list of losses are called.
 const kinds = {
-  config: 'Configuration', content: 'Everything on', snapshot: 'Snapshots', backup: 'Backups',
+  config: 'Configuration', content: 'Data on', snapshot: 'Snapshots', backup: 'Backups',
   'other-backup': 'Backups of other guests', 'disk-pool': 'Pools',
   replication: 'Replication jobs', 'backup-job': 'Its place in backup jobs', ha: 'Its place in HA',
   membership: 'Its place in pools', acl: 'Permissions',
@@ -133,8 +137,9 @@ const field = (name, value, wide) => element('div', { class: wide && 'all', key:
 
 const lines = items => items.map((item, i) => [i > 0 && element('br'), item]);
 
-const thing = ({ name, size, time }) => [
-  element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`, time && `, ${utcText(time * 1000)}`,
+const thing = ({ kind, name, size, time }) => [
+  element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`,
+  time && `, ${['config', 'content'].includes(kind) ? 'the changes since ' : ''}${utcText(time * 1000)}`,
 ];
 
 function expectations(signed, lost) {
@@ -151,7 +156,7 @@ function expectations(signed, lost) {
     element('h3', {}, signed.target.guest ? 'Only if it is still this machine' : 'Only if nothing has changed'),
     element('dl', { class: 'fields' },
       pairs.filter(short).map(p => field(...shown(p))),
-      disks.length > 0 && field('Disks', lines(disks.map(thing)), true),
+      disks.length > 0 && field(`${capital(diskWord(signed))}s`, lines(disks.map(thing)), true),
       signed.expect.volumes?.length === 0 && field('Disks', 'None', true),
       others.map(kind => field(kinds[kind] ?? kind, lines(lost.filter(i => i.kind === kind).map(thing)), true)),
       pairs.filter(p => !short(p)).map(shown).map(([name, value]) => field(name, element('code', {}, value), true))));

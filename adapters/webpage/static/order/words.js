@@ -22,7 +22,7 @@ export function orderWords(order) {
   return {
     headline, act: actOf(about.headline),
     losses: losses.length > 0 ? losses : ['nothing'],
-    instead: about.restores ? restored(order.params) : [], takes: about.takes === true,
+    instead: about.restores ? restored(order.params, order.target.guest) : [], takes: about.takes === true,
   };
 }
 
@@ -54,8 +54,9 @@ const poolWords = ({ kind, name, volume_group: group }) => `${kind} pool ${group
 
 const lostVolumes = volumes => volumes.length > 0 ? volumes.map(v => `volume ${v}`) : ['no volume: the guest is expected to have none'];
 
-const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest, ...options }) => [
+const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest, ...options }, guest) => [
   `the guest that is in ${archive}, ${storage ? `its volumes on storage ${storage}` : 'each volume on the storage that it was on'}`,
+  ...(guest.type === 'qemu' ? ['old disks whose drives the backup lacks are not lost: they stay, as unused disks'] : []),
   ...(unique ? ['with an identity and MAC addresses of its own (unique)'] : []),
   ...restoreOptions(options),
   ...(anyGuest ? ["possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)"] : []),

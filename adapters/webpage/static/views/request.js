@@ -3,7 +3,9 @@
 
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { addressWarnings, backupFact, backupWarning, describe, factList, guestFacts, openInHost, pruneWarnings, upText } from '../facts.js';
+import {
+  addressWarnings, backupFact, backupWarning, describe, factList, guestFacts, openInHost, planWarnings, pruneWarnings, upText,
+} from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
 import { hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
@@ -262,6 +264,7 @@ function warnings(request, guest, fresh, signed) {
   const { plan, obstacles = [] } = request;
   const users = [...new Set(plan.takes_away.flatMap(i => i.users ?? []))];
   const all = [
+    ...planWarnings(fresh ?? plan),
     ...obstacles.map(o => {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
       return { title, more: up ? `${capital(up)}. ${more}` : more };
@@ -292,7 +295,8 @@ function besides(request, guest, fresh, session) {
   const { plan } = request;
   const notes = plan.takes_away.filter(i => i.note && !/^[a-z]+\d*$/.test(i.note))
     .map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
-  const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind)).map(i => i.name);
+  const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind))
+    .map(i => ({ snapshot: 'snapshot ', 'backup-job': 'backup job ' }[i.kind] ?? '') + i.name);
   return element('section', { key: 'besides' },
     element('h2', {}, request.standing ? 'About the guest' : 'Not part of what you sign'),
     factList([
@@ -303,11 +307,11 @@ function besides(request, guest, fresh, session) {
       ],
       ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
       ...guestFacts(guest),
-      ['Backup', plan.target.guest && backupFact(fresh ?? plan)],
+      ['Backup', plan.target.guest && plan.class !== 'host-call' && backupFact(fresh ?? plan)], // a call's plan lists no backups
       ['Snapshots', request.set_aside && listText(plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name))],
       ['Stays', listText(remains)],
       ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
-      ['Also lost', notes.map(n => element('p', {}, plain(n)))],
+      ['About the losses', notes.map(n => element('p', {}, plain(n)))],
       ['Requested through', request.asked_by !== request.requested_by && request.asked_by],
     ]),
     request.target.guest &&

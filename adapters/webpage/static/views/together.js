@@ -4,7 +4,7 @@
 import { textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { addressWarnings, backupWarning, pruneWarnings } from '../facts.js';
+import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
@@ -82,6 +82,7 @@ export async function show(place, [list], context) {
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
+    const first = open.flatMap(({ request }) => planWarnings(request.plan).map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
@@ -100,6 +101,8 @@ export async function show(place, [list], context) {
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'),
             element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
+        first.length > 0 && element('section', { class: 'note look', key: 'first' }, icon('alert'),
+          element('div', {}, element('h2', {}, 'Read this first'), first.map(text => element('p', { key: text }, text)))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
           element('div', {}, [...new Set(warned.map(w => w.warning.title))].map(title => [
             element('h2', { key: title }, title),

@@ -32,6 +32,7 @@ type site struct {
 	service *service.Service
 	links   map[string]string // by person; each is good once
 	people  []*person
+	behind  atomic.Int64 // the host's clock, against the real one
 }
 
 // part runs a part of a test on the site that it has, with the same people.
@@ -122,16 +123,15 @@ func startSiteWith(t *testing.T, more func(*site) (environ []string), policy str
 func (s *site) startHost() (environ []string) {
 	s.t.Helper()
 	// The host's list of guests is up to 10 s old: only who was there before shows a name at once.
-	var behind atomic.Int64
-	behind.Store(int64(time.Minute))
+	s.behind.Store(int64(time.Minute))
 	var err error
 	s.sim, err = pvesim.New(pvesim.Options{
-		Now:       func() time.Time { return time.Now().Add(-time.Duration(behind.Load())) },
+		Now:       func() time.Time { return time.Now().Add(-time.Duration(s.behind.Load())) },
 		AfterFunc: func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop },
 	})
 	s.must(err)
 	s.addVM(199, "long-ago")
-	behind.Store(0)
+	s.behind.Store(0)
 	s.t.Cleanup(s.sim.Close)
 	s.sim.AddUser("writ@pve", "")
 	s.sim.Grant("/", "writ@pve", "Administrator", true)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Table lays out text in columns. Write cells with a tab between them and a line end after each row,
@@ -241,18 +242,7 @@ func TotalBytes(known int64, incomplete bool) string {
 }
 
 // HumanBytes formats a size, rounded to a tenth of its unit.
-func HumanBytes(n int64) string {
-	const units = "KMGTPE"
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, unit := float64(n), -1
-	for f >= 1<<10 && unit < len(units)-1 {
-		f /= 1 << 10
-		unit++
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + units[unit:unit+1] + "iB"
-}
+func HumanBytes(n int64) string { return text.Bytes(n) }
 
 // Time returns a time as people read it.
 func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

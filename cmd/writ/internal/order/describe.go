@@ -31,7 +31,7 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 		fmt.Fprintf(w, "    - %s\n", loss)
 	}
 	if d.Intent().About().Takes == class.TakesGuestByRestore {
-		describeRestored(w, d.Params)
+		describeRestored(w, d)
 	}
 	describeCall(w, d.Params)
 	hasExpectations := d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != ""

@@ -96,12 +96,16 @@ func lostVolumes(volumes []string) []string {
 }
 
 // describeRestored describes the guest after a restore.
-func describeRestored(w io.Writer, p op.Params) {
+func describeRestored(w io.Writer, d signedop.Document) {
+	p := d.Params
 	volumes := "its volumes on storage " + p.Storage
 	if p.Storage == "" {
 		volumes = "each volume on the storage that it was on"
 	}
 	fmt.Fprintf(w, "\n  In its place:\n    - the guest that is in %s, %s\n", p.Archive, volumes)
+	if d.Target.Guest.Type == op.QEMU {
+		fmt.Fprint(w, "    - old disks whose drives the backup lacks are not lost: they stay, as unused disks\n")
+	}
 	if isTrue(p.Unique) {
 		fmt.Fprint(w, "    - with an identity and MAC addresses of its own (unique)\n")
 	}

@@ -15,6 +15,7 @@ import (
 // ShowPlan prints a plan.
 func ShowPlan(w io.Writer, p op.Plan) {
 	fmt.Fprintf(w, "Plan of %s: %s\n", p.Class, guestWords(p.Target, p.Name))
+	PlanWarnings(w, p)
 	PlanList(w, "Taken away for good:", p.TakesAway, "nothing")
 	PlanList(w, "Stopped:", p.Stops, "")
 	PlanList(w, "Remains:", p.Remains, "")
@@ -27,6 +28,20 @@ func ShowPlan(w io.Writer, p op.Plan) {
 		return
 	}
 	fmt.Fprintf(w, "\n  Digest of what is taken away: %s\n", digest)
+}
+
+// PlanWarnings prints what people should read first about a restore or rollback.
+func PlanWarnings(w io.Writer, p op.Plan) {
+	for _, warning := range p.Warnings() {
+		label := "WARNING"
+		if warning.Advice {
+			label = "NOTE"
+		}
+		fmt.Fprintf(w, "\n  %s: %s.\n", label, console.OneLine(warning.Title))
+		for sentence := range strings.SplitAfterSeq(warning.Text, ". ") {
+			fmt.Fprintf(w, "    %s\n", strings.TrimSpace(sentence))
+		}
+	}
 }
 
 // PlanList prints a section of a plan. none replaces an empty list.
@@ -43,7 +58,7 @@ func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
 		if i.Time != 0 {
 			at := time.Unix(i.Time, 0).UTC().Format(time.DateTime) + " UTC"
 			if i.Kind == op.PlanConfig || i.Kind == op.PlanContent {
-				at = "of " + at
+				at = "the changes since " + at
 			} else {
 				at = "made " + at
 			}

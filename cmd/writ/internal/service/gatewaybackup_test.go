@@ -88,3 +88,26 @@ func TestFailedBackupNamesCauseFromItsLog(t *testing.T) {
 		t.Errorf("got %s, %+v, want it failed, with the cause", o.State, o.Failed)
 	}
 }
+
+func TestOwnFailedBackupNamesCauseFromItsLog(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	w.start()
+	w.sim.PowerGuest(911, true)
+	w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "mark", Text: "no space left"})
+	upid := w.call(w.gateway, "POST", vzdumpPath, "vmid=911", "storage=local", "mode=stop").text()
+	if exit := w.approved(w.requests()[0], upid); !strings.Contains(exit, "no space left") {
+		t.Errorf("got %q, want the cause", exit)
+	}
+}
+
+func TestRequesterReadsWarningOfRestore(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	archive := w.backUp(911).VolID
+	w.call(w.host, "PUT", config911, "scsi5=local-lvm:2")
+	upid := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=911", "force=1", "archive="+archive).text()
+	if log := w.log(upid); !strings.Contains(log, "scsi5 (2 GiB) will be detached") || !strings.Contains(log, "free VMID") {
+		t.Errorf("got the task's log %q, want the disk and the advice", log)
+	}
+}

@@ -190,6 +190,8 @@ test('what is known of a guest', () => {
   assert.equal(backupOf({ remains: [backup, unsure], unknown: [] }), backup);
   assert.equal(backupOf({ remains: [unsure], unknown: [] }), 'unknown');
   assert.equal(missingIn({ note: 'of this guest (SMBIOS UUID); WITHOUT scsi1, scsi2; protected' }), 'scsi1, scsi2');
+  const restored = { ...backup, made: '2026-11-01T02:00:00Z', note: `${known.written.restored}; WITHOUT mp0` };
+  assert.equal(backupOf({ remains: [backup, restored], unknown: [] }), restored);
   assert.equal(missingIn(backup), undefined);
   for (const [plan, title] of [
     [{ remains: [] }, 'There is no backup'],

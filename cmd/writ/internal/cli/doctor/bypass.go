@@ -36,6 +36,7 @@ func listBypass(ctx context.Context, c *console.Console, o Options, emergency ne
 		return err
 	}
 	f := dr.proposeFirewall(ctx, emergency)
+	unprotected := dr.findUnprotected(ctx)
 	done()
 	if err := markHidden(dr.conf, b.Holders); err != nil {
 		return err
@@ -43,10 +44,14 @@ func listBypass(ctx context.Context, c *console.Console, o Options, emergency ne
 	shown := struct {
 		access.Bypass
 
-		Firewall firewall `json:"firewall"`
-	}{b, f}
+		Firewall   firewall   `json:"firewall"`
+		Protection protection `json:"protection"`
+	}{b, f, unprotected}
 	colours := palette(console.IsColoured(c.Out))
-	if err := c.Show(shown, func(w io.Writer) { bypassText(console.SafeWriter{W: w}, colours, b, f) }); err != nil {
+	if err := c.Show(shown, func(w io.Writer) {
+		bypassText(console.SafeWriter{W: w}, colours, b, f)
+		unprotected.text(console.SafeWriter{W: w})
+	}); err != nil {
 		return err
 	}
 	if !b.Complete {

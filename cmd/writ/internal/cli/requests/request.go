@@ -228,7 +228,8 @@ func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 // requestedText prints a new request.
 func requestedText(w io.Writer, r *requests.OpRequest) {
 	obstaclesText(w, r)
-	hasNotes := r.GuestInBin || r.GuestWaits || !r.KeptAt.IsZero()
+	hasWarnings := r.Plan != nil && len(r.Plan.Warnings) > 0
+	hasNotes := hasWarnings || r.GuestInBin || r.GuestWaits || !r.KeptAt.IsZero()
 	if len(r.Obstacles) > 0 || hasNotes || len(planWarnings(r)) > 0 {
 		fmt.Fprintln(w)
 	}

@@ -71,6 +71,7 @@ func (v *review) print(w io.Writer, now time.Time) {
 	order.Describe(w, v.order, now)
 	fmt.Fprintf(w, "  %-13s %s\n", "SHA-256", op.DigestOf(v.said.Document))
 	switch {
+	case v.differs == "" && len(v.lost.TakesAway) == 0: // an empty list would deny the losses above, such as a call's
 	case v.differs == "" && v.order.SetAside != "":
 		const title = "Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):"
 		order.PlanList(w, fmt.Sprintf(title, lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
@@ -109,6 +110,9 @@ func (v *review) print(w io.Writer, now time.Time) {
 
 // obstaclesText warns of what would make the operation fail now, and of earlier decisions about its guest.
 func obstaclesText(w io.Writer, r *requests.OpRequest) {
+	if r.State == "open" && r.Plan != nil {
+		order.PlanWarnings(w, r.Plan.Op())
+	}
 	order.PlanTexts(w, "WARNING: it can't run now, the service says. Signatures don't change that:", r.Obstacles)
 	warnOfGuest(w, r)
 }

@@ -124,6 +124,7 @@ func (a *app) showBackups(ctx context.Context, host *proxmox.Host, in op.Intent)
 		fmt.Fprintf(w, "\n  Backups could not be read: %v\n", err)
 		return
 	}
+	order.PlanWarnings(w, p)
 	other := func(i op.PlanItem) bool { return i.Kind != op.PlanBackup && i.Kind != op.PlanOtherBackup }
 	order.PlanList(w, "Deleted:", slices.DeleteFunc(slices.Clone(p.TakesAway), other), "")
 	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(slices.Clone(p.Remains), other), "")

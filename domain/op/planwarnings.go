@@ -1,0 +1,134 @@
+package op
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// NotRestored says what becomes of a volume that the restored backup lacks.
+type NotRestored struct {
+	Drive string `json:"drive"`          // such as mp0
+	Path  string `json:"path,omitempty"` // of a mount point
+	Fate  Fate   `json:"fate"`
+}
+
+// A Fate is the state of such a volume after the restore.
+type Fate string
+
+// The fates. The host deletes all volumes of a container, but only those disks of a virtual machine that the backup replaces
+// (pve-container API2/LXC.pm#create_vm, qemu-server QemuServer.pm#restore_vma_archive).
+const (
+	FateEmpty    Fate = "empty"
+	FateGone     Fate = "gone"
+	FateDetached Fate = "detached"
+)
+
+// A Warning is a consequence of an op that requesters and approvers read first. The terminal, notices and the page show the same words.
+type Warning struct {
+	Title string // a sentence without its full stop
+	Text  string
+	// Advice means that nothing is known to be wrong.
+	Advice bool
+}
+
+func (w Warning) String() string { return w.Title + ". " + w.Text }
+
+// Warnings returns what a restore or rollback does that people may not expect, the worst first.
+func (p Plan) Warnings() []Warning {
+	switch {
+	case p.RemovesProtection:
+		return []Warning{{
+			Title: "The rollback removes the guest's protection",
+			Text:  "The guest wasn't protected when the snapshot was made. Protect it again afterwards.",
+		}}
+	case p.Class != RestoreOverwrite || len(p.TakesAway) == 0:
+		return nil
+	}
+	lost, losesData := p.volumeWarning(FateEmpty, FateGone)
+	detached, detaches := p.volumeWarning(FateDetached)
+	var all []Warning
+	if losesData {
+		lost.Text += " " + stepsToKeepData(p.Target)
+		all = append(all, lost)
+	}
+	all = append(all, p.archiveWarnings()...)
+	if detaches {
+		detached.Text += " The data stays on the storage, as an unused disk."
+		all = append(all, detached)
+	}
+	if losesData {
+		return all
+	}
+	return append(all, Warning{
+		Title: "A restore to a free VMID is safer", Advice: true,
+		Text: "If this restore fails half-way, the guest is lost. In Proxmox VE, a restore to a free VMID needs no approval, " +
+			"and leaves this guest as it is. " + dontRunBoth,
+	})
+}
+
+const dontRunBoth = "Don't run both guests: they may have the same addresses."
+
+func stepsToKeepData(t Target) string {
+	steps := "To keep the data, restore to a free VMID in Proxmox VE instead, which needs no approval. "
+	if t.Guest != nil && t.Guest.Type == LXC {
+		steps += "Detach any empty mount point from the new container, and reassign the old volumes to it. " +
+			"Remove the old container last. "
+	}
+	return steps + dontRunBoth
+}
+
+// volumeWarning names the volumes with some fates, if there are any.
+func (p Plan) volumeWarning(fates ...Fate) (w Warning, found bool) {
+	var parts []string
+	for _, i := range p.TakesAway {
+		if i.NotRestored != nil && slices.Contains(fates, i.NotRestored.Fate) {
+			parts = append(parts, fmt.Sprintf("%s will be %s", i.driveText(), i.NotRestored.Fate))
+		}
+	}
+	slices.Sort(parts)
+	w = Warning{Title: strings.Join(parts, ", and "), Text: "The backup doesn't contain them."}
+	if len(parts) == 1 {
+		w.Text = "The backup doesn't contain it."
+	}
+	return w, len(parts) > 0
+}
+
+// driveText describes a volume that isn't restored, such as "mp0 (/photos, 500 GiB)".
+func (i PlanItem) driveText() string {
+	var about []string
+	if path := i.NotRestored.Path; path != "" {
+		about = append(about, path)
+	}
+	if i.Size != nil && *i.Size > 0 {
+		about = append(about, text.Bytes(*i.Size))
+	}
+	if len(about) == 0 {
+		return i.NotRestored.Drive
+	}
+	return i.NotRestored.Drive + " (" + strings.Join(about, ", ") + ")"
+}
+
+// archiveWarnings judges the backup that is restored, whatever newer ones contain.
+func (p Plan) archiveWarnings() (all []Warning) {
+	at := slices.IndexFunc(p.Remains, PlanItem.IsRestored)
+	if at < 0 {
+		return nil // which is an obstacle
+	}
+	archive := p.Remains[at]
+	if archive.Verification == "failed" {
+		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
+	}
+	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })
+	switch {
+	case archive.Kind == PlanOtherBackup:
+		all = append(all, Warning{Title: "The backup is of another guest", Text: "That guest takes this one's place."})
+	case archive.OwnerUnknown():
+		all = append(all, Warning{Title: "The backup may be of another guest", Text: "writ can't tell whose it is."})
+	case archive.Incomplete() && !recordsVolumes: // such as in the request of an earlier version
+		all = append(all, Warning{Title: "The backup is incomplete", Text: "It lacks a disk that the guest has, or had back then."})
+	}
+	return all
+}
