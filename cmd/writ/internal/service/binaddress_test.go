@@ -3,11 +3,13 @@ package service
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -75,5 +77,24 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 			"protection": "1", "description": inventory.BinLine(strings.Repeat("a", 32), op.Guest{Type: op.LXC, VMID: 107}, "2030-01-01"),
 		})
 		s.wantOnItsDay("")
+	})
+}
+
+// The request warns of the successor, but a standing order has no approvers who read that.
+func TestStandingOrderLeavesDestroyOfSuccessorsAddressToPeople(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newCISite(t, 3)
+	s.inBubble(t, func(t *testing.T) {
+		for _, vmid := range []int{firstInBin, firstInBin + 1} {
+			s.sim.EditGuest(vmid, map[string]string{"net0": "virtio=" + fixedMAC + ",bridge=vnet1"})
+		}
+		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		s.must(ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}.remove(t.Context(), firstInBin))
+		s.wantWaiting(1)
+		sleep(ciUndo + time.Minute)
+		if g := loadWait(t, s.service, firstInBin); g.State != bin.StateStranded || !strings.Contains(g.Reason, "has the same MAC address") {
+			t.Errorf("the guest is %s (%s), want it stranded", g.State, g.Reason)
+		}
 	})
 }
