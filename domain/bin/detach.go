@@ -2,7 +2,6 @@ package bin
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/host"
@@ -33,8 +32,8 @@ type DetachBegan struct {
 	Volumes []string `json:"volumes"`
 	Digest  string   `json:"digest"`        // of the configuration with the protection
 	Line    bool     `json:"line,omitzero"` // its notes have writ's line
-	// After are the fingerprints with which the guest counts as unchanged. There are none if it had changed before.
-	After []string `json:"after,omitempty"`
+	// After is its fingerprint without those volumes; empty if it had changed before.
+	After string `json:"after,omitempty"`
 }
 
 // DetachEnded records that the guest has its protection back, unless people have taken the guest over meanwhile.
@@ -91,8 +90,8 @@ func (g Guest) endDetach(l Look, now time.Time) Step {
 		return Step{At: began.At.Add(lateLift)}
 	}
 	e := &DetachEnded{}
-	if i := slices.IndexFunc(began.After, seen.Config.Matches); i >= 0 {
-		e.Config = began.After[i]
+	if seen.Config.Matches(began.After) {
+		e.Config = began.After
 	}
 	return record(e)
 }
@@ -119,7 +118,7 @@ func (g *Guest) followDetach(e Event) error {
 		if e.Config == "" {
 			return nil
 		}
-		if g.Began == nil || !slices.Contains(began.After, e.Config) {
+		if g.Began == nil || e.Config != began.After {
 			return errors.New("its fingerprint was not announced")
 		}
 		g.Began = new(*g.Began) // copies of the guest share it

@@ -281,7 +281,7 @@ func TestMarksWithoutARecordStrandAGuestAfterADay(t *testing.T) {
 func TestStreamRejectsReleaseDuringDetachAndUnannouncedFingerprint(t *testing.T) {
 	head := bin.Header{Request: nonce, At: day}
 	due := guestsInEachState(t)[bin.StateDue]
-	g, err := due.Apply(&bin.DetachBegan{Header: head, After: []string{"g"}})
+	g, err := due.Apply(&bin.DetachBegan{Header: head, After: "g"})
 	if err != nil {
 		t.Fatal(err)
 	}

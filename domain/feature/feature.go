@@ -327,7 +327,7 @@ var features = append([]Feature{
 		mark{op.TypeLaunching, []string{}, []byte("prune-backups=keep-all"), liftsRetention},
 	)},
 	{"bin-detach", AfterFifthRelease, "a volume of another VMID is detached from a guest in the recycle bin", []mark{
-		{typ: bin.TypeDetachBegan},
+		{typ: bin.TypeDetachBegan}, {typ: bin.TypeDetachEnded},
 	}},
 	{"plan-warning", AfterFifthRelease, "a request to restore a backup that lacks a volume, or to roll a protection back", []mark{
 		member(request.TypeMade, "plan.*.*.not_restored"), member(request.TypeMade, "plan.removes_protection"),

@@ -20,6 +20,6 @@ type DetachPlan struct {
 	Seen op.Observed
 	// Volumes are what the drives hold. It is empty unless each of them holds a disk of another VMID.
 	Volumes []string
-	// After are the fingerprints that the configuration can have once they are detached.
-	After []string
+	// After is the fingerprint of the configuration once they are detached.
+	After string
 }

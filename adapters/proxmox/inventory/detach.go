@@ -18,13 +18,14 @@ import (
 func (h *Cluster) PlanDetach(ctx context.Context, target op.Target, drives []string) (host.DetachPlan, error) {
 	seen, config, err := h.ReadGuestConfig(ctx, target)
 	plan := host.DetachPlan{Seen: seen}
-	if err != nil || seen.Node != target.Node || slices.ContainsFunc(drives, func(key string) bool { return !config.holdsForeignDisk(key) }) {
+	isOther := func(key string) bool { return !config.holdsForeignDisk(key) }
+	if err != nil || seen.Node != target.Node || slices.ContainsFunc(drives, isOther) {
 		return plan, err
 	}
 	for _, key := range drives {
 		plan.Volumes = append(plan.Volumes, config.Drives[key])
 	}
-	plan.After = config.fingerprintsWithout(drives)
+	plan.After = config.fingerprintWithout(drives)
 	return plan, nil
 }
 
@@ -39,8 +40,8 @@ func (c *GuestConfig) holdsForeignDisk(key string) bool {
 	return owner != 0 && owner != c.Seen.VMID && !slices.Contains(c.Seen.Volumes, volid)
 }
 
-// fingerprintsWithout returns the fingerprints that the configuration can have once drives with foreign disks are detached.
-func (c *GuestConfig) fingerprintsWithout(drives []string) []string {
+// fingerprintWithout returns the fingerprint that the configuration has once drives with foreign disks are detached.
+func (c *GuestConfig) fingerprintWithout(drives []string) string {
 	next := GuestConfig{Seen: c.Seen, Raw: maps.Clone(c.Raw)}
 	for _, key := range slices.Sorted(slices.Values(drives)) {
 		delete(next.Raw, key)
@@ -48,22 +49,18 @@ func (c *GuestConfig) fingerprintsWithout(drives []string) []string {
 			next.addUnused(c.Drives[key])
 		}
 	}
-	notes := ReadNotes(c.Option("description"))
 	// The host takes the drives out of the boot order (qemu-server API2/Qemu.pm#update_vm_api).
 	listed, _ := Property(c.Option("boot"), "order")
 	order := strings.Split(listed, ";")
 	rest := slices.DeleteFunc(slices.Clone(order), func(key string) bool { return slices.Contains(drives, key) })
 	switch len(rest) {
 	case len(order):
-	case 0: // it writes an empty value, and reads that back as a space or not at all
+	case 0: // it writes an empty value, and reads that back as a space
 		next.setOption("boot", " ")
-		withSpace := next.fingerprint(notes)
-		delete(next.Raw, "boot")
-		return []string{withSpace, next.fingerprint(notes)}
 	default:
 		next.setOption("boot", "order="+strings.Join(rest, ";"))
 	}
-	return []string{next.fingerprint(notes)}
+	return next.fingerprint(ReadNotes(c.Option("description")))
 }
 
 // addUnused lists a volume as unused. A container does that with any volume that it detaches, also with another guest's

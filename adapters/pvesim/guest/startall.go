@@ -13,13 +13,17 @@ func (s *Guests) startAllMethods() []cluster.Method {
 	return []cluster.Method{
 		cluster.Post("/nodes/{node}/startall", cluster.Method{
 			Protected: true,
-			Params:    map[string]cluster.Param{"vms": cluster.StringListParam, "force": cluster.BooleanParam, "max-workers": cluster.PositiveParam},
-			Handle:    s.with(func(c *call) { c.startAll("startall", c.Node, c.On("force")) }),
+			Params: map[string]cluster.Param{
+				"vms": cluster.StringListParam, "force": cluster.BooleanParam, "max-workers": cluster.PositiveParam,
+			},
+			Handle: s.with(func(c *call) { c.startAll("startall", c.Node, c.On("force")) }),
 		}),
 		cluster.Post("/cluster/bulk-action/guest/start", cluster.Method{
 			Protected: true,
-			Params:    map[string]cluster.Param{"vms": cluster.StringListParam, "timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam},
-			Handle:    s.with(func(c *call) { c.startAll("bulk-start", nil, true) }),
+			Params: map[string]cluster.Param{
+				"vms": cluster.StringListParam, "timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam,
+			},
+			Handle: s.with(func(c *call) { c.startAll("bulk-start", nil, true) }),
 		}),
 	}
 }

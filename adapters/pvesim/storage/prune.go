@@ -85,7 +85,9 @@ func periodOf(v *Volume, option string) string {
 	case "keep-weekly":
 		return fmt.Sprint(at.ISOWeek())
 	}
-	layouts := map[string]string{"keep-hourly": "2006-01-02 15", "keep-daily": time.DateOnly, "keep-monthly": "2006-01", "keep-yearly": "2006"}
+	layouts := map[string]string{
+		"keep-hourly": "2006-01-02 15", "keep-daily": time.DateOnly, "keep-monthly": "2006-01", "keep-yearly": "2006",
+	}
 	return at.Format(layouts[option])
 }
 

@@ -136,6 +136,13 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 			s.t.Error("the volume went with the guest")
 		}
 	})
+	onDiskSite(t, "the only drive in the boot order", func(s diskSite) {
+		s.must(s.sim.AddVolume(claimed("a")))
+		s.createVM("scsi0", "local-lvm:1", "scsi1", claimed("a").VolID, "boot", "order=scsi1")
+		s.remove()
+		s.mustDetach(s.unlink)
+		s.wantOnItsDay("")
+	})
 	onDiskSite(t, "a container", func(s diskSite) {
 		s.must(s.sim.AddVolume(claimed("a")))
 		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 105, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})

@@ -6,7 +6,7 @@ import { textOf } from '../static/api.js';
 import { newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
-import { backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
+import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
 import { burstsOf, earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
@@ -255,6 +255,11 @@ test('who is told', () => {
 test('only a job that prunes gets a warning', () => {
   const remains = [{ kind: 'active-job', name: 'nightly', note: 'It prunes' }, { kind: 'active-job', name: 'plain' }, { kind: 'backup-job', name: 'other', note: 'names the number' }];
   assert.deepEqual(pruneWarnings({ remains }), [{ title: 'Job nightly deletes older backups', more: 'It prunes.' }]);
+});
+
+test('a successor that may lose its address gets a warning', () => {
+  const remains = [{ kind: 'sdn-address', name: 'AA on vnet1', note: 'web-4 has it' }, { kind: 'volume', name: 'other', note: 'stays' }];
+  assert.deepEqual(addressWarnings({ remains }), [{ title: 'Another guest may lose its IP address', more: 'web-4 has it.' }]);
 });
 
 test('a size of 0 is unknown', () => {

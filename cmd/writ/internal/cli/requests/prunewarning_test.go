@@ -22,3 +22,13 @@ func TestTerminalNamesJobThatPrunesWaitingGuest(t *testing.T) {
 		}
 	}
 }
+
+func TestTerminalWarnsOfSuccessorsAddress(t *testing.T) {
+	const warning = "web-4 (qemu 106) has the same MAC address"
+	plan := ops.PlanOf(op.Plan{Remains: []op.PlanItem{{Kind: op.PlanAddress, Name: "AA on vnet1", Note: warning}}})
+	var approver strings.Builder
+	obstaclesText(&approver, &requests.OpRequest{State: "open", Target: web1, Plan: &plan})
+	if !strings.Contains(approver.String(), warning) {
+		t.Errorf("the approver reads %q, want the warning", approver.String())
+	}
+}
