@@ -15,6 +15,7 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	phone, _ := m.invite("alice")
 	before := read(t, m.conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
 	must(t, os.WriteFile(m.conf.Policy.Path, []byte(before), 0o600))
+	m.reload()
 	second := func(answer string) question { return question{"Must a second person", []string{answer}} }
 	shell := func(answers ...string) question { return question{"Does a shell on a node need approval", answers} }
 	later := func() question { return question{"Number on the page", []string{"later"}} }
@@ -43,4 +44,29 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 		t.Errorf("the policy has changed:\n%s", read(t, m.conf.Policy.Path))
 	}
 	phone.signsIn(http.StatusOK)
+}
+
+func TestDraftAndWorkingAloneTakeAnswersOfTheirOwn(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	m := newTeam(t)
+	m.invite("ben --second-person yes")
+	m.edit("undo: 14d", "undo: 1d")
+	key, _ := newKeyPair(t)
+	yes := func(text string) question { return question{text, []string{"y"}} }
+	for _, c := range []struct {
+		line      string
+		questions []question
+		code      int
+	}{
+		{"people add-key ben " + key + ".pub", []question{{"Put the file's other edits", []string{""}}}, 1},
+		{"people add-key ben " + key + ".pub", []question{yes("Put the file's other edits"), yes("Change it?")}, 0},
+		{"people remove ben", []question{{"Must a second person still approve", []string{"no"}}, yes("Change it?")}, 0},
+	} {
+		if screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions); code != c.code {
+			t.Fatalf("writ %s: exit code %d, want %d:\n%s", c.line, code, c.code, screen)
+		}
+	}
+	if role := m.inForce().Roles["operator"]; !role.RequesterCounts || role.Allow[0].Undo != "1d" {
+		t.Errorf("got %+v", role)
+	}
 }

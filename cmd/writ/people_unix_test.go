@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -95,6 +96,10 @@ func clusterWithServiceUser(t *testing.T) []string {
 	sim.Grant("/", "writ@pve", "Administrator", true)
 	_, err = sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"})
 	must(t, err)
+	for _, vmid := range []int{105, 106} {
+		_, err = sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("app-", vmid), MACs: []string{""}})
+		must(t, err)
+	}
 	password := simcluster.AddServiceUser(sim)
 	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
 	must(t, err)

@@ -22,9 +22,11 @@ type PolicyFile struct {
 	Path     string
 	Document gate.PolicyDocument
 	Rejected error // why it can't be put in force
+	// Outdated says why the file would undo another instance's change, as gate.History.Outdated does. No start loads it then.
+	Outdated string
 }
 
-// OfPolicyFile lists a file that differs from the policy in force. The next start uses it even if it was never reloaded.
+// OfPolicyFile lists a file that differs from the policy in force. The next start may use it even if it was never reloaded.
 func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 	if file.Rejected != nil {
 		problem, _, _ := strings.Cut(strings.TrimSpace(file.Rejected.Error()), "\n")
@@ -34,10 +36,23 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 			Remedy: fmt.Sprintf("Correct it until writ policy check %s passes, and %s", file.Path, reloadRemedy),
 		}}
 	}
-	// Both can be encoded: they have compiled.
-	written, _ := file.Document.Digest()
-	if enforced, _ := inForce.Document().Digest(); written == enforced {
+	if file.Document.SameAs(inForce.Document()) {
 		return nil
+	}
+	if file.Outdated != "" && leads {
+		return []Entry{{
+			Kind: Policy, Subject: "outdated",
+			Text: "This instance goes on under the ledger's policy, because its policy file " + file.Outdated,
+			Remedy: "Don't reload it. Copy the current file to " + file.Path +
+				", or write the policy in force there: sudo writ setup --load-draft no",
+		}}
+	}
+	if file.Outdated != "" {
+		return []Entry{{
+			Kind: Policy, Subject: "standby", Notify: Elsewhere,
+			Text:   "This standby's policy file " + file.Outdated + ". At a takeover, the ledger's policy stays in force",
+			Remedy: "Copy the leader's policy file to " + file.Path,
+		}}
 	}
 	if !leads {
 		return []Entry{{

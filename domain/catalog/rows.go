@@ -141,7 +141,11 @@ var rows = []Row{
 		return fmt.Sprintf("all standing orders are frozen by %s: %s", e.By, e.Reason)
 	}, collect(notice.Approval)),
 	row(standing.TypeUnfrozen, standing.Register, func(e *standing.Unfrozen) string {
-		return fmt.Sprintf("freeze %d has ended; submitted by %s", e.Freeze, e.SubmittedBy)
+		text := fmt.Sprintf("freeze %d has ended; submitted by %s", e.Freeze, e.SubmittedBy)
+		if name := e.ClaimedRequester(); name != "" {
+			text += "; that " + name + " asked for it is only the signer's word"
+		}
+		return text
 	}, collect(notice.Approval)),
 
 	// Clients of the gateway.

@@ -64,74 +64,75 @@ func (d PolicyDocument) hasKey(fingerprint string, now time.Time) bool {
 // A History is the recorded policies, oldest first.
 type History []Loaded
 
-// An Undoing says how a policy file would take back a change.
-type Undoing struct {
-	// Why completes the sentence "The file ...".
-	Why string
-	// Undone are the policies from that change on. There is at least one.
-	Undone History
-}
-
-// UndoneBy returns the changes that a file would take back: it is a version that was replaced, or it has a person or a key that
-// was retired.
-func (h History) UndoneBy(file PolicyDocument, now time.Time) (all []Undoing) {
-	// undoes adds an undoing if a statement was true of an earlier policy, and isn't of the newest.
-	undoes := func(why string, isTrue func(PolicyDocument) bool) {
+// Outdated returns why a policy file would undo the change of another instance than the given one. The result completes "The file
+// ...", and is empty if it wouldn't. An instance's own changes don't count, so a lone one can go back to an earlier file.
+func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
+	// undoes reports whether a statement was true of an earlier policy, and another instance has recorded one since.
+	undoes := func(isTrue func(PolicyDocument) bool) bool {
 		for i, l := range slices.Backward(h) {
 			if isTrue(l.Policy) {
-				if i < len(h)-1 {
-					all = append(all, Undoing{why, h[i+1:]})
-				}
-				return
+				return slices.ContainsFunc(h[i+1:], func(later Loaded) bool { return later.Instance != instance })
 			}
 		}
+		return false
 	}
 	for _, name := range slices.Sorted(maps.Keys(file.People)) {
-		if file.HasPerson(name, now) {
-			undoes("would bring back "+name+", who was removed", func(d PolicyDocument) bool { return d.HasPerson(name, now) })
+		if file.HasPerson(name, now) && undoes(func(d PolicyDocument) bool { return d.HasPerson(name, now) }) {
+			return "would bring back " + name + ", who was removed"
 		}
 		for _, k := range file.People[name].Keys {
-			if fingerprint := k.Fingerprint(); !k.HasEnded(now) {
-				undoes("would bring back a retired "+k.noun()+" of "+name,
-					func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) })
+			fingerprint := k.Fingerprint()
+			if !k.HasEnded(now) && undoes(func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) }) {
+				return "would bring back a retired " + k.noun() + " of " + name
 			}
 		}
 	}
-	undoes("is a version that was replaced", file.SameAs)
-	return all
+	if undoes(file.SameAs) {
+		return "is a version that was replaced"
+	}
+	return ""
 }
 
-// A Removal says when a person was last removed from the policy.
-type Removal struct {
-	At time.Time
-	// Back means that the newest policy has the person again.
-	Back bool
+// Removals has the people who were removed from the policy, by their names in lower case.
+type Removals map[string]removal
+
+type removal struct {
+	at   time.Time
+	keys []Key // that the person had
+	back bool  // the newest policy has the name again
 }
 
-// Removals returns the people who were ever removed, by their names in lower case.
-func (h History) Removals() map[string]Removal {
-	all := make(map[string]Removal)
+// Removals finds the removed people. A person who returns with a key that they had before was removed by mistake, and isn't
+// listed. A policy without people, which a new installation begins with, removes no one.
+func (h History) Removals() Removals {
+	all := make(Removals)
+	h = slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return len(l.Policy.People) == 0 })
 	for i := 1; i < len(h); i++ {
 		before, after := h[i-1], h[i]
-		for _, name := range namesOf(before.Policy.People, after.Policy.People) {
-			key := strings.ToLower(name)
-			// The command's clock may be ahead of the service's.
-			had, has := before.Policy.HasPerson(name, before.At.Add(MaxClockSkew)), after.Policy.HasPerson(name, after.At.Add(MaxClockSkew))
-			if removal, was := all[key]; was && has {
-				all[key] = Removal{At: removal.At, Back: true}
-			} else if had && !has {
-				all[key] = Removal{At: after.At}
+		// The command that wrote a time may have had a clock that is ahead of the service's.
+		then, now := before.At.Add(MaxClockSkew), after.At.Add(MaxClockSkew)
+		for name, person := range before.Policy.People {
+			if before.Policy.HasPerson(name, then) && !after.Policy.HasPerson(name, now) {
+				all[strings.ToLower(name)] = removal{at: after.At, keys: person.Keys}
+			}
+		}
+		for name, r := range all {
+			r.back = after.Policy.HasPerson(name, now)
+			all[name] = r
+			if r.back && slices.ContainsFunc(r.keys, func(k Key) bool { return after.Policy.hasKey(k.Fingerprint(), now) }) {
+				delete(all, name)
 			}
 		}
 	}
 	return all
 }
 
-// Ends reports whether the removal ends a credential that was made at a time. If that time is unknown, the credential works
-// again once the person is back.
-func (r Removal) Ends(made time.Time) bool {
+// End reports whether a person's removal ends a credential that was made at a time. If that time is unknown, the credential
+// works again once the policy has the name again.
+func (all Removals) End(person string, made time.Time) bool {
+	r, removed := all[strings.ToLower(person)]
 	if made.IsZero() {
-		return !r.At.IsZero() && !r.Back
+		return removed && !r.back
 	}
-	return made.Before(r.At)
+	return made.Before(r.at)
 }

@@ -38,7 +38,7 @@ func (d PolicyDocument) Undercuts() []string {
 				continue
 			}
 			for _, rule := range s.Allow {
-				rule.Standing = false // the weaker role undercuts it without that
+				rule.Standing, rule.StandingUndo = false, false // the weaker role undercuts it without these
 				classes := slices.DeleteFunc(slices.Clone(rule.Classes), func(c op.Class) bool { return !w.includesClass(rule, c) })
 				if len(classes) > 0 {
 					all = append(all, fmt.Sprintf("role %s needs %s for %s, but role %s allows the same with %s",
@@ -69,7 +69,7 @@ func (r Role) includes(rule Rule) bool {
 func (r Role) includesClass(rule Rule, c op.Class) bool {
 	narrow := scopeOfRule(rule)
 	return slices.ContainsFunc(r.Allow, func(own Rule) bool {
-		if !slices.Contains(own.Classes, c) || (rule.Standing && !own.Standing) {
+		if !slices.Contains(own.Classes, c) || (rule.Standing && !own.Standing) || (rule.StandingUndo && !own.StandingUndo) {
 			return false
 		}
 		wide := scopeOfRule(own)

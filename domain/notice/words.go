@@ -108,6 +108,8 @@ func backupWarning(p op.Plan) string {
 // asker names the author of a request's reason, which may be an AI agent.
 func asker(r request.Request) string {
 	switch {
+	case request.IsClaim(r.AskedBy):
+		return fmt.Sprintf("%s, in the name of %s,", r.AskedBy, r.RequestedBy)
 	case !r.ByAgent:
 		return r.RequestedBy
 	case r.AskedBy == r.RequestedBy:

@@ -39,7 +39,7 @@ func ownerOf(hostUser string, people map[string]gate.Person) string {
 }
 
 // isHostUser reports whether a caller's name refers to a user or token of the host, user@realm.
-func isHostUser(caller string) bool { return strings.Contains(caller, "@") }
+func isHostUser(caller string) bool { return strings.Contains(caller, "@") && !IsClaim(caller) }
 
 // IsHostUserOf reports whether the clicks of a user of the host, user@realm, count as a person's own.
 func IsHostUserOf(hostUser, person string) bool {

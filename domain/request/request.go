@@ -7,6 +7,7 @@ package request
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -53,7 +54,7 @@ type Caller struct {
 // owns reports whether a request is the caller's own, or was made in its name.
 func (c Caller) owns(h History) bool {
 	madeIt := h.Made.AskedBy == c.Name
-	inItsName := h.Made.RequestedBy == c.Name || h.actsFor(c.Name)
+	inItsName := strings.EqualFold(h.Made.RequestedBy, c.Name) || h.actsFor(c.Name)
 	return madeIt || (inItsName && !c.Agent)
 }
 

@@ -52,11 +52,13 @@ func (k *Keys) Find(fingerprint string) (Key, bool) {
 // LostBetween reports whether a key of a person was revoked or removed between two times. That ends all their sessions:
 // the record doesn't say which browser was on the lost device.
 func (k *Keys) LostBetween(person string, from, now time.Time) bool {
-	if at, ever := k.lost[person]; ever && reached(at, now) && !at.Before(from) {
-		return true
+	for name, at := range k.lost {
+		if strings.EqualFold(name, person) && reached(at, now) && !at.Before(from) {
+			return true
+		}
 	}
 	for _, key := range k.current {
-		if key.Person == person && reached(key.lostAt, now) && !key.lostAt.Before(from) {
+		if strings.EqualFold(key.Person, person) && reached(key.lostAt, now) && !key.lostAt.Before(from) {
 			return true
 		}
 	}

@@ -1,6 +1,8 @@
 package standing
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -126,6 +128,20 @@ type Unfrozen struct {
 	Signers      []op.Signer `json:"signers"`
 	PolicySerial uint64      `json:"policy_serial"`
 	SubmittedBy  string      `json:"handed_in_by"`
+}
+
+// ClaimedRequester returns the requester that the document names, unless that person has signed it. No request is on record for
+// the end of a freeze, so the name is only the signers' word.
+func (e *Unfrozen) ClaimedRequester() string {
+	u, err := signedop.ParseUnfreeze(e.Envelope)
+	if err != nil {
+		return ""
+	}
+	name := u.Unverified().RequestedBy
+	if slices.ContainsFunc(e.Signers, func(s op.Signer) bool { return strings.EqualFold(s.Person, name) }) {
+		return ""
+	}
+	return name
 }
 
 // Type implements Event.

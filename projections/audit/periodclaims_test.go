@@ -36,6 +36,7 @@ func TestSecondPersonNeedsTwoKnownPeopleAndEstablishedKeys(t *testing.T) {
 		"another's click":              {"bob@pve", "bob", "alice", "request", ""},
 		"another's program":            {"terraform", "bob", "alice", "request", ""},
 		"another's name in a file":     {"", "bob", "alice", "named-in-file", ""},
+		"another's name after --as":    {"alice (local)", "bob", "alice", "named-in-file", ""},
 		"two sign for root":            {"root@pam", "root", "alice bob", "two-signatures", ""},
 		"own click":                    {"Alice@pve", "Alice", "alice", "", "requester-alone"},
 		"own program":                  {"terraform", "alice", "alice", "", "requester-alone"},
@@ -76,8 +77,11 @@ func TestSecondPersonNeedsTwoKnownPeopleAndEstablishedKeys(t *testing.T) {
 		default:
 			h.says(t, ", 0 approved by a second person, ")
 		}
-		if warns := strings.Contains(h.text, "only a name in a file"); warns != (tt.proof == "named-in-file") {
+		if warns := strings.Contains(h.text, "only a name in a file"); warns != (tt.proof == "named-in-file" && tt.caller == "") {
 			t.Errorf("%s: the page warns of a name in a file: %t", name, warns)
+		}
+		if warns := strings.Contains(h.text, "gave with --as"); warns != (tt.proof == "named-in-file" && tt.caller != "") {
+			t.Errorf("%s: the page warns of --as: %t", name, warns)
 		}
 	}
 }

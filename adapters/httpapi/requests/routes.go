@@ -223,7 +223,9 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 		}
 	}
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		return a.desk.Make(ctx, requester(ctx), asked)
+		by := requester(ctx)
+		by.Name = route.CallerFrom(ctx).RequesterName()
+		return a.desk.Make(ctx, by, asked)
 	})
 	if p != nil {
 		return nil, p

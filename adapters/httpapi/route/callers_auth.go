@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -47,6 +48,9 @@ type AuthConfig struct {
 	// People returns the names of the policy's people, sorted. A service with a socket needs it.
 	People func(ctx context.Context) ([]string, error)
 
+	// Removed reports whether a person's removal from the policy ends a credential that was made at a time; optional.
+	Removed func(person string, made time.Time) bool
+
 	// RequestsPerSecond is the rate limit of each authenticated caller; 0 means none. Bursts may be twice as large.
 	RequestsPerSecond float64
 }
@@ -79,7 +83,8 @@ type Caller struct {
 
 	byPasskey bool     // the session began with a passkey, and Link is the digest of its challenge
 	nameless  *Problem // see CheckRequester
-	login     string   // see KeeperName
+	login     string   // see KeeperName and RequesterName
+	claims    bool     // the caller acts in another person's name
 }
 
 // Methods of authentication.
@@ -160,7 +165,11 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	if len(given) == 0 && certified {
 		subject := r.TLS.VerifiedChains[0][0].Subject.String()
 		for _, c := range a.cfg.Clients {
-			if c.Subject == subject {
+			switch {
+			case c.Subject != subject:
+			case a.isOfRemoved(&Token{Name: c.Name, Owner: c.Owner}):
+				return unknown("the certificate of " + c.Name + " belongs to a person who was removed from the policy")
+			default:
 				return Caller{Name: c.Name, Owner: c.Owner, Scopes: c.Scopes, By: ByCertificate}, nil
 			}
 		}
@@ -183,8 +192,20 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 		return unknown("unknown token")
 	case found.hasExpired(a.now):
 		return unknown("the token of " + found.Name + " has expired; create a new one with: writ token create")
+	case a.isOfRemoved(found):
+		return unknown(removedText(found) + ". Create a new one with: writ token create")
 	}
 	return Caller{Name: found.Name, Owner: found.Owner, Scopes: found.Scopes, By: ByToken, Until: found.Expires}, nil
+}
+
+// isOfRemoved reports whether a token's person was removed. Each instance has its own tokens, so only the ledger can say that.
+func (a *Authenticator) isOfRemoved(t *Token) bool {
+	return a.cfg.Removed != nil && a.cfg.Removed(cmp.Or(t.Owner, t.Name), t.Created)
+}
+
+func removedText(t *Token) string {
+	return fmt.Sprintf("the token of %s ended when %s was removed from the policy; revoke it with: writ token revoke %[1]s",
+		t.Name, cmp.Or(t.Owner, t.Name))
 }
 
 // findToken returns the token with a secret, or nil.

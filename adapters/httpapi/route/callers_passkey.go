@@ -19,7 +19,7 @@ const passkeyMark = "passkey."
 // IsPersonal reports whether a token belongs to the person with its name. A program's token can have a person's name too,
 // but it has no links, or acts for another person.
 func (t Token) IsPersonal() bool {
-	ownedByAnother := t.Owner != "" && t.Owner != t.Name
+	ownedByAnother := t.Owner != "" && !strings.EqualFold(t.Owner, t.Name)
 	return len(t.Links) > 0 && !ownedByAnother && !slices.Contains(t.Scopes, ScopeAgent)
 }
 
@@ -33,7 +33,7 @@ func (a *Authenticator) tokenOfKey(k signin.Key) *Token {
 	t := &tokens[i]
 	// People make a passkey after they have used a link. So a passkey that is older than the token was made under an
 	// earlier token, which was revoked. A new link must not readmit the device that the revocation locked out.
-	if t.hasExpired(a.now) || !k.Since.After(t.Created) {
+	if t.hasExpired(a.now) || a.isOfRemoved(t) || !k.Since.After(t.Created) {
 		return nil
 	}
 	return t

@@ -79,7 +79,7 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 		return Caller{}, ended
 	}
 	t, _ := a.tokenOf(link)
-	if t == nil || t.hasExpired(a.now) {
+	if t == nil || t.hasExpired(a.now) || a.isOfRemoved(t) {
 		return Caller{}, ended
 	}
 	if p := requireOrigin(r); p != nil {
@@ -146,6 +146,9 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	}
 	if t == nil {
 		return refused(http.StatusUnauthorized, Unauthorized, "the link is unknown or was revoked")
+	}
+	if a.isOfRemoved(t) {
+		return refused(http.StatusUnauthorized, Unauthorized, removedText(t))
 	}
 	var otherUser string // set if a different person is signed in with this browser
 	if existing := a.cookieOf(r); existing != "" {

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // Headers that name the caller of the socket. Other listeners ignore them.
@@ -31,7 +34,7 @@ func OnSocket(ctx context.Context) context.Context {
 func isOnSocket(ctx context.Context) bool { return ctx.Value(socketKey{}) != nil }
 
 // socketCaller returns the administrator who calls through the socket. Administrators can edit the policy and the tokens, so
-// they get every scope, and the name that they claim is trusted.
+// they get every scope, and can act in any person's name.
 func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 	c := Caller{Name: localCaller, Scopes: Scopes(), By: BySocket}
 	named, user := r.Header.Get(PersonHeader), r.Header.Get(UserHeader)
@@ -42,22 +45,22 @@ func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 		ctx = brief
 	}
 	people, err := a.cfg.People(ctx)
+	if loginForm.MatchString(user) {
+		c.login = user
+	}
 	switch {
 	case err != nil && (named != "" || isChange(r)):
 		return Caller{}, faultProblem(r.Context(), a.log, "read the people of the policy", err)
 	case named != "" && !slices.Contains(people, named):
 		return Caller{}, notAPerson(named, people)
 	case named != "":
-		c.Name, c.Owner = named, named
+		c.Name, c.Owner, c.claims = named, named, !strings.EqualFold(named, user)
 	case slices.Contains(people, user):
 		c.Name, c.Owner = user, user
 	case slices.Contains(people, strings.ToLower(user)):
 		c.Name, c.Owner = strings.ToLower(user), strings.ToLower(user)
 	default:
 		c.nameless = notAPerson(user, people)
-		if loginForm.MatchString(user) {
-			c.login = user
-		}
 	}
 	return c, nil
 }
@@ -67,10 +70,19 @@ var loginForm = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@\\-]{0,47}$`)
 // KeeperName returns the name under which the caller keeps a guest or withdraws a request. An administrator who isn't a person of
 // the policy is named by the login, in a form that no person or token can have.
 func (c Caller) KeeperName() string {
-	if c.login == "" {
+	if c.login == "" || c.nameless == nil {
 		return c.Name
 	}
-	return c.login + " (" + localCaller + ")"
+	return request.LocalName(c.login)
+}
+
+// RequesterName returns the name under which the caller makes a request. An administrator who acts in another person's name is
+// named by the login, so that the record doesn't show two people where there was one.
+func (c Caller) RequesterName() string {
+	if !c.claims {
+		return c.Name
+	}
+	return request.LocalName(cmp.Or(c.login, "unknown"))
 }
 
 func notAPerson(name string, people []string) *Problem {

@@ -19,7 +19,7 @@ const (
 	TwoSignatures Proof = "two-signatures"
 	// RecordedRequest: the service took the request from one person of the policy, and another one signed.
 	RecordedRequest Proof = "request"
-	// NamedRequester: one person signed a file that names another person of the policy as its requester.
+	// NamedRequester: one person signed, and the requester is only a claim: a name in a signed file, or after --as.
 	NamedRequester Proof = "named-in-file"
 )
 
@@ -36,6 +36,7 @@ type Approval struct {
 	// doubt is why there is no proof: NewKey, UnknownRequester or RequesterAlone.
 	doubt   Kind
 	newKeys []newKey
+	claimed bool // as in requester
 }
 
 // Second reports whether the record shows that a second person approved.
@@ -46,6 +47,7 @@ type requester struct {
 	name     string
 	known    bool // the name belongs to one person in the policy
 	recorded bool // the service took the request, and chose the name
+	claimed  bool // an administrator gave the name with --as
 }
 
 // sharedNames don't show who called, even if the policy has a person of that name.
@@ -80,7 +82,7 @@ func (p *replay) newAmong(signers []op.Signer, at time.Time, earlier []newKey) (
 
 // approvalOf describes signatures, and judges whether they show a second person.
 func approvalOf(by requester, signers []op.Signer, newKeys []newKey, role string, policy uint64) Approval {
-	a := Approval{Requester: audit.SafeLine(by.name), Role: audit.SafeLine(role), Policy: policy, newKeys: newKeys}
+	a := Approval{Requester: audit.SafeLine(by.name), Role: audit.SafeLine(role), Policy: policy, newKeys: newKeys, claimed: by.claimed}
 	var established []op.Signer
 	for _, s := range signers {
 		a.Approvers = append(a.Approvers, audit.SafeLine(s.Person))

@@ -54,7 +54,8 @@ func (p *replay) forget(n op.Nonce) {
 
 func (p *replay) requestMade(e request.Made) *asked {
 	a := &asked{document: e.Document, digest: e.DocumentSHA256, by: p.requesterNamed(e.RequestedBy), backups: backupsOf(e.Plan)}
-	a.by.recorded = true
+	a.by.claimed = request.IsClaim(e.AskedBy)
+	a.by.recorded = !a.by.claimed
 	if e.ByAgent {
 		a.via = "AI agent " + audit.SafeLine(e.AskedBy)
 	} else if e.AskedBy != e.RequestedBy {

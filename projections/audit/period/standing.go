@@ -76,6 +76,9 @@ func (p *replay) listFreezes() {
 		if f.ended != nil {
 			by := approvalOf(requester{}, f.ended.Signers, nil, "", 0)
 			said = fmt.Sprintf("The freeze ended on %s, approved by %s.", when(f.ended.At), list(by.Approvers))
+			if name := f.ended.ClaimedRequester(); name != "" {
+				said += fmt.Sprintf(" That %s asked for it is only the signer's word.", audit.SafeLine(name))
+			}
 		}
 		if p.VMID == 0 { // the reason can name other guests
 			said = fmt.Sprintf("Reason: “%s”. %s", text(f.began.Reason), said)

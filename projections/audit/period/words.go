@@ -44,18 +44,23 @@ func (r *Report) operationsWith(has func(*Operation) bool) (n int) {
 // Second counts the operations for which the record shows that a second person approved.
 func (r *Report) Second() int { return r.operationsWith((*Operation).Second) }
 
-// NamedInFile counts those of them whose requester is only a name in a signed file.
+// NamedInFile counts those of them whose requester is only a name in a signed file, or one that was given with --as.
 func (r *Report) NamedInFile() int {
 	return r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester })
 }
 
 // Caveat returns a warning if any second person rests only on a signer's claim. Otherwise it is empty.
 func (r *Report) Caveat() string {
-	n := r.NamedInFile()
-	if n == 0 {
-		return ""
+	var sentences []string
+	say := func(n int, what string) {
+		if n > 0 {
+			sentences = append(sentences, fmt.Sprintf("For %s with a second person, the requester is only %s.", count(n, "operation"), what))
+		}
 	}
-	return fmt.Sprintf("For %s with a second person, the requester is only a name in a file that one person signed.", count(n, "operation"))
+	claimed := r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester && row.claimed })
+	say(r.NamedInFile()-claimed, "a name in a file that one person signed")
+	say(claimed, "a name that an administrator gave with --as")
+	return strings.Join(sentences, " ")
 }
 
 // UnknownRequesters counts the operations that one person approved for an unknown requester.

@@ -71,7 +71,8 @@ export async function show(place, _params, context) {
       !role.requester_counts && element('label', {}, 'Who asked you to end it?',
         element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'),
           others.map(name => element('option', { value: name }, name))),
-        element('span', { class: 'hint' }, `The role ${role.name} needs a second person`)),
+        element('span', { class: 'hint' },
+          `The role ${role.name} needs a second person. The record says that this name is only your word.`)),
       element('p', {}, element('button', { class: 'first', disabled: state.busy }, 'End the freeze')));
   }
 

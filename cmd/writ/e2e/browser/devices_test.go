@@ -66,6 +66,7 @@ func TestPeopleAndTheirDevices(t *testing.T) {
 			alice.clicks("bob has frozen")
 			alice.fills("Why can it end?", "found and fixed")
 			if role == teamRoles {
+				alice.sees("only your word")
 				alice.fills("Who asked you", "bob")
 				alice.looks("freeze")
 			}

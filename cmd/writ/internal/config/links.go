@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -91,7 +92,7 @@ func (t TokenEntry) fits(asked TokenEntry) error {
 		wrong = "expired at " + t.Expires.UTC().Format(time.RFC3339)
 	case len(asked.Scopes) > 0 && !sameScopes(t.Scopes, asked.Scopes):
 		wrong = fmt.Sprintf("has the scopes %v", t.Scopes)
-	case asked.Owner != "" && asked.Owner != t.Owner:
+	case asked.Owner != "" && !strings.EqualFold(asked.Owner, t.Owner):
 		wrong = fmt.Sprintf("has the owner %q", t.Owner)
 	case !asked.Expires.IsZero() && !asked.Expires.Equal(t.Expires):
 		wrong = "has another expiry time"

@@ -76,7 +76,7 @@ func (c *Change) keysLeftInDraft(after gate.PolicyDocument, now time.Time) (name
 	people := c.inForce.Document().People
 	for _, person := range slices.Sorted(maps.Keys(people)) {
 		for _, k := range people[person].Keys {
-			held := strings.Contains(string(text), strings.Fields(k.Key)[1]) // the policy has compiled
+			held := !k.HasEnded(now) && strings.Contains(string(text), strings.Fields(k.Key)[1]) // the policy has compiled
 			if there, listed := draft.Document.People[person].Key(k.Fingerprint()); broken == nil && listed {
 				held = !there.HasEnded(now)
 			}

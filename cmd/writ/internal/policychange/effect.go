@@ -12,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -132,8 +131,8 @@ func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.Policy
 		agent, ledger, _ := strings.Cut(signed.Unverified().Audience, "/")
 		site := gate.Site{Agent: agent, Ledger: ledger}
 		if a := gate.AcceptStandingOrder(now, after, site, signed); !a.Accepted() {
-			e.StandingOrders = append(e.StandingOrders, fmt.Sprintf("%s  of %s, signed by %s: %s",
-				op.Nonce(o.Nonce).Short(), o.Client, strings.Join(o.SignedBy, " and "), a.Reason))
+			e.StandingOrders = append(e.StandingOrders, fmt.Sprintf("%.8s  of %s, signed by %s: %s",
+				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), a.Reason))
 		}
 	}
 	return nil

@@ -99,7 +99,7 @@ func TextOf(path string, doc gate.PolicyDocument) (string, error) {
 			return string(text), nil
 		}
 	}
-	text, err := yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	text, err := dump(doc)
 	if err == nil && !says(text, doc) {
 		err = errors.New("the text would say something else")
 	}
@@ -112,4 +112,28 @@ func TextOf(path string, doc gate.PolicyDocument) (string, error) {
 func says(text []byte, doc gate.PolicyDocument) bool {
 	file, err := config.ParsePolicy("", text)
 	return err == nil && file.Document.SameAs(doc)
+}
+
+// dump writes a policy in the layout that setup uses.
+func dump(doc gate.PolicyDocument) ([]byte, error) {
+	var root yaml.Node
+	text, err := yaml.Dump(doc)
+	if err == nil {
+		err = yaml.Load(text, &root)
+	}
+	if err != nil {
+		return nil, err
+	}
+	shorten(&root)
+	return yaml.Dump(&root, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+}
+
+// shorten puts each list of words on one line.
+func shorten(n *yaml.Node) {
+	if n.Kind == yaml.SequenceNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.ScalarNode {
+		n.Style = yaml.FlowStyle
+	}
+	for _, inner := range n.Content {
+		shorten(inner)
+	}
 }

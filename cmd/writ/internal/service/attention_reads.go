@@ -109,10 +109,10 @@ func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 	}
 	serve := l.service.opts.Config.Serve
 	pages := attention.Pages{Own: serve.LinkedPage(), Others: serve.AllowOrigins, OfKey: l.passkeyOrigins}
-	return append(attention.OfPolicyFile(l.policyFile(), policy, leads), attention.OfApprovers(policy, pages, l.now)...), nil
+	return append(attention.OfPolicyFile(l.policyFile(ctx), policy, leads), attention.OfApprovers(policy, pages, l.now)...), nil
 }
 
-func (l look) policyFile() attention.PolicyFile {
+func (l look) policyFile(ctx context.Context) attention.PolicyFile {
 	path := l.service.opts.Config.Policy.Path
 	file, err := config.ReadPolicy(path)
 	if err == nil {
@@ -121,7 +121,8 @@ func (l look) policyFile() attention.PolicyFile {
 	if err != nil {
 		return attention.PolicyFile{Path: path, Rejected: err}
 	}
-	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: l.service.checkUndoIsSafe(file.Document)}
+	outdated, _ := l.service.whyOutdated(ctx, file.Document) // the entry then only says that the file differs
+	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: l.service.checkUndoIsSafe(file.Document), Outdated: outdated}
 }
 
 func (l look) passkeyOrigins(k gate.Key) []string {

@@ -44,14 +44,14 @@ func (s *Service) startEngine(ctx context.Context) error {
 	s.Audience = who.Site.Audience()
 	s.features = s.openFeatures(ctx, who)
 	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
+	s.pastPolicies = engine.NewPolicyHistory(s.Store)
 	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
 	// be valid.
 	onLead := func(ctx context.Context) error {
 		if err := s.enrollInLedger(ctx); err != nil {
 			return err
 		}
-		_, err := s.enforcePolicy(ctx, op.Digest{})
-		return err
+		return s.enforceAtTakeover(ctx)
 	}
 	pace := s.opts.Pace
 	if pace == (journal.Intervals{}) {

@@ -109,7 +109,8 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
-			People: s.people, URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
+			People: s.people, Removed: s.pastPolicies.Removed,
+			URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
 		},
 		Ops: ops.Config{
 			Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys),

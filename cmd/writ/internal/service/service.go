@@ -61,6 +61,7 @@ type Service struct {
 	trust        *hosttrust.Trust
 	features     eventstore.Store // the ledger, for what older versions may not be able to read
 	policies     *engine.PolicyBook
+	pastPolicies *engine.PolicyHistory
 	engine       *engine.Engine
 	api          *httpapi.API
 	server       *http.Server
@@ -132,7 +133,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	}
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
-		s.watchNodeCertificates, s.watchHostHealth, s.watchPolicy,
+		s.watchNodeCertificates, s.watchHostHealth, s.watchPolicy, s.watchRemovals,
 		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.watchRelease, s.startHTTP,
 		s.watchAttention,
 	} {

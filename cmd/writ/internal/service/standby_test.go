@@ -269,7 +269,7 @@ func TestStandbyIsWellUnlessItsPolicyFileDiffers(t *testing.T) {
 	noError(t, os.WriteFile(w.conf.Policy.Path, bytes.Replace(policy, []byte("14d"), []byte("15d"), 1), 0o600))
 	_, err = w.service.ReloadPolicy(t.Context())
 	noError(t, err)
-	wantEntries(t, entriesOf(t, standby, attention.Policy), "replaces it at a takeover")
+	wantEntries(t, entriesOf(t, standby, attention.Policy), "is a version that was replaced. At a takeover, the ledger's policy stays")
 	if got := answerOf(t, standby, http.MethodGet, "/v1/policy", ""); !strings.Contains(got, `"serial":2`) {
 		t.Errorf("the standby doesn't show the new policy: %s", got)
 	}

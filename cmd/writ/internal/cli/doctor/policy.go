@@ -68,6 +68,9 @@ func (dr *doctor) checkPolicy() []Finding {
 	for _, warning := range policy.Warnings() {
 		d.add(Warn, "policy", "change "+path+", and reload the service", "%s", warning)
 	}
+	for _, undercut := range doc.Undercuts() {
+		d.add(Warn, "policy", "take that out of the weaker role in "+path+", and reload the service", "%s", undercut)
+	}
 	dr.warnOfMissingTopics(d, doc)
 	return d.Checks
 }

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,7 @@ func (g *guide) requestAgain(ctx context.Context, stranded []requests.OpRequest)
 			continue
 		}
 		g.say("Requested %s again.", name)
-		made = append(made, n.Short())
+		made = append(made, fmt.Sprintf("%.8s", n))
 	}
 	for batch := range slices.Chunk(made, signedop.MaxBatch) {
 		next = append(next, "writ approve "+strings.Join(batch, " ")+"    # or approve them together on the page")

@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
+	"github.com/writ-pve/writ/domain/gate"
 )
 
 // A guide leads from an empty policy to the phone, or changes earlier answers. It collects all changes, shows them, and only
@@ -257,22 +258,27 @@ func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err e
 	return true, g.writeFiles()
 }
 
-// touchesHost reports whether the host's rights must change. It reads them with the service's own token, which needs no password.
+// touchesHost reports whether the service needs other rights on the host than before.
 func (g *guide) touchesHost(ctx context.Context) bool {
-	doc := g.policy.Document()
-	before, _ := config.ParsePolicy(g.policy.Path, []byte(g.policy.Before)) // it was parsed when it was opened
-	if g.f.wipeRights != "" || !reflect.DeepEqual(doctor.ReachOf(before.Document), doctor.ReachOf(doc)) {
-		return true
+	file, _ := config.ParsePolicy(g.policy.Path, []byte(g.policy.Before)) // it was parsed when it was opened
+	differs := func(before gate.PolicyDocument) bool {
+		return !reflect.DeepEqual(doctor.ReachOf(before), doctor.ReachOf(g.policy.Document()))
 	}
+	inForce := g.policy.InForce()
+	needsOthers := differs(file.Document) || (inForce != nil && differs(inForce.Document()))
+	return g.f.wipeRights != "" || (needsOthers && !g.hostHasRights(ctx))
+}
+
+// hostHasRights reports whether the host already grants what the changed policy needs. The service's own token can read that.
+func (g *guide) hostHasRights(ctx context.Context) bool {
 	settings, _ := pvehost.Settings(g.conf) // isSetUp has read the secrets
 	reader, err := pvehost.New(settings, nil)
 	if err != nil {
 		return false
 	}
 	defer reader.Close()
-	// If the host can't be read, the change still needs nothing new there. The diagnosis at the end reports the cause.
-	steps, _ := g.hostSteps(ctx, g.conf, &setupSession{reader: reader}, doc, "")
-	return len(steps) > 0
+	steps, err := g.hostSteps(ctx, g.conf, &setupSession{reader: reader}, g.policy.Document(), "")
+	return err == nil && len(steps) == 0
 }
 
 func (g *guide) showFiles(effect policychange.Effect) {

@@ -1,0 +1,68 @@
+package setup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+const fourEyes = "holders: [alice]\nquorum: 1\nmax_lifetime: 1h\nallow: [{classes: [backup-delete], on: {storages: [local]}}]"
+
+func TestCompletingPolicyGrantsNothingThatIsGuarded(t *testing.T) {
+	path := writtest.File(t, "policy.yaml", shippedPolicy)
+	must(t, newAlice(t).enrol(path))
+	p, err := readPolicyDraft(path)
+	must(t, err)
+	p.Set(fourEyes, "roles", "four-eyes")
+	p.fill(p.gaps())
+	must(t, p.Check())
+	granted := strings.Join(p.Document().Roles[everydayRole].Powers(), "\n")
+	for class, want := range map[op.Class]bool{op.BackupDelete: false, op.StorageWipe: false, op.VolumeDelete: true} {
+		if strings.Contains(granted, string(class)) != want {
+			t.Errorf("%s: want %t, got\n%s", class, want, granted)
+		}
+	}
+}
+
+func TestSecondPersonLeavesOwnerAbleToEndFreeze(t *testing.T) {
+	p := defaultPolicy(t, allGuests)
+	e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: p, person: "ben"}
+	role, err := e.addHolder("")
+	must(t, err)
+	_, err = e.askSecondPerson(t.Context(), "yes", role)
+	must(t, err)
+	p.AddKey("ben", gate.Key{Key: newAlice(t).line, Format: "ssh"})
+	doc := p.Document()
+	if r := doc.Roles["resolver"]; !r.Unfreeze || !r.RequesterCounts || len(doc.Undercuts()) > 0 {
+		t.Errorf("got %+v, and the warnings %q", r, doc.Undercuts())
+	}
+}
+
+func TestSetupNeedsPasswordOnlyToChangeHost(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	plain := site{t: t, dir: s.dir, flags: []string{"setup", "--config", s.path("writ.yaml"), "--yes"}}
+	before := s.files()
+	plain.setup(2, "the password of root@pam", "--recycle-bin", "14d") // the recycle bin needs more rights
+	if s.files() != before {
+		t.Fatalf("the files have changed:\n%s", s.files())
+	}
+	s.setup(0, "pveum role", "--yes", "--recycle-bin", "14d")
+	plain.setup(0, "after 30d in the recycle bin", "--recycle-bin", "30d")
+	plain.setup(0, "now allowed: guest-stop", "--approve-stop", "no")
+	s.setup(0, "", "--yes", "--complete-policy", "yes")
+	plain.setup(0, "This makes the policy weaker", "--recycle-bin", "none") // other classes need the same rights
+
+	p, err := readPolicyDraft(s.path("policy.yaml"))
+	must(t, err)
+	p.Set(fourEyes, "roles", "four-eyes")
+	must(t, p.Write())
+	s.setup(0, "role four-eyes needs 1 of alice (not the requester) for backup-delete", "--yes") // doctor's warning
+}

@@ -1,0 +1,93 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A PolicyHistory follows all policies on record. Its methods may be called concurrently.
+type PolicyHistory struct {
+	store eventstore.Reader
+
+	mu       sync.Mutex
+	next     eventstore.Revision
+	all      gate.History
+	removals atomic.Pointer[gate.Removals]
+}
+
+// NewPolicyHistory returns a history that hasn't read anything yet.
+func NewPolicyHistory(store eventstore.Reader) *PolicyHistory { return &PolicyHistory{store: store} }
+
+// Read catches up with the ledger, and returns the policies. It leaves out damaged ones, which the audit reports.
+func (h *PolicyHistory) Read(ctx context.Context) (gate.History, error) {
+	// Before the lock, so that callers don't queue behind a database that hangs.
+	head, err := h.store.Head(ctx, gate.PolicyStream)
+	if errors.Is(err, eventstore.ErrStreamNotFound) {
+		return nil, nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for err == nil && h.next <= head.Revision {
+		err = h.readOn(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read stream %s: %w", gate.PolicyStream, err)
+	}
+	return h.all, nil
+}
+
+// readOn advances by at least one event, or fails.
+func (h *PolicyHistory) readOn(ctx context.Context) error {
+	from := h.next
+	defer func() {
+		removals := h.all.Removals()
+		h.removals.Store(&removals)
+	}()
+	for rec, err := range h.store.ReadStream(ctx, gate.PolicyStream, from) {
+		if _, damaged := errors.AsType[*eventstore.CorruptError](err); damaged {
+			h.next++
+			return nil
+		} else if err != nil {
+			return err
+		}
+		var loaded gate.Loaded
+		if op.Unmarshal(rec.Data, &loaded) == nil {
+			h.all = append(h.all, loaded)
+		}
+		h.next = rec.Revision + 1
+	}
+	if h.next == from {
+		return fmt.Errorf("revision %d is missing", from)
+	}
+	return nil
+}
+
+// Removed reports whether the removal of a person has ended their credential, as of the last Read. made is when the credential
+// was made, or zero if that is unknown.
+func (h *PolicyHistory) Removed(person string, made time.Time) bool {
+	removals := h.removals.Load()
+	return removals != nil && removals.End(person, made)
+}
+
+// Adopt puts the newest policy on record in force at this instance. It records nothing, so it can't undo a change.
+func (b *PolicyBook) Adopt(ctx context.Context, check func(gate.PolicyDocument) error) (*gate.Policy, error) {
+	b.enforcing.Lock()
+	defer b.enforcing.Unlock()
+	p, err := b.OnRecord(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := check(p.Document()); err != nil {
+		return nil, err
+	}
+	b.current.Store(p)
+	return p, nil
+}
