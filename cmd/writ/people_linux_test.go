@@ -3,6 +3,7 @@ package main
 import (
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,12 +47,13 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	phone.signsIn(http.StatusOK)
 }
 
-func TestDraftAndWorkingAloneTakeAnswersOfTheirOwn(t *testing.T) {
+func TestPolicyChangesAskOnlyTheirOwnQuestions(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	m.invite("ben --second-person yes")
 	m.edit("undo: 14d", "undo: 1d")
 	key, _ := newKeyPair(t)
+	m.do("request 105 --reason retired", 0)
 	yes := func(text string) question { return question{text, []string{"y"}} }
 	for _, c := range []struct {
 		line      string
@@ -60,13 +62,16 @@ func TestDraftAndWorkingAloneTakeAnswersOfTheirOwn(t *testing.T) {
 	}{
 		{"people add-key ben " + key + ".pub", []question{{"Put the file's other edits", []string{""}}}, 1},
 		{"people add-key ben " + key + ".pub", []question{yes("Put the file's other edits"), yes("Change it?")}, 0},
+		{"approve 105 --yes --key " + key, nil, 0},
+		{"setup --recycle-bin 60d", []question{{"Request them again", []string{""}}, yes("Change it?")}, 0},
 		{"people remove ben", []question{{"Must a second person still approve", []string{"no"}}, yes("Change it?")}, 0},
 	} {
-		if screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions); code != c.code {
+		if screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions); code != c.code ||
+			slices.ContainsFunc(c.questions, func(q question) bool { return len(q.answers) > 0 }) {
 			t.Fatalf("writ %s: exit code %d, want %d:\n%s", c.line, code, c.code, screen)
 		}
 	}
-	if role := m.inForce().Roles["operator"]; !role.RequesterCounts || role.Allow[0].Undo != "1d" {
+	if role := m.inForce().Roles["operator"]; !role.RequesterCounts || role.Allow[0].Undo != "60d" {
 		t.Errorf("got %+v", role)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -68,6 +69,16 @@ func TestRetiringKeyMovesDraftAside(t *testing.T) {
 			t.Errorf("after retiring the key of %s, this is in force: %+v", c.person, doc)
 		}
 	}
+	kept, err := config.KeptPolicies(m.conf.Policy.Path)
+	must(t, err)
+	for _, version := range kept {
+		if !config.PolicyOrNil(version).Document().HasUndo() {
+			t.Errorf("auditors get a draft:\n%s", read(t, version))
+		}
+	}
+	m.edit("roles:", "roles: [")
+	m.do("setup --recycle-bin 30d --yes", 1, "--load-draft no")
+	m.do("setup --load-draft no --yes", 0, "policy.yaml.draft-3")
 	must(t, os.Remove(m.conf.Policy.Path))
 	m.do("people remove ben --yes", 0)
 	if !m.inForce().SameAs(m.policy()) {

@@ -55,15 +55,23 @@ func (c *Change) replaceFile(path string) error {
 	return err
 }
 
-// moveAside copies the draft, so the policy file is never missing.
+// moveAside puts the policy in force in the draft's place, so that the draft isn't kept as a version for auditors. It copies the
+// draft first, so the policy file is never missing.
 func (c *Change) moveAside() error {
 	switch {
 	case !c.replaces:
 		return nil
 	case c.onDisk == nil:
-		return files.WriteNew(c.Path, c.Bytes(), 0o644) // the service's user must read it, and it only has public keys
+		return files.WriteNew(c.Path, []byte(c.Before), 0o644) // the service's user must read it, and it only has public keys
 	}
-	return files.WriteNew(c.aside, c.onDisk, 0o600)
+	file, err := filepath.EvalSymlinks(c.Path) // a link to the file stays a link
+	if err == nil {
+		err = files.WriteNew(c.aside, c.onDisk, 0o600)
+	}
+	if err != nil {
+		return err
+	}
+	return files.Replace(file, []byte(c.Before))
 }
 
 // keysLeftInDraft names the keys that the change retires, and that loading the draft would bring back.

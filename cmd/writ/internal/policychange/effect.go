@@ -112,30 +112,47 @@ func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.Policy
 	if err != nil {
 		return err
 	}
-	e.Requests, e.Stranded = affectedRequests(before, after.Document(), open, now)
+	ended, err := c.findEndedOrders(ctx, e, open, after, now)
+	e.Requests, e.Stranded = affectedRequests(before, after.Document(), open, ended, now)
+	return err
+}
+
+// findEndedOrders returns the nonces of the standing orders that the policy in force accepts, and the changed one doesn't.
+func (c *Change) findEndedOrders(
+	ctx context.Context, e *Effect, open []requests.OpRequest, after *gate.Policy, now time.Time,
+) (ended []string, err error) {
 	var list requests.StandingList
 	if err := c.service.Get(ctx, "/v1/standing", &list); err != nil {
-		return err
+		return nil, err
 	}
 	for _, o := range list.StandingOrders {
-		if !slices.Contains([]standing.State{standing.StateActive, standing.StateFrozen, standing.StateLater}, standing.State(o.State)) {
+		// An order that was renewed counts as expired, but its guests still rely on it.
+		hasGuests := slices.ContainsFunc(open, func(r requests.OpRequest) bool { return orderOf(&r) == o.Nonce })
+		state := standing.State(o.State)
+		isOver := state == standing.StateVoid || state == standing.StateExpired
+		if isOver && !hasGuests {
 			continue
 		}
 		if err := c.service.Get(ctx, "/v1/standing/"+o.Nonce, &o); err != nil {
-			return err
+			return ended, err
 		}
 		signed, err := signedop.ParseStandingOrder(o.Envelope)
 		if err != nil {
-			return err
+			return ended, err
 		}
 		agent, ledger, _ := strings.Cut(signed.Unverified().Audience, "/")
 		site := gate.Site{Agent: agent, Ledger: ledger}
-		if a := gate.AcceptStandingOrder(now, after, site, signed); !a.Accepted() {
+		afterwards := gate.AcceptStandingOrder(now, after, site, signed)
+		if state == standing.StateRefused || afterwards.Accepted() || !gate.AcceptStandingOrder(now, c.inForce, site, signed).Accepted() {
+			continue
+		}
+		ended = append(ended, o.Nonce)
+		if !isOver {
 			e.StandingOrders = append(e.StandingOrders, fmt.Sprintf("%.8s  of %s, signed by %s: %s",
-				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), a.Reason))
+				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), afterwards.Detail))
 		}
 	}
-	return nil
+	return ended, nil
 }
 
 // Print describes the effect for people. It prints nothing if there is none.

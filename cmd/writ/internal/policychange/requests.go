@@ -18,7 +18,7 @@ import (
 
 // affectedRequests returns a line for each open request that a change affects, and the requests whose guests it strands.
 func affectedRequests(
-	before, after gate.PolicyDocument, open []requests.OpRequest, now time.Time,
+	before, after gate.PolicyDocument, open []requests.OpRequest, endedOrders []string, now time.Time,
 ) (lines []string, stranded []requests.OpRequest) {
 	for i := range open {
 		r := &open[i]
@@ -27,9 +27,15 @@ func affectedRequests(
 		}
 		was, is := before.Roles[r.Role], after.Roles[r.Role]
 		var effects []string
-		if allows(was, r) && !allows(is, r) {
+		switch {
+		case allows(was, r) && !allows(is, r):
 			effects = []string{"its role no longer allows it, so it will be refused"}
-		} else {
+		case slices.Contains(endedOrders, orderOf(r)):
+			effects = []string{"its standing order ends. The guest will be stranded until you request it again"}
+			if r.Target.Guest != nil {
+				stranded = append(stranded, *r)
+			}
+		default:
 			effect, strands := effectOfUndo(shortestUndo(was), shortestUndo(is), r, now)
 			if strands {
 				stranded = append(stranded, *r)
@@ -42,6 +48,14 @@ func affectedRequests(
 		}
 	}
 	return lines, stranded
+}
+
+// orderOf returns the nonce of the standing order under which a request was made, or "".
+func orderOf(r *requests.OpRequest) string {
+	if r.Standing == nil {
+		return ""
+	}
+	return r.Standing.Order
 }
 
 func allows(role gate.Role, r *requests.OpRequest) bool {

@@ -31,28 +31,33 @@ func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 		return func(r *gate.Role) { r.Allow[0].Undo = fmt.Sprintf("%dd", days) }
 	}
 	secondPerson := func(r *gate.Role) { r.RequesterCounts = false }
+	under := func(order string) func(*requests.OpRequest) {
+		return func(r *requests.OpRequest) { r.Standing, r.Approvals = &requests.UnderStanding{Order: order}, nil }
+	}
 	same := func(*requests.OpRequest) {}
 	for name, c := range map[string]struct {
 		change  func(*gate.Role)
 		request func(*requests.OpRequest)
 		want    string // empty: it isn't affected
 	}{
-		"a much longer undo":     {undo(30), same, "expires on 2027-01-22 09:00 UTC, before its new day, 2027-01-31 09:00 UTC"},
-		"a slightly longer undo": {undo(16), same, "its day moves to 2027-01-17 09:00 UTC"},
-		"its days began again":   {undo(20), func(r *requests.OpRequest) { r.Wait.Since = now }, "will be stranded"},
-		"a shorter undo":         {undo(7), same, ""},
-		"no recycle bin":         {undo(0), same, ""},
-		"a later day anyway":     {undo(16), func(r *requests.OpRequest) { r.RunsAt = now.Add(15 * aDay) }, ""},
-		"stranded already":       {undo(30), func(r *requests.OpRequest) { r.Wait.State = "stranded" }, ""},
-		"another role":           {undo(30), func(r *requests.OpRequest) { r.Role = "owner" }, ""},
-		"another class":          {undo(30), func(r *requests.OpRequest) { r.Class = string(op.SnapshotDelete) }, ""},
-		"outside the bin":        {undo(30), func(r *requests.OpRequest) { r.SetAside = "" }, "will be refused"},
-		"not in the bin yet":     {undo(30), func(r *requests.OpRequest) { r.Wait, r.SetAsideAt = nil, time.Time{} }, "may expire"},
-		"a second person":        {secondPerson, same, "the approval of alice no longer counts"},
-		"a higher quorum":        {func(r *gate.Role) { r.Quorum = 2 }, same, "it needs 2 approvals instead of 1"},
-		"a lost role":            {func(r *gate.Role) { r.Holders = []string{"ben"} }, same, "the approval of alice no longer counts"},
-		"a lost rule":            {func(r *gate.Role) { r.Allow = nil }, same, "no longer allows it"},
-		"approved by another":    {secondPerson, func(r *requests.OpRequest) { r.Approvals[0].Person = "ben" }, ""},
+		"a much longer undo":       {undo(30), same, "expires on 2027-01-22 09:00 UTC, before its new day, 2027-01-31 09:00 UTC"},
+		"a slightly longer undo":   {undo(16), same, "its day moves to 2027-01-17 09:00 UTC"},
+		"its days began again":     {undo(20), func(r *requests.OpRequest) { r.Wait.Since = now }, "will be stranded"},
+		"a shorter undo":           {undo(7), same, ""},
+		"no recycle bin":           {undo(0), same, ""},
+		"a later day anyway":       {undo(16), func(r *requests.OpRequest) { r.RunsAt = now.Add(15 * aDay) }, ""},
+		"stranded already":         {undo(30), func(r *requests.OpRequest) { r.Wait.State = "stranded" }, ""},
+		"another role":             {undo(30), func(r *requests.OpRequest) { r.Role = "owner" }, ""},
+		"another class":            {undo(30), func(r *requests.OpRequest) { r.Class = string(op.SnapshotDelete) }, ""},
+		"outside the bin":          {undo(30), func(r *requests.OpRequest) { r.SetAside = "" }, "will be refused"},
+		"not in the bin yet":       {undo(30), func(r *requests.OpRequest) { r.Wait, r.SetAsideAt = nil, time.Time{} }, "may expire"},
+		"a second person":          {secondPerson, same, "the approval of alice no longer counts"},
+		"a higher quorum":          {func(r *gate.Role) { r.Quorum = 2 }, same, "it needs 2 approvals instead of 1"},
+		"a lost role":              {func(r *gate.Role) { r.Holders = []string{"ben"} }, same, "the approval of alice no longer counts"},
+		"a lost rule":              {func(r *gate.Role) { r.Allow = nil }, same, "no longer allows it"},
+		"its standing order ends":  {undo(14), under("ended"), "its standing order ends"},
+		"its standing order stays": {undo(14), under("another"), ""},
+		"approved by another":      {secondPerson, func(r *requests.OpRequest) { r.Approvals[0].Person = "ben" }, ""},
 	} {
 		policy := func(change func(*gate.Role)) gate.PolicyDocument {
 			role := func() gate.Role {
@@ -68,7 +73,7 @@ func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 		}
 		r := approvedByRequester(now)
 		c.request(&r)
-		lines, stranded := affectedRequests(policy(func(*gate.Role) {}), policy(c.change), []requests.OpRequest{r}, now)
+		lines, stranded := affectedRequests(policy(func(*gate.Role) {}), policy(c.change), []requests.OpRequest{r}, []string{"ended"}, now)
 		got := strings.Join(lines, "\n")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -75,5 +75,5 @@ func requestCommand(stranded []requests.OpRequest) string {
 	for i := range stranded {
 		command += " " + strconv.Itoa(stranded[i].Target.Guest.VMID)
 	}
-	return command + " --reason 'the recycle bin is longer now'"
+	return command + " --reason 'the policy has changed'"
 }

@@ -71,7 +71,8 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 		return err
 	}
 	g.fresh = g.policy.isEmpty()
-	if !f.amends || f.hasLogin() {
+	g.f.amends = f.amends && !g.fresh
+	if !g.f.amends || f.hasLogin() {
 		host, err := login.at(ctx, c)
 		if err != nil {
 			return err

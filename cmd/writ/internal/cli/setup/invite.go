@@ -82,6 +82,8 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err := signedop.CheckName(person); err != nil {
 		return console.Usagef("%v", err)
 	}
+	var retires policychange.Answer
+	f.policy.Retires = retires.Set(f.retireOld) == nil && retires == policychange.Yes
 	e, err := a.openEnrolment(ctx, f, person)
 	if err != nil {
 		return err
@@ -122,7 +124,8 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err := e.policy.AgreeToDraft(ctx, a.Console, true); err != nil {
 		return err
 	}
-	goesAlone := !wasAlone && f.secondPerson != "" && !second && len(retired) == 0 && e.policy.lastHolder("", a.Now()) == e.person
+	isAlone := e.policy.lastHolder("", a.Now()) == e.person
+	goesAlone := isAlone && f.secondPerson != "" && !second && len(retired) == 0 && e.policy.Changed()
 	switch {
 	case f.number != "":
 		err = e.confirm(ctx, f.number)
