@@ -191,6 +191,13 @@ func (r *Recorder) alarm(err error) {
 	}
 }
 
+// Failing reports whether the last write has failed.
+func (r *Recorder) Failing() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failing
+}
+
 // run writes what is waiting, until the recorder is closed. What comes during a write shares the next sync.
 func (r *Recorder) run() {
 	defer close(r.done)

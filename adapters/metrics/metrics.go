@@ -106,6 +106,7 @@ func New(version string, now func() time.Time) *Metrics {
 		prometheus.GaugeOpts{Name: "writ_build_info", Help: "Always 1; the version is a label."}, []string{"version"},
 	)
 	build.WithLabelValues(version).Set(1)
+	m.startAtZero()
 	m.registry.MustRegister(m.contested, m.bypassed, m.subscribers, build,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m

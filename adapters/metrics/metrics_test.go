@@ -74,6 +74,7 @@ func ticking() func() time.Time {
 
 func TestRecordedEventsAreCounted(t *testing.T) {
 	m := metrics.New("test", ticking())
+	atStart := figures(t, m)
 	inner := storetest.NewFaulty(storetest.NewMemory(ledger))
 	store := m.Store(inner)
 	for i, tell := range []func(s *viewtest.Story){
@@ -118,6 +119,12 @@ func TestRecordedEventsAreCounted(t *testing.T) {
 		`writ_append_seconds_count{outcome="unknown"}`:                                                    "1",
 		`writ_build_info{version="test"}`:                                                                 "1",
 	})
+	// Prometheus sees no increase in a series that begins at 1.
+	for name := range figures(t, m) {
+		if strings.HasPrefix(name, "writ_") && !strings.HasPrefix(name, "writ_build_info") && atStart[name] != "0" {
+			t.Errorf("%s begins at %q, want 0", name, atStart[name])
+		}
+	}
 }
 
 func proposal(t *testing.T, typ string, v any) eventstore.Proposed {
@@ -198,8 +205,12 @@ func TestHostErrorsAreClassifiedAndReturned(t *testing.T) {
 					`writ_host_errors_total{call="launch",kind="` + kind + `"}`: "1",
 					`writ_host_errors_total{call="facts",kind="` + kind + `"}`:  "1",
 				})
-			} else if strings.Contains(fmt.Sprint(shown), "writ_host_errors_total") {
-				t.Errorf("errors are counted where there were none: %v", shown)
+				return
+			}
+			for name, value := range shown {
+				if strings.HasPrefix(name, "writ_host_errors_total") && value != "0" {
+					t.Errorf("%s is %s, although there was no error", name, value)
+				}
 			}
 		})
 	}

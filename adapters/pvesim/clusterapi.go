@@ -141,7 +141,7 @@ func (c *call) storageResources() []map[string]any {
 			out = append(out, map[string]any{
 				"id": "storage/" + n.Name + "/" + id, "type": "storage", "storage": id, "node": n.Name, "status": status,
 				"plugintype": st.Type, "shared": cluster.Flag(st.Shared), "content": st.ContentList(),
-				"disk": cluster.DiskUsed, "maxdisk": st.Capacity(),
+				"disk": st.Used(), "maxdisk": st.Capacity(),
 			})
 		}
 	}

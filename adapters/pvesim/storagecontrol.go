@@ -13,6 +13,11 @@ import (
 // Missing settings get defaults.
 func (s *Sim) AddStorage(st Storage) { s.clock.Do(func() { s.storages.AddStorage(st) }) }
 
+// FillStorage sets how full a storage reports to be on each node. The storage must exist.
+func (s *Sim) FillStorage(id string, percent int64) {
+	s.clock.Do(func() { s.storages.Stores[id].PercentUsed = percent })
+}
+
 // EditStorage changes a storage and reports whether there is one.
 func (s *Sim) EditStorage(id string, change func(st *Storage)) (found bool) {
 	s.clock.Lock()

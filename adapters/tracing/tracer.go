@@ -169,6 +169,9 @@ func CheckEndpoint(endpoint string) error {
 // Dropped returns how many spans were dropped.
 func (t *Tracer) Dropped() uint64 { return t.delivery.dropped.Load() }
 
+// Failing reports whether the last try to send spans has failed.
+func (t *Tracer) Failing() bool { return t.delivery.failing.Load() }
+
 // Close sends the waiting spans, unless the collector is failing or slow.
 func (t *Tracer) Close() error {
 	t.stop()

@@ -126,7 +126,7 @@ groups:
           description: '{{ $labels.recipient }} refused notices, or could not be reached for a day. They are not sent again.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNoticesGivenUp.md
       - alert: WritNeedsAttention
-        expr: 'writ_attention_entries{kind!~"standby|rehearsal"} > 0'
+        expr: 'writ_attention_entries{kind!~"standby|rehearsal|order-ends"} > 0'
         for: 15m
         labels: {severity: ticket}
         annotations:

@@ -255,6 +255,7 @@ tests:
     input_series:
       - {series: 'writ_attention_entries{instance="writ-1",kind="certificate"}', values: '0 1x30'}
       - {series: 'writ_attention_entries{instance="writ-2",kind="standby"}', values: '1x31'}
+      - {series: 'writ_attention_entries{instance="writ-2",kind="order-ends"}', values: '1x31'}
     alert_rule_test:
       - {eval_time: 10m, alertname: WritNeedsAttention}
       - eval_time: 20m

@@ -63,3 +63,5 @@ func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) 
 	}
 	return all
 }
+
+const inviteRemedy = "Invite a colleague with sudo writ invite NAME, or work alone: sudo writ setup --second-person no"

@@ -18,13 +18,13 @@ type Kind string
 const (
 	Ledger      Kind = "ledger"      // can't be read or written
 	Halted      Kind = "halted"      // launching is suspended
-	Node        Kind = "node"        // its certificate isn't trusted
+	Node        Kind = "node"        // can't be used, or its certificate isn't trusted
 	Host        Kind = "host"        // doesn't answer
 	NotReady    Kind = "not-ready"   // another check of readiness fails
 	Standby     Kind = "standby"     // another instance leads
 	Outcome     Kind = "outcome"     // of an op is unknown
 	Bypassed    Kind = "bypassed"    // something was destroyed without an op
-	Certificate Kind = "certificate" // of the service expires
+	Certificate Kind = "certificate" // of the service or a node expires
 	Approvers   Kind = "approvers"   // can't approve
 	Policy      Kind = "policy"      // its file isn't in force
 	Frozen      Kind = "frozen"      // standing orders and the recycle bin
@@ -33,15 +33,40 @@ const (
 	Stuck       Kind = "stuck"       // a guest in the recycle bin is stranded
 	Overdue     Kind = "overdue"     // a guest is in the recycle bin after its day
 	Unknown     Kind = "unknown"     // a source can't be read
+	Quorum      Kind = "quorum"      // the cluster has none
+	Access      Kind = "access"      // the service's users, rights or secrets for the host don't work
+	Notices     Kind = "notices"     // don't arrive
+	Background  Kind = "background"  // work keeps failing
+	Storage     Kind = "storage"     // is nearly full, and holds guests that wait
+	OrderEnds   Kind = "order-ends"  // a standing order with undo
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 )
 
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
-		Ledger, Halted, Node, Host, NotReady, Outcome, Bypassed, Certificate, Approvers, Policy, Frozen, Token,
-		Protected, Stuck, Overdue, Unknown, Rehearsal, Standby,
+		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Bypassed, Certificate, Approvers, Policy, Notices, Background,
+		Frozen, Token, Storage, Protected, Stuck, Overdue, Unknown, OrderEnds, Rehearsal, Standby,
 	}
+}
+
+// problems completes "the problem with …" for the kinds that can cause an alarm.
+var problems = map[Kind]string{
+	Ledger: "the ledger", Halted: "starting operations", Node: "a node", Host: "reaching Proxmox VE", Quorum: "the cluster's quorum",
+	NotReady: "the service's readiness", Access: "writ's access to Proxmox VE", Outcome: "an operation's outcome",
+	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
+	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
+}
+
+// Problem names what entries of a kind are about, such as "the problem with the ledger".
+func (k Kind) Problem() string {
+	if k == Frozen {
+		return "the freeze"
+	}
+	if about, known := problems[k]; known {
+		return "the problem with " + about
+	}
+	return "a problem"
 }
 
 // A Level says how much an entry matters.
@@ -57,9 +82,9 @@ const (
 // Level returns how much entries of a kind matter.
 func (k Kind) Level() Level {
 	switch {
-	case slices.Contains([]Kind{Ledger, Halted, Host, NotReady}, k):
+	case slices.Contains([]Kind{Ledger, Halted, Host, Quorum, NotReady}, k):
 		return Stopped
-	case k == Rehearsal || k == Standby:
+	case k == OrderEnds || k == Rehearsal || k == Standby:
 		return Suggestion
 	}
 	return Problem
@@ -89,6 +114,10 @@ type Entry struct {
 	Notify  Timing
 	// Requesters may see the entry without the right to read everything.
 	Requesters []string
+	// NeedsHost leaves the entry out while the host doesn't answer or has no quorum, because that explains it.
+	NeedsHost bool
+
+	unread bool // it stands for a source that has failed
 }
 
 // A Source finds the entries about one topic.
@@ -97,12 +126,15 @@ type Source struct {
 	Read  func(ctx context.Context) ([]Entry, error)
 	// Failure is the entry for an error of Read. If it is zero, the topic is listed as unknown.
 	Failure Entry
+	// NeedsHost is [Entry.NeedsHost] for a topic that is unknown.
+	NeedsHost bool
 }
 
 func (s Source) failed(err error) Entry {
 	e := s.Failure
 	if e.Kind == "" {
 		e = Entry{Kind: Unknown, Subject: s.About, Text: "Can't check " + s.About + ": " + err.Error(), Remedy: RunDoctor}
+		e.unread, e.NeedsHost = true, s.NeedsHost
 	}
 	e.Notify = IfLasting
 	return e
@@ -133,14 +165,24 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 		}
 		all = append(all, found...)
 	}
-	if slices.ContainsFunc(all, func(e Entry) bool { return e.Kind == Ledger }) { // it explains why the rest is unknown
-		all = slices.DeleteFunc(all, func(e Entry) bool { return e.Kind == Unknown })
+	if has(all, Ledger) { // it explains why the rest is unknown, or fails
+		all = slices.DeleteFunc(all, func(e Entry) bool { return e.Kind == Unknown || e.Kind == Background })
+	}
+	if has(all, Host) {
+		all = slices.DeleteFunc(all, func(e Entry) bool { return e.Kind == Quorum })
+	}
+	if has(all, Host, Quorum) {
+		all = slices.DeleteFunc(all, func(e Entry) bool { return e.NeedsHost })
 	}
 	kinds := Kinds()
 	slices.SortStableFunc(all, func(a, b Entry) int {
 		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
 	})
 	return all
+}
+
+func has(entries []Entry, kinds ...Kind) bool {
+	return slices.ContainsFunc(entries, func(e Entry) bool { return slices.Contains(kinds, e.Kind) })
 }
 
 // await prefers an answer that is there already to the end of ctx.

@@ -25,6 +25,12 @@ func OfOwnCertificate(file string, from, until, now time.Time) []Entry {
 		"Renew it, and find out why automatic renewal failed. The service loads the new files automatically")}
 }
 
+// OfNodeCertificate is the entry of a node's certificate that should have been renewed.
+func OfNodeCertificate(url string, until, now time.Time) Entry {
+	return expiry(Certificate, "The certificate of Proxmox VE at "+url, until, now,
+		"writ can't use the node with an expired certificate. Renew it there: pvenode acme cert renew, or pvecm updatecerts --force")
+}
+
 // OfCallerToken lists a caller's token that should have been renewed.
 func OfCallerToken(name string, created, expires, now time.Time) []Entry {
 	longLived := expires.Sub(created) >= week

@@ -10,7 +10,10 @@ import (
 
 const compareWithBackup = "Run writ audit verify, and compare the ledger with a backup"
 
-// OfBin lists the guests in the recycle bin that are stranded or overdue, and counts those with a damaged record.
+// triesOfGuest is how often a guest's step must fail to be listed. The pauses between those tries add up to over half a minute.
+const triesOfGuest = 4
+
+// OfBin lists the guests in the recycle bin that are stranded, overdue or can't move on, and counts those with a damaged record.
 func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entry) {
 	for i := range guests {
 		g := &guests[i]
@@ -29,6 +32,12 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		case state == bin.StateWaiting && g.Missing != "" && now.After(g.Wait.Day):
 			e.Text, e.Remedy = name+" is overdue: "+g.Missing, "Approve its request, or keep the guest"
 			e.View = "request/" + string(g.Nonce)
+		case (state == bin.StateEntering || state == bin.StateLeaving) && g.Wait.Failures >= triesOfGuest:
+			e.Kind, e.Notify, e.NeedsHost = Background, IfLasting, true
+			e.Text, e.Remedy = name+" can't enter the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
+			if state == bin.StateLeaving {
+				e.Text = name + " was kept, but still has the marks of the recycle bin: " + g.Wait.Remark
+			}
 		default:
 			continue
 		}
@@ -42,18 +51,6 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		})
 	}
 	return all
-}
-
-// OfDamagedRequests counts the open requests whose record can't be read.
-func OfDamagedRequests(damaged int) []Entry {
-	if damaged == 0 {
-		return nil
-	}
-	return []Entry{{
-		Kind: Unknown, Subject: "corrupt requests", Edition: fmt.Sprint(damaged), View: "record", Notify: IfLasting,
-		Text:   count(damaged, "request has", "requests have") + " a damaged record, which no list shows",
-		Remedy: compareWithBackup,
-	}}
 }
 
 // GuestName names a guest as people do, such as web-1 (100).

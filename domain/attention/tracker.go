@@ -2,11 +2,33 @@ package attention
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
-// GracePeriod is how long an entry that comes and goes must last before people are notified. A node's reboot takes less.
-const GracePeriod = 5 * time.Minute
+const (
+	// GracePeriod is how long an entry that comes and goes must last before people are notified. A node's reboot takes less.
+	GracePeriod = 5 * time.Minute
+	// clearAfter is how long a problem must stay off the list before it counts as over.
+	clearAfter = time.Minute
+	// rememberFor is how long the text of a problem is kept for its all-clear. No notice is tried for longer.
+	rememberFor = 48 * time.Hour
+)
+
+// A Topic identifies a problem across its editions, and across restarts. It is safe in the id of a notice.
+type Topic struct {
+	Kind   Kind
+	Digest string // of the subject: eight hex digits
+}
+
+// Topic returns the problem that the entry is about.
+func (e Entry) Topic() Topic {
+	return Topic{e.Kind, op.DigestOf([]byte(e.Subject)).String()[:8]}
+}
 
 // An Occurrence is an entry that people must be notified of.
 type Occurrence struct {
@@ -16,14 +38,32 @@ type Occurrence struct {
 	Since time.Time
 }
 
-// A Tracker remembers since when each entry has been listed. Its zero value is ready to use.
-type Tracker struct{ since map[string]time.Time }
+// A Tracker remembers since when each entry has been listed, and when it left the list. Its zero value is ready to use, and its
+// methods may be called concurrently.
+type Tracker struct {
+	mu       sync.Mutex
+	since    map[string]time.Time
+	listed   map[Topic]sighting
+	updated  time.Time
+	began    time.Time // since when this instance has been doing all background work
+	obscured time.Time // when the list was last incomplete
+}
+
+// A sighting is the last time that a problem was listed.
+type sighting struct {
+	at   time.Time
+	text string
+}
 
 // Update takes the present list, and returns the entries whose notice is due.
 func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.noteCoverage(entries, now)
 	before := t.since
 	t.since = make(map[string]time.Time, len(entries))
 	for _, e := range entries {
+		t.listed[e.Topic()] = sighting{now, e.Text}
 		key := string(e.Kind) + " " + e.Subject + e.Edition
 		since, known := before[key]
 		if !known {
@@ -38,4 +78,32 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		}
 	}
 	return due
+}
+
+// noteCoverage remembers whether the list could have missed problems.
+func (t *Tracker) noteCoverage(entries []Entry, now time.Time) {
+	if t.listed == nil {
+		t.listed, t.began = make(map[Topic]sighting), now
+	}
+	maps.DeleteFunc(t.listed, func(_ Topic, s sighting) bool { return now.Sub(s.at) > rememberFor })
+	t.updated = now
+	if has(entries, Standby) {
+		t.began = now
+	}
+	if has(entries, Ledger, Host, Quorum) || slices.ContainsFunc(entries, func(e Entry) bool { return e.unread }) {
+		t.obscured = now
+	}
+}
+
+// Over reports whether the problem of an alarm is gone. It also returns the problem's last text, if this tracker has seen it.
+// An incomplete list proves nothing, and after a start it takes minutes until all background work has had its tries.
+func (t *Tracker) Over(topic Topic, alarmed time.Time) (text string, over bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	last, seen := t.listed[topic]
+	if !seen && t.updated.Sub(t.began) < GracePeriod {
+		return "", false
+	}
+	latest := slices.MaxFunc([]time.Time{last.at, t.obscured, alarmed}, time.Time.Compare)
+	return last.text, t.updated.Sub(latest) >= clearAfter
 }

@@ -95,7 +95,11 @@ func (r *recovery) sweepTokens(t *leader.Term) {
 		if !s.mayRemove() {
 			continue
 		}
-		if err := s.run(); err != nil && t.Context().Err() == nil {
+		err := s.run()
+		if swept := r.cfg.RollbackDetection.Swept; swept != nil {
+			swept(err)
+		}
+		if err != nil && t.Context().Err() == nil {
 			r.cfg.Log.Warn("unneeded credentials could not be removed from the host, trying again later", "err", err)
 		}
 	}

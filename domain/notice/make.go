@@ -140,13 +140,4 @@ func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, s
 	}
 }
 
-// OfSuspension returns the notice that writ launches no ops. Its id changes daily, so it is
-// repeated each day.
-func OfSuspension(why error, now time.Time) Notice {
-	return Notice{
-		ID: "alarm-" + op.DigestOf([]byte(why.Error())).String()[:16] + now.UTC().Format("-20060102"), Kind: Alarm, At: now,
-		Title: "writ has stopped running operations", Text: Plain(why.Error()),
-	}
-}
-
 func clockTime(t time.Time) string { return t.UTC().Format("2 January 15:04 UTC") }

@@ -25,10 +25,11 @@ const (
 	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
 	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
 	Alarm          Kind = "alarm"           // something needs attention, such as a destroy without an op
+	AlarmCleared   Kind = "alarm.cleared"   // the cause of an alarm is gone; only for recipients of that alarm
 	PolicyChanged  Kind = "policy.changed"  // every recipient gets it
 	HostChanged    Kind = "host.changed"    // the host runs another major or minor version
 	Seal           Kind = "seal"            // the daily one, for recipients that name this kind
-	Test           Kind = "test"            // sent by hand
+	Test           Kind = "test"            // sent by hand, or to a recipient that has lost a notice
 )
 
 // Kinds returns the kinds that a recipient can choose.
@@ -104,7 +105,7 @@ func (r Recipient) gets(k Kind) bool {
 }
 
 func (r Recipient) wants(n Notice) bool {
-	if n.Kind == PolicyChanged {
+	if n.Kind == PolicyChanged || n.Kind == AlarmCleared || n.Kind == Test {
 		return true
 	}
 	repeats := n.coveredBy != "" && !r.Program && r.gets(n.coveredBy)

@@ -49,16 +49,31 @@ func (h Handled) Type() string {
 type progress struct {
 	newest *Handled        // nil: the recipient is new
 	done   map[string]bool // ids of the newest notices that were sent or given up
+	alarms alarmLog
+	lost   *Handled // the newest notice, if it was given up
+}
+
+// note remembers what has become of a notice.
+func (p *progress) note(h *Handled) {
+	if h.ID == "" {
+		return
+	}
+	p.lost = nil
+	if h.Why != "" {
+		p.lost = h
+	}
+	p.alarms.note(h)
 }
 
 func progressOf(recipient string) journal.Stream[progress] {
 	return journal.Stream[progress]{
 		Name: StreamPrefix + recipient, Correlation: recipient, Newest: remembered,
-		Empty: progress{done: make(map[string]bool)},
+		Empty: progress{done: make(map[string]bool), alarms: make(alarmLog)},
 		Fold: func(p progress, rec op.Record) (progress, error) {
 			p.newest = new(Handled)
 			err := op.Unmarshal(rec.Data, p.newest)
 			p.done[plainID(p.newest.ID)] = true // older versions recorded ids with an ellipsis
+			p.note(p.newest)
 			return p, err
 		},
 		Check: func(progress, op.Record) error { return nil },

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/internal/text"
@@ -51,7 +53,9 @@ type Config struct {
 	// Streams selects the events for Make.
 	Streams eventstore.Filter
 	// Now returns notices of the present state. Each is sent once.
-	Now      func(ctx context.Context) []Notice
+	Now func(ctx context.Context) []Notice
+	// Tracker says when the cause of an alarm is gone. If it is nil, no all-clears are sent.
+	Tracker  *attention.Tracker
 	Clock    journal.Clock
 	Observer Observer
 	Log      *slog.Logger
@@ -60,11 +64,18 @@ type Config struct {
 // A Sender sends notices to all recipients, independently of each other.
 type Sender struct {
 	cfg        Config
-	unrecorded map[string]string // the id of the newest notice that SendUnrecorded has sent, by recipient
+	unrecorded map[string]Notice                     // the newest notice that SendUnrecorded has sent, by recipient
+	readers    map[string]*journal.Journal[progress] // for Losses, by recipient
 }
 
 // NewSender returns a sender; Run starts it.
-func NewSender(cfg Config) *Sender { return &Sender{cfg: cfg, unrecorded: make(map[string]string)} }
+func NewSender(cfg Config) *Sender {
+	s := &Sender{cfg: cfg, unrecorded: make(map[string]Notice), readers: make(map[string]*journal.Journal[progress])}
+	for _, r := range cfg.Recipients {
+		s.readers[r.Name] = journal.New(cfg.Store, cfg.Clock, progressOf(r.Name))
+	}
+	return s
+}
 
 // Run sends notices until ctx ends. Only the leader should call it: two senders may send a
 // notice twice.
@@ -99,13 +110,15 @@ type delivery struct {
 	unsaved int                // events read since the progress was last recorded
 	reading *eventstore.Cursor // after the event that is being handled; nil if there is none
 	held    heldBatches
+	alarms  alarmLog // see progress
+	probe   lossProbe
 }
 
 func newDelivery(cfg Config, to Recipient) *delivery {
 	return &delivery{cfg: cfg, to: to, journal: journal.New(cfg.Store, cfg.Clock, progressOf(to.Name))}
 }
 
-// An item is an event of the ledger, or notices of the present state.
+// An item is an event of the ledger, or the notices of the present state, of which there may be none.
 type item struct {
 	event *eventstore.Recorded
 	at    eventstore.Cursor
@@ -149,7 +162,7 @@ func (d *delivery) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.done = p.done
+	d.done, d.alarms, d.probe = p.done, p.alarms, lossProbe{lost: p.lost != nil}
 	if p.newest == nil {
 		d.after, err = d.cfg.End(ctx)
 	} else if p.newest.After != nil {
@@ -183,12 +196,10 @@ func (d *delivery) follow(ctx context.Context, items chan<- item) error {
 // pollState regularly sends the notices of the present state to items.
 func (d *delivery) pollState(ctx context.Context, items chan<- item) {
 	for {
-		if now := d.cfg.Now(ctx); len(now) > 0 {
-			select {
-			case items <- item{now: now}:
-			case <-ctx.Done():
-				return
-			}
+		select {
+		case items <- item{now: append([]Notice{}, d.cfg.Now(ctx)...)}:
+		case <-ctx.Done():
+			return
 		}
 		if d.cfg.Clock.Wait(ctx, lookEvery) != nil {
 			return
@@ -197,17 +208,8 @@ func (d *delivery) pollState(ctx context.Context, items chan<- item) {
 }
 
 func (d *delivery) handle(ctx context.Context, i item) error {
-	single, err := d.sendBursts(ctx, i.now)
-	if err != nil {
-		return err
-	}
-	for _, n := range single {
-		if err := d.sendOrHold(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
-			return err
-		}
-	}
 	if i.now != nil {
-		return nil
+		return d.handleState(ctx, i.now)
 	}
 	d.reading = &i.at
 	defer func() { d.reading = nil }()
@@ -224,6 +226,24 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 	d.after = i.at
 	if d.unsaved >= readEvery {
 		return d.save(ctx, Handled{})
+	}
+	return nil
+}
+
+// handleState sends the notices of the present state, and those that follow from what the recipient has got.
+func (d *delivery) handleState(ctx context.Context, all []Notice) error {
+	for i := range all {
+		all[i].ID = d.alarms.idOf(all[i].ID)
+	}
+	single, err := d.sendBursts(ctx, all)
+	if err != nil {
+		return err
+	}
+	now := d.cfg.Clock.Now()
+	for _, n := range slices.Concat(d.probe.due(now), single, d.alarms.allClears(d.cfg.Tracker, now)) {
+		if err := d.sendOrHold(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -276,6 +296,7 @@ func (d *delivery) recordHandled(ctx context.Context, all []Notice, why string) 
 	if d.reading != nil && d.held.ids == nil {
 		d.after = *d.reading // the record covers the notice's own event
 	}
+	d.probe = lossProbe{lost: why != "", triedAt: d.cfg.Clock.Now()}
 	for _, n := range all {
 		if err := d.save(ctx, Handled{ID: plainID(n.ID), Kind: n.Kind, Why: why}); err != nil {
 			return err

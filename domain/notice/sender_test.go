@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -82,8 +83,11 @@ type world struct {
 	t       *testing.T
 	store   eventstore.Store
 	figures *figures
+	mu      sync.Mutex // guards now, if it changes while a leader runs
 	now     []notice.Notice
-	stale   sync.Map // streams whose notices no longer matter
+	tracker *attention.Tracker
+	sender  *notice.Sender // the newest
+	stale   sync.Map       // streams whose notices no longer matter
 	n       int
 	age     time.Duration // of the notices when they happen
 }
@@ -117,9 +121,10 @@ func (w *world) run(to ...notice.Recipient) (stop func()) {
 			return &notice.Notice{ID: string(e.Stream), Kind: notice.OpSucceeded, At: e.RecordedAt.Add(-w.age)}, nil
 		},
 		End:   w.end,
-		Now:   func(context.Context) []notice.Notice { return w.now },
-		Clock: clocktest.Clock{}, Observer: w.figures, Log: slog.New(slog.DiscardHandler),
+		Now:   func(context.Context) []notice.Notice { w.mu.Lock(); defer w.mu.Unlock(); return w.now },
+		Clock: clocktest.Clock{}, Observer: w.figures, Log: slog.New(slog.DiscardHandler), Tracker: w.tracker,
 	})
+	w.sender = s
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })

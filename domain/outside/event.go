@@ -47,7 +47,7 @@ type Destroyed struct {
 	Replaced bool `json:"replaced,omitzero"`
 	// Failed is how the task ended unless it succeeded. Then only a part may be gone.
 	Failed string `json:"failed,omitempty"`
-	// Expected: the configuration names the user, so there is no alarm.
+	// Expected: the configuration names the user, or setup has removed its own guest. So there is no alarm.
 	Expected bool `json:"expected,omitzero"`
 }
 
@@ -165,6 +165,13 @@ func stream(agent string) journal.Stream[state] {
 			return s, err
 		},
 	}
+}
+
+// RecordExpected records what one of writ's own commands has destroyed, so that the next watcher raises no alarm about its task.
+func RecordExpected(ctx context.Context, store eventstore.Store, clock journal.Clock, e Destroyed) error {
+	e.At, e.Expected = clock.Now().UTC(), true
+	_, err := journal.New(store, clock, stream(e.Agent)).Update(ctx, func(state) (journal.Event, error) { return &e, nil })
+	return err
 }
 
 // A Report is a Destroyed on record.

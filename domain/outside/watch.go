@@ -88,6 +88,8 @@ type Config struct {
 	// Expected are users and API tokens whose destroys raise no alarm.
 	Expected []string
 	Log      *slog.Logger
+	// Report gets the result of each look, unless it is nil.
+	Report func(error)
 }
 
 // A Watcher watches a cluster during one term of the leader.
@@ -123,6 +125,9 @@ func (w *Watcher) Run(ctx context.Context) {
 		err := w.poll(ctx)
 		if ctx.Err() != nil {
 			return
+		}
+		if w.cfg.Report != nil {
+			w.cfg.Report(err)
 		}
 		if err != nil && !failing {
 			w.cfg.Log.Warn("can't see everything that is destroyed without an order, trying again", "err", err)

@@ -163,6 +163,21 @@ func (w *world) watches(d time.Duration) {
 	}).Run(ctx)
 }
 
+func TestRecordedRemovalBySetupRaisesNoAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.watches(time.Minute)
+		own := outside.Destroyed{Target: guest(100), User: "root@pam", UPID: w.destroys("root@pam", 100)}
+		if err := outside.RecordExpected(t.Context(), w.store, w, own); err != nil {
+			t.Fatal(err)
+		}
+		w.watches(5 * time.Minute)
+		if page, err := outside.List(t.Context(), w.store, 0); len(page.Reports) != 1 || strings.Contains(w.log.String(), "ALARM") {
+			t.Errorf("got %+v, %v, and the log\n%s", page, err, &w.log)
+		}
+	})
+}
+
 // wants compares the reports on record.
 func (w *world) wants(what ...string) {
 	w.t.Helper()

@@ -48,6 +48,8 @@ type Sealer struct {
 	Every     time.Duration
 	Clock     journal.Clock
 	Log       *slog.Logger
+	// Report gets the result of each try, unless it is nil.
+	Report func(error)
 }
 
 // Run records seals until ctx ends. Only the leader should call it, although two sealers do no harm.
@@ -66,6 +68,9 @@ func (s Sealer) Run(ctx context.Context) {
 		now, err := s.Current(ctx)
 		if err == nil {
 			_, err = seals.Update(ctx, func(newest Sealed) (journal.Event, error) { return s.next(newest, now), nil })
+		}
+		if s.Report != nil {
+			s.Report(err)
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("can't seal the ledger, trying again", "err", err)

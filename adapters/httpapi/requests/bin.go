@@ -82,6 +82,8 @@ type RecycledGuest struct {
 	NoBackup    bool      `json:"no_backup,omitzero" doc:"The guest lacks the backup that the policy requires: see why."`
 	Why         string    `json:"why,omitempty" doc:"What is blocking the destruction, for people."`
 
+	OutcomeUnknown bool `json:"outcome_unknown,omitzero" doc:"Its destroy was sent, and the host's answers don't prove what became of it."`
+
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
 }
 
@@ -119,6 +121,7 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()
 		}
+		g.OutcomeUnknown = r.Wait.State == bin.StateDestroying && a.isIndeterminate(r.Nonce)
 		out.Body.Guests = append(out.Body.Guests, g)
 		if r.Wait.State != bin.StateLeaving {
 			for storage, size := range r.Sizes {

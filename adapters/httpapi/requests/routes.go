@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -94,6 +95,14 @@ type api struct {
 // An Engine returns the state of a request's op.
 type Engine interface {
 	Wait(ctx context.Context, n op.Nonce) job.Answer
+}
+
+// isIndeterminate reports whether recovery can't tell how an op has ended, if the engine knows that.
+func (a *api) isIndeterminate(n op.Nonce) bool {
+	recovery, ok := a.engine.(interface{ Unresolved() []job.Answer })
+	return ok && slices.ContainsFunc(recovery.Unresolved(), func(o job.Answer) bool {
+		return o.Nonce == n && o.Outcome == job.Indeterminate
+	})
 }
 
 // Register adds the routes.

@@ -53,7 +53,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	n := &needs{own: mode == ModeAttempt}
 	pools := Need{
 		Object: "/pool", Privilege: "Pool.Audit", Propagates: true,
-		Why: "see a guest's pool, which policy rules for pools need",
+		Why: "see a guest's pool, which requests to destroy it and policy rules for pools need",
 	}
 	for _, x := range []Need{
 		{Object: "/", Privilege: "Sys.Audit", Propagates: true, Must: true, Why: "see quorum, clocks and all tasks"},
@@ -79,7 +79,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 		if !reach.Withheld {
 			n.addActions(d, reach)
 		}
-		if len(reach.Pools) > 0 {
+		if len(reach.Pools) > 0 || c == op.GuestDestroy { // without the guest's pool, the plan of a request is incomplete
 			n.add(pools, c)
 		}
 	}

@@ -122,21 +122,13 @@ func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, err
 // report the sizes of all storages every few seconds.
 func (g *Storages) size(ctx context.Context, node, storage string) (int64, error) {
 	if g.sizes == nil {
-		const path = "/cluster/resources?type=storage"
-		var rows []struct {
-			Storage string     `json:"storage"`
-			Node    string     `json:"node"`
-			Status  string     `json:"status"`
-			Size    api.Number `json:"maxdisk"`
-		}
-		if err := g.host.ReadCluster(ctx, path, &rows); err != nil {
+		rows, err := g.host.StorageUses(ctx)
+		if err != nil {
 			return 0, err
 		}
 		g.sizes = make(map[nodeStorage]int64, len(rows))
 		for _, row := range rows {
-			if row.Status == "available" {
-				g.sizes[nodeStorage{row.Node, row.Storage}] = int64(row.Size)
-			}
+			g.sizes[nodeStorage{row.Node, row.Storage}] = int64(row.Size)
 		}
 	}
 	return g.sizes[nodeStorage{node, storage}], nil

@@ -115,6 +115,14 @@ func (st *Storage) BackendOn(n *cluster.Node) *Backend {
 // VolID returns the id of a volume on this storage.
 func (st *Storage) VolID(v *Volume) string { return st.ID + ":" + v.name }
 
+// Used returns how many bytes of the capacity are in use.
+func (st *Storage) Used() int64 {
+	if st.PercentUsed == 0 {
+		return cluster.DiskUsed
+	}
+	return st.Capacity() * st.PercentUsed / 100
+}
+
 // Capacity returns the size of the backend, or of the whole file system for a folder.
 func (st *Storage) Capacity() int64 {
 	of := st.backing

@@ -45,9 +45,9 @@ func (st *Storage) figures(n *cluster.Node) map[string]any {
 	if active {
 		total := st.Capacity()
 		m["total"] = total
-		m["used"] = cluster.DiskUsed
-		m["avail"] = total - cluster.DiskUsed
-		m["used_fraction"] = float64(cluster.DiskUsed) / float64(total)
+		m["used"] = st.Used()
+		m["avail"] = total - st.Used()
+		m["used_fraction"] = float64(st.Used()) / float64(total)
 	}
 	return m
 }

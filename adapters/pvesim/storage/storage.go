@@ -70,6 +70,7 @@ type Storage struct {
 	Definition
 	backing     string // identifies the backend
 	ClusterWide bool   // the same on all nodes
+	PercentUsed int64  // 0: the same amount as on a fresh node
 }
 
 // Volume is a volume on a backend.

@@ -25,6 +25,8 @@ type Wait struct {
 	Why string
 	// Remark is the part of Why that follows the recorded reason.
 	Remark string
+	// Failures is how many tries in a row have not moved the guest on. Only the leader knows it.
+	Failures int
 	// ProtectedUntil is set while a kept guest stays protected against a lost request.
 	ProtectedUntil time.Time
 	// Missing is what a kept guest's configuration names, and its storages have lost.
@@ -35,6 +37,7 @@ type Wait struct {
 func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	entry := k.shownEntry(ctx, g)
 	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g)}
+	w.Failures = entry.failures
 	if g.Began != nil {
 		w.Since = g.Began.Since
 	}

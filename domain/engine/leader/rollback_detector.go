@@ -94,6 +94,8 @@ type Detection struct {
 	Shared bool
 	// CheckSpace fails once the ledger only has room to finish running ops.
 	CheckSpace func() error
+	// Checked gets the result of each comparison with the host, and Swept that of each cleanup of the Register.
+	Checked, Swept func(error)
 
 	// Skew is the maximum clock skew between service and host; 0 means 30 s.
 	Skew time.Duration
@@ -103,6 +105,9 @@ type Detection struct {
 
 // WithDefaults returns the detection with its times set.
 func (d Detection) WithDefaults() Detection {
+	if d.Checked == nil {
+		d.Checked = func(error) {}
+	}
 	if d.Skew == 0 {
 		d.Skew = 30 * time.Second
 	}

@@ -14,6 +14,8 @@ import (
 const (
 	saveMarkEvery = time.Second     // while this instance leads
 	hostRetry     = 2 * time.Second // until a check succeeds
+	// hostBoot is how long the first check may fail without an alarm. When a node boots, writ starts before the host's API.
+	hostBoot = 5 * time.Minute
 )
 
 // CheckHost compares the ledger with the host's credentials, and the clock with the host's, from the
@@ -21,6 +23,7 @@ const (
 // failed, unless ctx has ended.
 func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 	var due time.Time
+	began := d.cfg.Clock.Now()
 	for first := true; ; {
 		// By the wall clock, so that a machine that has slept checks at once.
 		if now := d.cfg.Clock.Now().Round(0); !now.Before(due) {
@@ -34,12 +37,12 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 				d.mu.Unlock()
 				return
 			}
+			d.cfg.Checked(err)
 			if err != nil {
 				due = now.Add(hostRetry)
 				d.cfg.Log.Warn("the host's tokens and time could not be read, trying again", "err", err)
 				if first {
-					d.cfg.Suspension.Suspend(HostNotAsked,
-						fmt.Errorf("the host has not been asked yet whether this ledger is the newest copy: %w", err))
+					d.cfg.Suspension.Suspend(HostNotAsked, hostNotAsked(err, d.cfg.Clock.Now().Sub(began)))
 				}
 			} else if first {
 				first = false
@@ -53,6 +56,14 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 			return
 		}
 	}
+}
+
+func hostNotAsked(err error, waited time.Duration) error {
+	why := fmt.Errorf("the host has not been asked yet whether this ledger is the newest copy: %w", err)
+	if waited < hostBoot {
+		return expectedError{why}
+	}
+	return why
 }
 
 func (d *Detector) checkHostOnce(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 
@@ -44,10 +45,21 @@ func NewSuspension(log *slog.Logger) *Suspension {
 	return &Suspension{log: log, reasons: make(map[Cause]error), wake: make(chan struct{})}
 }
 
-// Suspend stops launching.
+// An expectedError is a reason that is normal for a while, such as a host that is still booting.
+type expectedError struct{ error }
+
+func (e expectedError) Unwrap() error { return e.error }
+
+// IsExpected reports whether a reason for a suspension is still too young for an alarm.
+func IsExpected(why error) bool {
+	_, expected := errors.AsType[expectedError](why)
+	return expected
+}
+
+// Suspend stops launching. It raises an alarm once for each cause, unless the reason is expected.
 func (s *Suspension) Suspend(c Cause, why error) {
 	s.mu.Lock()
-	_, had := s.reasons[c]
+	before, had := s.reasons[c]
 	if !had || !c.needsRestart() {
 		s.reasons[c] = why
 	}
@@ -55,7 +67,7 @@ func (s *Suspension) Suspend(c Cause, why error) {
 	s.wake = make(chan struct{})
 	s.mu.Unlock()
 	switch {
-	case had:
+	case IsExpected(why), had && !IsExpected(before):
 	case c.needsRestart():
 		journal.Alarm(s.log, "launching is stopped until a person has looked and the service is started again", "err", why)
 	default:

@@ -134,7 +134,7 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	}
 	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String()), marked: true}
 	if e.Expected {
-		x.Text, x.rank = "The configuration expects this of the user, so there was no alarm.", 1
+		x.Text, x.rank = "The configuration expects this of the user, or writ setup removed its own guest. There was no alarm.", 1
 	}
 	p.Exceptions = append(p.Exceptions, x)
 	p.outside = append(p.outside, outsideRow(e, x, number))

@@ -148,7 +148,7 @@ function dayOf(g) {
   const why = element('small', {}, fullStop(g.why ?? ''));
   switch (g.wait.state) {
     case 'leaving': return ['No: it was kept', why];
-    case 'destroying': return stateText('harm', 'Now');
+    case 'destroying': return g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now');
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
   }

@@ -18,7 +18,7 @@ func (s *Service) attention(ctx context.Context) []attention.Entry {
 	return look{service: s, now: clock.System{}.Now(), askHost: true}.collect(ctx)
 }
 
-// attentionWithoutHost is attention for metrics. It uses what the service already knows about the host.
+// attentionWithoutHost is attention for metrics and notices. It uses what the service already knows about the host.
 func (s *Service) attentionWithoutHost(ctx context.Context) []attention.Entry {
 	return look{service: s, now: clock.System{}.Now()}.collect(ctx)
 }
@@ -43,6 +43,10 @@ func (l look) sources() []attention.Source {
 	}
 	return append(readiness.Sources(), []attention.Source{
 		{About: "whether operations can start", Read: l.instance},
+		{About: "the cluster's nodes and writ's rights", Read: l.checkup, NeedsHost: true},
+		{About: "background work", Read: l.backgroundWork},
+		{About: "the certificate's renewal", Read: l.renewal},
+		{About: "notices", Read: l.notices},
 		{About: "running operations", Read: l.ops},
 		{About: "standing orders", Read: l.standingOrders},
 		{About: "open requests", Read: l.requests},

@@ -18,7 +18,8 @@ const attentionEvery = 30 * time.Second
 // An attentionWatch holds the notices that the last look has found. The sender sends each of them once.
 type attentionWatch struct {
 	sender  *notice.Sender // nil without recipients
-	looking sync.Mutex     // guards tracker, and the sender's unrecorded notices
+	delays  *notice.Delays
+	looking sync.Mutex // guards the sender's unrecorded notices
 	tracker attention.Tracker
 	due     atomic.Pointer[[]notice.Notice]
 }
@@ -48,12 +49,15 @@ func (s *Service) lookForNotices(ctx context.Context, now time.Time) {
 	s.watch.looking.Lock()
 	defer s.watch.looking.Unlock()
 	var due []notice.Notice
-	for _, o := range s.watch.tracker.Update(s.attention(ctx), now) {
+	for _, o := range s.watch.tracker.Update(look{service: s, now: now}.collect(ctx), now) {
 		if o.Kind == attention.Ledger {
 			s.watch.sender.SendUnrecorded(ctx, notice.OfAttention(o))
 		} else {
 			due = append(due, notice.OfAttention(o))
 		}
+	}
+	if s.watch.sender != nil {
+		s.watch.sender.ClearUnrecorded(ctx, now)
 	}
 	due = append(due, s.reminders(ctx, now)...)
 	s.watch.due.Store(&due)

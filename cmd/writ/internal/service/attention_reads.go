@@ -79,12 +79,21 @@ func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return attention.OfFreeze(r), nil
+	orders, _, err := l.service.standingDesk.List(ctx)
+	return append(attention.OfFreeze(r), attention.OfEndingOrders(orders, l.now)...), err
 }
 
 func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 	damaged, err := l.service.desk.CountDamaged(ctx)
-	return attention.OfDamagedRequests(damaged), err
+	if err != nil {
+		return nil, err
+	}
+	all := attention.OfDamagedRequests(damaged)
+	if _, err := l.service.policyInForce(ctx); err != nil {
+		return all, nil //nolint:nilerr // look.policy lists that
+	}
+	open, err := l.service.desk.ListOpen(ctx)
+	return append(all, attention.OfRequests(open, l.now)...), err
 }
 
 func (l look) bin(ctx context.Context) ([]attention.Entry, error) {

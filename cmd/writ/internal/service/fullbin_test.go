@@ -151,6 +151,14 @@ func (s *binSite) startInBubble() {
 	<-v.Ready()
 }
 
+// startChecks starts the parts that only ask how the host is. The tests that count an op's requests go without them.
+func (s *binSite) startChecks() {
+	v := s.service
+	for _, start := range []func(context.Context) error{v.watchHostHealth, v.watchCheckups, v.watchHostToken, v.watchRelease} {
+		s.must(start(s.tb.Context()))
+	}
+}
+
 // fill lets a tool remove all guests, and approves that. Some are then changed. Those with a short wait are held back:
 // a third each by a missing backup, by a lock, and by a replication job, which only a survey of the cluster finds.
 func (s *binSite) fill() {
@@ -229,6 +237,7 @@ func idleRequests(t *testing.T, full bool, days int) (rates []float64) {
 		if s.startInBubble(); full {
 			s.fill()
 		}
+		s.startChecks()
 		s.takeRequests(day)
 		for i := range days {
 			sleep(day)

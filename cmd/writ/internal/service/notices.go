@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
@@ -39,14 +40,15 @@ func (s *Service) startNotices(ctx context.Context) error {
 	for _, r := range recipients {
 		names = append(names, r.Name)
 	}
-	observer := s.metrics.Notices(names)
+	observer := &notice.Delays{Observer: s.metrics.Notices(names)}
 	streams := []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream, hostversion.Stream}
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
 		Streams: eventstore.Filter{StreamPrefixes: append(streams, announcedStreams...)},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Tracker: &s.watch.tracker,
 	})
-	s.watch.sender = sender
+	s.watch.sender, s.watch.delays = sender, observer
 	s.running.Go(func() {
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {
 			var all sync.WaitGroup
@@ -186,7 +188,7 @@ func documentOfRequest(r request.Request) (d signedop.Document, ok bool) {
 func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	now := clock.System{}.Now()
 	all := s.watch.notices()
-	if err := s.engine.Suspended(); err != nil {
+	if err := s.engine.Suspended(); err != nil && !leader.IsExpected(err) {
 		all = append(all, notice.OfSuspension(err, now))
 	}
 	for _, r := range s.recycled(ctx, now) {

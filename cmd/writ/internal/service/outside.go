@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -30,7 +31,7 @@ func (s *Service) watchOutside(ctx context.Context) error {
 			who.Epoch = s.engine.Leadership().Epoch
 			outside.New(outside.Config{
 				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: s.startedByOp,
-				Expected: s.opts.Config.Host.Proxmox.NoAlarmFor, Log: s.plainLog,
+				Expected: s.opts.Config.Host.Proxmox.NoAlarmFor, Log: s.plainLog, Report: s.reportTo(attention.WatchingHost),
 			}).Run(ctx)
 		})
 	})

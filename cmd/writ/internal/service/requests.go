@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -40,7 +41,8 @@ func (s *Service) startDesk(ctx context.Context) error {
 	ctx = s.untilClosed(ctx)
 	s.running.Go(func() {
 		for (clock.System{}).Wait(ctx, request.ReconcileEvery) == nil {
-			if err := s.desk.Reconcile(ctx); err != nil && ctx.Err() == nil {
+			err := s.desk.Reconcile(ctx)
+			if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
 				s.opts.Log.Warn("can't update a request, retrying", "err", err)
 			}
 		}

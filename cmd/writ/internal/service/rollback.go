@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/leader"
 )
 
@@ -29,6 +30,7 @@ func (s *Service) rollbackDetection() leader.Detection {
 		Register: s.host.Register(), Announced: s.announcedAt,
 		HostFull: func(ctx context.Context) error { return s.watchUserConfig(ctx, s.attemptsView.Lag().Applied) },
 		Shared:   s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
+		Checked: s.reportTo(attention.ComparingHost), Swept: s.reportTo(attention.SweepingTokens),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections"
 	sealview "github.com/writ-pve/writ/projections/seal"
@@ -40,6 +41,7 @@ func (s *Service) startSeals(ctx context.Context) error {
 		},
 		Changes:   func() string { return "" },
 		Suspended: s.engine.Suspended, Every: cmp.Or(s.opts.SealEvery, seal.Every), Clock: clock.System{}, Log: s.opts.Log,
+		Report: s.reportTo(attention.Sealing),
 	}
 	if s.changes != nil {
 		sealer.Changes = s.changes.Newest

@@ -89,6 +89,7 @@ type Service struct {
 	userConfig        userConfigState
 	hostToken         hostToken
 	hostHealth        hostHealth
+	background        background
 	nodeCertificates  shownCertificates
 	releases          releases
 	metrics           *metrics.Metrics
@@ -110,6 +111,7 @@ type Service struct {
 func newService(o Options) *Service {
 	s := &Service{opts: o, plainLog: o.Log, failed: make(chan error, 4), metrics: metrics.New(o.Version, clock.System{}.Now)}
 	s.Failed = s.failed
+	s.background.began = clock.System{}.Now()
 	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
 	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})
 	return s
@@ -133,7 +135,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	}
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
-		s.watchNodeCertificates, s.watchHostHealth, s.watchPolicy, s.watchRemovals,
+		s.watchNodeCertificates, s.watchHostHealth, s.watchCheckups, s.watchPolicy, s.watchRemovals,
 		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.watchRelease, s.startHTTP,
 		s.watchAttention,
 	} {

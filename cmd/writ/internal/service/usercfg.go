@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -50,6 +51,7 @@ func (s *Service) checkUserConfig(ctx context.Context) error {
 	}
 	now := clock.System{}.Now()
 	u, err := s.host.Access.UserConfig(ctx)
+	s.reportTo(attention.MeasuringUsers)(err)
 	r := &s.userConfig
 	r.mu.Lock()
 	defer r.mu.Unlock()

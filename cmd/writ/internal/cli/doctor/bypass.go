@@ -130,7 +130,7 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 	fmt.Fprint(w, "\n")
 	f.text(w, b.FirewallEditors)
 	for _, u := range b.Unread {
-		fmt.Fprint(w.W, p.paint(Fail.colour(), "not complete"))
+		fmt.Fprint(w.W, p.paint(colourOf(Fail), "not complete"))
 		fmt.Fprintf(w, ": %s\n", u)
 	}
 }
@@ -140,7 +140,7 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 	switch {
 	case h.State != access.HolderActive:
 		fmt.Fprint(w, " (")
-		fmt.Fprint(w.W, p.paint(Warn.colour(), string(h.State)))
+		fmt.Fprint(w.W, p.paint(colourOf(Warn), string(h.State)))
 		fmt.Fprint(w, ")")
 	case h.Expires != nil:
 		fmt.Fprintf(w, " (until %s)", console.Time(*h.Expires))

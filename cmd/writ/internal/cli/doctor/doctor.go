@@ -21,9 +21,11 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/tracing"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
@@ -34,24 +36,23 @@ type Options struct {
 	Config string
 	Client apiclient.Flags
 	All    bool // list the checks that pass on a terminal, too
+
+	// askAttention adds the running service's list. Setup leaves it out: it has just repaired what that may still show.
+	askAttention bool
 }
 
-// A State is the result of a check.
-type State string
-
-const (
-	OK   State = "ok"
-	Warn State = "warn" // it works, but should be improved or will soon fail
-	Fail State = "fail"
+// The results of checks.
+type (
+	State   = checkup.State
+	Finding = checkup.Finding
 )
 
-// A Finding is the result of one check.
-type Finding struct {
-	Check  string `json:"check"`
-	State  State  `json:"state"`
-	Found  string `json:"found"`
-	Remedy string `json:"remedy,omitempty"`
-}
+// The states.
+const (
+	OK   = checkup.OK
+	Warn = checkup.Warn
+	Fail = checkup.Fail
+)
 
 // A Diagnosis is the output of doctor.
 type Diagnosis struct {
@@ -68,7 +69,7 @@ type Diagnosis struct {
 }
 
 func (d *Diagnosis) add(state State, check, remedy, format string, args ...any) {
-	d.Checks = append(d.Checks, Finding{check, state, fmt.Sprintf(format, args...), remedy})
+	d.Checks = append(d.Checks, Finding{Check: check, State: state, Found: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 func (d *Diagnosis) ok(check, format string, args ...any) { d.add(OK, check, "", format, args...) }
@@ -86,11 +87,20 @@ type doctor struct {
 	lifetime        time.Duration             // the maximum lifetime of signed files
 	hostUnavailable bool                      // the host could not be asked
 
-	tokenRefused bool // the host rejects the API token
+	tokenRefused   bool // the host rejects the API token
+	serviceAnswers bool
 
 	certificates []*x509.Certificate // the service's own, as far as they are checked
 
 	missingFiles []*pvehost.FileError // missing or unreadable files with secrets
+}
+
+// shared returns the checks that the service makes, too.
+func (dr *doctor) shared() *checkup.Checkup {
+	return &checkup.Checkup{
+		Conf: dr.conf, Host: dr.host, Trust: hosttrust.New(dr.conf), Classes: dr.classes, Now: dr.now, Progress: dr.progress,
+		Report: func(f Finding) { dr.diagnosis.Checks = append(dr.diagnosis.Checks, f) },
+	}
 }
 
 // fileMissing reports whether the file of a key can't be read.
@@ -155,6 +165,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkChanges(ctx)
 	dr.checkTraces(ctx)
 	dr.checkLedger(ctx)
+	dr.checkAttention(ctx)
 	done()
 	if err := ctx.Err(); err != nil {
 		return err
@@ -183,14 +194,15 @@ Sys.Audit on /access and Pool.Audit on /pool; the list says what it can't read. 
 firewall rules that close the host's own address to everyone but writ, the nodes and the address
 in --emergency, and says who could undo them. It applies nothing.
 
-If the service is running, doctor asks it instead of opening the ledger.
+If the service is running, doctor asks it instead of opening the ledger, and adds what it lists as
+needing attention.
 
 Exit code 0: nothing fails (there may be warnings), or with --bypass the list is complete.
 Exit code 1: something fails, or the list is incomplete.`
 
 // NewCommand returns the command doctor.
 func NewCommand(c *console.Console) *cobra.Command {
-	var f Options
+	f := Options{askAttention: true}
 	var bypass bool
 	var emergency string
 	cmd := &cobra.Command{

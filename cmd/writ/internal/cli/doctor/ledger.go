@@ -119,6 +119,7 @@ func (dr *doctor) askReady(ctx context.Context) (string, httpapi.Readiness, erro
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	ready, err := c.Readiness(ctx)
+	dr.serviceAnswers = err == nil
 	return c.Base, ready, err
 }
 

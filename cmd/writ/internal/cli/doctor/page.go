@@ -12,15 +12,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/attention"
 )
-
-// ownCertificateSoon is less than the 30 days before its end at which ACME clients renew a certificate.
-const ownCertificateSoon = 14 * 24 * time.Hour
 
 // checkOwnCertificates checks when the service's certificates expire. checkListening reports those that can't be read.
 func (dr *doctor) checkOwnCertificates() {
@@ -43,10 +40,10 @@ func (dr *doctor) checkExpiry(where string, cert *x509.Certificate) {
 	}
 	dr.certificates = append(dr.certificates, cert)
 	end := cert.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
-	switch left := cert.NotAfter.Sub(dr.now()); {
-	case left <= 0:
+	switch now := dr.now(); {
+	case !now.Before(cert.NotAfter):
 		dr.diagnosis.add(Fail, check, renew, "%s: expired on %s", where, end)
-	case left < min(ownCertificateSoon, cert.NotAfter.Sub(cert.NotBefore)/4): // some last only hours
+	case attention.ExpiresSoon(cert.NotBefore, cert.NotAfter, now):
 		dr.diagnosis.add(Warn, check, renew, "%s: expires soon, on %s", where, end)
 	default:
 		dr.diagnosis.ok(check, "%s: valid until %s", where, end)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -41,11 +41,11 @@ func (dr *doctor) checkPolicy() []Finding {
 		return d.Checks
 	}
 	doc := file.Document
-	dr.classes, dr.lifetime = ReachOf(doc), longestLifetime(doc)
+	dr.classes, dr.lifetime = checkup.ReachOf(doc), longestLifetime(doc)
 	if len(dr.classes) == 0 {
 		d.add(Warn, "policy", "fill in people and roles, see the comments in it", "%s allows nothing", path)
 	} else {
-		d.ok("policy", "%s allows %s", path, classList(slices.Collect(maps.Keys(dr.classes))))
+		d.ok("policy", "%s allows %s", path, checkup.ClassList(slices.Collect(maps.Keys(dr.classes))))
 	}
 	now := dr.now()
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
@@ -75,58 +75,6 @@ func (dr *doctor) checkPolicy() []Finding {
 	return d.Checks
 }
 
-// GrantWipe adds the rights to wipe pools to what ReachOf has returned. It reports whether the policy allows wiping.
-func GrantWipe(classes map[op.Class]access.Reach) bool {
-	r, allowed := classes[op.StorageWipe]
-	if allowed {
-		r.Withheld = false
-		classes[op.StorageWipe] = r
-	}
-	return allowed
-}
-
-// ReachOf returns the targets that a policy allows for each class. It withholds the rights to wipe pools.
-func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
-	all := make(map[op.Class]access.Reach)
-	add := func(classes []op.Class, on gate.On) {
-		for _, c := range classes {
-			r := all[c]
-			// A storage also allows the guests on it.
-			r.Guests = r.Guests || len(on.VMIDs) > 0 || len(on.Storages) > 0
-			r.Pools, r.Storages = union(r.Pools, on.Pools), union(r.Storages, on.Storages)
-			r.Withheld = c == op.StorageWipe
-			all[c] = r
-		}
-	}
-	for _, role := range doc.Roles {
-		for _, rule := range role.Allow {
-			add(rule.Classes, rule.On)
-			if rule.Undo != "" {
-				add([]op.Class{op.GuestSetAside, op.GuestKeep}, rule.On)
-			}
-			if rule.ProtectBackup { // on any storage
-				add([]op.Class{op.BackupProtect}, gate.On{})
-			}
-		}
-	}
-	for _, rule := range doc.Benign {
-		add(rule.Classes, rule.On)
-	}
-	for c, r := range all {
-		if slices.Contains(r.Storages, gate.AllStorages) {
-			r.Storages = nil // the rights are then on /storage, where new storages inherit them
-			all[c] = r
-		}
-	}
-	return all
-}
-
-func union(x, y []string) []string {
-	all := slices.Concat(x, y)
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
 func longestLifetime(doc gate.PolicyDocument) time.Duration {
 	longest := time.Duration(0)
 	for _, role := range doc.Roles {
@@ -135,25 +83,6 @@ func longestLifetime(doc gate.PolicyDocument) time.Duration {
 		}
 	}
 	return longest
-}
-
-// classList lists classes in the order of the documentation.
-func classList(classes []op.Class) string {
-	var names []string
-	for _, c := range op.Classes() {
-		if slices.Contains(classes, c) {
-			names = append(names, string(c))
-		}
-	}
-	return strings.Join(names, ", ")
-}
-
-// forClasses describes the classes that need something.
-func forClasses(classes []op.Class) string {
-	if len(classes) == 0 {
-		return "every class"
-	}
-	return classList(classes)
 }
 
 // warnOfMissingTopics names the topics that setup would add.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -44,7 +45,7 @@ func (dr *doctor) checkRights(ctx context.Context) {
 	}
 	dr.checkWipeRights(ctx, have, login)
 	if attempt {
-		dr.checkRoles(have)
+		dr.shared().Roles(have.Roles)
 	}
 	if len(unread) > 0 {
 		have = nil
@@ -69,7 +70,7 @@ func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, logi
 		granted, _ = dr.host.Access.HasWipeRights(ctx) // checkPrivileges reports the error
 	}
 	if granted {
-		GrantWipe(dr.classes)
+		checkup.GrantWipe(dr.classes)
 		return
 	}
 	dr.diagnosis.ok("wiping pools",
@@ -121,88 +122,27 @@ func (dr *doctor) checkSharedRoles(roles map[string][]string) {
 
 // checkService reports whether the service user can log in, if there is one.
 func (dr *doctor) checkService(ctx context.Context) bool {
-	if dr.host.Mode() != access.ModeAttempt {
-		return true
-	}
-	dr.progress("log in")
-	const check = "service user"
-	user := dr.conf.Host.Proxmox.User
-	if dr.fileMissing(pvehost.PasswordFileKey) {
-		dr.diagnosis.add(Fail, check, "see above", "without its password %s can't log in", user)
+	if dr.host.Mode() == access.ModeAttempt && dr.fileMissing(pvehost.PasswordFileKey) {
+		dr.diagnosis.add(Fail, "service user", "see above", "without its password %s can't log in", dr.conf.Host.Proxmox.User)
 		return false
 	}
-	if err := dr.host.Access.CheckLogin(ctx); err != nil {
-		dr.diagnosis.add(Fail, check, "make it by the commands below, without a second factor; "+
-			"or correct its password: pveum passwd "+user, "%v", err)
-		return false
-	}
-	alive, spent, others, err := dr.host.Access.OwnTokens(ctx, dr.now())
-	switch {
-	case err != nil:
-		dr.diagnosis.add(Fail, check, "", "%v", err)
-	case len(others) > 0:
-		dr.diagnosis.add(Warn, check, "remove them: the user must only serve this ledger",
-			"%s can log in, and has tokens that are not of attempts: %s", user, strings.Join(others, ", "))
-	default:
-		dr.diagnosis.ok(check,
-			"%s can log in; the host has %d tokens of attempts in use, and remembers %d more", user, alive, spent)
-	}
-	return true
-}
-
-// checkRoles checks the roles for tokens of attempts.
-func (dr *doctor) checkRoles(have *access.Access) {
-	const check = "attempt roles"
-	want := dr.host.Access.AttemptRoles(dr.classes)
-	var wrong []string
-	for _, role := range slices.Sorted(maps.Keys(want)) {
-		held, there := have.Roles[role]
-		switch {
-		case !there:
-			wrong = append(wrong, fmt.Sprintf("role %s is missing", role))
-		case len(held) != 1 || held[0] != want[role]:
-			wrong = append(wrong, fmt.Sprintf("role %s holds %q, and must hold %s alone", role, held, want[role]))
-		}
-	}
-	switch {
-	case len(wrong) > 0:
-		dr.diagnosis.add(Fail, check, "run the commands below", "%s", strings.Join(wrong, "\n"))
-	case len(want) > 0:
-		dr.diagnosis.ok(check, "%s, each with its one privilege", strings.Join(slices.Sorted(maps.Keys(want)), ", "))
-	}
+	return dr.shared().ServiceUser(ctx)
 }
 
 // checkPrivileges checks the privileges that the policy's classes need. Without any class, writ still reports what is destroyed
 // without an order.
 func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
-	dr.progress("ask for privileges")
-	needs := access.Needs(dr.host.Mode(), dr.classes)
-	lacks, err := dr.host.Access.MissingPrivileges(ctx, needs)
-	if err != nil {
-		dr.diagnosis.add(Fail, "privileges", "", "%v", err)
+	needs, lacks, asked := dr.shared().Privileges(ctx)
+	if !asked {
 		return
 	}
 	short := make(map[op.Class]bool) // classes that can't run
-	var toMove []string
 	for _, l := range lacks {
-		if l.WithToken {
-			toMove = append(toMove, l.Privilege+" on "+l.Object)
-			continue
-		}
-		state := Warn
-		if l.Must {
-			state = Fail
+		if l.Must && !l.WithToken {
 			for _, c := range l.Concerned(dr.classes) {
 				short[c] = true
 			}
 		}
-		dr.diagnosis.add(state, "privileges", "run the commands below", "%s on %s for %s: %s (to %s; for %s)",
-			l.Privilege, l.Object, dr.credential(l.Launch), l.Problem, l.Why, forClasses(l.Classes))
-	}
-	if len(toMove) > 0 {
-		dr.diagnosis.add(Warn, "privileges", "run the commands below: the token then only needs audit rights",
-			"%s still makes the reads that %s should make, for which that user lacks\n%s",
-			dr.credential(false), dr.credential(true), strings.Join(toMove, "\n"))
 	}
 	plans := access.PlanNeeds(dr.host.Mode(), dr.classes)
 	dr.checkPlans(ctx, plans)
@@ -224,7 +164,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 		return
 	}
 	if len(fit) > 0 {
-		dr.diagnosis.ok("privileges", "all that is needed for %s", classList(fit))
+		dr.diagnosis.ok("privileges", "all that is needed for %s", checkup.ClassList(fit))
 	}
 	dr.checkExcessPrivileges(ctx, slices.Concat(needs, plans))
 }
@@ -241,7 +181,7 @@ func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 	for _, l := range lacks {
 		if !l.WithToken {
 			without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)",
-				forClasses(l.Classes), l.Privilege, l.Object, dr.credential(l.Launch), l.Why))
+				checkup.ForClasses(l.Classes), l.Privilege, l.Object, dr.shared().Credential(l.Launch), l.Why))
 		}
 	}
 	if len(without) > 0 {
@@ -267,17 +207,10 @@ func (dr *doctor) checkExcessPrivileges(ctx context.Context, needs []access.Need
 		}
 		if len(lines) > 0 {
 			dr.diagnosis.add(Warn, "least privilege", "run the commands below, or take it away from the groups that give it",
-				"%s may do more than it needs\n%s", dr.credential(launch), strings.Join(lines, "\n"))
+				"%s may do more than it needs\n%s", dr.shared().Credential(launch), strings.Join(lines, "\n"))
 		}
 	}
 	if len(more) == 0 {
 		dr.diagnosis.ok("least privilege", "nothing beyond that")
 	}
-}
-
-func (dr *doctor) credential(launch bool) string {
-	if launch {
-		return dr.conf.Host.Proxmox.User
-	}
-	return dr.host.Credential()
 }

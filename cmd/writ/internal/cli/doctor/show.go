@@ -43,7 +43,7 @@ func (p palette) paint(how, text string) string {
 	return "\x1b[" + how + "m" + text + "\x1b[0m"
 }
 
-func (s State) colour() string {
+func colourOf(s State) string {
 	switch s {
 	case OK:
 		return "32"
@@ -83,7 +83,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 		tally[f.State]++
 	}
 	for _, f := range shown {
-		fmt.Fprint(w.W, p.paint(f.State.colour(), fmt.Sprintf("%-4s", f.State)))
+		fmt.Fprint(w.W, p.paint(colourOf(f.State), fmt.Sprintf("%-4s", f.State)))
 		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(notice.Plain(f.Found), wide+8))
 		if f.Remedy != "" {
 			fmt.Fprintf(w, "%*s-> %s\n", wide+8, "", indented(f.Remedy, wide+11))

@@ -106,6 +106,8 @@ func destroyed(g *requests.RecycledGuest, whereWhy string) string {
 		return "no: it was kept"
 	case state == bin.StateStranded:
 		return "no: request it again, or keep it"
+	case g.OutcomeUnknown:
+		return "unknown: see writ recovery ls"
 	case state == bin.StateDestroying:
 		return "now"
 	case g.Missing != "" && g.NoBackup:

@@ -48,6 +48,16 @@ func TestBinShowsRecordedState(t *testing.T) {
 	}
 }
 
+func TestGuestWithUnknownOutcomeIsNotCalledDestroyed(t *testing.T) {
+	guests := []requests.RecycledGuest{{Target: web1, Name: "web-1", Wait: requests.GuestWait{State: "destroying"}, OutcomeUnknown: true}}
+	var text strings.Builder
+	binText(&text, requests.RecycledList{Guests: guests})
+	(&status{Bin: guests}).binText(&text)
+	if got := text.String(); regexp.MustCompile(`\bnow\b`).MatchString(got) || strings.Count(got, "unknown") != 3 { // the size, too
+		t.Errorf("got\n%s", got)
+	}
+}
+
 // keepAt runs writ keep against a service that has these routes, and returns its output and exit code.
 func keepAt(t *testing.T, routes map[string]any) (string, int) {
 	t.Helper()

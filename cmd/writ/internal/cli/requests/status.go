@@ -51,7 +51,7 @@ func newStatusCmd(a *app) *cobra.Command {
 recycle bin. writ doctor checks the installation more closely.
 
 Exit codes:
-  0  all is well, although requests may wait
+  0  all is well: a Remove would work, and notices arrive. Requests may wait
   1  something needs attention, or the service could not be asked`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -271,6 +271,9 @@ func (s *status) binText(w io.Writer) {
 		}
 		if bin.State(g.Wait.State) == bin.StateDue && g.Why != "" {
 			fate = "is overdue" // the list of problems says why
+		}
+		if g.OutcomeUnknown {
+			fate = "has an unknown outcome"
 		}
 		printRow(w, shortTarget(g.Target, g.Name)+" "+fate)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -30,7 +31,7 @@ const (
 	// read the originals.
 	copyName = "certificate.pem"
 	// sourceName says where the copy comes from. Root reads what it names, so the service must not be able to write it.
-	sourceName = "certificate-source.yaml"
+	sourceName = renewal.SourceName
 )
 
 // A certificateSource says where the page's certificate comes from: two files, or else Tailscale.
@@ -166,10 +167,11 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 		err = checkCertificate(pair, source.Name, a.Now())
 	}
 	if err != nil {
-		return fmt.Errorf("%w. The service keeps its certificate; run writ setup to choose another source", err)
+		advised := fmt.Errorf("%w. The service keeps its certificate; run writ setup to choose another source", err)
+		return errors.Join(advised, renewal.Record(c, folder, err))
 	}
 	changed, err := writeCopy(c, folder, pair)
-	if err != nil {
+	if err := errors.Join(err, renewal.Record(c, folder, err)); err != nil {
 		return err
 	}
 	state := "is unchanged"

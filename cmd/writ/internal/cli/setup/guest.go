@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 )
 
 const (
@@ -41,8 +43,10 @@ func findFirstGuest(ctx context.Context, host *setupSession) (vmid int, node str
 	return 0, "", nil
 }
 
-// removeFirstGuest destroys the virtual machine for the first order, if it is as setup made it.
-func (a *app) removeFirstGuest(ctx context.Context, host *setupSession, yes bool) (found bool, err error) {
+// removeFirstGuest destroys the virtual machine for the first order, if it is as setup made it, and then calls record.
+func (a *app) removeFirstGuest(
+	ctx context.Context, host *setupSession, yes bool, record func(outside.Destroyed) error,
+) (found bool, err error) {
 	vmid, node, err := findFirstGuest(ctx, host)
 	if err != nil || vmid == 0 {
 		return false, err
@@ -72,7 +76,14 @@ func (a *app) removeFirstGuest(ctx context.Context, host *setupSession, yes bool
 		return true, err
 	}
 	a.say("Destroyed the virtual machine %d, %s.", vmid, firstGuest)
-	return true, nil
+	upid, err := api.ParseUPID(task)
+	if err != nil {
+		return true, err
+	}
+	return true, record(outside.Destroyed{
+		Target: op.Target{Node: node, Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}, Name: firstGuest,
+		User: upid.User, UPID: task, Time: a.Now().UTC(),
+	})
 }
 
 // makeFirstGuest creates a virtual machine for the first order, unless it exists.

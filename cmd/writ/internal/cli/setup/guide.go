@@ -15,7 +15,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -263,7 +263,7 @@ func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err e
 func (g *guide) touchesHost(ctx context.Context) bool {
 	file, _ := config.ParsePolicy(g.policy.Path, []byte(g.policy.Before)) // it was parsed when it was opened
 	differs := func(before gate.PolicyDocument) bool {
-		return !reflect.DeepEqual(doctor.ReachOf(before), doctor.ReachOf(g.policy.Document()))
+		return !reflect.DeepEqual(checkup.ReachOf(before), checkup.ReachOf(g.policy.Document()))
 	}
 	inForce := g.policy.InForce()
 	needsOthers := differs(file.Document) || (inForce != nil && differs(inForce.Document()))

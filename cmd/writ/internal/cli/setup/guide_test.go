@@ -28,6 +28,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -163,9 +164,15 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 	newCertificate(t, stem, second, "other.example.org")
 	s.setup(1, "not for writ.example.org", "--renew-certificate")
 	s.copyExpires(first)
+	if last, _, err := renewal.Last(s.dir); last.Failures != 1 || !strings.Contains(last.Error, "not for writ.example.org") {
+		t.Errorf("the service would learn %+v, %v", last, err)
+	}
 	newCertificate(t, stem, second, "writ.example.org")
 	s.setup(0, "was renewed", "--renew-certificate")
 	s.copyExpires(second)
+	if last, found, err := renewal.Last(s.dir); !found || last.Failures > 0 {
+		t.Errorf("after the renewal, the service would learn %+v, %v", last, err)
+	}
 
 	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
 	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||

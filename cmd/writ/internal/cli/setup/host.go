@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -160,13 +160,13 @@ func (a *app) hostSteps(
 	if err != nil {
 		return nil, err
 	}
-	classes := doctor.ReachOf(policy)
+	classes := checkup.ReachOf(policy)
 	had := service.Access.HasWipeRightsIn(have)
 	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
 	if err != nil {
 		return nil, err
 	}
-	if wipes && !doctor.GrantWipe(classes) && wipeRights != "" {
+	if wipes && !checkup.GrantWipe(classes) && wipeRights != "" {
 		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes",
 			c.Policy.Path, op.StorageWipe)
 	}

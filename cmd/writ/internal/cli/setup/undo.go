@@ -12,10 +12,12 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/outside"
 )
 
 // undo removes what setup made on the host for this ledger: users, tokens, roles, and the guest for the first order. It
@@ -66,7 +68,11 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	}
 	names := namesOnHost(string(store.LedgerID()))
 	steps := undoSteps(names, have)
-	hadGuest, err := a.removeFirstGuest(ctx, host, f.yes)
+	hadGuest, err := a.removeFirstGuest(ctx, host, f.yes, func(gone outside.Destroyed) error {
+		// Otherwise the service would raise an alarm after the next setup.
+		gone.Agent, gone.Instance = c.Agent, c.Instance
+		return outside.RecordExpected(ctx, store, clock.System{}, gone)
+	})
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", firstGuest, err)
 	}

@@ -1,0 +1,197 @@
+package main
+
+import (
+	"maps"
+	"net/http"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// A setUpSite is a simulated host on which writ setup has run.
+type setUpSite struct {
+	sim    *pvesim.Sim
+	at     func(name string) string
+	ready  simcluster.Ready
+	setup  []string
+	before *cluster.UserConfig // the host's users without those of writ
+}
+
+func newSetUpSite(t *testing.T, flags ...string) setUpSite {
+	t.Helper()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	must(t, err)
+	t.Cleanup(sim.Close)
+	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0"})
+	must(t, err)
+	t.Cleanup(func() { _ = server.Close() })
+	s := setUpSite{sim: sim, at: setupFolder(t)}
+	sim.SetPassword("root@pam", "root's password")
+	must(t, os.WriteFile(s.at("root"), []byte("root's password\n"), 0o600))
+	s.before = s.users()
+	s.ready = simcluster.Ready{URL: server.URL, Fingerprints: server.Fingerprints, RootFile: s.at("root")}
+	s.setup = setupArgs(s.at, s.ready, flags...)
+	mustRun(t, s.setup...)
+	return s
+}
+
+func (s setUpSite) users() (copied *cluster.UserConfig) {
+	s.edit(func(users *cluster.UserConfig) { copied = users.Clone() })
+	return copied
+}
+
+func (s setUpSite) edit(change func(*cluster.UserConfig)) {
+	s.sim.EditUserConfig(func(users *cluster.UserConfig, _ func() string) { change(users); users.Changed() })
+}
+
+// serve runs the service while a function does.
+func (s setUpSite) serve(t *testing.T, during func(*service.Service)) {
+	t.Helper()
+	c, err := config.Load(s.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0"})
+	must(t, err)
+	c.Serve.ProxmoxListen = ""
+	running, err := start(t, c, nil)
+	must(t, err)
+	defer stop(t, running)
+	<-running.Ready()
+	during(running)
+}
+
+// breakages returns a way to break each user, token, role, right and secret that setup has made.
+func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
+	all, made := make(map[string]func() func()), s.users()
+	onHost := func(name string, change func(*cluster.UserConfig)) {
+		all[name] = func() func() {
+			saved := s.users()
+			s.edit(change)
+			return func() { s.edit(func(users *cluster.UserConfig) { *users = *saved }) }
+		}
+	}
+	for id, user := range made.Users {
+		if s.before.Users[id] != nil {
+			continue
+		}
+		onHost("remove "+id, func(u *cluster.UserConfig) { u.RemoveUser(id) })
+		onHost("disable "+id, func(u *cluster.UserConfig) { u.Users[id].Disabled = true })
+		for name := range user.Tokens {
+			onHost("remove "+id+"!"+name, func(u *cluster.UserConfig) { u.RemoveToken(id + "!" + name) })
+		}
+	}
+	for role := range made.Roles {
+		if s.before.Roles[role] == nil {
+			onHost("remove role "+role, func(u *cluster.UserConfig) { delete(u.Roles, role) })
+		}
+	}
+	for path, entry := range made.ACL {
+		for _, who := range slices.Concat(slices.Collect(maps.Keys(entry.Users)), slices.Collect(maps.Keys(entry.Tokens))) {
+			onHost("revoke "+path+" from "+who, func(u *cluster.UserConfig) {
+				u.ChangeRoles(path, who, func(roles map[string]bool) { clear(roles) })
+			})
+		}
+	}
+	c, err := config.Load(s.at("site/writ.yaml"), nil)
+	must(t, err)
+	for name, path := range map[string]string{
+		"token's secret": c.Host.Proxmox.TokenSecretFile, "password": c.Host.Proxmox.PasswordFile,
+		"policy": c.Policy.Path, "trust file": c.Host.Proxmox.TrustFile,
+	} {
+		all["remove the "+name] = func() func() {
+			must(t, os.Rename(path, s.at("away")))
+			return func() { must(t, os.Rename(s.at("away"), path)) }
+		}
+	}
+	return all
+}
+
+// removeGuest takes a new guest through the recycle bin to its end.
+func (s setUpSite) removeGuest(t *testing.T, url string, vmid int) {
+	t.Helper()
+	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"local-lvm:1"}})
+	must(t, err)
+	mustRun(t, "request", "--qemu", strconv.Itoa(vmid), "--reason", "test", "--url", url)
+	request := mustRun(t, "bin", "destroy", "--qemu", strconv.Itoa(vmid), "--reason", "test", "--url", url, "--json")
+	nonce := regexp.MustCompile(`[0-9a-f]{32,}`).FindString(request)
+	mustRun(t, "approve", nonce, "--key", s.at("key"), "--yes", "--url", url)
+	said := ""
+	for !regexp.MustCompile(`"state":"(succeeded|failed)"`).MatchString(said) {
+		said = mustRun(t, "ops", "show", nonce, "--json", "--url", url)
+	}
+	if _, there := s.sim.Guest(vmid); there {
+		t.Errorf("all is well, but the guest is still there:\n%s", said)
+	}
+}
+
+// Whatever breaks, writ status and writ doctor both fail, or a Remove still works.
+func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newSetUpSite(t, "--no-guest", "--recycle-bin", "14d")
+	breakages := s.breakages(t)
+	breakages["nothing"] = func() func() { return func() {} }
+	listed := 0
+	for i, name := range slices.Sorted(maps.Keys(breakages)) {
+		t.Run(name, func(t *testing.T) {
+			s.serve(t, func(running *service.Service) {
+				defer breakages[name]()()
+				status, code := runs(t, "status", "--url", running.URL)
+				diagnosis, doctorsCode := runs(t, "doctor", "--config", s.at("site/writ.yaml"), "--url", running.URL)
+				if code != doctorsCode || (name == "nothing" && code != 0) {
+					t.Errorf("exit codes %d and %d:\n%s\n%s", code, doctorsCode, status, diagnosis)
+				}
+				if code == 0 {
+					s.removeGuest(t, running.URL, 500+i)
+				} else {
+					listed++
+				}
+			})
+		})
+	}
+	if listed < 15 {
+		t.Errorf("only %d of %d breakages were listed", listed, len(breakages))
+	}
+}
+
+func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newSetUpSite(t)
+	// await returns once the service has recorded an event about the host's tasks that contains a text.
+	await := func(running *service.Service, text string) {
+		filter := eventstore.Filter{StreamPrefixes: []string{outside.Stream}}
+		for n, err := range running.Store.Subscribe(t.Context(), eventstore.Cursor{}, filter) {
+			if must(t, err); strings.Contains(string(n.Event.Data), text) {
+				return
+			}
+		}
+	}
+	s.serve(t, func(running *service.Service) { await(running, `"nodes"`) })
+	mustRun(t, append(s.setup, "--undo")...)
+	mustRun(t, s.setup...)
+	// The service reports this guest after it has judged the task of setup.
+	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 777})
+	must(t, err)
+	must(t, rootOf(t, s.ready).Do(t.Context(), http.MethodDelete, "/nodes/pve1/qemu/777", nil, nil))
+	for len(s.sim.Running()) > 0 {
+		runtime.Gosched()
+	}
+	s.serve(t, func(running *service.Service) {
+		await(running, `"vmid":777`)
+		if said, _ := runs(t, "status", "--url", running.URL); !strings.Contains(said, "1 thing was destroyed without approval") {
+			t.Errorf("want only guest 777 reported:\n%s", said)
+		}
+		mustRun(t, "audit", "verify", "--url", running.URL)
+	})
+}

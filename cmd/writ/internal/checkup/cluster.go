@@ -1,0 +1,143 @@
+package checkup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/attention"
+)
+
+// Quorum checks what the node at host.proxmox.url says about the quorum.
+func (c *Checkup) Quorum(front inventory.EndpointCheck) {
+	if front.Quorate {
+		c.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(front.Node))
+		return
+	}
+	c.add(Fail, "quorum", "bring the other nodes back; nothing is launched until then", "node %s has no quorum", console.OrDash(front.Node))
+	c.list(attention.OfLostQuorum())
+}
+
+// Certificates checks the certificates that the nodes have shown. The service lists untrusted ones as its handshakes meet them.
+func (c *Checkup) Certificates(endpoints []inventory.EndpointCheck) {
+	seen := make(map[string]bool)
+	follows := c.Conf.Host.Proxmox.FollowsRenewals()
+	for _, s := range endpoints {
+		cert := s.Certificate
+		if cert == nil || seen[cert.Fingerprint] {
+			if cert == nil && s.Err == nil {
+				c.add(Warn, "certificate", "use https for anything but trials",
+					"%s is plain HTTP, on this machine alone", s.URL)
+			}
+			continue
+		}
+		seen[cert.Fingerprint] = true
+		basis, err := c.Trust.Check(hosttrust.AddressOf(s.URL), cert.Chain)
+		if err != nil {
+			c.add(Fail, "certificate", pvehost.Remedy(err), "%v", err)
+			continue
+		}
+		how := "trusted by " + string(basis)
+		until := cert.NotAfter.Format(time.DateOnly)
+		switch {
+		case basis == hosttrust.ByPin && !follows:
+			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.
+			c.ok("certificate", "%s: %s, until it is renewed (%s)", s.URL, how, until)
+		case attention.ExpiresSoon(cert.Chain[0].NotBefore, cert.NotAfter, c.Now()):
+			c.add(Warn, "certificate", "pvenode cert, or pvecm updatecerts on the node",
+				"%s: %s, expires on %s", s.URL, how, until)
+			c.list(attention.OfNodeCertificate(s.URL, cert.NotAfter, c.Now()))
+		default:
+			c.ok("certificate", "%s: %s, until %s", s.URL, how, until)
+		}
+	}
+}
+
+// Nodes checks whether each node is reachable, and its clock. It calls more for each node that is online.
+func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck, more func(node string)) {
+	urls := make(map[string]inventory.EndpointCheck)
+	for _, s := range endpoints {
+		if s.For != "" {
+			urls[s.For] = s
+		}
+	}
+	online := endpoints[0].Online
+	for _, node := range slices.Sorted(maps.Keys(urls)) {
+		if _, there := online[node]; !there {
+			c.failNode(node, "node "+node, "correct host.proxmox.nodes", "the cluster has no such node")
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(online)) {
+		c.progress("look at node " + node)
+		if !online[node] {
+			c.add(Warn, "node "+node,
+				"bring it back: nothing is launched on it, and what was in flight there waits", "it is offline")
+			continue
+		}
+		s, listed := urls[node]
+		switch {
+		case !listed && (c.Host.Mode() != access.ModeAttempt || endpoints[0].Node == node):
+			c.ok("node "+node, "online")
+		case !listed:
+			c.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes",
+				"online, and its URL is not known: writ can't make sure that a lost request there is harmless")
+		case s.Err != nil:
+			c.failNode(node, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
+		case s.Node != node:
+			c.failNode(node, "node "+node, "correct host.proxmox.nodes",
+				"%s is answered by node %s", s.URL, console.OrDash(s.Node))
+		case !s.Quorate:
+			c.failNode(node, "node "+node, "bring it back into the cluster", "at %s it answers, but has no quorum", s.URL)
+		default:
+			c.ok("node "+node, "online, answers at %s", s.URL)
+		}
+		c.checkClock(ctx, node)
+		more(node)
+	}
+}
+
+// NodeRemedy returns what to do if a node doesn't answer about itself.
+func NodeRemedy(node string, err error) string {
+	if refused, ok := errors.AsType[*api.StatusError](err); ok && refused.Status == http.StatusForbidden {
+		return fmt.Sprintf("give the API token Sys.Audit on /nodes/%s, as the commands below do", node)
+	}
+	return "see whether the node answers, and what it logs: journalctl -u pveproxy -u pvedaemon"
+}
+
+func (c *Checkup) checkClock(ctx context.Context, node string) {
+	const check, remedy = "clock of ", "set the clocks of this machine and the node by the same time server"
+	ahead, margin, err := c.Host.ClockAhead(ctx, node, c.Now)
+	limit := time.Duration(c.Conf.Limits.ClockSkew)
+	size := ahead.Abs() - margin // at least
+	switch {
+	case err != nil:
+		c.failNode(node, check+node, NodeRemedy(node, err), "%v", err)
+	case size > limit:
+		c.failNode(node, check+node, remedy,
+			"its clock is off by %s, more than limits.clock_skew (%s): nothing is launched", clockOffset(ahead), limit)
+	case size > limit/4:
+		c.add(Warn, check+node, remedy,
+			"its clock is off by %s; beyond %s (limits.clock_skew) nothing is launched", clockOffset(ahead), limit)
+	default:
+		c.ok(check+node, "within %s of this machine's", max(time.Second, (ahead.Abs()+margin).Round(time.Second)))
+	}
+}
+
+// clockOffset formats how far a clock is off.
+func clockOffset(ahead time.Duration) string {
+	side := "ahead"
+	if ahead < 0 {
+		side = "behind"
+	}
+	return fmt.Sprintf("%s (%s)", ahead.Abs().Round(time.Second), side)
+}

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/domain/attention"
+)
+
+// checkAttention adds what only the running service knows, such as work that keeps failing.
+func (dr *doctor) checkAttention(ctx context.Context) {
+	if !dr.options.askAttention || !dr.serviceAnswers {
+		return
+	}
+	c, err := dr.service()
+	if err != nil {
+		return
+	}
+	dr.progress("ask the service what needs attention")
+	ctx, cancel := context.WithTimeout(ctx, readyTime)
+	defer cancel()
+	var status httpapi.ServiceStatus
+	if c.Get(ctx, "/v1/status", &status) != nil {
+		return // the caller may not read it, or the service is older
+	}
+	own := Diagnosis{Checks: slices.Clone(dr.diagnosis.Checks)}
+	for _, e := range status.Attention {
+		if state, isNews := own.stateOf(attention.Kind(e.Kind)); isNews {
+			dr.diagnosis.add(state, "attention", e.Remedy, "%s", e.Text)
+		}
+	}
+}
+
+// stateOf returns how an entry counts for doctor, which only fails for the installation. What is wrong with a single guest or op
+// is a warning. An entry is no news if doctor has made that check itself.
+func (d Diagnosis) stateOf(kind attention.Kind) (state State, isNews bool) {
+	checkedHere := []attention.Kind{attention.Quorum, attention.Certificate, attention.Policy, attention.Standby}
+	switch {
+	case slices.Contains(checkedHere, kind):
+		return OK, false
+	case kind.Level() == attention.Stopped:
+		return Warn, !d.fails("service")
+	case kind == attention.Access || kind == attention.Node:
+		return Fail, !slices.ContainsFunc(d.Checks, func(f Finding) bool { return f.State == Fail })
+	case kind == attention.Background || kind == attention.Notices:
+		return Fail, true
+	case kind == attention.Approvers:
+		return Fail, !d.fails("keys")
+	}
+	return Warn, true
+}
+
+func (d Diagnosis) fails(check string) bool {
+	return slices.ContainsFunc(d.Checks, func(f Finding) bool { return f.State == Fail && f.Check == check })
+}

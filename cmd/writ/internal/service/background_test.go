@@ -1,0 +1,169 @@
+package service
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// unasked returns what the service knows without being asked, as its notices and metrics do.
+func (s loadSite) unasked() []attention.Entry {
+	l := look{service: s.service, now: time.Now()}
+	return attention.Collect(s.tb.Context(), []attention.Source{{Read: l.checkup}, {Read: l.backgroundWork}, {Read: l.bin}})
+}
+
+func TestWorkThatKeepsFailingIsListedUntilItSucceeds(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]string{
+		"/nodes/pve1/tasks": "can't see what is destroyed without approval",
+		"/nodes/pve1/time":  "can't compare its ledger and clock",
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := newLoadSite(t, 2, "")
+			s.inBubble(t, func(t *testing.T) {
+				failing := func() []attention.Entry {
+					return slices.DeleteFunc(s.service.background.failures.Entries(), func(e attention.Entry) bool {
+						return e.Subject == attention.SweepingTokens.What // which reads the clock, too
+					})
+				}
+				fault, err := s.sim.Inject(cluster.Fault{Kind: cluster.FaultCut, Method: "GET", Path: path, Times: 1 << 20})
+				s.must(err)
+				sleep(15 * time.Second)
+				wantEntries(t, failing())
+				sleep(2 * time.Minute)
+				wantEntries(t, failing(), want)
+				fault.Remove()
+				sleep(time.Minute)
+				wantEntries(t, s.service.background.failures.Entries())
+			})
+		})
+	}
+}
+
+func TestLostQuorumIsFoundUnaskedAndListedAlone(t *testing.T) {
+	t.Parallel()
+	s := newLoadSite(t, 2, "")
+	s.nodes = []string{"pve1", "pve2"}
+	s.inBubble(t, func(t *testing.T) {
+		s.startChecks()
+		sleep(90 * time.Second) // the next regular checkup is far away
+		wantEntries(t, s.unasked())
+		for quorate, want := range [][]string{{"has no quorum"}, nil} {
+			for _, node := range s.nodes {
+				s.must(s.sim.Node(node, pvesim.NodeControl{Quorate: new(quorate == 1)}))
+			}
+			sleep(2 * time.Minute)
+			wantEntries(t, s.unasked(), want...)
+		}
+	})
+}
+
+func TestFullStorageWithWaitingGuestNeedsAttention(t *testing.T) {
+	t.Parallel()
+	s := newLoadSite(t, 2, "14d")
+	s.inBubble(t, func(t *testing.T) {
+		s.startChecks()
+		asked := func() []attention.Entry {
+			sleep(20 * time.Second)
+			s.calls()
+			got, err := look{service: s.service, now: time.Now(), askHost: true}.checkup(t.Context())
+			s.must(err)
+			return got
+		}
+		s.sim.FillStorage("local-lvm", 95)
+		wantEntries(t, asked())
+		if last, _ := s.service.background.checkups.Load().Last(); len(last.Storages) > 0 {
+			t.Errorf("the storages were read although the recycle bin is empty: %+v", last)
+		}
+		made := s.request(1)
+		s.approve(s.review(made), made...)
+		wantEntries(t, asked(), "Storage local-lvm on node pve1 is 95% full, and holds 1 guest")
+		sleep(20 * time.Minute)
+		if _, there := s.sim.Guest(firstInBin); !there {
+			t.Error("the guest was destroyed to make room")
+		}
+		s.sim.FillStorage("local-lvm", 80)
+		wantEntries(t, asked())
+	})
+}
+
+func TestChecksKeepIdleServiceUnderItsLimit(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newLoadSite(t, 4, "14d")
+	s.nodes = []string{"pve1", "pve2"}
+	s.inBubble(t, func(t *testing.T) {
+		made := s.request(2)
+		s.approve(s.review(made), made...)
+		s.startChecks()
+		for _, broken := range []bool{false, true} {
+			if broken {
+				s.sim.EditUserConfig(func(users *cluster.UserConfig, _ func() string) { delete(users.Roles, "WritService") })
+			}
+			s.takeRequests(time.Hour)
+			sleep(time.Hour)
+			rate, table := s.takeRequests(time.Hour)
+			t.Logf("with a missing role: %t: %.1f requests a minute\n%s", broken, rate, table)
+			if listed := len(s.unasked()) > 0; rate > maxIdle || listed != broken {
+				t.Errorf("want at most %d; listed: %+v", maxIdle, s.unasked())
+			}
+		}
+	})
+}
+
+func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
+	t.Parallel()
+	tried := make(chan struct{}, 100)
+	topic := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusGone)
+		tried <- struct{}{}
+	}))
+	t.Cleanup(topic.Close)
+	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
+	s, err := startTest(t, c)
+	noError(t, err)
+	<-s.Ready()
+	wantEntries(t, entriesOf(t, s, attention.Notices))
+	policy, err := os.ReadFile(c.Policy.Path)
+	noError(t, err)
+	noError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+	_, err = s.ReloadPolicy(t.Context()) // its notice waits for no batch
+	noError(t, err)
+	<-tried
+	for len(entriesOf(t, s, attention.Notices)) == 0 && t.Context().Err() == nil {
+		runtime.Gosched() // until the refusal is on record
+	}
+	stopTest(t, s)
+	s, err = startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	wantEntries(t, entriesOf(t, s, attention.Notices), "Notices don't reach team")
+}
+
+func TestRequestThatNoOneCanApproveNeedsAttention(t *testing.T) {
+	t.Parallel()
+	s := newLoadSite(t, 3, "")
+	s.inBubble(t, func(t *testing.T) {
+		for i, want := range [][]string{nil, {"Too few people can approve the request of alice"}} {
+			spec := destroy105()
+			spec.Intent.Target.Guest.VMID = firstInBin + i
+			_, err := s.service.desk.Make(t.Context(), request.Caller{Name: []string{"agent", "alice"}[i]}, spec)
+			s.must(err)
+			got, err := look{service: s.service, now: time.Now()}.requests(t.Context())
+			s.must(err)
+			wantEntries(t, got, want...)
+		}
+	})
+}

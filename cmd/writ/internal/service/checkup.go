@@ -1,0 +1,67 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// checkupTimeout is how long writ status waits for a checkup. It leaves time to list the last one instead.
+const checkupTimeout = attentionTimeout - time.Second
+
+// watchCheckups runs doctor's checks of the host now and then, also on a standby.
+func (s *Service) watchCheckups(ctx context.Context) error {
+	ctx = s.untilClosed(ctx)
+	watch := checkup.NewWatch(s.checkUp, clock.System{})
+	s.background.checkups.Store(watch)
+	s.running.Go(func() { watch.Run(ctx) })
+	return nil
+}
+
+func (s *Service) checkUp(ctx context.Context) (r checkup.Result, _ error) {
+	c := checkup.Checkup{Conf: s.opts.Config, Host: s.host, Trust: s.trust, Now: clock.System{}.Now}
+	if policy, err := s.policyInForce(ctx); err == nil { // otherwise that is an entry itself
+		c.Classes = checkup.ReachOf(policy.Document())
+	}
+	if err := c.Run(ctx); err != nil {
+		return r, err
+	}
+	r.Entries = c.Entries
+	if guests, _, _ := s.desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
+		return r, nil
+	}
+	uses, err := s.host.StorageUses(ctx)
+	if err != nil {
+		r.Entries = append(r.Entries, attention.MeasuringStorages.Failed(err))
+	}
+	for _, u := range uses {
+		r.Storages = append(r.Storages, attention.StorageUse{
+			Storage: u.Storage, Node: u.Node, Shared: bool(u.Shared), Used: int64(u.Used), Size: int64(u.Size),
+		})
+	}
+	return r, nil
+}
+
+func (l look) lastCheckup(ctx context.Context) (checkup.Result, error) {
+	watch := l.service.background.checkups.Load()
+	if !l.askHost {
+		return watch.Last()
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, checkupTimeout, errors.New("no answer in time"))
+	defer cancel()
+	return watch.Fresh(ctx)
+}
+
+func (l look) checkup(ctx context.Context) ([]attention.Entry, error) {
+	r, err := l.lastCheckup(ctx)
+	if err != nil || !attention.AnyNearlyFull(r.Storages) {
+		return r.Entries, err
+	}
+	guests, _, err := l.service.desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
+	return append(attention.OfStorages(r.Storages, guests), r.Entries...), err
+}

@@ -1,0 +1,92 @@
+package attention
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// OfLostQuorum is the entry of a cluster without quorum. Every caller may see it, so it names no node.
+func OfLostQuorum() Entry {
+	return Entry{
+		Kind: Quorum, Notify: IfLasting, Text: "Proxmox VE has no quorum, so no operation can run",
+		Remedy: "Bring the other nodes back. pvecm status shows which are missing",
+	}
+}
+
+// OfBrokenNode is the entry of a node that is online, but on which no op can run.
+func OfBrokenNode(node, problem string) Entry {
+	return Entry{
+		Kind: Node, Subject: "node " + node, Notify: IfLasting, NeedsHost: true,
+		Text: "No operation can run on node " + node + ": " + brief(problem), Remedy: RunDoctor,
+	}
+}
+
+// OfBrokenAccess is the entry of a user, role or right on the host that doesn't work as setup made it. subject names the check.
+func OfBrokenAccess(subject, problem string) Entry {
+	return Entry{
+		Kind: Access, Subject: subject, Notify: IfLasting, NeedsHost: true,
+		Text:   "writ's access to Proxmox VE is broken: " + brief(problem),
+		Remedy: "To see how to repair it, run writ doctor on the service's machine",
+	}
+}
+
+// nearlyFull is the share of a storage, in percent, from which the space of waiting guests matters.
+const nearlyFull = 90
+
+// A StorageUse says how full a storage is on a node.
+type StorageUse struct {
+	Storage, Node string
+	Shared        bool
+	Used, Size    int64 // in bytes
+}
+
+func (u StorageUse) percent() int64 { return (u.Used*100 + u.Size/2) / u.Size }
+
+func (u StorageUse) isNearlyFull() bool { return u.Size > 0 && u.percent() >= nearlyFull }
+
+// AnyNearlyFull reports whether OfStorages can find anything.
+func AnyNearlyFull(uses []StorageUse) bool { return slices.ContainsFunc(uses, StorageUse.isNearlyFull) }
+
+// OfStorages lists the storages that are nearly full, and hold disks of guests that wait. writ never destroys those early.
+func OfStorages(uses []StorageUse, guests []request.Recycled) (all []Entry) {
+	for _, u := range uses {
+		if !u.isNearlyFull() {
+			continue
+		}
+		name := u.Storage
+		if !u.Shared {
+			name += " on node " + u.Node
+		}
+		waiting := 0
+		for i := range guests {
+			if u.holds(&guests[i]) {
+				waiting++
+			}
+		}
+		if waiting == 0 || slices.ContainsFunc(all, func(e Entry) bool { return e.Subject == name }) {
+			continue
+		}
+		all = append(all, Entry{
+			Kind: Storage, Subject: name, View: "bin", Notify: IfLasting,
+			Text: fmt.Sprintf("Storage %s is %d%% full, and holds %s in the recycle bin",
+				name, u.percent(), count(waiting, "guest", "guests")),
+			Remedy: "writ destroys no guest early. Add space, or free some: writ bin destroy GUEST",
+		})
+	}
+	return all
+}
+
+func (u StorageUse) holds(g *request.Recycled) bool {
+	if g.Wait.State == bin.StateLeaving || (!u.Shared && cmp.Or(g.Wait.Node, g.Node) != u.Node) {
+		return false
+	}
+	return slices.ContainsFunc(g.Plan.TakesAway, func(item op.PlanItem) bool {
+		return item.Kind == op.PlanVolume && strings.HasPrefix(item.Name, u.Storage+":")
+	})
+}
