@@ -55,13 +55,32 @@ func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) 
 	if onThisPage, err := gate.Compile(doc, policy.Serial()); err == nil {
 		policy = onThisPage
 	}
-	for _, shortage := range policy.Shortages(now) {
-		all = append(all, Entry{
-			Kind: Approvers, Subject: shortage, Edition: fmt.Sprint(policy.Serial()),
-			Text: "Too few people can approve: " + shortage, Remedy: "Give its holders new keys: sudo writ invite NAME",
-		})
+	for _, unmet := range policy.UnmetRoles(now) {
+		e := Entry{
+			Kind: Approvers, Subject: "role " + unmet.Role, Edition: fmt.Sprint(policy.Serial(), " ", unmet.Text),
+			Text: "Too few people can approve: " + unmet.Text, Remedy: "Give its holders new keys: sudo writ invite NAME",
+		}
+		// A role whose holders can't approve their own requests is fine if only programs make requests. It is a dead end if
+		// the last colleague has left.
+		if len(unmet.Requesters) > 0 {
+			if !unmet.Everyone || !anyHasLeft(doc) {
+				continue
+			}
+			e.Remedy = inviteRemedy
+		}
+		all = append(all, e)
 	}
 	return all
 }
 
 const inviteRemedy = "Invite a colleague with sudo writ invite NAME, or work alone: sudo writ setup --second-person no"
+
+// anyHasLeft reports whether all keys of a person are retired.
+func anyHasLeft(doc gate.PolicyDocument) bool {
+	for _, person := range doc.People {
+		if !slices.ContainsFunc(person.Keys, func(k gate.Key) bool { return k.RevokedAt == "" }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,10 +1,15 @@
 package attention
 
 import (
+	"bytes"
+	"crypto/ed25519"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
@@ -50,4 +55,37 @@ func TestEmptyPolicyNeedsAttention(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantEntries(t, OfApprovers(policy, Pages{}, now), "No one can approve")
+}
+
+func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
+	person := func(seed byte, revokedAt string) gate.Person {
+		public, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize)).Public())
+		if err != nil {
+			t.Fatal(err)
+		}
+		line := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public)))
+		return gate.Person{Keys: []gate.Key{{Key: line, Format: "ssh", RevokedAt: revokedAt}}}
+	}
+	alice, ben, gone := person(1, ""), person(2, ""), person(2, "2027-01-01T00:00:00Z")
+	for name, c := range map[string]struct {
+		people map[string]gate.Person
+		alone  bool
+		want   []string
+	}{
+		"two people":            {map[string]gate.Person{"alice": alice, "ben": ben}, false, nil},
+		"only programs request": {map[string]gate.Person{"alice": alice}, false, nil},
+		"ben has left":          {map[string]gate.Person{"alice": alice, "ben": gone}, false, []string{"for requests of alice"}},
+		"alice works alone":     {map[string]gate.Person{"alice": alice, "ben": gone}, true, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			policy, err := gate.Compile(gate.PolicyDocument{Version: 1, People: c.people, Roles: map[string]gate.Role{"owner": {
+				Holders: slices.Sorted(maps.Keys(c.people)), Quorum: 1, MaxLifetime: "1h", RequesterCounts: c.alone,
+				Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"100"}}}},
+			}}}, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantEntries(t, OfApprovers(policy, Pages{OfKey: func(gate.Key) []string { return nil }}, now), c.want...)
+		})
+	}
 }
