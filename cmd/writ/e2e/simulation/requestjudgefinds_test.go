@@ -57,6 +57,13 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 			protect, func(r *requests, _ *opRequest) { r.undos = append(r.undos, undoSince{2 * minUndo, r.sim.now()}) },
 			minUndo, "after only",
 		},
+		"after the policy's days, but not those of its standing order": {protect, func(r *requests, o *opRequest) {
+			o.standing, r.undo = true, 2*minUndo
+		}, minUndo, "after only"},
+		"its standing order is void": {protect, func(r *requests, o *opRequest) {
+			r.standingEvent(o.doc.StandingOrder, "StandingVoided")
+			r.announcedUnderUndo(o, r.sim.step+1)
+		}, minUndo, "was voided"},
 		"kept, and still protected": {
 			func(r *requests, o *opRequest) { edit("description", o.guest.now.Description+"\n"+binLine)(r, o) },
 			func(r *requests, o *opRequest) {
