@@ -48,6 +48,10 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	case err != nil:
 		replyTryAgain(w, c, "the guest can't be read", err)
 		return
+	case c.Params.Has("digest") && l.Seen.Found && c.Params.Get("digest") != l.Seen.Digest:
+		// The name of an unused disk may stand for another volume by now.
+		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
+		return
 	case removesDisk(c, l.Seen.Volume):
 		v.Intent = op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: l.Seen.Node, Volume: l.Seen.Volume.ID}}
 		g.order(w, r, c, v)
@@ -61,7 +65,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	// The host refuses the call if the configuration has changed since it was read: people may have protected the guest,
 	// or attached the disk.
 	if l.Seen.Found && !addDigest(r, c, l.Seen.Digest) {
-		ReplyError(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
 		return
 	}
 	switch {
@@ -81,6 +85,9 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		replyTryAgain(w, c, "the protection can't be removed now", err)
 	}
 }
+
+// checksumMismatch is the host's error for a call whose digest is outdated.
+const checksumMismatch = "checksum mismatch (file change by other user?)"
 
 // removesDisk reports whether a call only removes one unused disk. Such a call can become an op.
 func removesDisk(c call.Call, disk *op.VolumeSeen) bool {

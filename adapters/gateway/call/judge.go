@@ -23,7 +23,12 @@ func (m matched) judge(judge rule) Verdict {
 	if m.on("skiplock") {
 		return refuse("skiplock: a locked guest is busy: wait until its task ends")
 	}
-	return judge(m)
+	invalid := m.invalidDropped() // first, as rules may remove parameters
+	v := judge(m)
+	if invalid != "" && v.Kind != Passes {
+		return refuse("%s", invalid)
+	}
+	return v
 }
 
 // checked returns a rule's verdict with its row. It refuses an order in a format that the gateway can't answer in.

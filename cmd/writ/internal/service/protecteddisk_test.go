@@ -69,3 +69,14 @@ func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
 		t.Errorf("the disk is still there: %+v", a)
 	}
 }
+
+func TestGatewayRefusesUnusedDiskWithOutdatedDigest(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	read, _ := w.sim.Guest(911)
+	w.addUnusedDisk()
+	a := w.call(w.gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0", "digest="+read.Digest)
+	if !strings.Contains(a.Status, "checksum mismatch") || len(w.requests()) != 0 {
+		t.Errorf("got %s and %d requests", a.Status, len(w.requests()))
+	}
+}
