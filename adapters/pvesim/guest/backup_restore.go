@@ -238,6 +238,9 @@ func (r *restore) finish(t *cluster.Task, values map[string]string) string {
 }
 
 func (r *restore) autostart(t *cluster.Task) {
+	if r.c.On("ha-managed") {
+		defer r.s.guests.manageByHA(r.vmid, r.startIt)
+	}
 	if !r.startIt {
 		return
 	}

@@ -101,7 +101,11 @@ func createGuest(kind cluster.GuestKind) func(*call) {
 					s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
 					s.BecomeAnother(old)
 				}
-				return s.build(t, g, set, startIt)
+				failure := s.build(t, g, set, startIt)
+				if failure == "" && c.On("ha-managed") {
+					s.manageByHA(g.VMID, startIt)
+				}
+				return failure
 			}))
 	}
 }
@@ -188,10 +192,15 @@ func formatting(path, format string, size int64) string {
 	return fmt.Sprintf("Formatting '%s', fmt=raw size=%d preallocation=off", path, size)
 }
 
+// manageByHA makes a new or restored guest an HA resource.
+func (s *Guests) manageByHA(vmid int, started bool) {
+	s.HA[vmid] = map[bool]string{true: "started", false: "stopped"}[started]
+}
+
 // restoreOptions are the request's keys that aren't config keys.
 var restoreOptions = []string{
 	"node", "vmid", "archive", "ostemplate", "restore", "force", "unique", "pool", "start", "storage", "bwlimit", "live-restore",
-	"import-working-storage", "ignore-unpack-errors", "password", "ssh-public-keys", "allow-identity-mismatch",
+	"import-working-storage", "ignore-unpack-errors", "password", "ssh-public-keys", "allow-identity-mismatch", "ha-managed",
 }
 
 // MayCreate returns why the caller may not make or overwrite the guest, or "". VM.Backup is enough to restore over a
@@ -200,6 +209,8 @@ func (s *Guests) MayCreate(c *cluster.Call, overwrites bool) string {
 	r, vm := c.Rights(), "/vms/"+c.Params["vmid"]
 	pool := c.Params["pool"]
 	switch {
+	case c.On("ha-managed") && r.All("/", "Sys.Console") != "":
+		return r.All("/", "Sys.Console")
 	case pool != "" && c.Node.Users().Pools[pool] == nil:
 		return "Permission check failed (pool '" + pool + "' does not exist)"
 	case r.All(vm, "VM.Allocate") == "":

@@ -20,7 +20,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	made := map[string]cluster.Param{
 		"vmid": cluster.Required(cluster.Param{Kind: "integer", Check: cluster.CheckVMID}), "pool": cluster.StringParam,
 		"start": cluster.BooleanParam, "storage": cluster.StringParam, "bwlimit": cluster.NaturalParam,
-		"allow-identity-mismatch": cluster.Since93(cluster.BooleanParam),
+		"allow-identity-mismatch": cluster.Since93(cluster.BooleanParam), "ha-managed": cluster.BooleanParam,
 	}
 	list := map[string]cluster.Param{}
 	kill := map[string]cluster.Param{"purge": cluster.BooleanParam, "destroy-unreferenced-disks": cluster.BooleanParam}

@@ -15,12 +15,14 @@ func (s *Guests) stopAllMethods() []cluster.Method {
 		"vms": cluster.StringListParam, "force-stop": cluster.BooleanParam,
 		"timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam,
 	}
+	inCluster := maps.Clone(params)
+	inCluster["maxworkers"] = cluster.PositiveParam
 	return []cluster.Method{
 		cluster.Post("/nodes/{node}/stopall", cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) {
 			c.stopAll("stopall", c.Node)
 		})}),
 		cluster.Post("/cluster/bulk-action/guest/shutdown",
-			cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("bulk-shutdown", nil) })}),
+			cluster.Method{Protected: true, Params: inCluster, Handle: s.with(func(c *call) { c.stopAll("bulk-shutdown", nil) })}),
 	}
 }
 
