@@ -66,14 +66,17 @@ func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) 
 			if !unmet.Everyone || !anyHasLeft(doc) {
 				continue
 			}
-			e.Remedy = inviteRemedy
+			e.Remedy = inviteRemedy(unmet.Requesters[0])
 		}
 		all = append(all, e)
 	}
 	return all
 }
 
-const inviteRemedy = "Invite a colleague with sudo writ invite NAME, or work alone: sudo writ setup --second-person no"
+// inviteRemedy is the remedy for a person whose requests too few others can approve.
+func inviteRemedy(requester string) string {
+	return "Invite a colleague with sudo writ invite NAME, or work alone: sudo writ invite " + requester + " --second-person no"
+}
 
 // anyHasLeft reports whether all keys of a person are retired.
 func anyHasLeft(doc gate.PolicyDocument) bool {

@@ -28,7 +28,8 @@ func OfRequests(open []request.Request, now time.Time) (all []Entry) {
 	}
 	e := Entry{
 		Kind: Approvers, Subject: "open requests", View: "request/" + string(hopeless[0].Nonce),
-		Text: "Too few people can approve the request of " + hopeless[0].RequestedBy, Remedy: inviteRemedy,
+		Text:   "Too few people can approve the request of " + hopeless[0].RequestedBy,
+		Remedy: "Decline it, or let more people approve: sudo writ invite NAME",
 	}
 	if len(hopeless) > 1 {
 		e.Text += ", and " + count(len(hopeless)-1, "other request", "other requests")

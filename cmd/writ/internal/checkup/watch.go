@@ -17,9 +17,8 @@ const (
 	whileNew = time.Minute
 	newFor   = 2 * attention.GracePeriod
 
-	// People who ask get a younger result. After a repair, they ask again at once.
-	askedWell    = 15 * time.Second
-	askedFailing = 3 * time.Second
+	// whenAsked applies if people ask, and all was well. After a problem they get a new result: they may just have repaired it.
+	whenAsked = 15 * time.Second
 
 	runTimeout = time.Minute
 )
@@ -133,12 +132,8 @@ func (w *Watch) Last() (Result, error) {
 // the last result, if there is one.
 func (w *Watch) Fresh(ctx context.Context) (Result, error) {
 	w.mu.Lock()
-	maxAge := askedWell
-	if !w.failingSince.IsZero() {
-		maxAge = askedFailing
-	}
 	next, hasResult := w.next, !w.began.IsZero()
-	isFresh := hasResult && w.clock.Now().Sub(w.began).Abs() < maxAge
+	isFresh := hasResult && w.failingSince.IsZero() && w.clock.Now().Sub(w.began).Abs() < whenAsked
 	if !isFresh {
 		select {
 		case w.asked <- struct{}{}:

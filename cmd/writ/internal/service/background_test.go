@@ -1,9 +1,11 @@
 package service
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -150,6 +153,39 @@ func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
 	noError(t, err)
 	defer stopTest(t, s)
 	wantEntries(t, entriesOf(t, s, attention.Notices), "Notices don't reach team")
+}
+
+func TestFailedRenewalNeedsAttentionUntilSetupChoosesAnotherSource(t *testing.T) {
+	t.Parallel()
+	c, _ := oneSignerSite(t)
+	s, err := startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	folder := filepath.Dir(c.Source)
+	source := filepath.Join(folder, renewal.SourceName)
+	noError(t, os.WriteFile(source, nil, 0o600))
+	wantEntries(t, entriesOf(t, s, attention.Background))
+	noError(t, renewal.Record(c, folder, errors.New("pveproxy-ssl.pem: no such file")))
+	wantEntries(t, entriesOf(t, s, attention.Background), "can't be renewed: pveproxy-ssl.pem")
+	later := time.Now().Add(time.Minute)
+	noError(t, os.Chtimes(source, later, later))
+	wantEntries(t, entriesOf(t, s, attention.Background))
+}
+
+func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
+	t.Parallel()
+	c, _, sim := oneSignerSimulated(t, pvesim.Options{})
+	noError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
+	s, err := startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	for s.engine.Suspended() == nil && t.Context().Err() == nil {
+		runtime.Gosched()
+	}
+	s.lookForNotices(t.Context(), time.Now())
+	if got := s.noticesNow(t.Context()); len(got) > 0 {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestRequestThatNoOneCanApproveNeedsAttention(t *testing.T) {
