@@ -177,7 +177,9 @@ func TestClientCertificates(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) {
 		c.Callers.Clients = []route.CertificateClient{
 			{Name: "by-cert", Subject: "CN=controller,O=Lab", Scopes: []route.Scope{route.ScopeRead}},
+			{Name: "bens", Subject: "CN=ben", Owner: "ben", Scopes: []route.Scope{route.ScopeRead}},
 		}
+		c.Callers.Removed = func(person string, _ time.Time) bool { return person == "ben" }
 		c.Callers.Tokens = []route.Token{{Name: "by-token", SHA256: op.DigestOf([]byte(token)), Scopes: []route.Scope{route.ScopeVoid}}}
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -204,6 +206,7 @@ func TestClientCertificates(t *testing.T) {
 	}{
 		"the certificate of a caller": {[]tls.Certificate{ours.issue(name, client, later)}, "", 200},
 		"of an unknown caller":        {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller"}, client, later)}, "", 401},
+		"of a removed person":         {[]tls.Certificate{ours.issue(pkix.Name{CommonName: "ben"}, client, later)}, "", 401},
 		"with a similar subject": {
 			[]tls.Certificate{ours.issue(pkix.Name{CommonName: "controller,O=Lab"}, client, later)}, "", 401,
 		},

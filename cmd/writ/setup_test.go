@@ -246,6 +246,7 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 		"admin-token": {"root"}, "admin-token-secret-file": {at("none")},
 		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"},
 		"wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
+		"load-draft": {"perhaps"}, "request-again": {"perhaps"},
 	}
 	for _, alone := range []string{
 		"certificate-key", "name", "gateway-url", "notices-secret-file", "mail-server", "mail-user", "mail-from",

@@ -46,7 +46,7 @@ func TestOutdatedFindsChangesOfOtherInstances(t *testing.T) {
 		"a new version":          {historyOf("other al:a ben:b", "other al:a"), "al:a cy:c", ""},
 		"a replaced version":     {historyOf("me al:a", "other al:a cy:c"), "al:a", "is a version that was replaced"},
 		"a removed person":       {historyOf("me al:a ben:b", "other al:a"), "al:a Ben:new", "would bring back Ben, who was removed"},
-		"a person who has left":  {historyOf("me al:a ben:b", "other al:a ben:b!!"), "al:a ben:new", "would bring back ben, who was removed"},
+		"a person who has left":  {historyOf("me al:a ben:b", "other al:a ben:b!!"), "ben:new", "would bring back ben, who was removed"},
 		"a revoked key":          {historyOf("me al:a", "other al:a!"), "al:a cy:c", "would bring back a retired key of al"},
 		"a deleted key":          {historyOf("me al:a al:b", "other al:a"), "al:a cy:b", "would bring back a retired key of cy"},
 		"a new key after a loss": {historyOf("me al:a", "other al:a!"), "al:a! al:new", ""},
@@ -73,7 +73,8 @@ func TestRemovalEndsEarlierCredentials(t *testing.T) {
 		"a new installation":         {historyOf("x ben:b", "x", "x ben:new"), false, false},
 	} {
 		removals := c.history.Removals()
-		if dated, undated := removals.End("Ben", firstPolicyAt), removals.End("ben", time.Time{}); dated != c.dated || undated != c.undated {
+		dated, undated := removals.End("Ben", firstPolicyAt), removals.End("ben", time.Time{})
+		if dated != c.dated || undated != c.undated {
 			t.Errorf("%s: got %t and %t, want %t and %t", name, dated, undated, c.dated, c.undated)
 		}
 		if removals.End("ben", firstPolicyAt.AddDate(1, 0, 0)) {

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
@@ -281,6 +282,27 @@ func TestReportListsFreezesThatLastedInThePeriod(t *testing.T) {
 	handIn(t, r.memory, period.Scope{Until: before}).says(t, "Freezes (0)")
 	if h := handIn(t, r.memory, period.Scope{VMID: 105}); len(h.Freezes) != 2 || strings.Contains(h.text, "web-7") {
 		t.Errorf("a guest's report got %+v, want both freezes without their reasons", h.Freezes)
+	}
+}
+
+func TestRequesterOfUnfreezeIsOnlyTheSignersWord(t *testing.T) {
+	for requester, claimed := range map[string]bool{"bob": true, "Alice": false} {
+		r := newRecord(t)
+		frozen := standing.Frozen{Header: standing.Header{At: r.tick()}, Freeze: 1}
+		r.journal(standing.Register, standing.Register, standing.TypeFrozen, frozen)
+		now := r.tick().Truncate(time.Second)
+		envelope, err := signedop.SealUnfreeze(signedop.Unfreeze{
+			Version: 1, Nonce: op.Nonce(strings.Repeat("ab", 16)), Audience: "lab/3f9c2ab41d6e4a70", Freeze: 1, Role: "owner",
+			RequestedBy: requester, NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "fixed",
+		}, signer("alice"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		end := standing.Unfrozen{Header: standing.Header{At: now}, Freeze: 1, Envelope: envelope, Signers: []op.Signer{{Person: "alice"}}}
+		r.journal(standing.Register, standing.Register, standing.TypeUnfrozen, end)
+		if got := handIn(t, r.memory, period.Scope{}).text; strings.Contains(got, requester+" asked for it is only the signer") != claimed {
+			t.Errorf("requested by %s: got\n%s", requester, got)
+		}
 	}
 }
 

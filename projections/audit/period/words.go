@@ -54,7 +54,8 @@ func (r *Report) Caveat() string {
 	var sentences []string
 	say := func(n int, what string) {
 		if n > 0 {
-			sentences = append(sentences, fmt.Sprintf("For %s with a second person, the requester is only %s.", count(n, "operation"), what))
+			sentences = append(sentences,
+				fmt.Sprintf("For %s with a second person, the requester is only %s.", count(n, "operation"), what))
 		}
 	}
 	claimed := r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester && row.claimed })

@@ -50,7 +50,8 @@ func TestAddKeyWorksInEveryUsualLayout(t *testing.T) {
 		must(t, err)
 		c.AddKey("carol", key)
 		must(t, c.Write())
-		if _, has := config.PolicyOrNil(path).Document().People["carol"].Key(key.Fingerprint()); !has || !strings.Contains(c.Text, "# ours") {
+		carol := config.PolicyOrNil(path).Document().People["carol"]
+		if _, has := carol.Key(key.Fingerprint()); !has || !strings.Contains(c.Text, "# ours") {
 			t.Errorf("%s: got\n%s", name, c.Text)
 		}
 		if c.AddKey("carol", key); c.Write() == nil {

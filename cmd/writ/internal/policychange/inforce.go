@@ -29,12 +29,13 @@ func InForce(ctx context.Context, c *config.Config) (*gate.Policy, error) {
 	return policy, err
 }
 
-// readInForce also returns the client of the service, if that is running. A nil service means the local one.
-func readInForce(ctx context.Context, c *config.Config, service *apiclient.Client) (_ *gate.Policy, _ *apiclient.Client, err error) {
-	if service == nil {
-		service, err = apiclient.Local(c)
-	}
-	if err == nil {
+// readInForce also returns the client of the service, if that is running. It tries the socket, and then another client, if any.
+func readInForce(ctx context.Context, c *config.Config, another *apiclient.Client) (*gate.Policy, *apiclient.Client, error) {
+	local, err := apiclient.Local(c)
+	for _, service := range []*apiclient.Client{local, another} {
+		if service == nil {
+			continue
+		}
 		var policy *gate.Policy
 		policy, err = askService(ctx, service, c.Policy.Path)
 		if _, answered := errors.AsType[*route.Problem](err); err == nil || answered {

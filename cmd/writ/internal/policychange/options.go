@@ -17,7 +17,7 @@ type Options struct {
 	Diff bool
 	// Retires means that the change retires a key or a person. That can't wait, so LoadDraft defaults to No.
 	Retires bool
-	// Service replaces the client of the local service, unless it is nil.
+	// Service is asked if the service's socket can't be opened; optional.
 	Service *apiclient.Client
 }
 
