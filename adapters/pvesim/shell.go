@@ -40,8 +40,8 @@ func openShell(c *call, name string) {
 	secret := fmt.Sprintf("%x", c.s.cluster.Random.Key())
 	if name == "spiceshell" {
 		c.s.tasks.Spawn(c.Node, "spiceshell", "", c.Auth, cluster.EndStage())
-		proxy := net.JoinHostPort(cmp.Or(c.Params["proxy"], c.Node.Name), "3128")
-		c.OK(row{"type": "spice", "password": secret, "proxy": "http://" + proxy, "tls-port": 61000, "title": "Shell on '" + c.Node.Name + "'"})
+		proxy := "http://" + net.JoinHostPort(cmp.Or(c.Params["proxy"], c.Node.Name), "3128")
+		c.OK(row{"type": "spice", "password": secret, "proxy": proxy, "tls-port": 61000, "title": "Shell on '" + c.Node.Name + "'"})
 		return
 	}
 	t := c.s.tasks.NewTask(c.Node, "vncshell", "", c.Auth, []cluster.Stage{cluster.EndStage()})

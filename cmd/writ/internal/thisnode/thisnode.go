@@ -42,7 +42,7 @@ func PortAdvice(c *config.Config) []string {
 	advice, gateway := []string{firewall.SetAdvice}, c.PublicGatewayPort()
 	if gateway != 0 {
 		advice = append(advice,
-			fmt.Sprintf("if you have rules for port %d, use the same ones for the gateway's port %d", firewall.APIPort, gateway))
+			fmt.Sprintf("if you have written your own rules for port %d, copy those for the gateway's port %d", firewall.APIPort, gateway))
 	}
 	for _, port := range c.PublicPorts() {
 		if port != gateway {
