@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -137,13 +138,21 @@ func (w opCall) isBarredByKeep(before Task, now time.Time) bool {
 	return before.Phase == Waiting || now.Before(before.approved) || endedSince
 }
 
+// reasonOfKeep explains a refusal even if people gave no reason for their keep.
+func reasonOfKeep(reason string) string {
+	if reason == request.NoReason {
+		return "the guest was kept"
+	}
+	return reason
+}
+
 // refusalByKeep returns the answer to such a tool, or "" once people can be asked again.
 func refusalByKeep(k *bin.Keep, now time.Time) string {
 	switch {
 	case !now.Before(k.At.Add(rememberRefusal)):
 		return ""
 	case bin.IsCaller(k.By):
-		return withReason("refused by "+k.By, k.Reason)
+		return withReason("refused by "+k.By, reasonOfKeep(k.Reason))
 	}
 	return withReason("refused by writ", k.Reason)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func TestKeepRefusesRepeatedDestroyForAnHour(t *testing.T) {
@@ -21,5 +22,8 @@ func TestKeepRefusesRepeatedDestroyForAnHour(t *testing.T) {
 		if got := refusalByKeep(&bin.Keep{At: at, By: c.by, Reason: "in use"}, at.Add(c.after)); got != c.want {
 			t.Errorf("%s after a keep by %s: got %q, want %q", c.after, c.by, got, c.want)
 		}
+	}
+	if got := refusalByKeep(&bin.Keep{At: at, By: "bob", Reason: request.NoReason}, at); got != "refused by bob: the guest was kept" {
+		t.Errorf("after a keep without a reason: got %q", got)
 	}
 }

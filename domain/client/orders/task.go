@@ -223,6 +223,9 @@ func (d *Desk) taskWithoutOp(ctx context.Context, t Task) Task {
 	case r.EndedBy == t.Order.Client: // the client may order again
 		t.end(personOf(r.EndedBy)+" withdrew the request", r.EndedAt)
 	default:
+		if r.SetAside != "" && r.State == request.StateWithdrawn {
+			r.Why = reasonOfKeep(r.Why)
+		}
 		t.end(withReason("refused by "+cmp.Or(r.EndedBy, "writ"), r.Why), r.EndedAt)
 		t.Until = r.EndedAt.Add(rememberRefusal)
 	}

@@ -287,7 +287,7 @@ func TestSecondRemoveSaysWhereTheGuestIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message; !strings.HasPrefix(got,
-		"refused by bob. It can be requested again after ") {
+		"refused by bob: the guest was kept. It can be requested again after ") {
 		t.Errorf("after a keep without a reason: got %q", got)
 	}
 }
