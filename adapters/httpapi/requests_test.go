@@ -369,6 +369,28 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 	}
 }
 
+// A destroyingDesk has one guest in the recycle bin, whose destroy was sent.
+type destroyingDesk struct{ *fakeDesk }
+
+func (d destroyingDesk) UpdateAndListBin(ctx context.Context, by request.Caller) ([]request.Recycled, int, error) {
+	all, _, err := d.fakeDesk.UpdateAndListBin(ctx, by)
+	all[0].Wait.State = bin.StateDestroying
+	return all[:1], 0, err
+}
+
+func TestBinSaysThatOutcomeIsUnknown(t *testing.T) {
+	s := newSite(t, func(c *httpapi.Config) { c.Requests = destroyingDesk{c.Requests.(*fakeDesk)} })
+	s.desk.answer = openRequest(t)
+	for _, unknown := range []bool{false, true} {
+		if unknown {
+			s.engine.left = []job.Answer{{Nonce: nonce, Outcome: job.Indeterminate}}
+		}
+		if got := decode[requests.RecycledList](t, s.do(get("/v1/bin"))).Guests; got[0].OutcomeUnknown != unknown {
+			t.Errorf("got %+v, want an unknown outcome: %t", got, unknown)
+		}
+	}
+}
+
 func TestListBin(t *testing.T) {
 	s := newSite(t)
 	s.desk.answer = openRequest(t)

@@ -85,8 +85,11 @@ func TestRequestsThatCantProceedNeedAttention(t *testing.T) {
 		{Needed: 2, Missing: "1 more", MaySign: []string{"ben"}, Approvals: approved(day)},
 		{Needed: 2, Missing: "2 more", MaySign: []string{"ben"}, RequestedBy: "alice"},
 		{Needed: 1, Missing: "1 more"},
+		{Needed: 1, Missing: "1 more", Wait: &request.Wait{State: bin.StateStranded}},
 		{Why: "the queue is full", Approvals: approved(time.Second)},
 		{Why: "it waits for the shutdown", Approvals: approved(day), After: "other"},
+		{Why: "it waits for its caller", Approvals: approved(day), Plan: op.Plan{Class: op.HostCall}},
+		{Why: "it runs tomorrow", Approvals: approved(day), NotBefore: now.Add(day)},
 		{Why: "the queue stays full", Approvals: approved(time.Minute)},
 	}, now), "doesn't run: the queue stays full", "the request of alice, and 1 other request")
 }

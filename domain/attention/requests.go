@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -13,6 +14,7 @@ func OfRequests(open []request.Request, now time.Time) (all []Entry) {
 	for i := range open {
 		r := &open[i]
 		switch {
+		case r.Wait != nil && r.Wait.State == bin.StateStranded: // no approval helps, and OfBin lists it
 		case r.Missing != "" && len(r.MaySign) < max(1, r.Needed-len(r.Approvals)):
 			hopeless = append(hopeless, r)
 		case isHeldUp(r, now):
@@ -40,7 +42,7 @@ func OfRequests(open []request.Request, now time.Time) (all []Entry) {
 // isHeldUp reports whether a request should be running by now. OfBin lists those whose guest waits.
 func isHeldUp(r *request.Request, now time.Time) bool {
 	waitsForMore := r.Missing != "" || r.Wait != nil || r.After != ""
-	if waitsForMore || r.Why == "" {
+	if waitsForMore || r.Plan.Class.About().SubmittedByCaller || r.Why == "" {
 		return false
 	}
 	due := r.NotBefore

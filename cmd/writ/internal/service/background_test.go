@@ -188,6 +188,20 @@ func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
 	}
 }
 
+func TestOnlyNewestStandingOrderOfClientIsListedAsEnding(t *testing.T) {
+	t.Parallel()
+	w := newUndoWorld(t)
+	for range 2 { // the second renews the first
+		w.allowRemovals("terraform@pve!tf", "1s")
+		orders, _, err := w.service.standingDesk.List(t.Context())
+		noError(t, err)
+		got := entriesOf(t, w.service, attention.OrderEnds)
+		if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, "writ standing renew "+string(orders[0].Nonce[:8])) {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
 func TestRequestThatNoOneCanApproveNeedsAttention(t *testing.T) {
 	t.Parallel()
 	s := newLoadSite(t, 3, "")
