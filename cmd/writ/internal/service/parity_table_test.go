@@ -166,8 +166,9 @@ var refusals = []refusal{
 		says:    `would be left half done`,
 	},
 	{
-		call: "Cloning a guest in the recycle bin, or a `host-call` that takes its disks or backups", why: "The guest must stay as it is",
-		instead: "Keep the guest first", says: `recycle bin.*keep it first`, example: "POST /nodes/pve1/qemu/105/clone newid=400",
+		call: "Cloning a guest in the recycle bin, or taking its disks or backups; a Bulk Start of only such guests",
+		why:  "The guest must stay as it is", instead: "Keep the guest first",
+		says: `recycle bin.*keep it first`, example: "POST /nodes/pve1/qemu/105/clone newid=400",
 	},
 }
 
