@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // successWords are phrases in errors that tools mistake for a success, with replacements. Longer ones come
@@ -30,5 +30,5 @@ func safeText(s string) string {
 	for _, w := range successWords {
 		s = w.form.ReplaceAllLiteralString(s, w.instead)
 	}
-	return notice.PlainTimes(s)
+	return text.PlainTimes(s)
 }

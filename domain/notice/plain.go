@@ -1,9 +1,10 @@
 package notice
 
 import (
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Rewordings returns pairs of a phrase in the record and its everyday wording. Where several match, the first counts.
@@ -57,37 +58,17 @@ func Rewordings() []string {
 
 var everyday = strings.NewReplacer(Rewordings()...)
 
-// recordedTime matches a time that stands alone, with what precedes it. The names of backups contain times, too, and quoted
-// times are values. Both must stay as they are.
-var recordedTime = regexp.MustCompile(`(` + example + `(?:\S+ or )?|^|[\s(>])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)`)
-
-// example precedes a time that shows people what to type.
-const example = " such as "
+// Reword returns a recorded text in everyday words. Its times stay as they are.
+func Reword(recorded string) string { return everyday.Replace(recorded) }
 
 // Plain returns a recorded text in everyday words, and with its times as people read them.
-func Plain(text string) string { return PlainTimes(everyday.Replace(text)) }
+func Plain(recorded string) string { return text.PlainTimes(Reword(recorded)) }
 
 // PlainTimes only rewords the times of a recorded text.
-func PlainTimes(text string) string { return rewordTimes(text, Time) }
+func PlainTimes(recorded string) string { return text.PlainTimes(recorded) }
 
 // ExactTimes is PlainTimes for evidence and tables: it keeps seconds and their fractions.
-func ExactTimes(text string) string {
-	return rewordTimes(text, func(t time.Time) string { return t.Format("2006-01-02 15:04:05.999999999 UTC") })
-}
-
-func rewordTimes(text string, format func(time.Time) string) string {
-	if !strings.Contains(text, "Z") {
-		return text
-	}
-	return recordedTime.ReplaceAllStringFunc(text, func(match string) string {
-		parts := recordedTime.FindStringSubmatch(match)
-		at, err := time.Parse(time.RFC3339, parts[2])
-		if err != nil || strings.HasPrefix(parts[1], example) {
-			return match
-		}
-		return parts[1] + format(at)
-	})
-}
+func ExactTimes(recorded string) string { return text.ExactTimes(recorded, time.UTC) }
 
 // Time returns a time as people read it in a sentence.
-func Time(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 UTC") }
+func Time(t time.Time) string { return text.Time(t) }

@@ -9,9 +9,9 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Log returns the log of a task: the request, its approvals, the log of the host's own task, and the end. Like the
@@ -27,12 +27,12 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 		return d.recycledLog(ctx, r, reader)
 	default:
 		// Some tools show no line but the first.
-		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+notice.Time(r.ExpiresAt))
+		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+text.Time(r.ExpiresAt))
 		for _, warning := range r.Plan.Warnings() {
 			log = append(log, warning.String())
 		}
 		for _, a := range r.Approvals {
-			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, notice.Time(a.At)))
+			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, text.Time(a.At)))
 		}
 	}
 	ended, disk := false, (*op.VolumeSeen)(nil)
