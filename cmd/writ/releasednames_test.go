@@ -35,7 +35,7 @@ func TestReleasedNamesStay(t *testing.T) {
 	for _, name := range slices.Concat(
 		commandNames(newRootCmd(&console.Console{})), keyNames(reflect.TypeFor[config.Config](),
 			"config:"), apiNames(t), figureNames(t), alarmNames(t),
-		tagNames(t, "json:", "json", "cmd/writ", "domain", "projections"), tagNames(t,
+		tagNames(t, "json:", "json", "cmd/writ", "domain", "projections", "adapters/httpapi/requests"), tagNames(t,
 			"policy:", "yaml", "domain/gate"), tagNames(t, "sim:", "json", "adapters/pvesim"),
 	) {
 		there[name] = true
