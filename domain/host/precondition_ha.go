@@ -14,7 +14,7 @@ func busyInHA(in op.Intent, seen op.Observed) op.Obstacles {
 	switch {
 	case seen.HAManaged && !staysStopped:
 		return op.Obstacles{op.Obstaclef(fieldHA,
-			"the guest is managed by HA, which may start it at any moment; stop it first, so that its HA state is stopped")}
+			"the guest is managed by HA, which may start it at any moment; stop it first, and wait until its HA state is stopped")}
 	case seen.HAIgnored && !stopped && isSet(in.Params.Force):
 		// The host would ask HA to stop it, and destroy it without waiting (pve-container API2/LXC.pm#destroy_vm).
 		return op.Obstacles{op.Obstaclef(fieldHA, "force doesn't stop a container that is an HA resource; stop it first")}

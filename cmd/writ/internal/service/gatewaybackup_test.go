@@ -111,3 +111,12 @@ func TestRequesterReadsWarningOfRestore(t *testing.T) {
 		t.Errorf("got the task's log %q, want the disk and the advice", log)
 	}
 }
+
+func TestRequestWithoutGuestSaysNoGuestWaits(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	w.start()
+	if r := w.page("alice").asks("POST", "/nodes/pve1/status", "command=reboot"); r.GuestWaits || r.GuestInBin {
+		t.Errorf("got guest_waits %t and guest_in_bin %t, want neither", r.GuestWaits, r.GuestInBin)
+	}
+}
