@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdbserver/esdbservertest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
 
@@ -127,7 +128,7 @@ func strictDatabase(t *testing.T) (connection, user, passwordFile, administrator
 	behind := storetest.NewMemory("0000000000000000").Served()
 	cfg := esdbservertest.Strict(behind, esdbservertest.Options{Delay: 2 * time.Millisecond, Ordinary: []string{"writ"}})
 	cfg.Users = map[string]esdbserver.Password{"admin": "administrator", "writ": "ordinary"}
-	server, err := config.StartEventServer("127.0.0.1:0", cfg, config.EventAccess{Cert: files.CertFile, Key: files.KeyFile})
+	server, err := eventserver.Start("127.0.0.1:0", cfg, config.EventAccess{Cert: files.CertFile, Key: files.KeyFile})
 	must(t, err)
 	t.Cleanup(func() {
 		now, cancel := context.WithCancel(context.Background())

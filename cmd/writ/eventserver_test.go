@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 )
 
 func TestStartUsesRenewedCertificate(t *testing.T) {
@@ -26,7 +27,7 @@ func TestStartUsesRenewedCertificate(t *testing.T) {
 	conf := esdbserver.Config{Store: store, TLS: &tls.Config{
 		MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &renewed, nil },
 	}}
-	server, err := config.StartEventServer("127.0.0.1:0", conf, access)
+	server, err := eventserver.Start("127.0.0.1:0", conf, access)
 	must(t, err)
 	defer func() {
 		stop, cancel := context.WithCancel(t.Context())

@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -58,7 +59,7 @@ func stores(t *testing.T) map[string]eventstore.Store {
 func overTheWire(t *testing.T) eventstore.Store {
 	t.Helper()
 	behind := storetest.NewMemory("0000000000000000").Served()
-	server, err := config.StartEventServer("127.0.0.1:0", esdbserver.Config{Store: behind, Writer: behind}, config.EventAccess{})
+	server, err := eventserver.Start("127.0.0.1:0", esdbserver.Config{Store: behind, Writer: behind}, config.EventAccess{})
 	if err != nil {
 		t.Fatal(err)
 	}

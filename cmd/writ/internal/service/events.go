@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 )
 
 // startEvents lets EventStoreDB clients read the ledger.
@@ -19,7 +19,7 @@ func (s *Service) startEvents(context.Context) error {
 	if conf.TLS, _, err = c.EventsTLS.Load(s.opts.Log); err != nil {
 		return fmt.Errorf("serve.events_tls: %w", err)
 	}
-	server, err := config.StartEventServer(c.EventsListen, conf, c.EventsAccess())
+	server, err := eventserver.Start(c.EventsListen, conf, c.EventsAccess())
 	if err != nil {
 		return fmt.Errorf("serve.events_listen: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdbserver/esdbservertest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -29,7 +30,7 @@ func newReplicas(t *testing.T) (w *gatewayWorld, first, second config.Config) {
 func newReplicasWithOutage(t *testing.T) (w *gatewayWorld, first, second config.Config, outage func()) {
 	t.Helper()
 	behind := storetest.NewMemory("0000000000000000").Served()
-	server, err := config.StartEventServer("127.0.0.1:0", esdbservertest.Strict(behind, esdbservertest.Options{}), config.EventAccess{})
+	server, err := eventserver.Start("127.0.0.1:0", esdbservertest.Strict(behind, esdbservertest.Options{}), config.EventAccess{})
 	if err != nil {
 		t.Fatal(err)
 	}

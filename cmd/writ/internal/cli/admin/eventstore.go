@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -100,7 +101,7 @@ func (a *app) eventstore(ctx context.Context, f eventstoreFlags) (err error) {
 	if f.writable {
 		cfg.Writer = store
 	}
-	s, err := config.StartEventServer(f.listen, cfg, f.access)
+	s, err := eventserver.Start(f.listen, cfg, f.access)
 	if err != nil {
 		return err
 	}
@@ -155,7 +156,7 @@ func (f eventstoreFlags) createLedger(o pebblestore.Options) error {
 	return pebblestore.Create(f.store, ledger, o)
 }
 
-func (a *app) showServingEvents(s *config.EventServer, ledger eventstore.LedgerID, f eventstoreFlags) error {
+func (a *app) showServingEvents(s *eventserver.Server, ledger eventstore.LedgerID, f eventstoreFlags) error {
 	if f.addressFile != "" {
 		// Atomically, for scripts that wait for the file.
 		if err := files.Replace(f.addressFile, []byte(s.Addr+"\n")); err != nil {
