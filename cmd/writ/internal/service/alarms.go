@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/projections/feed"
 )
 
 // alarms keeps the alarms of the log until they are in the ledger, for collectors and audits.
@@ -61,7 +62,7 @@ func (h *alarmHandler) Handle(ctx context.Context, r slog.Record) error {
 			Agent:    h.alarms.agent,
 			Instance: h.alarms.instance,
 			At:       r.Time.UTC(),
-			Message:  text.Shorten(alarm, maxMessage),
+			Message:  text.Shorten(alarm, feed.MaxMessage),
 		})
 	}
 	if !h.Handler.Enabled(ctx, r.Level) {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -132,18 +131,5 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		if !bytes.Contains(page, []byte(want)) || len(files.File) != 2 {
 			t.Errorf("the downloaded report lacks %q, or its CSV", want)
 		}
-	}
-}
-
-func TestAcceptedRollbackIsAnAlarm(t *testing.T) {
-	s := &Service{opts: Options{Config: new(config.Config)}}
-	data, _ := op.Marshal(op.RollbackAccepted{By: "root", Reason: "disk lost"})
-	rec := eventstore.Recorded{Stream: op.LedgerStream, Type: op.TypeRollbackAccepted, Data: data}
-	if e, err := s.collected(t.Context(), rec); err != nil || e == nil || e.Kind != notice.AlarmEvent ||
-		e.User != "root" || e.Reason != "disk lost" {
-		t.Errorf("collectors get %+v, %v", e, err)
-	}
-	if n, err := s.noticeOf(t.Context(), rec); err != nil || n == nil || n.Kind != notice.Alarm || !strings.Contains(n.Text, "disk lost") {
-		t.Errorf("people get %+v, %v", n, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/request"
 )
 
 // attentionEvery is how often the service looks for new entries, and for requests that need their reminder.
@@ -59,29 +58,10 @@ func (s *Service) lookForNotices(ctx context.Context, now time.Time) {
 	if s.watch.sender != nil {
 		s.watch.sender.ClearUnrecorded(ctx, now)
 	}
-	due = append(due, s.reminders(ctx, now)...)
+	if s.engine.Leadership().Leads {
+		ctx, cancel := context.WithTimeout(ctx, attentionEvery)
+		defer cancel()
+		due = append(due, s.feed().Reminders(ctx, now)...) // after an error, the next look finds the rest
+	}
 	s.watch.due.Store(&due)
-}
-
-// reminders returns the reminders of open requests. After an error, the next look finds the rest.
-func (s *Service) reminders(ctx context.Context, now time.Time) (all []notice.Notice) {
-	if !s.engine.Leadership().Leads {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, attentionEvery)
-	defer cancel()
-	for q := (request.Query{State: request.StateOpen, Limit: request.MaxPage}); ; {
-		page, err := s.desk.List(ctx, request.Caller{Name: "notify", ReadsAll: true}, q)
-		for _, r := range page.Requests {
-			if d, ok := documentOfRequest(r); ok {
-				if n := notice.OfReminder(r, d, now); n != nil {
-					all = append(all, *n)
-				}
-			}
-		}
-		q.After = page.Next
-		if err != nil || q.After == "" {
-			return all
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -107,7 +108,7 @@ func (s ciSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
 	h.orders = orders.NewDesk(ctx, orders.Config{
 		Book:  client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch }),
 		Store: store, Engine: h.engine, Host: ordersHost{h.host}, Requests: reportingDesk{h.requests, h.made}, Standing: desk,
-		Clock: h, Random: newClaim, UPID: taskOf, Link: op.Nonce.Short, Log: log,
+		Clock: h, Random: newClaim, UPID: gateway.TaskOf, Link: op.Nonce.Short, Log: log,
 	})
 	return h
 }

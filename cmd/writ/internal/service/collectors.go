@@ -1,33 +1,99 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"iter"
-	"slices"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/catalog"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/outside"
-	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/seal"
-	"github.com/writ-pve/writ/domain/settlement"
-	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/projections/feed"
 )
 
-// feed sends a collector the changes that pass this instance's gateway and, if the instance leads, the ledger's events,
+// changesFor returns the changes that this instance's gateway has recorded, as a collector's source. It reads them from a
+// point in time on.
+func (s *Service) changesFor(collector string, begin time.Time) notice.Source {
+	return notice.Source{
+		Follow: func(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
+			_ = clock.System{}.Wait(ctx, time.Until(begin)) // if ctx ends, the source ends with its error
+			return s.changesForCollectors(ctx, after)
+		},
+		End:      s.changesAtStart,
+		Progress: sentChanges(filepath.Join(s.opts.Config.Serve.ProxmoxChanges, "sent-to-"+collector)),
+	}
+}
+
+// sentChanges is a file with a collector's position in the record of changes, beside that.
+type sentChanges string
+
+// Load implements notice.Progress.
+func (file sentChanges) Load(context.Context) (after eventstore.Cursor, found bool, err error) {
+	text, err := os.ReadFile(string(file))
+	if errors.Is(err, fs.ErrNotExist) {
+		return after, false, nil
+	}
+	if err != nil {
+		return after, false, err
+	}
+	at, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63)
+	if err != nil {
+		return after, false, fmt.Errorf("%s: not a position in the record of changes; remove the file to begin with the next change", file)
+	}
+	return cursorOf(change.Position(at)), true, nil
+}
+
+// Save implements notice.Progress.
+func (file sentChanges) Save(_ context.Context, after eventstore.Cursor) error {
+	return files.Replace(string(file), fmt.Appendln(nil, positionOf(after)))
+}
+
+func cursorOf(p change.Position) eventstore.Cursor { return eventstore.After(eventstore.Position(p)) }
+
+func positionOf(c eventstore.Cursor) change.Position {
+	p, _ := c.Position()
+	return change.Position(p)
+}
+
+// changesAtStart returns where the record of changes ended when the service started, once the recorder has found that place.
+func (s *Service) changesAtStart(ctx context.Context) (eventstore.Cursor, error) {
+	if _, err := s.changes.List(ctx, change.Query{Limit: 1}); err != nil {
+		return eventstore.Cursor{}, err
+	}
+	start := s.changes.Start()
+	if start == 0 {
+		return eventstore.Cursor{}, errors.New("changes can't be recorded yet")
+	}
+	return cursorOf(start), nil
+}
+
+// changesForCollectors returns the changes after a position in their record.
+func (s *Service) changesForCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
+	return func(yield func(notice.Happened, error) bool) {
+		for l, err := range s.changes.Follow(ctx, positionOf(after)) {
+			h := notice.Happened{At: cursorOf(l.Next), CaughtUp: l.CaughtUp}
+			if err == nil {
+				h.Event = feed.OfChange(l.Entry, s.opts.Config.Agent, s.opts.Config.Instance)
+			}
+			if !yield(h, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// send sends a collector the changes that pass this instance's gateway and, if the instance leads, the ledger's events,
 // until ctx ends.
-func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, observer notice.Observer) {
+func (s *Service) send(ctx context.Context, c notice.Collector, leads bool, observer notice.Observer) {
 	f := notice.Feed{To: c, Clock: clock.System{}, Observer: observer, Log: s.opts.Log}
 	begin := time.Now()
 	if leads {
@@ -46,228 +112,10 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 
 // ledgerFor returns the ledger as a collector's source.
 func (s *Service) ledgerFor(name string) notice.Source {
-	return notice.Source{Follow: s.forCollectors, End: s.endOfLedger, Progress: notice.InLedger(s.Store, clock.System{}, name)}
+	return notice.Source{Follow: s.feed().Follow, End: s.endOfLedger, Progress: notice.InLedger(s.Store, clock.System{}, name)}
 }
 
-// forCollectors returns what happened after a position in the ledger.
-func (s *Service) forCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
-	var streams eventstore.Filter
-	for _, row := range catalog.Rows() {
-		if row.Collected != "" && !slices.Contains(streams.StreamPrefixes, row.Stream) {
-			streams.StreamPrefixes = append(streams.StreamPrefixes, row.Stream)
-		}
-	}
-	return func(yield func(notice.Happened, error) bool) {
-		for n, err := range s.Store.Subscribe(ctx, after, streams) {
-			h := notice.Happened{At: n.At, CaughtUp: n.Kind == eventstore.CaughtUp}
-			if err == nil && n.Kind == eventstore.NewEvent {
-				h.Event, err = s.collected(ctx, n.Event)
-			}
-			if !yield(h, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-// Limits of texts in an event. Many collectors cut messages at 8 KiB.
-const (
-	maxMessage = 2000
-	maxReason  = 1000
-)
-
-// collected returns an event of the ledger for collectors, or nil if it isn't for them.
-func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*notice.Event, error) {
-	stream := string(rec.Stream)
-	event, err := catalog.Decode(rec.Type, rec.Data)
-	if err != nil || event.Collected == "" || !strings.HasPrefix(stream, event.Stream) {
-		return nil, nil //nolint:nilnil,nilerr // not for collectors; audits report unreadable events
-	}
-	e := &notice.Event{
-		ID: op.ID(rec.ID).String(), Type: rec.Type, Kind: event.Collected, Time: rec.RecordedAt, Agent: s.opts.Config.Agent,
-		Message: event.Describe(),
-	}
-	var requested op.Nonce // the request that names the event's target
-	switch v := event.Value.(type) {
-	case op.Event:
-		ofOp(e, v)
-		if e.Target == "" { // the void of a writ that never ran
-			requested = op.HeaderOf(v).Nonce
-		}
-		if err := s.describeGuestOfOp(ctx, e, rec); err != nil {
-			return nil, err
-		}
-	case request.Event:
-		requested = ofRequest(e, v)
-	case bin.Event:
-		requested = ofGuest(e, v)
-	case standing.Event:
-		ofStanding(e, v)
-	case *settlement.Signed:
-		n, _ := settlement.NonceOf(stream)
-		e.Nonce = n.Short()
-		e.User = v.SubmittedBy
-		e.Instance = v.Instance
-	case *op.Refused:
-		e.Outcome = notice.Failure
-		e.Time = v.At
-		e.Instance = v.Instance
-		e.User = v.SubmittedBy
-		e.Nonce = v.NonceShort
-		aim(e, v.Intent.Class, v.Intent.Target)
-	case *op.RefusalsCounted:
-		e.Outcome = notice.Failure
-		e.Time = v.To
-		e.Instance = v.Instance
-	case *notice.RaisedAlarm:
-		e.Time = v.At
-		e.Instance = v.Instance
-		e.Message = v.Message
-	case *outside.Destroyed:
-		if v.Expected {
-			e.Kind = notice.Operation
-		}
-		e.Time = v.Time
-		e.Instance = v.Instance
-		e.User = v.User
-		e.Message = v.String()
-		e.GuestName = v.Name
-		aim(e, "", v.Target)
-	case *outside.TasksRead:
-		if len(v.Missed) == 0 {
-			return nil, nil //nolint:nilnil // collectors only get the gaps
-		}
-		e.Time = v.At
-		e.Instance = v.Instance
-		e.Message = outside.Missed(v.Missed)
-	case *gate.Loaded, *op.RollbackAccepted, *seal.Sealed:
-		e.Kind = ""
-		if _, err := s.announce(ctx, e, rec); err != nil || e.Kind == "" {
-			return nil, err
-		}
-	}
-	if requested != "" {
-		if err := s.describeRequest(ctx, e, requested); err != nil {
-			return nil, err
-		}
-	}
-	e.Nonce = strings.TrimSuffix(e.Nonce, "…")
-	e.Message, e.Reason = text.Shorten(e.Message, maxMessage), text.Shorten(e.Reason, maxReason)
-	return e, nil
-}
-
-// describeRequest adds what the request with a nonce asks for, if there is one.
-func (s *Service) describeRequest(ctx context.Context, e *notice.Event, n op.Nonce) error {
-	r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, n)
-	var damaged *op.CorruptStreamError
-	if err != nil && !errors.Is(err, request.ErrNotFound) && !errors.As(err, &damaged) {
-		return err
-	}
-	if raw, err := signedop.Assemble(r.Document); err == nil {
-		describeDocument(e, raw)
-	}
-	return nil
-}
-
-// ofOp adds the details of an op's event.
-func ofOp(e *notice.Event, event op.Event) {
-	h := op.HeaderOf(event)
-	e.Time = h.At
-	e.Instance = h.Instance
-	e.Op = h.OpID
-	e.Nonce = h.Nonce.Short()
-	switch event := event.(type) {
-	case *op.Started:
-		e.User = event.SubmittedBy
-		for _, signer := range event.Signers {
-			e.Approvers = append(e.Approvers, signer.Person)
-		}
-		describeDocument(e, event.Envelope)
-	case *op.Succeeded:
-		e.Outcome = notice.Success
-	case *op.Failed:
-		e.Outcome = notice.Failure
-	case *op.Voided:
-		e.User, e.Reason = event.VoidedBy, event.Reason
-	}
-	aim(e, h.Class, h.Target)
-}
-
-// ofRequest adds the details of a request's event, and returns the request's nonce.
-func ofRequest(e *notice.Event, event request.Event) op.Nonce {
-	h := request.HeaderOf(event)
-	e.Time = h.At
-	e.Instance = h.Instance
-	e.Nonce = h.Nonce.Short()
-	switch event := event.(type) {
-	case *request.Made:
-		e.User = event.RequestedBy
-		e.AskedBy = event.AskedBy
-		e.ByAgent = event.ByAgent
-	case *request.Approved:
-		e.User = event.Person
-	case *request.Withdrawn:
-		e.User = event.By
-	case *request.Submitted:
-		e.Op = event.OpID
-	}
-	return h.Nonce
-}
-
-// ofGuest adds the details of a waiting guest's event, and returns the nonce of the guest's request.
-func ofGuest(e *notice.Event, event bin.Event) op.Nonce {
-	h := event.Head()
-	e.Time = h.At
-	e.Instance = h.Instance
-	e.Nonce = h.Request.Short()
-	switch event := event.(type) {
-	case *bin.Ordered:
-		e.User = event.AskedBy
-	case *bin.Replaced:
-		e.User = event.AskedBy
-	case *bin.Kept:
-		e.User, e.Reason = event.By, event.Reason
-	case *bin.Destroyed:
-		e.Op = event.OpID
-	}
-	return h.Request
-}
-
-// ofStanding adds the details of a standing order's event.
-func ofStanding(e *notice.Event, event standing.Event) {
-	h := standing.HeaderOf(event)
-	e.Time, e.Instance = h.At, h.Instance
-	switch event := event.(type) {
-	case *standing.Made:
-		e.User, e.Nonce = event.SubmittedBy, event.Order.Short()
-		for _, signer := range event.Signers {
-			e.Approvers = append(e.Approvers, signer.Person)
-		}
-	case *standing.Voided:
-		e.User = event.By
-		e.Nonce = event.Order.Short()
-		e.Reason = event.Reason
-	case *standing.Frozen:
-		e.User, e.Reason = event.By, event.Reason
-	case *standing.Unfrozen:
-		e.User = event.SubmittedBy
-	}
-}
-
-// describeDocument adds what a signed document says.
-func describeDocument(e *notice.Event, envelope []byte) {
-	if u, err := signedop.Parse(envelope); err == nil {
-		d := u.UnverifiedDocument()
-		e.Reason = cmp.Or(e.Reason, d.Reason)
-		aim(e, d.Class, d.Target)
-		addExpectedGuest(e, d)
-	}
-}
-
-// aim adds class and target. A refused or voided writ may lack the target, or its node.
-func aim(e *notice.Event, class op.Class, target op.Target) {
-	e.Class, e.Node = string(class), target.Node
-	if target != (op.Target{}) {
-		e.Target = strings.TrimSuffix(target.String(), " (node )")
-	}
+// feed returns the source of notices and of the collectors' events.
+func (s *Service) feed() feed.Ledger {
+	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.desk, StandingOrders: s.standingOrders}
 }

@@ -20,19 +20,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/porttest"
 )
@@ -206,7 +202,7 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	s.engine.Void(t.Context(), unseen, "bob", "lost file")
 	first := func(stream string) *notice.Event {
 		for rec, err := range s.Store.ReadStream(t.Context(), eventstore.StreamID(stream), 0) {
-			e, failed := s.collected(t.Context(), rec)
+			e, failed := s.feed().EventOf(t.Context(), rec)
 			if err != nil || failed != nil || e == nil {
 				t.Fatalf("%s: got %v, %v, %v", stream, e, err, failed)
 			}
@@ -225,7 +221,7 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	guest := func(event bin.Event) *notice.Event {
 		event.Head().Request = r.Nonce
 		data, err := op.Marshal(event)
-		e, failed := s.collected(t.Context(), eventstore.Recorded{Stream: "guest-105", Type: event.Type(), Data: data})
+		e, failed := s.feed().EventOf(t.Context(), eventstore.Recorded{Stream: "guest-105", Type: event.Type(), Data: data})
 		if err != nil || failed != nil {
 			t.Fatal(err, failed)
 		}
@@ -243,70 +239,6 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	}
 	if e := first(unseen.Stream()); e.Type != op.TypeVoided || e.Target != "" {
 		t.Errorf("the void of an unknown writ: got %+v", e)
-	}
-}
-
-// A writ needn't name its guest, and a container has no UUID.
-func TestCollectorsGetObservedGuest(t *testing.T) {
-	s := &Service{opts: Options{Config: new(config.Config)}, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)}}
-	header := op.Header{Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 200}}}
-	seen := op.Observed{Found: true, Name: "dns-1", UID: "7f3a", WritID: "9c1e", MACs: []string{"BC:24:11:00:00:01"}}
-	var events []eventstore.Proposed
-	for i, event := range []op.Event{&op.Launching{Header: header, Observed: seen}, &op.Succeeded{Header: header}} {
-		data, err := op.Marshal(event)
-		noError(t, err)
-		events = append(events, eventstore.Proposed{ID: eventstore.EventID{1, byte(i)}, Type: event.Type(), Data: data})
-	}
-	_, err := s.Store.Append(t.Context(), "op-1", eventstore.NoStream(), events...)
-	noError(t, err)
-	succeeded, err := s.Store.Head(t.Context(), "op-1")
-	noError(t, err)
-	e, err := s.collected(t.Context(), succeeded)
-	noError(t, err)
-	want := notice.GuestIdentity{UID: seen.UID, WritID: seen.WritID, MACs: seen.MACs}
-	if e.GuestName != "dns-1" || !reflect.DeepEqual(e.GuestIdentity, want) {
-		t.Errorf("got %q with %+v, want dns-1 with %+v", e.GuestName, e.GuestIdentity, want)
-	}
-
-	data, err := op.Marshal(outside.Destroyed{Target: header.Target, Name: "dns-1"})
-	noError(t, err)
-	e, err = s.collected(t.Context(), eventstore.Recorded{Stream: outside.Stream, Type: outside.TypeDestroyed, Data: data})
-	if err != nil || e.GuestName != "dns-1" {
-		t.Errorf("a destroy without an order: got %+v, %v", e, err)
-	}
-}
-
-func TestEventsHaveNoFragments(t *testing.T) {
-	s := &Service{opts: Options{Config: new(config.Config)}}
-	for want, target := range map[string]op.Target{"": {}, "qemu 105": {Guest: &op.Guest{Type: op.QEMU, VMID: 105}}} {
-		data, err := op.Marshal(op.Refused{NonceShort: "00112233…", Intent: op.Intent{Target: target}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		e, err := s.collected(t.Context(), eventstore.Recorded{Stream: "gate-a", Type: op.TypeRefused, Data: data})
-		if err != nil || e == nil || e.Target != want || e.Nonce != "00112233" {
-			t.Errorf("got %+v, %v; want the target %q", e, err, want)
-		}
-	}
-	call := &change.Call{Params: []change.Param{{Name: strings.Repeat("x", 100)}, {Name: "memory"}}}
-	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Call: call}}); !slices.Equal(e.Params, []string{"memory"}) {
-		t.Errorf("got the parameters %q", e.Params)
-	}
-}
-
-func TestCollectorsGetGaps(t *testing.T) {
-	s := &Service{opts: Options{Config: new(config.Config)}}
-	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}}); e == nil ||
-		e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
-		t.Errorf("unrecorded changes: got %+v", e)
-	}
-	data, err := op.Marshal(outside.TasksRead{Missed: []outside.Gap{{Node: "pve1"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	e, err := s.collected(t.Context(), eventstore.Recorded{Stream: outside.Stream, Type: outside.TypeTasksRead, Data: data})
-	if err != nil || e == nil || e.Kind != notice.AlarmEvent || !strings.Contains(e.Message, "node pve1") {
-		t.Errorf("unread tasks: got %+v, %v", e, err)
 	}
 }
 

@@ -8,14 +8,12 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/removal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -70,7 +68,7 @@ func (s *Service) startEngine(ctx context.Context) error {
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
-		Pending:           inFlightOf(s.Store, s.inFlightView),
+		Pending:           recoveryqueue.InFlight(s.Store, s.inFlightView),
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
 		ReadOwner:         keeper.OwnerOn(s.host),
@@ -90,43 +88,4 @@ func (s *Service) startEngine(ctx context.Context) error {
 		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
 	}
 	return nil
-}
-
-// inFlightOf returns a function that lists at least every op that is in flight or still fenced:
-// the ops in the view, and those with events that the view doesn't have yet. That includes ops
-// with a corrupt stream: they aren't recovered, but their targets stay locked.
-func inFlightOf(store eventstore.Reader, view *projections.Runner) func(context.Context) ([]op.Nonce, error) {
-	return func(ctx context.Context) ([]op.Nonce, error) {
-		var from eventstore.Cursor
-		var items []recoveryqueue.Item
-		// Items and position come from one snapshot, so an op is in the items or has events
-		// after the position.
-		if err := view.ReadCaughtUp(ctx, func(now projections.ViewReader, applied eventstore.Cursor) (err error) {
-			from = applied
-			items, err = recoveryqueue.New(now).List(ctx)
-			return err
-		}); err != nil {
-			return nil, err
-		}
-		var nonces []op.Nonce
-		known := make(map[op.Nonce]bool)
-		add := func(n op.Nonce) {
-			if n != "" && !known[n] {
-				known[n] = true
-				nonces = append(nonces, n)
-			}
-		}
-		for _, it := range items {
-			add(it.Nonce)
-		}
-		for e, err := range store.ReadAll(ctx, from, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
-			if err != nil {
-				return nil, err
-			}
-			if n, ok := op.NonceOfStream(string(e.Stream)); ok {
-				add(n)
-			}
-		}
-		return nonces, nil
-	}
 }

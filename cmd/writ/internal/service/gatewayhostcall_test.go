@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // newCallSite returns a world with a recycle bin and a service user, whose policy grants every topic. It isn't started yet.
@@ -400,7 +401,7 @@ func TestNoCallLiftsAFence(t *testing.T) {
 	alice.at, carl.at = w.gateway, w.gateway
 	carl.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
 	w.until("the void of its op", func() bool {
-		nonces, _ := w.service.opsOnGuest(t.Context(), 300, time.Time{})
+		nonces, _ := status.New(w.service.statuses).OnGuest(t.Context(), 300, time.Time{})
 		return len(nonces) > 0 && w.service.desk.Void(t.Context(), nonces[0], "alice", "needed").Outcome == job.Voided
 	})
 	for _, person := range []page{alice, carl} {

@@ -1,14 +1,10 @@
 package service
 
 import (
-	"cmp"
 	"context"
-	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
-	front "github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -20,7 +16,7 @@ import (
 )
 
 // gatewayHandler returns the handler that answers in place of Proxmox VE.
-func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.Gateway {
+func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *gateway.Gateway {
 	store := s.metrics.Store(s.Store)
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.Monotonic{}, s.opts.Log)
@@ -42,7 +38,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		Calls:           s.host,
 		Recycled:        recycled,
 		PeekGuest:       s.peekGuest,
-		UPID:            taskOf,
+		UPID:            gateway.TaskOf,
 		Link:            s.whereToApprove,
 		WithoutApproval: s.withoutApproval,
 		Nonces:          s.desk.Nonces,
@@ -60,7 +56,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		all, err := recycled(ctx)
 		return err != nil || all[vmid] != nil
 	}
-	return front.New(front.Config{
+	return gateway.New(gateway.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
 		Harmless: &orders.ConditionChecker{
 			Host:        s.host,
@@ -101,28 +97,6 @@ func (s *Service) vmids(ctx context.Context) (map[int]bool, error) {
 // movedBetween reports whether a move through the gateway proves that two storages hold different files.
 func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string) (bool, error) {
 	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
-}
-
-// The host's page uses the type in a task's id as the title of the task's window.
-var notInTaskTypes = regexp.MustCompile(`[^A-Za-z0-9_.]+`)
-
-const maxTaskType = 60
-
-// taskOf names an operation's task as the host would.
-func taskOf(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string {
-	id := ""
-	if g := in.Target.Guest; g != nil {
-		id = strconv.Itoa(g.VMID)
-	}
-	task := cmp.Or(in.About().Requests[in.Target.Kind()].Task, string(in.Class))
-	if title := in.Params.CallTitle(); title != "" { // the task of a host-call isn't known in advance
-		task = notInTaskTypes.ReplaceAllString(title, "-")
-		task = task[:min(len(task), maxTaskType)]
-	}
-	if s := by.Shared; s != nil {
-		return front.NewSharedUPID(in.Target.Node, task, id, by.AuthID, s.ID, s.At, unique)
-	}
-	return front.NewUPID(in.Target.Node, task, id, by.AuthID, at, unique)
 }
 
 // waitingOn says what waits for approval on a guest.

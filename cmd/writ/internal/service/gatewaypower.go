@@ -5,38 +5,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
-
-// withoutApproval reports whether the policy lets a call pass the gateway. It only reads the facts that the rules need: people
-// often stop a guest because a storage or a node hangs.
-func (s *Service) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
-	policy, site := s.lastPolicy(ctx), s.identity().Site
-	if !policy.MayPass(in.Class) {
-		return false, nil
-	}
-	if policy.PassesByVMID(site, in) {
-		return true, nil
-	}
-	c, err := s.host.PeekConfig(ctx, in.Target)
-	if err != nil {
-		return false, err
-	}
-	facts := op.Facts{Found: c.Seen.Found, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}
-	needsPool, needsStorages := policy.MayPassWith(site, in, facts)
-	if needsPool && !policy.Passes(site, in, facts) {
-		if facts.Pool, err = s.host.PoolOf(ctx, *in.Target.Guest); err != nil {
-			return false, err
-		}
-	}
-	if needsStorages && !policy.Passes(site, in, facts) {
-		if facts, err = s.host.Facts(ctx, in.Target); err != nil {
-			return false, err
-		}
-	}
-	return policy.Passes(site, in, facts), nil
-}
 
 // peekGuest reads a guest's identity, without its status.
 func (s *Service) peekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
@@ -68,4 +40,13 @@ func (s *Service) watchPolicy(ctx context.Context) error {
 		}
 	})
 	return nil
+}
+
+// withoutApproval reports whether the policy lets a call pass the gateway.
+func (s *Service) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
+	peek := func(ctx context.Context, target op.Target) (op.Facts, error) {
+		c, err := s.host.PeekConfig(ctx, target)
+		return op.Facts{Found: c.Seen.Found, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}, err
+	}
+	return orders.FactReader{Peek: peek, PoolOf: s.host.PoolOf, All: s.host.Facts}.Passes(ctx, s.lastPolicy(ctx), s.identity().Site, in)
 }

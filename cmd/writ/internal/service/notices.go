@@ -2,23 +2,16 @@ package service
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
-	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/feed"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
 // leadershipCheck is how often notifications check whether this instance still leads.
@@ -41,11 +34,10 @@ func (s *Service) startNotices(ctx context.Context) error {
 		names = append(names, r.Name)
 	}
 	observer := &notice.Delays{Observer: s.metrics.Notices(names)}
-	streams := []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream, hostversion.Stream}
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
-		Streams: eventstore.Filter{StreamPrefixes: append(streams, announcedStreams...)},
-		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Streams: feed.NoticeStreams(),
+		Make:    s.feed().NoticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 		Tracker: &s.watch.tracker,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
@@ -56,7 +48,7 @@ func (s *Service) startNotices(ctx context.Context) error {
 				all.Go(func() { sender.Run(ctx) })
 			}
 			for _, c := range collectors {
-				all.Go(func() { s.feed(ctx, c, leads, observer) })
+				all.Go(func() { s.send(ctx, c, leads, observer) })
 			}
 			all.Wait()
 		})
@@ -79,111 +71,6 @@ func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, le
 	}
 }
 
-// noticeOf returns the notification for an event, or nil.
-func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
-	if slices.Contains(announcedStreams, string(e.Stream)) {
-		return s.announce(ctx, new(notice.Event), e)
-	}
-	if e.Type == op.TypeSucceeded || e.Type == op.TypeFailed {
-		event, err := op.Decode(e.Type, e.Data)
-		if err != nil {
-			return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
-		}
-		doc := s.documentOf(ctx, op.HeaderOf(event).Nonce)
-		return notice.UnderUndo(notice.OfOp(event, doc), undoOf(ctx, s.standingOrders, doc.StandingOrder)), nil
-	}
-	if e.Type == hostversion.TypeSeen {
-		var seen hostversion.Seen
-		if op.Unmarshal(e.Data, &seen) != nil {
-			return nil, nil //nolint:nilerr,nilnil // as above
-		}
-		return notice.OfRelease(op.ID(e.ID), seen), nil
-	}
-	if string(e.Stream) == outside.Stream {
-		event, err := outside.Decode(e.Type, e.Data)
-		if err != nil {
-			return nil, nil //nolint:nilerr,nilnil // as above
-		}
-		return notice.OfOutside(op.ID(e.ID), event), nil
-	}
-	if e.Type == bin.TypeDayMoved || e.Type == bin.TypeStranded || e.Type == bin.TypeFailed {
-		event, err := bin.Decode(e.Type, e.Data)
-		if err != nil {
-			return nil, nil //nolint:nilerr,nilnil // as above
-		}
-		return s.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
-			return notice.OfWait(r, d, event.Head().At)
-		})
-	}
-	n, ok := request.NonceOfStream(string(e.Stream))
-	switch {
-	case ok && e.Type == request.TypeMade:
-		return s.noticeOfRequest(ctx, n, notice.OfRequest)
-	case ok && (e.Type == request.TypeExpired || e.Type == request.TypeWithdrawn):
-		return s.noticeOfRequest(ctx, n, notice.OfExpiry)
-	}
-	return nil, nil //nolint:nilnil // no notification
-}
-
-// undoOf returns the undo of a standing order; 0 if there is none, or it can't be read.
-func undoOf(ctx context.Context, book *standing.Book, order op.Nonce) time.Duration {
-	if order == "" {
-		return 0
-	}
-	r, err := book.Record(ctx, order)
-	if err != nil || r.Order == nil {
-		return 0
-	}
-	return r.Order.Unverified().UndoTime()
-}
-
-// documentOf returns an op's signed document, for the names in it. It is empty if it can't be read: the notice matters more.
-func (s *Service) documentOf(ctx context.Context, n op.Nonce) (d signedop.Document) {
-	for rec, err := range s.Store.ReadStream(ctx, eventstore.StreamID(op.StreamPrefix+string(n)), 0) {
-		var started op.Started
-		if err == nil && rec.Type == op.TypeStarted && op.Unmarshal(rec.Data, &started) == nil {
-			d.Class = started.Class
-			d.Target = started.Target
-			d.Params = started.Intent.Params
-			if u, err := signedop.Parse(started.Envelope); err == nil {
-				d = u.UnverifiedDocument()
-			}
-		}
-		break
-	}
-	return d
-}
-
-// noticeOfRequest returns a notification about a request as it is now, or nil.
-func (s *Service) noticeOfRequest(
-	ctx context.Context, n op.Nonce, of func(request.Request, signedop.Document) *notice.Notice,
-) (*notice.Notice, error) {
-	r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, n)
-	if errors.Is(err, request.ErrNotFound) {
-		return nil, nil //nolint:nilnil // no notification
-	}
-	if err != nil {
-		return nil, err
-	}
-	d, ok := documentOfRequest(r)
-	if !ok {
-		return nil, nil //nolint:nilnil // audits report unreadable events
-	}
-	return of(r, d), nil
-}
-
-func documentOfRequest(r request.Request) (d signedop.Document, ok bool) {
-	raw, err := signedop.Assemble(r.Document)
-	if err != nil {
-		return d, false
-	}
-	u, err := signedop.Parse(raw)
-	if err != nil {
-		return d, false
-	}
-	return u.UnverifiedDocument(), true
-}
-
 // noticesNow returns notifications about the current state.
 func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	now := clock.System{}.Now()
@@ -196,8 +83,8 @@ func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	}
 	for _, a := range s.engine.Unresolved() {
 		// Recovery settles most of them within minutes.
-		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > unresolvedFor {
-			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.documentOf(ctx, a.Nonce), a.Detail, a.Since, s.resolvers(ctx)))
+		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > recoveryqueue.UsualRecovery {
+			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, s.resolvers(ctx)))
 		}
 	}
 	return all
@@ -214,9 +101,6 @@ func (s *Service) recycled(ctx context.Context, now time.Time) []request.Recycle
 	}
 	return s.bin.guests
 }
-
-// unresolvedFor is how long recovery may take before people are notified.
-const unresolvedFor = 5 * time.Minute
 
 // resolvers returns the people who may settle operations.
 func (s *Service) resolvers(ctx context.Context) []string {

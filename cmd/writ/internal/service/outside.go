@@ -3,13 +3,11 @@ package service
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
@@ -58,52 +56,5 @@ func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error)
 			return false, err
 		}
 	}
-	q := status.Query{Limit: status.MaxLimit, From: t.Began.Add(-longestWait)}
-	switch {
-	case t.Target.Guest != nil:
-		q.VMID = t.Target.Guest.VMID
-	case t.Target.Volume != "":
-		q.Search = t.Target.Storage() + ":"
-	default:
-		q.Node = t.Target.Node
-	}
-	for {
-		page, err := status.New(s.statuses).List(ctx, q)
-		if err != nil {
-			return false, err
-		}
-		for _, o := range page.Ops {
-			agreeOnGuest := (o.Target.Guest == nil) == (t.Target.Guest == nil)
-			agreeOnVolume := (o.Target.Volume == "") == (t.Target.Volume == "")
-			sameKindOfTarget := agreeOnGuest && agreeOnVolume
-			if sameKindOfTarget && !o.Class.Benign() {
-				if sent, err := s.mayHaveStarted(ctx, o.Nonce, t); err != nil || sent {
-					return sent, err
-				}
-			}
-		}
-		q.After = page.Next
-		if q.After == nil {
-			return false, nil
-		}
-	}
-}
-
-// longestWait is how long an operation can wait between its beginning and its task.
-const longestWait = 7 * 24 * time.Hour
-
-// mayHaveStarted reports whether an operation has started a task, or may have.
-func (s *Service) mayHaveStarted(ctx context.Context, n op.Nonce, t outside.Task) (bool, error) {
-	var events []op.Event
-	for rec, err := range s.Store.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
-		if err != nil {
-			return false, err
-		}
-		event, err := op.Decode(rec.Type, rec.Data)
-		if err != nil {
-			return true, nil // audits and the recovery queue report it
-		}
-		events = append(events, event)
-	}
-	return t.StartedBy(events), nil
+	return status.New(s.statuses).MayHaveStarted(ctx, s.Store, t)
 }

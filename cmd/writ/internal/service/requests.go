@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
@@ -26,7 +25,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 	s.desk, err = request.NewDesk(request.Config{
 		Witness:  s.markOnHost,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.engine, Host: s.host,
-		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest, Detacher: s.host,
+		Requests: requests.New(s.requestsView, s.Store), OnGuest: status.New(s.statuses).OnGuest, Detacher: s.host,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
 		},
@@ -57,29 +56,6 @@ func (s *Service) frozen(ctx context.Context) error {
 		err = errors.New("standing orders are frozen, and so is the recycle bin (writ freeze)")
 	}
 	return err
-}
-
-// opsOnGuest returns the operations on a guest that are in flight, or have ended since a time.
-func (s *Service) opsOnGuest(ctx context.Context, vmid int, since time.Time) (nonces []op.Nonce, err error) {
-	if !s.statuses.Lag().CaughtUp {
-		return nil, errors.New("the list of operations is being updated")
-	}
-	q := status.Query{VMID: vmid, Limit: status.MaxLimit}
-	for {
-		page, err := status.New(s.statuses).List(ctx, q)
-		if err != nil {
-			return nil, err
-		}
-		for _, o := range page.Ops {
-			if o.Last.InFlight() || !o.Since.Before(since) {
-				nonces = append(nonces, o.Nonce)
-			}
-		}
-		q.After = page.Next
-		if q.After == nil {
-			return nonces, nil
-		}
-	}
 }
 
 // A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it

@@ -2,12 +2,10 @@ package service
 
 import (
 	"context"
-	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
@@ -39,18 +37,5 @@ func (e keepingEngine) Unresolved() []job.Answer {
 	if err != nil {
 		return nil // GET /v1/recovery and writ status read the same view, and report the error
 	}
-	return unansweredOps(items, clock.System{}.Now(), lead.DescribeLeader())
-}
-
-// unansweredOps returns the ops whose request has had no answer on record for longer than recovery usually takes.
-func unansweredOps(inFlight []recoveryqueue.Item, now time.Time, whoLeads string) (all []job.Answer) {
-	for _, it := range inFlight {
-		if it.State == op.StateLaunching && now.Sub(it.Since) > unresolvedFor {
-			all = append(all, job.Answer{
-				Outcome: job.Indeterminate, Nonce: it.Nonce, OpID: it.OpID, Attempt: it.Attempt, State: it.State, Since: it.Since,
-				Detail: "no answer to its request is on record: ask the leader what recovery has found (" + whoLeads + ")",
-			})
-		}
-	}
-	return all
+	return recoveryqueue.Unanswered(items, clock.System{}.Now(), lead.DescribeLeader())
 }

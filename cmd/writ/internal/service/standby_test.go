@@ -278,7 +278,7 @@ func TestStandbyIsWellUnlessItsPolicyFileDiffers(t *testing.T) {
 func TestStandbyShowsUnansweredRequestAsUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
-	got := unansweredOps([]recoveryqueue.Item{
+	got := recoveryqueue.Unanswered([]recoveryqueue.Item{
 		{Nonce: viewtest.Nonce(1), State: op.StateLaunching, Since: now.Add(-time.Second)},
 		{Nonce: viewtest.Nonce(2), State: op.StateLaunching, Since: now.Add(-time.Hour)},
 		{Nonce: viewtest.Nonce(3), State: op.StateTaskRunning, Since: now.Add(-time.Hour)},

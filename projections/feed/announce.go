@@ -1,4 +1,4 @@
-package service
+package feed
 
 import (
 	"context"
@@ -18,7 +18,7 @@ var announcedStreams = []string{gate.PolicyStream, op.LedgerStream, seal.Stream}
 
 // announce describes an event of those streams for collectors in e, and returns its notice for people, if it has one. It
 // leaves e without a kind if there is nothing to report.
-func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.Recorded) (n *notice.Notice, err error) {
+func (f Ledger) announce(ctx context.Context, e *notice.Event, rec eventstore.Recorded) (n *notice.Notice, err error) {
 	id := op.ID(rec.ID)
 	var policy gate.Loaded
 	var rollback op.RollbackAccepted
@@ -26,7 +26,7 @@ func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.
 	switch {
 	// The first policy, at revision 0, isn't a change.
 	case rec.Type == gate.TypeLoaded && rec.Revision > 0 && op.Unmarshal(rec.Data, &policy) == nil:
-		before, err := s.policyBefore(ctx, rec.Revision)
+		before, err := f.policyBefore(ctx, rec.Revision)
 		if err != nil {
 			return nil, err
 		}
@@ -54,8 +54,8 @@ func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.
 
 // policyBefore returns the policy before a revision. If that is damaged, it returns an empty one, so that all of the new
 // policy is announced.
-func (s *Service) policyBefore(ctx context.Context, revision eventstore.Revision) (gate.Loaded, error) {
-	for rec, err := range s.Store.ReadStream(ctx, gate.PolicyStream, revision-1) {
+func (f Ledger) policyBefore(ctx context.Context, revision eventstore.Revision) (gate.Loaded, error) {
+	for rec, err := range f.Store.ReadStream(ctx, gate.PolicyStream, revision-1) {
 		if _, damaged := errors.AsType[*eventstore.CorruptError](err); err != nil && !damaged {
 			return gate.Loaded{}, fmt.Errorf("read the previous policy: %w", err)
 		}

@@ -1,4 +1,4 @@
-package service
+package status_test
 
 import (
 	"log/slog"
@@ -31,15 +31,15 @@ func TestOpsOnGuestHaveOldOpThatJustEnded(t *testing.T) {
 	lost.Failed(op.KindNotExecuted, op.EffectNone)
 	lost.Voided()
 	view := projections.New(ledger, "memory", viewtest.NewMemory(), status.View{}, slog.New(slog.DiscardHandler))
-	s := &Service{statuses: view}
-	if got, err := s.opsOnGuest(t.Context(), 105, ended); err == nil {
+	ops := status.New(view)
+	if got, err := ops.OnGuest(t.Context(), 105, ended); err == nil {
 		t.Errorf("before the view has caught up: got %d ops, want an error", len(got))
 	}
 	go func() { _ = view.Run(t.Context()) }()
 	if err := view.WaitCaughtUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.opsOnGuest(t.Context(), 105, ended); err != nil || !slices.Equal(got, []op.Nonce{viewtest.Nonce(0)}) {
+	if got, err := ops.OnGuest(t.Context(), 105, ended); err != nil || !slices.Equal(got, []op.Nonce{viewtest.Nonce(0)}) {
 		t.Errorf("got %v, %v; want the lost op alone", got, err)
 	}
 }

@@ -1,4 +1,4 @@
-package service
+package feed
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ import (
 
 // describeGuestOfOp adds what was signed and observed of an op's guest. It ignores the events after rec, so that a repeated
 // event has the same content.
-func (s *Service) describeGuestOfOp(ctx context.Context, e *notice.Event, rec eventstore.Recorded) error {
-	for earlier, err := range s.Store.ReadStream(ctx, rec.Stream, 0) {
+func (f Ledger) describeGuestOfOp(ctx context.Context, e *notice.Event, rec eventstore.Recorded) error {
+	for earlier, err := range f.Store.ReadStream(ctx, rec.Stream, 0) {
 		if _, damaged := errors.AsType[*eventstore.CorruptError](err); damaged {
 			return nil // the event matters more than the name; audits report the damage
 		}

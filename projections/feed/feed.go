@@ -1,0 +1,28 @@
+// Package feed turns the ledger's events into notices for people, and into events for collectors such as syslog.
+package feed
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// Requests reads requests as they are now. A [request.Desk] implements it.
+type Requests interface {
+	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
+	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
+}
+
+// A Ledger describes the events of one ledger. It keeps no state.
+type Ledger struct {
+	Store          eventstore.Store
+	Agent          string // the service's name
+	Requests       Requests
+	StandingOrders *standing.Book
+}
+
+// reader may read all requests.
+var reader = request.Caller{Name: "notify", ReadsAll: true}
