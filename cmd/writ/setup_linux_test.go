@@ -137,12 +137,13 @@ func TestSetupInteractive(t *testing.T) {
 		{"Is it the same?", []string{interrupt, "y", "y"}},
 		{"Password of root@pam", []string{"wrong", interrupt, "", password, password, password, password, password, password}},
 		{"Your name", []string{"Alice Smith", interrupt, "alice", "alice", "alice", "alice", "alice"}},
-		{"How long do removed guests", []string{"a while", interrupt, "", "", "", "1 week"}},
-		{"Does stopping", []string{"perhaps", "", "", "", "yes"}},
-		{"Certificate", []string{"http://writ.example.org", "~/nowhere.pem", interrupt, "none", "none", "none"}},
-		{"Notices", []string{"pigeon", "", "", ""}},
+		{"Certificate", []string{"http://writ.example.org", "~/nowhere.pem", interrupt, "none", "none", "none", "none"}},
+		{"Destroy removed guests", []string{"perhaps", interrupt, "no", "no", "no", "no"}},
 		{"Your public SSH key", []string{"~/nowhere.pub", "'my key'", interrupt, "~/my key.pub", string(bytes.TrimSpace(public))}},
-		{"Change it?", []string{interrupt, "yes"}},
+		{"Go on?", []string{interrupt, "9", "d", "2", "4", "6", "yes"}},
+		{"How long do removed guests", []string{"a while", "1 week"}},
+		{"Does stopping", []string{"perhaps", "yes"}},
+		{"Notices", []string{"pigeon", ""}},
 	}
 
 	var screens string
@@ -166,6 +167,11 @@ func TestSetupInteractive(t *testing.T) {
 	}
 	if !strings.Contains(read(t, filepath.Join(dir, "site/policy.yaml")), "undo: 7d") || !strings.Contains(screens, "All is set up.") {
 		t.Error(screens)
+	}
+	for _, want := range []string{"pveum user add", "+     allow:", "Recycle bin   7 days", "Stop, reboot  need approval"} {
+		if !strings.Contains(screens, want) {
+			t.Errorf("want %q in\n%s", want, screens)
+		}
 	}
 }
 

@@ -31,7 +31,8 @@ export async function show(place, [secret, next], context) {
         return;
       }
     }
-    context.restart(next === 'you' ? '#/you' : wanted.take()); // an invitation leads to the passkeys
+    const invited = { you: '#/you', terminal: '#/you/terminal' }; // an invitation leads to the passkeys
+    context.restart(Object.hasOwn(invited, next) ? invited[next] : wanted.take());
   }
 }
 

@@ -18,7 +18,8 @@ const can = {
   backup: 'Copy the record',
 };
 
-export async function show(place, _params, context) {
+export async function show(place, [from], context) {
+  const awaited = from === 'terminal'; // writ setup or writ invite waits for the number
   const { session } = context;
   const local = session.by === 'local'; // callers aren't told apart
   const state = { person: local ? '' : session.person ?? session.name, busy: false, said: '', made: undefined };
@@ -66,8 +67,9 @@ export async function show(place, _params, context) {
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, headline),
           element('p', { class: 'lead' },
-            state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.'
-              : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
+            state.made && awaited ? 'It can sign once the terminal has its number.'
+              : state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.'
+                : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
         state.made && made(keys.length > 0), passkeys(keys)),
       element('aside', {},
         element('section', {}, element('h2', {}, local ? 'Local access' : session.name), factList([
@@ -108,6 +110,12 @@ export async function show(place, _params, context) {
 
   function made(hasKeys) {
     const { person, key, credential, origin, number } = state.made;
+    if (awaited) {
+      return element('section', { class: 'tell', key: 'made' },
+        element('h2', {}, 'Type this number into the terminal that showed the link'),
+        element('p', { class: 'number' }, number.replace('-', ' ')),
+        element('p', {}, 'If that terminal isn’t yours, read the number aloud: face to face or on the phone, not in a chat.'));
+    }
     const entry = `{key: "${key} ${person} credential:${credential}", format: webauthn, origins: ["${origin}"]}`;
     return element('section', { class: 'tell', key: 'made' },
       element('h2', {}, 'Read this number to the people who maintain the policy'),
@@ -130,7 +138,7 @@ export async function show(place, _params, context) {
       state.said = 'Waiting for your device again, to try the passkey…';
       draw();
       await register({ ...passkey, person: state.person, origin: location.origin, signature: await testPasskey(passkey) });
-      context.restart('#/you'); // which now looks often whether it is confirmed
+      context.restart(awaited ? '#/you/terminal' : '#/you'); // which now looks often whether it is confirmed
       return;
     } catch (err) {
       state.said = err.name === 'NotAllowedError' ? 'No passkey was made: it was cancelled, or took too long.' : textOf(err);

@@ -98,3 +98,12 @@ func TestPeopleAndTheirDevices(t *testing.T) {
 		alice.sees("Retired")
 	})
 }
+
+func TestPageSendsNumberToWaitingTerminal(t *testing.T) {
+	s := startSiteWith(t, func(*site) []string { return nil }, emptyPolicy, "alice")
+	s.links["alice"] += "/terminal"
+	alice := s.signsIn("alice")
+	alice.clicks("Make a passkey")
+	alice.sees("Type this number into the terminal")
+	alice.seesNo("writ passkey confirm")
+}

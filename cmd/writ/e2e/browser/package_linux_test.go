@@ -46,14 +46,12 @@ func TestFromPackageToPhone(t *testing.T) {
 	setup := m.atTerminal("writ", "setup")
 	setup.answers("Password of root@pam", nodePassword)
 	setup.answers("Your name (ideally your Proxmox VE user name) [alice]", "")
-	setup.answers("recycle bin [14 days]", "")
-	setup.answers("need approval [no]", "")
-	setup.answers("Certificate [node]", "")
-	setup.answers("Notices [none]", "")
-	setup.answers("Change it?", "y")
+	setup.answers("Destroy removed guests after 14 days without asking again [yes]", "")
+	setup.answers("Passphrase for your new SSH key", "")
+	setup.answers("Go on?", "y")
 	alice := setup.enrols()
 	last := regexp.MustCompile(`\nOpen (https://` + nodeName +
-		`:8007) and click Remove on the test guest, (\d+)\.\n$`).FindStringSubmatch(setup.ends())
+		`:8007) and click Remove on the test guest, (\d+)\.\n.*writ keep \d+\n\nTo get notices.*\n\n.*--notices ntfy\n$`).FindStringSubmatch(setup.ends())
 	if last == nil || !strings.Contains(setup.screen, "The page answers at "+alice.site) {
 		t.Fatalf("setup didn't check the page, or doesn't end with one thing to do:\n%s", setup.screen)
 	}
@@ -61,10 +59,6 @@ func TestFromPackageToPhone(t *testing.T) {
 	vmid, _ := strconv.Atoi(guest)
 
 	m.clicksRemove(gateway, "alice", guest)
-	alice.open("/")
-	alice.clicks("Destroy writ-first-order")
-	alice.clicks("Approve: destroy writ-first-order")
-	alice.sees("writ-first-order is in the recycle bin", "You have signed")
 	alice.open("/#/bin")
 	alice.sees("One guest can still be kept")
 	alice.clicks("Keep it")
@@ -77,6 +71,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	invite.answers("second person", "yes")
 	invite.answers("Does a shell on a node need approval [yes]", "")
 	invite.answers(`May ben approve "Destroy now" [no]`, "")
+	invite.answers("Void the standing order for clicks [yes]", "")
 	ben := invite.enrols()
 	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") ||
 		!strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {
@@ -453,7 +448,8 @@ func (at *terminal) makesPasskey() *person {
 	p.clicks("Sign in")
 	p.sees("Your keys")
 	p.clicks(get[string](p, `document.querySelector('form button').innerText`)) // a passkey, or another one
-	p.sees("Read this number")
+	p.sees("Type this number into the terminal")
+	p.seesNo("writ passkey confirm")
 	at.number = get[string](p, `document.querySelector('.number').innerText`)
 	return p
 }

@@ -22,6 +22,8 @@ import (
 // A Signing is a standing order that is ready for the user's signature.
 type Signing struct {
 	Order signedop.StandingOrder
+	// Unlocked is the user's key, if the caller holds it already. Put then asks for no passphrase.
+	Unlocked signedop.Signer
 
 	service *apiclient.Client
 	key     order.KeyFlags // names no key if the user can't sign here
@@ -83,10 +85,12 @@ type Result struct {
 // Put signs the order, and puts it in force. If that takes a key that isn't here, it writes the order into the working folder.
 func (s *Signing) Put(ctx context.Context, c *console.Console) (Result, error) {
 	var signers []signedop.Signer
-	if s.key.Given() {
+	if s.Unlocked != nil {
+		signers = append(signers, s.Unlocked)
+	} else if s.key.Given() {
 		signer, done, err := s.key.Open(ctx, c)
 		if err != nil {
-			return Result{}, err
+			return Result{}, KeyError{err}
 		}
 		defer done()
 		signers = append(signers, signer)
@@ -96,8 +100,7 @@ func (s *Signing) Put(ctx context.Context, c *console.Console) (Result, error) {
 		return Result{}, err
 	}
 	if !s.enough {
-		name := order.StandingFileName(s.Order)
-		return Result{File: name}, order.WriteFile(name, "", raw)
+		return s.write(raw)
 	}
 	added, failed := apiclient.Post[requests.StandingOrder](ctx, s.service, "/v1/standing", map[string][]byte{"envelope": raw}, "")
 	switch {
@@ -108,6 +111,28 @@ func (s *Signing) Put(ctx context.Context, c *console.Console) (Result, error) {
 	}
 	// Another order with the same terms replaces this one, so a repeat doubles nothing.
 	return Result{}, errors.New(failed.Error + ". It is safe to run this command again")
+}
+
+// A KeyError means that the user's key could not be opened.
+type KeyError struct{ error }
+
+func (e KeyError) Unwrap() error { return e.error }
+
+// WriteUnsigned writes the order into the working folder, for signing elsewhere.
+func (s *Signing) WriteUnsigned() (Result, error) {
+	raw, err := signedop.SealStandingOrder(s.Order)
+	if err != nil {
+		return Result{}, err
+	}
+	return s.write(raw)
+}
+
+func (s *Signing) write(raw []byte) (Result, error) {
+	name := order.StandingFileName(s.Order)
+	if err := order.WriteFile(name, "", raw); err != nil {
+		return Result{}, err
+	}
+	return Result{File: name}, nil
 }
 
 // Text says what is in force, or how to sign the file.

@@ -1,21 +1,25 @@
 package doctor
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"slices"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/domain/attention"
 )
 
@@ -64,9 +68,15 @@ func (dr *doctor) checkPage(ctx context.Context) {
 		return
 	}
 	dr.progress("open " + page)
-	cert, err := askHealth(ctx, page)
+	transport := &http.Transport{DisableKeepAlives: true}
+	isOwn := dr.trustOwnCertificate(transport)
+	cert, err := askHealth(ctx, transport, page)
 	if cert != nil {
 		dr.checkExpiry(page, cert)
+	}
+	if err == nil && isOwn {
+		dr.diagnosis.ok(check, "%s answers with the node's own certificate, so browsers warn, and phones make no passkeys", page)
+		return
 	}
 	if err == nil {
 		dr.diagnosis.ok(check, "%s leads to writ", page)
@@ -81,8 +91,27 @@ func (dr *doctor) checkPage(ctx context.Context) {
 	dr.diagnosis.add(Warn, check, remedy, "serve.url: %s doesn't lead to writ from this machine: %v", page, err)
 }
 
+// trustOwnCertificate reports whether the page has the certificate that this node made for itself, and lets a transport accept it.
+// Only workstations need to resolve its name: the node takes the domain from resolv.conf, which /etc/hosts may not share.
+func (dr *doctor) trustOwnCertificate(transport *http.Transport) bool {
+	served, err := files.ReadKeyPair(dr.conf.TLS.CertFile, dr.conf.TLS.KeyFile)
+	text, _ := files.ReadCertificates(filepath.Join(machine.NodeFolder, "pve-ssl.pem")) // other machines have no such file
+	if own, _ := pem.Decode(text); err != nil || own == nil || !bytes.Equal(own.Bytes, served.Leaf.Raw) {
+		return false
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(served.Leaf)
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, _ := net.SplitHostPort(dr.conf.Listen)
+		_, port, _ := net.SplitHostPort(address)
+		return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(host, port))
+	}
+	return true
+}
+
 // askHealth checks that writ answers at an address. It also returns the certificate, if there is a trusted one.
-func askHealth(ctx context.Context, address string) (cert *x509.Certificate, err error) {
+func askHealth(ctx context.Context, transport *http.Transport, address string) (cert *x509.Certificate, err error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", nil)
@@ -90,7 +119,7 @@ func askHealth(ctx context.Context, address string) (cert *x509.Certificate, err
 		return nil, err
 	}
 	browser := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true},
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := browser.Do(req)

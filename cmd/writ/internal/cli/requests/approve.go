@@ -38,7 +38,7 @@ statements of the service are shown separately. If you agree, it submits your si
 enough people have approved, the operation runs.
 
 Name a request by the id that writ requests shows, or by its guest. Without a key, it signs with that of
-writ login. Several requests get one signature, which approves exactly these. If a guest must be shut down
+writ login, or with yours in ~/.ssh. Several requests get one signature, which approves exactly these. If a guest must be shut down
 first, approving its request includes the shutdown.
 
 With --config, or --host-url and a token, it also reads the host directly, and signs nothing if
@@ -62,6 +62,7 @@ Exit codes:
   writ approve 6f1c9a0e 9b2f4c1d 0e7a53cc --key ~/.ssh/writ_bob`,
 		Args: console.SomeArgs("the id of each request, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.findKey(cmd)
 			if err := cmp.Or(f.sign.Check(cmd), f.host.Check(cmd)); err != nil {
 				return err
 			}

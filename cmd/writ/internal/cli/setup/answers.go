@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
@@ -46,6 +47,7 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 	}
 	const question = "Your name (ideally your Proxmox VE user name)"
 	g.person, err = g.answerOr(ctx, "person", g.f.person, question, usual, checkName)
+	g.f.person = g.person
 	g.policy.addRoles(g.person, g.f.vmids)
 	return err
 }
@@ -75,7 +77,11 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if stay > 0 {
 		usual = text.DurationInWords(stay)
 	}
-	_, err := g.answerOr(ctx, "recycle-bin", g.f.recycleBin,
+	given := g.f.recycleBin
+	if !g.prompts("recycle-bin") {
+		given = cmp.Or(given, usual)
+	}
+	typed, err := g.answer(ctx, "recycle-bin", given,
 		"How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
 			if typed == usual {
 				return typed, nil
@@ -92,9 +98,10 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	g.f.recycleBin = typed
 	g.policy.setRecycleBin(stay)
 	if stay > 0 {
-		g.say("Removed guests can be kept for %s.", text.DurationInWords(stay))
+		g.explain("Removed guests can be kept for %s.", text.DurationInWords(stay))
 	}
 	return nil
 }
@@ -123,9 +130,10 @@ func (g *guide) askStop(ctx context.Context) error {
 	if can, err := g.canChange("approve-stop", g.f.approveStop); !can {
 		return err
 	}
-	needs, err := g.yesOrNo(ctx, g.asks, "approve-stop", g.f.approveStop,
+	needs, err := g.yesOrNo(ctx, g.prompts("approve-stop"), "approve-stop", g.f.approveStop,
 		"Does stopping or rebooting a guest need approval", !g.fresh && g.policy.stopNeedsApproval())
 	if err == nil {
+		g.f.approveStop = yesOrNoWord(needs)
 		g.policy.setStopNeedsApproval(needs)
 	}
 	return err
@@ -156,28 +164,45 @@ func (g *guide) askGaps(ctx context.Context) error {
 	return err
 }
 
-// askKey asks for an SSH key if the first person gets no passkey on a phone.
+// askKey asks for an SSH key if the first person gets no passkey on a phone, or if a standing order needs one.
 func (g *guide) askKey(ctx context.Context) (err error) {
-	if !g.fresh {
+	signs := g.clicks.terms != nil
+	if !g.fresh && (!signs || g.hasSSHKey()) {
 		return nil
+	}
+	if !g.fresh && !g.asks { // a script that runs again would bring back a key that people have removed
+		return console.Usagef("--empty-bin: a passkey can't sign a standing order, and %[1]s has no SSH key: "+
+			"run this in a terminal without --yes, or first run writ people add-key %[1]s FILE.pub", g.person)
 	}
 	page := g.conf.Serve.LinkedPage()
 	if g.route != nil {
 		page = cmp.Or(g.route.proxy, "https://"+g.route.name)
 	}
 	canEnrol := g.canEnrolAt(page)
-	if g.f.key == "" && canEnrol && hostOf(page) != "localhost" {
+	given := g.f.key
+	if given == "" && (g.keyAnswer != passkeyInstead || (canEnrol && !signs)) {
+		given = g.keyAnswer
+	}
+	if signs && given == "" && g.passphrase == nil && (canEnrol || !g.fresh) {
+		g.say("A passkey can't sign the standing order for that, so you need an SSH key.")
+	}
+	canEnrol = canEnrol && !signs
+	if given == "" && canEnrol && hostOf(page) != "localhost" && g.changing != "key" {
 		g.needsPasskey = true
 		return nil
 	}
 	var instead string
 	if canEnrol {
 		instead = passkeyInstead
-	} else if g.CanAsk() && g.f.start == "" && personalFolder() != "" {
+	} else if g.CanAsk() && g.f.start == "" && order.PersonalFolder() != "" {
 		instead = newKeyInstead
 	}
-	if g.key, err = g.publicKey(ctx, g.f.key, instead); err != nil {
+	if given == "" && instead == newKeyInstead && g.brief && !g.prompts("key") {
+		g.key = cmp.Or(usualKey(), instead)
+	} else if g.key, err = g.publicKey(ctx, given, instead); err != nil {
 		return err
+	} else {
+		g.keyAnswer = g.key
 	}
 	switch g.key {
 	case passkeyInstead:
@@ -209,13 +234,14 @@ func (g *guide) useKeyFile() error {
 	return err
 }
 
+func yesOrNoWord(yes bool) string { return map[bool]string{true: "yes", false: "no"}[yes] }
+
 // yesOrNo returns the value of a flag. Without the flag it asks, or returns the default.
 func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question string, usual bool) (bool, error) {
 	if given == "" && !asks {
 		return usual, nil
 	}
-	usualWord := map[bool]string{true: "yes", false: "no"}[usual]
-	word, err := a.answer(ctx, flag, given, question, usualWord, func(typed string) (string, error) {
+	word, err := a.answer(ctx, flag, given, question, yesOrNoWord(usual), func(typed string) (string, error) {
 		switch strings.ToLower(typed) {
 		case "y", "yes", "true":
 			return "yes", nil

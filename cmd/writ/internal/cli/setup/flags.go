@@ -48,6 +48,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 		checkVMIDs(f.vmids),
 		checkFlag("within", f.within, parseWithin),
 		checkFlag("recycle-bin", f.recycleBin, parseStay),
+		yesOrNo("empty-bin", f.emptyBin),
 		yesOrNo("approve-stop", f.approveStop),
 		yesOrNo("complete-policy", f.completePolicy),
 		yesOrNo("request-again", f.requestAgain),

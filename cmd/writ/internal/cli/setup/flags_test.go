@@ -31,6 +31,7 @@ func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
 		{"--admin-password-file", missing},
 		{"--admin-password-file", ""},
 		{"--recycle-bin", "soon"},
+		{"--empty-bin", "perhaps"},
 		{"--approve-stop", "perhaps"},
 		{"--complete-policy", "perhaps"},
 		{"--wipe-rights", "perhaps"},

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
@@ -40,21 +41,38 @@ type guide struct {
 	config *yamledit.Draft
 	policy policyDraft
 
-	person       string
-	key          string            // the person's public SSH key, as a file or line; may be empty
-	newKey       *newKey           // nil unless setup makes that key
-	needsPasskey bool              // without one the person has no key, so the policy is written with it
-	route        *pageRoute        // nil if the page stays as it is
-	secrets      map[string]string // of notices, by path
-	// withoutNotices is the configuration without the answer about notices; empty unless that answer names a recipient.
-	withoutNotices string
+	answers
+
+	// A first setup at a terminal is brief: see summary.go.
+	brief        bool
+	blank        struct{ config, policy string } // the drafts before the first answer
+	changing     string                          // the flag of the summary's line that the user has chosen
+	emptyBin     string                          // this and the following are answers that no flag can hold
+	keyAnswer    string
+	passphrase   *[]byte
+	mailPassword []byte
 
 	login   *hostLogin
 	reloads bool // the running service only has to load the policy
 	again   bool // setup replaces the requests that the change strands
 
-	service  *apiclient.Client // nil unless setup has started it, or had it load the policy
-	warnings []string
+	service   *apiclient.Client // nil unless setup has started it, or had it load the policy
+	portsOpen bool              // doctor has seen that the node's firewall leaves writ's ports open
+	warnings  []string
+}
+
+// answers holds what the questions have led to, besides the drafts.
+type answers struct {
+	person       string
+	key          string     // the person's public SSH key, as a file or line; may be empty
+	newKey       *newKey    // nil unless setup makes that key
+	needsPasskey bool       // without one the person has no key, so the policy is written with it
+	route        *pageRoute // nil if the page stays as it is
+	clicks       clickPlan
+	secrets      map[string]string // of notices, by path
+	// withoutNotices is the configuration without the answer about notices; empty unless that answer names a recipient.
+	withoutNotices string
+	details        []string // that a brief setup only shows on request
 }
 
 func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, login *hostLogin) (err error) {
@@ -65,12 +83,13 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 		conf:    c,
 		asks:    f.asks(a.Console),
 		systemd: runsInSystemd(ctx, f.config),
-		secrets: make(map[string]string),
+		answers: answers{secrets: make(map[string]string)},
 	}
 	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
 		return err
 	}
 	g.fresh = g.policy.isEmpty()
+	g.brief = g.fresh && g.asks
 	g.f.amends = f.amends && !g.fresh
 	if !g.f.amends || f.hasLogin() {
 		host, err := login.at(ctx, c)
@@ -91,6 +110,10 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
 		return err
 	}
+	if err := g.findSelf(ctx, g.login.session); err != nil {
+		return err
+	}
+	g.blank.config, g.blank.policy = g.config.Text, g.policy.Text
 	if err := g.ask(ctx); err != nil {
 		return err
 	}
@@ -101,7 +124,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 	}
 	g.login.leave()
 	if changed {
-		if err := g.bringUp(ctx); err != nil {
+		if err := g.bringUp(ctx, &r); err != nil {
 			return err
 		}
 	} else if err := g.diagnose(ctx); err != nil {
@@ -113,6 +136,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if g.needsManualStart(ctx, changed) {
 		r.Next = startCommands(g.f)
 	}
+	r.Next = append(r.Next, r.afterStart...)
 	if g.again && g.service != nil {
 		r.Next = append(r.Next, g.requestAgain(ctx, r.Stranded)...)
 	} else if len(r.Stranded) > 0 {
@@ -142,9 +166,6 @@ func (g *guide) needsManualStart(ctx context.Context, changed bool) bool {
 
 // ask collects the answers.
 func (g *guide) ask(ctx context.Context) error {
-	if err := g.findSelf(ctx, g.login.session); err != nil {
-		return err
-	}
 	f := g.f
 	hasPage := f.certificate != "" || f.pagePort != 0 || f.gatewayPort != 0
 	runsHere := f.start == "" // otherwise the service runs elsewhere, such as in a container
@@ -158,6 +179,7 @@ func (g *guide) ask(ctx context.Context) error {
 		{g.askGaps, !f.amends || f.completePolicy != ""},
 		{g.askPage, runsHere && (!f.amends || hasPage)},
 		{g.askNotices, runsHere && (!f.amends || f.notices != "")},
+		{g.askEmptyBin, !f.amends || f.emptyBin != "" || f.recycleBin != ""},
 		{g.askKey, true},
 	} {
 		if !question.applies {
@@ -195,64 +217,76 @@ func (g *guide) loadDraft() (*config.Config, error) {
 	return c, errors.Join(err, os.Remove(trial))
 }
 
-// change shows everything that would change, and changes it if the user agrees.
-func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err error) {
+// makePlan compares the drafts with the files and the host. It reports whether anything changes.
+func (g *guide) makePlan(ctx context.Context) (p plan, changes bool, err error) {
 	addsGateway := g.route != nil && g.conf.Serve.ProxmoxListen == ""
-	makesGuest := !g.f.noGuest && (g.fresh || addsGateway)
-	var host *setupSession
-	var steps []access.Step
-	if g.login.session != nil || makesGuest || g.touchesHost(ctx) {
-		if host, err = g.login.at(ctx, g.conf); err != nil {
-			return false, err
+	p.makesGuest = !g.f.noGuest && (g.fresh || addsGateway)
+	if g.login.session != nil || p.makesGuest || g.touchesHost(ctx) {
+		if p.host, err = g.login.at(ctx, g.conf); err != nil {
+			return p, false, err
 		}
-		if steps, err = g.hostSteps(ctx, g.conf, host, g.policy.Document(), g.f.wipeRights); err != nil {
-			return false, err
+		if p.steps, err = g.hostSteps(ctx, g.conf, p.host, g.policy.Document(), g.f.wipeRights); err != nil {
+			return p, false, err
 		}
 	}
-	makesSecret := slices.ContainsFunc(steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
+	makesSecret := slices.ContainsFunc(p.steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
 	needsRestart := g.fresh || g.config.Changed() || len(g.secrets) > 0 || g.route != nil || makesSecret
 	// Without systemd, setup leaves it to the user to load a draft.
 	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
-	effect := g.policy.Effect(ctx, g.Now())
-	awaitsReload := g.reloads && !g.policy.HasDraft() && len(effect.Changes) > 0
-	if !needsRestart && !g.policy.Changed() && !awaitsReload && len(steps) == 0 {
-		g.testNotices(ctx)
-		return false, nil
-	}
-	r.Effect = effect
-	g.showFiles(effect)
-	if len(steps) > 0 || makesGuest {
-		g.say("\nThis will be changed on the host:\n")
-		for _, s := range steps {
-			g.say("  %s", s.Command)
+	p.effect = g.policy.Effect(ctx, g.Now())
+	awaitsReload := g.reloads && !g.policy.HasDraft() && len(p.effect.Changes) > 0
+	return p, needsRestart || g.policy.Changed() || awaitsReload || len(p.steps) > 0 || g.clicks.changes(), nil
+}
+
+// agree shows what would change, and returns an error unless the user agrees.
+func (g *guide) agree(ctx context.Context) (p plan, changes bool, err error) {
+	for agreed := false; !agreed; {
+		if p, changes, err = g.makePlan(ctx); err != nil || !changes {
+			return p, false, err
 		}
-		if makesGuest {
-			g.say("  a test guest without a disk: %s", firstGuest)
+		if !g.brief {
+			g.showPlan(p)
+			break
+		}
+		if agreed, err = g.review(ctx, p); err != nil {
+			return p, false, err
 		}
 	}
-	if g.systemd || g.reloads || g.needsPasskey {
+	if g.systemd || g.reloads || g.startsHere() {
 		if err := g.policy.AgreeToDraft(ctx, g.Console, g.asks); err != nil {
-			return false, err
+			return p, false, err
 		}
-		if g.again, err = g.askRequestAgain(ctx, effect.Stranded); err != nil {
-			return false, err
-		}
-	}
-	if !g.f.yes {
-		if ok, err := g.Confirm(ctx, "\nChange it?"); err != nil {
-			return false, err
-		} else if !ok {
-			g.say("None of these changes were made.")
-			return false, console.ExitWith(console.ExitFailed)
+		if g.again, err = g.askRequestAgain(ctx, p.effect.Stranded); err != nil {
+			return p, false, err
 		}
 	}
-	g.testNotices(ctx)
-	// The host first: a policy that is in force before its rights would let people approve what can't run.
-	if err := host.takeAll(ctx, g.conf.Host.Proxmox, steps); err != nil {
+	if g.f.yes || g.brief {
+		return p, true, nil
+	}
+	agreed, err := g.Confirm(ctx, "\nChange it?")
+	if err == nil && !agreed {
+		err = g.declined()
+	}
+	return p, agreed, err
+}
+
+// change makes the changes, if the user agrees.
+func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err error) {
+	p, changes, err := g.agree(ctx)
+	if err != nil {
 		return false, err
 	}
-	if makesGuest {
-		if r.Guest, err = g.makeFirstGuest(ctx, host); err != nil {
+	g.testNotices(ctx)
+	if !changes {
+		return false, nil
+	}
+	r.Effect = p.effect
+	// The host first: a policy that is in force before its rights would let people approve what can't run.
+	if err := p.host.takeAll(ctx, g.conf.Host.Proxmox, p.steps); err != nil {
+		return false, err
+	}
+	if p.makesGuest {
+		if r.Guest, err = g.makeFirstGuest(ctx, p.host); err != nil {
 			return false, err
 		}
 	}
@@ -287,6 +321,7 @@ func (g *guide) showFiles(effect policychange.Effect) {
 		g.say("\nThis will be changed in %s:\n%s", g.config.Path, g.config.Difference())
 	}
 	effect.Print(g.Err)
+	g.showClicks()
 	if g.needsPasskey {
 		g.say("\nThe passkey of %s will be added once you have made it.", g.person)
 	}
@@ -339,19 +374,28 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
-	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil || g.needsPasskey {
+	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
+		return err
+	}
+	if g.route != nil && files.Missing(g.conf.TokensFile) { // doctor takes a missing file for a wrong path
+		err = g.conf.ChangeTokens(func(*config.TokensFile) error { return nil })
+	}
+	if err != nil || g.needsPasskey {
 		return err
 	}
 	return g.policy.Write()
 }
 
-// bringUp starts the service, checks it, and enrols the person's passkey.
-func (g *guide) bringUp(ctx context.Context) error {
+// bringUp starts the service, checks it, has the order for clicks signed, and enrols the person's passkey.
+func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 	if g.reloads {
 		_, err := g.policy.Apply(ctx)
 		if g.reloads = err == nil; g.reloads {
 			g.service = g.policy.Service()
 			g.say("The policy is in force.")
+			if err := g.applyClicks(ctx, r); err != nil {
+				return err
+			}
 			return g.diagnose(ctx)
 		}
 		g.say("Warning: %v.", err) // such as at a standby
@@ -369,6 +413,9 @@ func (g *guide) bringUp(ctx context.Context) error {
 		} else {
 			g.say("The page answers at %s.", page)
 		}
+	}
+	if err := g.applyClicks(ctx, r); err != nil {
+		return err
 	}
 	if err := g.enrol(ctx); err != nil {
 		return err
@@ -419,10 +466,12 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n"+
 			"  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
 	}
-	if rules := thisnode.PortRules(g.conf); len(rules) > 0 {
-		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\n"+
-			"in [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n\nThat opens them to those who can reach port 8006. Also:\n  - %s\n",
-			strings.Join(rules, "\n  "), strings.Join(thisnode.PortAdvice(g.conf), "\n  - "))
+	if !g.brief || !g.portsOpen {
+		printFirewall(w, g.conf)
+	}
+	if r.InForce != nil || r.File != "" {
+		fmt.Fprintln(w)
+		r.Result.Text(w)
 	}
 	if len(r.Next) == 0 {
 		fmt.Fprintf(w, "\n%s\n", headline)
@@ -432,13 +481,38 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	switch {
 	case r.Gateway != "" && r.Guest != 0:
 		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
-		if g.key != "" {
-			fmt.Fprintf(w, "Then approve it here: writ approve %d --key %s\n", r.Guest, privateKey(g.key))
+		if r.InForce != nil {
+			fmt.Fprintf(w, "It then waits in the recycle bin. To undo that: writ keep %d\n", r.Guest)
+		} else if g.key != "" {
+			fmt.Fprintf(w, "Then approve it here: writ approve %d%s\n", r.Guest, g.keyFlag())
 		}
 	case r.Gateway != "" && changed:
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
 	case r.Guest != 0:
 		fmt.Fprintf(w, firstGuestText, r.Guest)
+	}
+	if g.fresh && len(g.conf.Notify) == 0 && g.f.start == "" {
+		fmt.Fprintf(w, "\nTo get notices, name the app ntfy or a mail address:\n\n  %s\n", g.command("--notices ntfy"))
+	}
+}
+
+// keyFlag returns the flag that names the person's key, unless writ approve finds that key.
+func (g *guide) keyFlag() string {
+	var found order.KeyFlags
+	if _, public, err := readPublicKey(g.key); err == nil {
+		found.Find(func(fingerprint string) bool { return fingerprint == public.Fingerprint })
+	}
+	if found.Given() {
+		return ""
+	}
+	return " --key " + privateKey(g.key)
+}
+
+func printFirewall(w io.Writer, c *config.Config) {
+	if rules := thisnode.PortRules(c); len(rules) > 0 {
+		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\n"+
+			"in [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n\nThat opens them to those who can reach port 8006. Also:\n  - %s\n",
+			strings.Join(rules, "\n  "), strings.Join(thisnode.PortAdvice(c), "\n  - "))
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
@@ -27,7 +28,7 @@ import (
 )
 
 type inviteFlags struct {
-	config, role, number, secondPerson, approveShell, destroyNow, retireOld string
+	config, role, number, secondPerson, approveShell, destroyNow, retireOld, voidClicks string
 
 	policy policychange.Options
 }
@@ -72,6 +73,7 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl.StringVar(&f.secondPerson, "second-person", "",
 		"whether a person other than the requester must approve from now on: yes or no")
 	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
+	fl.StringVar(&f.voidClicks, "void-clicks", "", "whether to void the standing order that destroys removed guests: yes or no")
 	fl.StringVar(&f.destroyNow, "destroy-now", "",
 		"whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
@@ -104,6 +106,13 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
+	voids, err := e.askVoidClicks(ctx, f.voidClicks, wasAlone && second)
+	if err != nil {
+		return err
+	}
+	if len(voids) > 0 {
+		f.voidClicks = "yes"
+	}
 	joined := role != "" || owner
 	retired, err := e.askRetireOld(ctx, f.retireOld, !joined)
 	if err != nil {
@@ -134,13 +143,19 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	case a.CanAsk():
 		err = e.await(ctx)
 	default:
-		if r.Link, err = e.newLink(); err == nil {
+		if r.Link, err = e.newLink(toPasskeys); err == nil {
 			err = errLater
 		}
 	}
 	r.Confirmed = err == nil
 	if err != nil && !errors.Is(err, errLater) {
 		return err
+	}
+	if r.Confirmed && len(voids) > 0 {
+		if err := undoorder.Void(ctx, e.service, voids, "a second person must approve"); err != nil {
+			return fmt.Errorf("the policy is changed, but %w", err)
+		}
+		a.say("Voided the standing order for clicks.")
 	}
 	return a.Show(r, func(w io.Writer) { r.text(w, f, second, owner) })
 }
@@ -406,6 +421,9 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 	}
 	if f.approveShell != "" {
 		command += " --approve-shell " + f.approveShell
+	}
+	if f.voidClicks != "" {
+		command += " --void-clicks " + f.voidClicks
 	}
 	if f.policy.LoadDraft != "" {
 		command += " --load-draft " + string(f.policy.LoadDraft)

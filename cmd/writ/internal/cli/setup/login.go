@@ -15,8 +15,10 @@ import (
 
 // This file has the flags by which an administrator signs in at the host, and offers that login to other commands.
 
+const usualAdmin = "root@pam"
+
 func (f *setupFlags) registerLogin(fl *pflag.FlagSet) {
-	fl.StringVar(&f.admin, "admin", "root@pam", "administrator of the host who signs in for this")
+	fl.StringVar(&f.admin, "admin", usualAdmin, "administrator of the host who signs in for this")
 	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
 	fl.StringVar(&f.adminToken, "admin-token", "",
 		"API token of an administrator, in place of a password: user@realm!name, with all of its rights")

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"path/filepath"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/gate"
@@ -24,7 +26,7 @@ type newKey struct {
 
 // planKey prepares a new key for the first person, or reuses the one from an earlier setup.
 func (g *guide) planKey(ctx context.Context) error {
-	path := filepath.Join(personalFolder(), ".ssh", "writ_"+g.person)
+	path := filepath.Join(order.PersonalFolder(), ".ssh", "writ_"+g.person)
 	g.key = path + ".pub"
 	if files.Stat(path) != nil && files.Stat(g.key) != nil {
 		g.say("%s is there already, so it is used again.", path)
@@ -33,13 +35,15 @@ func (g *guide) planKey(ctx context.Context) error {
 	if err := files.CheckNew(path, g.key); err != nil {
 		return err
 	}
-	passphrase, err := g.askPassphrase(ctx)
-	if err != nil {
-		return err
-	}
-	if len(passphrase) == 0 {
-		g.say("Without a passphrase, every program that can read the key can approve.\n"+
-			"To add one later: ssh-keygen -p -f %s", files.ShellQuote(path))
+	if g.passphrase == nil {
+		typed, err := g.askPassphrase(ctx)
+		if err != nil {
+			return err
+		}
+		if g.passphrase = &typed; len(typed) == 0 {
+			g.say("Without a passphrase, every program that can read the key can approve.")
+			g.explain("To add a passphrase later: ssh-keygen -p -f %s", files.ShellQuote(path))
+		}
 	}
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -49,14 +53,14 @@ func (g *guide) planKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.newKey = &newKey{path: path, line: line, private: private, passphrase: passphrase}
+	g.newKey = &newKey{path: path, line: line, private: private, passphrase: *g.passphrase}
 	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return nil
 }
 
 func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
 	for range tries {
-		first, err := g.AskSecret(ctx, "Passphrase for the new key (empty for none): ")
+		first, err := g.AskSecret(ctx, "Passphrase for your new SSH key (empty for none): ")
 		if err != nil || len(first) == 0 {
 			return nil, err
 		}
@@ -67,6 +71,14 @@ func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
 		g.say("The passphrases differ.")
 	}
 	return nil, errors.New("the passphrases differ, so no key was made")
+}
+
+func (k *newKey) signer() (signedop.Signer, error) {
+	signer, err := ssh.NewSignerFromKey(k.private)
+	if err != nil {
+		return nil, err
+	}
+	return signedop.NewSSHSigner(signer)
 }
 
 // write creates both files of the key. Behind sudo, they belong to the user.

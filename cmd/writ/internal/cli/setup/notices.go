@@ -34,7 +34,7 @@ writ can tell you when a request waits for your approval:
 
 // askNotices asks where notices go.
 func (g *guide) askNotices(ctx context.Context) error {
-	if g.f.notices == "" && !g.asks {
+	if g.f.notices == "" && !g.prompts("notices") {
 		return nil
 	}
 	if g.f.notices == "" {
@@ -48,6 +48,7 @@ func (g *guide) askNotices(ctx context.Context) error {
 	if err != nil || to == unchanged {
 		return err
 	}
+	g.f.notices = to
 	entry := ""
 	if strings.Contains(to, "://") {
 		entry, err = g.ntfyEntry(to)
@@ -120,11 +121,13 @@ func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	g.f.mailServer = server
 	user := g.f.mailUser
 	if user == "" && g.asks && !strings.HasPrefix(server, "localhost:") {
 		if user, err = g.Ask(ctx, "User name at that server", none); err != nil {
 			return "", err
 		}
+		g.f.mailUser = user
 	}
 	from := to // servers mostly reject senders of other domains
 	if strings.Contains(user, "@") {
@@ -135,7 +138,13 @@ func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
 	if user == "" || user == none {
 		return entry, nil
 	}
-	var password []byte
+	if g.mailPassword == nil {
+		g.mailPassword, err = g.askMailPassword(ctx, user)
+	}
+	return fmt.Sprintf("%s\n  user: %q\nsecret_file: %s", entry, user, g.secretFile("mail-password", string(g.mailPassword))), err
+}
+
+func (g *guide) askMailPassword(ctx context.Context, user string) (password []byte, err error) {
 	if g.f.noticesSecret == "" && g.asks {
 		password, err = g.AskSecret(ctx, "Password of "+user+" at that server: ")
 	} else if password, err = files.ReadSecret(g.f.noticesSecret); err != nil {
@@ -144,7 +153,7 @@ func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
 	if err == nil && len(password) == 0 {
 		err = console.Usagef("the password of %s is needed", user)
 	}
-	return fmt.Sprintf("%s\n  user: %q\nsecret_file: %s", entry, user, g.secretFile("mail-password", string(password))), err
+	return password, err
 }
 
 // secretFile plans a file with a secret, beside the host's, and returns its path for the configuration.

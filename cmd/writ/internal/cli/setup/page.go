@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 )
@@ -62,15 +63,25 @@ certificate in one of these ways, and run writ setup again.`
 func (g *guide) askPage(ctx context.Context) error {
 	r := g.f.route
 	if g.f.certificate == "" && g.asks {
-		g.say("%s", routesText)
 		usual := unchanged
 		if g.fresh && g.conf.Serve.URL == "" && g.conf.TLS.CertFile == "" {
 			usual = g.findRoute(ctx)
 		}
+		if g.prompts("certificate") || usual == none {
+			g.say("%s", routesText)
+		} else {
+			g.f.certificate = usual
+		}
 		var err error
-		if r, err = g.askRoute(ctx, usual); err != nil {
+		if r, err = g.askRoute(ctx, usual); err != nil && g.f.certificate != "" && ctx.Err() == nil { // the default has failed
+			g.say("%v\n%s", err, routesText)
+			g.f.certificate = ""
+			r, err = g.askRoute(ctx, usual)
+		}
+		if err != nil {
 			return err
 		}
+		g.f.certificate, g.f.route = cmp.Or(g.f.certificate, unchanged), r
 	}
 	if r == nil {
 		return g.askGatewayOnly()
@@ -178,7 +189,7 @@ func (g *guide) tailscaleRoute(ctx context.Context) (*pageRoute, error) {
 }
 
 func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error) {
-	cert, err := filepath.Abs(typedPath(typed, personalFolder()))
+	cert, err := filepath.Abs(typedPath(typed, order.PersonalFolder()))
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +201,7 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 		key = findKey(cert)
 	}
 	key, err = g.answer(ctx, "certificate-key", key, "File with its private key", "", func(typed string) (string, error) {
-		key, err := filepath.Abs(typedPath(typed, personalFolder()))
+		key, err := filepath.Abs(typedPath(typed, order.PersonalFolder()))
 		if err == nil {
 			_, err = files.ReadKeyPair(cert, key)
 		}
@@ -315,14 +326,15 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		if gateway, err = g.answerOr(ctx, "gateway-url", g.f.gatewayURL, question, usual, r.gatewayAddress); err != nil {
 			return err
 		}
+		g.f.gatewayURL = gateway
 		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n",
 			page, origin("http", loopback, port), gateway,
 			origin("http", loopback, secondPort))
 	case r.own:
 		gateway = origin(scheme, cmp.Or(r.nodeIP, r.name), secondPort) // people reach a stock node by its address
-		g.say(ownCertificateText, page, r.name, cmp.Or(g.person, "NAME"))
+		g.explain(ownCertificateText, page, r.name, cmp.Or(g.person, "NAME"))
 	case r.source == nil:
-		g.say("%s", withoutPhoneText)
+		g.explain("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):
 		g.say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\n" +
 			"if the file has the whole chain, and they trust its authority.")

@@ -29,14 +29,20 @@ type enrolment struct {
 // errLater means that the person has not confirmed a passkey.
 var errLater = errors.New("no passkey was confirmed")
 
+// Where a link leads after the sign-in.
+const (
+	toPasskeys = "/you"
+	toTerminal = "/terminal" // the same, but the page says to type the number where the link was shown
+)
+
 // newLink returns a link that signs the person in, and leads to their passkeys.
-func (e enrolment) newLink() (link string, err error) {
+func (e enrolment) newLink(to string) (link string, err error) {
 	page, err := e.conf.PageURL()
 	if err != nil {
 		return "", err
 	}
 	_, err = e.conf.AddLink(page, config.TokenEntry{Name: e.person, Created: e.Now().UTC()}, func(made string) error {
-		link = made + "/you"
+		link = made + to
 		return nil
 	})
 	return link, err
@@ -44,7 +50,7 @@ func (e enrolment) newLink() (link string, err error) {
 
 // showLink shows a new link, for phones as a QR code.
 func (e enrolment) showLink() error {
-	link, err := e.newLink()
+	link, err := e.newLink(toTerminal)
 	if err != nil {
 		return err
 	}

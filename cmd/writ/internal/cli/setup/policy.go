@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -77,7 +75,7 @@ const (
 
 // usualKey returns the file of the user's public key, or "". It never returns the cluster's own key.
 func usualKey() string {
-	home := personalFolder()
+	home := order.PersonalFolder()
 	if home == "" {
 		return ""
 	}
@@ -92,13 +90,13 @@ func usualKey() string {
 
 // publicKey asks for the user's public key. It also accepts the answer instead, unless that is empty.
 func (a *app) publicKey(ctx context.Context, given, instead string) (string, error) {
-	home, usual := personalFolder(), usualKey()
+	home, usual := order.PersonalFolder(), usualKey()
 	if given == "" && !a.CanAsk() {
 		given = usual
 	}
 	question := map[string]string{ //nolint:gosec // no credentials
 		"":             "Your public SSH key: its file, or the line itself",
-		passkeyInstead: "Your public SSH key, or passkey to make one in a browser on this machine",
+		passkeyInstead: "Your public SSH key, or passkey to make one in a browser",
 		newKeyInstead:  "Your public SSH key: its file, the line itself, or new to make one",
 	}[instead]
 	return a.answer(ctx, "key", given, question, cmp.Or(usual, instead), func(typed string) (string, error) {
@@ -139,16 +137,4 @@ func typedPath(typed, home string) string {
 		return filepath.Join(home, rest)
 	}
 	return typed
-}
-
-// personalFolder returns the home of the user, even under sudo, or "" if there is none, as in a
-// container.
-func personalFolder() string {
-	if who := os.Getenv("SUDO_USER"); who != "" && who != "root" {
-		if u, err := user.Lookup(who); err == nil {
-			return u.HomeDir
-		}
-	}
-	home, _ := machine.Home()
-	return home
 }

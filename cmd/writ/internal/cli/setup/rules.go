@@ -93,11 +93,14 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 			p.Set(text.FormatDuration(stay), "roles", everydayRole, "allow", i, "undo")
 			continue
 		}
-		for _, key := range []string{"undo", "backup", "protect_backup"} { // each requires the one before
+		for _, key := range []string{"undo", "standing_undo", "backup", "protect_backup"} { // the others require undo
 			p.Set("", "roles", everydayRole, "allow", i, key)
 		}
 	}
 	roles := p.Document().Roles
+	if !slices.ContainsFunc(roles[everydayRole].Allow, func(r gate.Rule) bool { return r.Standing || r.StandingUndo }) {
+		p.Set("", "roles", everydayRole, "max_standing_lifetime")
+	}
 	_, taken := roles[ownerRole]
 	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
 		return

@@ -174,7 +174,7 @@ func TestPageCheckWithTailscaleNeedsNoDNS(t *testing.T) {
 	defer page.Close()
 	g := guide{
 		app: &app{&console.Console{Now: time.Now}}, conf: &config.Config{Listen: page.Listener.Addr().String()},
-		route: &pageRoute{source: new(certificateSource), pair: pair},
+		answers: answers{route: &pageRoute{source: new(certificateSource), pair: pair}},
 	}
 	for name, valid := range map[string]bool{"pve1.invalid": true, "other.invalid": false} {
 		g.conf.Serve.URL = "https://" + name + ":7420"

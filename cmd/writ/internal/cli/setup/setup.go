@@ -18,26 +18,23 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 )
 
-const setupLong = `Sets writ up for a Proxmox VE host, from nothing to an approval on your phone. It asks
+const setupLong = `Sets writ up for a Proxmox VE host. On a node it asks for an administrator's password, your name,
+whether the recycle bin empties itself, and a passphrase for your key. Elsewhere it also asks for the
+host. The password is not stored, and is only sent once you have confirmed the host's certificate.
 
-  1. for the host, unless this machine is a node, and for an administrator's password and
-     second factor, which are not stored. Nothing is sent before you have confirmed the host's
-     certificate, and nothing is saved before the host has accepted the login
-  2. for your name, the recycle bin, and whether stopping a guest needs approval
-  3. for a certificate that phones trust, and where notices go
+It then shows a summary, from which you can change a default or see every detail. Once you agree, it
+creates users, rights and a test guest, and starts the service with page and gateway. With a
+certificate that phones trust, it shows a QR code for your passkey.
 
-Then it shows what it will change in its files and on the host. Once you agree, it creates users,
-rights and a test guest, starts the service with page and gateway, and shows a QR code with which
-you make your passkey.
+Run it again to change an answer, or to renew the standing order for your clicks. With a flag such as
+--recycle-bin it only changes that, and only needs the password to change the host.
 
-Run it again to change an answer. The defaults are then what you have, and change nothing. With a
-flag such as --recycle-bin it only changes that, and only needs the password to change the host.
-
-Every question has a flag. With --yes or without a terminal, it asks nothing more, and opens no
-port without --certificate or --gateway-port. If you also leave out the flags for recycle bin,
-stopping and notices, a new policy has no recycle bin, and you start the service yourself.
+Every question has a flag. With --yes or without a terminal, it asks nothing more, signs nothing
+without --empty-bin, and opens no port without a flag for it. If no flag answers a question, a new
+policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
 users, tokens, roles, and the virtual machine for the first order if it is unchanged. Guests in the
@@ -55,7 +52,7 @@ type setupFlags struct {
 	start                   string
 
 	recycleBin, approveStop, completePolicy string
-	wipeRights                              string
+	wipeRights, emptyBin                    string
 	certificate, certificateKey, name       string
 	gatewayURL                              string
 	pagePort, gatewayPort                   int
@@ -84,13 +81,15 @@ func (f setupFlags) guided(c *console.Console) bool { return f.asks(c) || f.hasA
 
 func (f setupFlags) hasAnswers() bool {
 	hasPort := f.pagePort != 0 || f.gatewayPort != 0
-	return hasPort || cmp.Or(f.recycleBin, f.approveStop, f.completePolicy, f.certificate, f.notices, string(f.policy.LoadDraft)) != ""
+	return hasPort || cmp.Or(f.recycleBin, f.emptyBin, f.approveStop, f.completePolicy, f.certificate, f.notices, string(f.policy.LoadDraft)) != ""
 }
 
 func (f setupFlags) hasLogin() bool { return f.adminToken != "" || f.adminPassword != "" }
 
 func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
+	fl.StringVar(&f.emptyBin, "empty-bin", "",
+		"whether guests that you remove are destroyed after that time without approval: yes signs or renews a standing order, no voids it")
 	fl.StringVar(&f.requestAgain, "request-again", "", "whether to request the guests again that a longer recycle bin strands: yes or no")
 	f.policy.Register(fl)
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
@@ -134,7 +133,7 @@ func checkAnswerFlags(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
 		return err
 	}
-	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
+	return console.NotEmpty(cmd, "recycle-bin", "empty-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
 }
 
 // A setupResult is the output of setup.
@@ -149,6 +148,9 @@ type setupResult struct {
 	Warnings []string `json:"warnings,omitempty"`
 
 	policychange.Effect
+	undoorder.Result // for clicks
+
+	afterStart []string // commands that need the running service
 }
 
 func newSetupCmd(a *app) *cobra.Command {

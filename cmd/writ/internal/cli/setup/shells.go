@@ -51,5 +51,5 @@ func (e enrolment) askShells(ctx context.Context, given string, secondIsNew bool
 		return "", err
 	}
 	e.policy.setShellsPass(!needs)
-	return map[bool]string{true: "yes", false: "no"}[needs], nil
+	return yesOrNoWord(needs), nil
 }

@@ -53,8 +53,14 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// start makes the service run with the new files. Without systemd, it runs in this process until stop is called, if a
-// passkey needs it.
+// startsHere reports whether a passkey or a standing order needs a service that only this process can run.
+func (g *guide) startsHere() bool {
+	// Root must not run a package's service directly: the service's user couldn't read what it writes.
+	signs := g.clicks.terms != nil && g.policy.Service() == nil && g.f.config != config.PackagedPath
+	return g.needsPasskey || signs
+}
+
+// start makes the service run with the new files. Without systemd, it may run in this process until stop is called.
 func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	stop = func() {}
 	switch {
@@ -71,10 +77,10 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 				return nil, err
 			}
 		}
-	case g.needsPasskey:
+	case g.startsHere():
 		s, err := service.Start(ctx, service.Options{Config: g.conf, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
-			return nil, fmt.Errorf("start the service for your passkey: %w\n"+
+			return nil, fmt.Errorf("start the service for a moment: %w\n"+
 				"If it is running, stop it, and run writ setup again", err)
 		}
 		stop = func() {
@@ -162,6 +168,7 @@ func (g *guide) diagnose(ctx context.Context) error {
 		return err
 	}
 	for _, f := range diagnosis.Checks {
+		g.portsOpen = g.portsOpen || (f.Check == "firewall" && f.State == doctor.OK)
 		if f.State == doctor.Fail {
 			g.warn("%s: %s\nwrit doctor says what to do", f.Check, f.Found)
 		}

@@ -6,10 +6,13 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +25,13 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -38,9 +44,10 @@ func playStockNode(t *testing.T) (host string) {
 	machine.NodeFolder, machine.NodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
 	t.Setenv("HOME", root)
 	t.Setenv("SUDO_USER", "root")
-	for _, path := range []string{machine.NodeFolder, filepath.Dir(machine.NodeKeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
+	for _, path := range []string{filepath.Join(root, "pve", "nodes", "pve1"), filepath.Dir(machine.NodeKeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
 		must(t, os.MkdirAll(path, 0o700))
 	}
+	must(t, os.Symlink("nodes/pve1", machine.NodeFolder))
 	must(t, os.WriteFile(machine.NodeKeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
 
 	host = "pve1.writ.test"
@@ -83,13 +90,19 @@ func newRSAKey(t *testing.T) string {
 type enterPresser struct {
 	strings.Builder
 
-	keyboard *os.File
+	keyboard  *os.File
+	first     []string // answers to "Go on?" before the yes
+	questions []string
 }
 
 func (p *enterPresser) Write(text []byte) (n int, err error) {
 	if strings.HasSuffix(string(text), "[y/N] ") {
-		_, err = p.keyboard.WriteString("y\n")
+		p.questions = append(p.questions, string(text))
+		answers := append(p.first, "y")
+		p.first = answers[1:]
+		_, err = p.keyboard.WriteString(answers[0] + "\n")
 	} else if strings.HasSuffix(string(text), ": ") {
+		p.questions = append(p.questions, string(text))
 		_, err = p.keyboard.WriteString("\n")
 	}
 	n, _ = p.Builder.Write(text)
@@ -97,7 +110,7 @@ func (p *enterPresser) Write(text []byte) (n int, err error) {
 }
 
 // pressEnter runs setup at a terminal, and returns the screen.
-func pressEnter(t *testing.T, flags []string) string {
+func pressEnter(t *testing.T, flags []string, first ...string) *enterPresser {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	must(t, err)
@@ -108,13 +121,13 @@ func pressEnter(t *testing.T, flags []string) string {
 	terminal, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(t, err)
 	defer terminal.Close()
-	screen := &enterPresser{keyboard: keyboard}
+	screen := &enterPresser{keyboard: keyboard, first: first}
 	cmd := newSetupCmd(&app{&console.Console{In: terminal, Out: screen, Err: screen, Now: time.Now}})
 	cmd.SetArgs(flags)
 	if err := cmd.ExecuteContext(t.Context()); err != nil {
 		t.Fatalf("%v\n%s", err, screen.String())
 	}
-	return screen.String()
+	return screen
 }
 
 // without returns the site's flags, except for one with its value.
@@ -123,19 +136,67 @@ func (s site) without(flag string) []string {
 	return slices.Concat(s.flags[:i], s.flags[i+2:])
 }
 
+// asOnNode returns the flags that a node would make unnecessary, and free ports.
+func (s site) asOnNode() []string {
+	s.t.Setenv("WRIT_LISTEN", "")
+	must(s.t, os.Unsetenv("WRIT_LISTEN"))
+	s.flags = s.without("--key")
+	s.flags = s.without("--person")
+	flags := slices.DeleteFunc(s.flags[1:], func(flag string) bool { return flag == "--no-guest" })
+	for _, flag := range []string{"--page-port", "--gateway-port"} {
+		_, port, _ := net.SplitHostPort(porttest.Free(s.t))
+		flags = append(flags, flag, port)
+	}
+	return flags
+}
+
+func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	playStockNode(t)
+	typed := pressEnter(t, newSite(t).asOnNode(), "d", "1", "5", "7")
+	got := regexp.MustCompile(`(?m)^\w+ \w+|^Certificate \[own\]`).FindAllString(strings.Join(typed.questions, "\n"), -1)
+	want := "Your name, Destroy removed, Passphrase for, Go on, Go on, Your name, Go on, Certificate [own], Go on, " +
+		"Your public, Passphrase for, Go on"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got the questions %q, want %s", got, want)
+	}
+	for _, want := range []string{
+		"Phones can't make passkeys", "pveum user add", "standing_undo: true", "IN ACCEPT -source +dc/management", "ssh-keygen -p",
+		"root@pam may destroy", "is in force",
+	} {
+		if !strings.Contains(typed.String(), want) {
+			t.Errorf("want %q in\n%s", want, typed)
+		}
+	}
+}
+
 func TestPressingEnterOnStockNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
-	screen := pressEnter(t, s.without("--key")[1:])
-	for _, want := range []string{
-		"Certificate [own]", "Phones can't make passkeys", "to make one [new]",
-		"Without a passphrase", "IN ACCEPT -source +dc/management", "--name management", "All is set up.",
-	} {
+	typed := pressEnter(t, s.asOnNode())
+	screen := typed.String()
+	t.Logf("%d questions, %d words:\n%s", len(typed.questions), len(strings.Fields(screen)), screen)
+	// The password is the fifth, and has a file here.
+	if got := strings.Join(typed.questions, ""); len(typed.questions) != 4 ||
+		!regexp.MustCompile(`(?s)Your name.*after 14 days without asking again.*Passphrase.*Go on`).MatchString(got) {
+		t.Errorf("got the questions %q", typed.questions)
+	}
+	summary := strings.Split(regexp.MustCompile(`(?s)Setup will do this.*\[y/N\] `).FindString(screen), "\n")
+	tooWide := func(line string) bool {
+		return len(strings.NewReplacer(s.dir, "/etc/writ", os.Getenv("HOME"), "/root").Replace(line)) > 80
+	}
+	if len(summary) < 10 || len(summary) > 24 || slices.ContainsFunc(summary, tooWide) {
+		t.Errorf("the summary doesn't fit one screen:\n%s", screen)
+	}
+	if !regexp.MustCompile(`writ setup --notices ntfy.*\n$`).MatchString(screen) || regexp.MustCompile(`pveum|IN ACCEPT`).MatchString(screen) {
+		t.Errorf("want notices in the last line, and no details:\n%s", screen)
+	}
+	for _, want := range []string{"phones can't approve", "Without a passphrase", "for root@pam is in force", "All is set up."} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)
 		}
 	}
-	if strings.Contains(screen, "id_rsa") || strings.Contains(screen, "writ invite alice") {
+	if strings.Contains(screen, "id_rsa") || strings.Contains(screen, "writ invite") {
 		t.Errorf("setup offers the cluster's key, or a passkey:\n%s", screen)
 	}
 	c := s.config()
@@ -151,7 +212,26 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	if want := "+dc/management -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
 		t.Errorf("want %q in\n%s", want, said)
 	}
-	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_alice")
+	running, err := service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer func() { must(t, running.Stop(t.Context())) }()
+	<-running.Ready()
+	_, said = writtest.Run(t, doctorOnly, "doctor", "--json", "--config", s.path("writ.yaml"))
+	var diagnosis doctor.Diagnosis
+	must(t, json.Unmarshal([]byte(said), &diagnosis))
+	for _, f := range diagnosis.Checks {
+		if (f.State == doctor.Warn || f.State == doctor.Fail) && f.Check != "fsync" { // that depends on this machine's load
+			t.Errorf("doctor: %+v", f)
+		}
+	}
+	t.Setenv("WRIT_CONFIG", s.path("writ.yaml"))
+	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
+	for _, line := range []string{"request 100 --reason retired", "approve web-1 --yes"} {
+		if code, said := writtest.Run(t, commands, strings.Fields(line)...); code != 0 {
+			t.Errorf("writ %s: exit code %d:\n%s", line, code, said)
+		}
+	}
+	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_"+currentUserName())
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
 	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) ||

@@ -1,0 +1,227 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// This file lets the recycle bin empty itself: a person who approves alone signs a standing order for their clicks.
+
+// A clickPlan says what happens to the standing order for clicks.
+type clickPlan struct {
+	terms *undoorder.Terms // nil unless an order is signed
+	order signedop.StandingOrder
+	voids []undoorder.ClickOrder
+	note  string // about an order that stays as it is, although the recycle bin changes
+}
+
+func (p clickPlan) changes() bool { return p.terms != nil || len(p.voids) > 0 }
+
+// askEmptyBin plans the order for clicks. Scripts only sign one with --empty-bin yes.
+func (g *guide) askEmptyBin(ctx context.Context) (err error) {
+	var orders []undoorder.ClickOrder
+	service := g.policy.Service()
+	if service != nil {
+		if orders, err = undoorder.ForClicks(ctx, service); err != nil {
+			return err
+		}
+	}
+	current, hasOrder := g.currentOrder(orders)
+	stay, obstacle := g.policy.recycleBin(), g.whyNoOrderForClicks()
+	rule, _ := everyday.Rule(g.policy.InForce().Document())
+	unknown := service == nil && !g.fresh && rule.StandingUndo
+	offers := g.asks && obstacle == "" && !unknown && (hasOrder || !g.f.amends)
+	if g.f.emptyBin == "" && !offers {
+		switch {
+		case unknown && g.policy.Changed():
+			g.clicks.note = "A standing order for clicks ends if the recycle bin gets longer, or is turned off.\n" +
+				"To sign it again once the service is running:\n\n  " + g.command("--empty-bin yes")
+		case len(orders) > 0 && stay == 0 && g.policy.Changed(): // it would work again with the next recycle bin
+			g.clicks.voids = orders
+		case hasOrder && stay != current.UndoTime() && g.policy.Changed():
+			g.clicks.note = fmt.Sprintf("The standing order for the clicks of %s is for %s. To sign one for %s:\n\n  %s",
+				current.Client, text.DurationInWords(current.UndoTime()), text.DurationInWords(stay), g.command("--empty-bin yes"))
+		}
+		return nil
+	}
+	question := fmt.Sprintf("Destroy removed guests after %s without asking again", text.DurationInWords(stay))
+	wanted, err := g.yesOrNo(ctx, true, "empty-bin", cmp.Or(g.f.emptyBin, g.emptyBin), question, g.fresh || hasOrder)
+	g.emptyBin = yesOrNoWord(wanted)
+	switch {
+	case err != nil:
+		return err
+	case !wanted && service == nil && g.f.emptyBin != "" && !g.fresh:
+		return errors.New("--empty-bin no: only the running service can void a standing order: start it")
+	case !wanted:
+		g.clicks.voids = orders
+		return nil
+	case obstacle != "":
+		return console.Usagef("--empty-bin: %s", obstacle)
+	}
+	terms := undoorder.Terms{Client: g.adminLogin(), Clicks: true, Undo: stay, PerDay: undoorder.PerDay}
+	terms.Allow(g.policy.Change)
+	g.clicks.terms, g.clicks.order = &terms, terms.Order(g.policy.Document())
+	if hasOrder { // only the same guests make it a renewal, which doubles no limit
+		current.Undo = text.FormatDuration(stay)
+		g.clicks.order = current
+	}
+	return nil
+}
+
+// adminLogin returns the login that gave setup its rights.
+func (g *guide) adminLogin() string {
+	login, _, _ := strings.Cut(cmp.Or(g.f.adminToken, g.f.admin), "!")
+	return login
+}
+
+// currentOrder returns the order that setup renews: that of the administrator, or any if the flags name no other than the usual one.
+func (g *guide) currentOrder(orders []undoorder.ClickOrder) (current signedop.StandingOrder, found bool) {
+	for _, o := range orders {
+		if isOwn := o.Client == g.adminLogin(); !o.Renewed && (isOwn || (!found && g.adminLogin() == usualAdmin)) {
+			current, found = o.StandingOrder, true
+		}
+	}
+	return current, found
+}
+
+// whyNoOrderForClicks returns "" if the person can sign an order for their clicks.
+func (g *guide) whyNoOrderForClicks() string {
+	role := g.policy.Document().Roles[everydayRole]
+	switch {
+	case g.policy.recycleBin() == 0:
+		return "there is no recycle bin: add --recycle-bin 14d"
+	case g.f.key == passkeyInstead:
+		return "a passkey can't sign a standing order: name an SSH key with --key"
+	case g.f.start != "":
+		return "the service must run on this machine"
+	case g.route == nil && g.f.gatewayPort == 0 && g.conf.Serve.ProxmoxListen == "":
+		return "the gateway is off, so writ sees no clicks: add --certificate"
+	case !role.RequesterCounts || role.Quorum > 1 || !slices.Equal(role.Holders, []string{g.person}):
+		return "this is for a person who approves alone. A team signs its own terms: see Standing orders in docs/gateway.md"
+	}
+	return ""
+}
+
+// hasSSHKey reports whether the person can sign in the terminal.
+func (g *guide) hasSSHKey() bool {
+	return slices.ContainsFunc(g.policy.Document().People[g.person].Keys, func(k gate.Key) bool {
+		return k.Format == signedop.SSH.String() && !k.HasEnded(g.Now())
+	})
+}
+
+// command returns a setup command for this configuration.
+func (g *guide) command(flags string) string {
+	switch g.f.config {
+	case config.PackagedPath:
+		return "sudo writ setup " + flags
+	case config.DefaultPath():
+		return "writ setup " + flags
+	}
+	return "writ setup " + flags + " --config " + files.ShellQuote(g.f.config)
+}
+
+func (g *guide) showClicks() {
+	if p := g.clicks; p.terms != nil {
+		s := p.order.Renewal(p.order.Nonce, g.Now(), g.Now().Add(undoorder.Lifetime))
+		g.say("\n%s will sign this standing order, which is valid for a year:\n\n  %s.\n"+
+			"  Each guest waits in the recycle bin for %s. No one reviews these removals.",
+			g.person, order.StandingHeadline(s), text.DurationInWords(s.UndoTime()))
+	} else if len(p.voids) > 0 {
+		g.say("\nThe standing order for the clicks of %s will be voided.\n%s", undoorder.Logins(p.voids), strandsText)
+	} else if p.note != "" {
+		g.say("\n%s", p.note)
+	}
+}
+
+const strandsText = "Guests that wait under it stay in the recycle bin, until you keep them or request them again."
+
+// applyClicks signs or voids the order, once its policy is in force.
+func (g *guide) applyClicks(ctx context.Context, r *setupResult) error {
+	if len(g.clicks.voids) > 0 {
+		if err := undoorder.Void(ctx, g.policy.Service(), g.clicks.voids, "the recycle bin no longer empties itself"); err != nil {
+			return err
+		}
+		g.say("Voided the standing order for clicks.")
+	}
+	if g.clicks.terms == nil {
+		return nil
+	}
+	if g.service == nil {
+		r.afterStart = append(r.afterStart, g.command("--empty-bin yes"))
+		return nil
+	}
+	var err error
+	if r.Result, err = g.signClicks(ctx); err != nil && ctx.Err() == nil {
+		g.warn("the standing order is not in force, so removals need approval: %v\nTo try again: %s", err, g.command("--empty-bin yes"))
+		return nil
+	}
+	return err
+}
+
+func (g *guide) signClicks(ctx context.Context) (undoorder.Result, error) {
+	service, err := apiclient.LocalAs(g.conf, g.person)
+	if err != nil {
+		return undoorder.Result{}, err
+	}
+	key := order.KeyFlags{Format: signedop.SSH.String()}
+	if _, public, err := readPublicKey(g.key); err == nil {
+		if private := strings.TrimSuffix(g.key, ".pub"); order.FingerprintOf(private) == public.Fingerprint {
+			key.UseFile(private)
+		}
+	}
+	signing, err := undoorder.Prepare(ctx, service, g.clicks.order, key, g.Now(), undoorder.Lifetime)
+	if err != nil {
+		return undoorder.Result{}, err
+	}
+	if g.newKey != nil { // its passphrase was just typed twice
+		if signing.Unlocked, err = g.newKey.signer(); err != nil {
+			return undoorder.Result{}, err
+		}
+	}
+	result, err := signing.Put(ctx, g.Console)
+	if locked, ok := errors.AsType[undoorder.KeyError](err); ok && ctx.Err() == nil {
+		g.say("Your key can't sign here: %v", locked)
+		return signing.WriteUnsigned()
+	}
+	return result, err
+}
+
+// askVoidClicks returns the orders for clicks to void, once a second person must approve.
+func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew bool) ([]undoorder.ClickOrder, error) {
+	voids, err := e.yesOrNo(ctx, false, "void-clicks", given, "", false)
+	if err != nil || (given == "" && !secondIsNew) {
+		return nil, err
+	}
+	orders, err := undoorder.ForClicks(ctx, e.service)
+	if err != nil || len(orders) == 0 {
+		return nil, err
+	}
+	if given == "" {
+		e.say("A standing order destroys the guests that %s removes. It doesn't count while a\n"+
+			"second person must approve. Unless you void it, it counts again if you go back to one person.\n%s",
+			undoorder.Logins(orders), strandsText)
+		if !e.CanAsk() {
+			e.say("To void it, add --void-clicks yes.")
+		}
+		voids, err = e.yesOrNo(ctx, e.CanAsk(), "void-clicks", "", "Void the standing order for clicks", e.CanAsk())
+	}
+	if !voids {
+		return nil, err
+	}
+	return orders, err
+}
