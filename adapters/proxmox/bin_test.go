@@ -157,6 +157,9 @@ func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 					strings.Count(inBin["description"], "recycle bin ("+string(setAside[:8])) != lines {
 					t.Errorf("in the bin: got %v", inBin)
 				}
+				if strings.Count(inBin["description"], " (UTC) on. ") != lines {
+					t.Errorf("the date names no zone: %q", inBin["description"])
+				}
 				if kind == pvesim.LXC && lines == 1 && seen.WritID == "" {
 					t.Error("nothing distinguishes the container from a later one")
 				}

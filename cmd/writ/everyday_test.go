@@ -130,7 +130,7 @@ roles:
 	web := e.request("request web-1 cache-3")
 	e.await("status", "^2 requests wait for your approval(.|\n)*^  "+web+`  guest-destroy of web-1 \(100\), by ben`)
 	e.do("approve web-1 102 --yes --key "+key, 0)
-	e.await("status", `^No request waits for your approval(.|\n)*^  web-1 \(100\) is destroyed 20\d\d-\d\d-\d\d \d\d:\d\d$`)
+	e.await("status", `^No request waits for your approval(.|\n)*^  web-1 \(100\) is destroyed 20\d\d-\d\d-\d\d \d\d:\d\d UTC$`)
 	e.await("bin", `cache-3.* waiting`)
 	e.await("bin", `web-1.* waiting`)
 

@@ -68,7 +68,10 @@ func ReadNotes(notes string) GuestNotes {
 
 // Remember adds to a BinLine whether the guest starts with its node, or did before an earlier stay. If the guest has a writ-id,
 // the line gets no other one: two would identify nothing.
+//
+// It also names the zone of the date. BinLine can't: the ledger records its text, and audits of every version compare that.
 func (n GuestNotes) Remember(line string, autostart bool, writID string) string {
+	line = strings.Replace(line, " on. ", " (UTC) on. ", 1)
 	if writID != "" {
 		line, _, _ = strings.Cut(line, idMark)
 		if !strings.Contains(n.Rest, idMark[1:]+writID) {
@@ -99,7 +102,7 @@ const (
 
 // isFull reports whether the notes have no room for the longest line that a guest can get.
 func (n GuestNotes) isFull(g op.Guest) bool {
-	return !NotesFit(AddLine(n.Rest, BinLine(strings.Repeat("0", 32), g, time.DateOnly)+startedAt))
+	return !NotesFit(AddLine(n.Rest, n.Remember(BinLine(strings.Repeat("0", 32), g, time.DateOnly), true, "")))
 }
 
 // NotesFit reports whether every host accepts these notes.

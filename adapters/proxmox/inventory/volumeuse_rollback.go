@@ -6,11 +6,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/removal"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // IsZFS reports whether the storage is a ZFS pool, on the node or over iSCSI.
@@ -72,7 +72,7 @@ func (g *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, see
 		return fmt.Sprintf("operation %s tried to remove it on %s, and may have removed its snapshots. "+
 			"On LVM-thin, a rollback to a missing snapshot deletes the disk. On node %s, run lvs %s/snap_%s_%s. "+
 			"If every disk still has the snapshot, roll back there with %s rollback %d %s",
-			f.Nonce.Short(), f.At.UTC().Format(time.DateOnly), seen.Node, g.StorageOf(volid).VGName, name, snapshot.Name,
+			f.Nonce.Short(), text.Minute(f.At), seen.Node, g.StorageOf(volid).VGName, name, snapshot.Name,
 			tool, guest.VMID, snapshot.Name), nil
 	}
 	return "", nil

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Clients see a destroy as finished once the guest is in the recycle bin: people have days to approve it, and no program
@@ -91,7 +92,7 @@ func (d *Desk) binRefusal(ctx context.Context, w opCall) error {
 		return unavailable("%s is in the recycle bin, and its state can't be read at the moment; nothing was done", g.Name())
 	}
 	return refused("%s is in the recycle bin, since %s removed it on %s. It is %s. See %s; %s",
-		g.Name(), personOf(g.RemovedBy), date(g.MarkedAt), stateOf(r, w.by), d.cfg.Link(r.Nonce), HowToKeep)
+		g.Name(), personOf(g.RemovedBy), text.Minute(g.MarkedAt), stateOf(r, w.by), d.cfg.Link(r.Nonce), HowToKeep)
 }
 
 // Keep keeps a guest in the recycle bin for a person who did something in the host's page, such as "clicked Start". If the guest is
@@ -128,7 +129,7 @@ func stateOf(r request.Request, to Caller) string {
 	state := string(r.Wait.State)
 	switch r.Wait.State { //nolint:exhaustive // the others need no more words
 	case bin.StateWaiting:
-		state += " until " + date(r.RunsAt) + " at the earliest"
+		state += " until " + text.Minute(r.RunsAt) + " at the earliest"
 	case bin.StateDestroying:
 		state = "being destroyed"
 	}
@@ -137,8 +138,6 @@ func stateOf(r request.Request, to Caller) string {
 	}
 	return state
 }
-
-func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
 // loadGuest reads the stream of the guests that have had a VMID.
 func (d *Desk) loadGuest(ctx context.Context, vmid int) (bin.Guest, error) {

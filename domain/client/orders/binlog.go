@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // HowToKeep tells users of the host's page how to take a guest out of the recycle bin.
@@ -51,25 +52,25 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 			}
 			lines = append(lines, approvalLines(newer)...)
 		}
-		if text := d.describe(e, reader); text != "" {
-			lines = append(lines, logLine{head.At, text})
+		if line := d.describe(e, reader); line != "" {
+			lines = append(lines, logLine{head.At, line})
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
 	// Some tools show no line but the first.
 	log := []string{
 		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s",
-			date(day), d.cfg.Link(r.Nonce)),
+			text.Minute(day), d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
 	if r.StandingOrder != "" {
 		log = []string{
 			fmt.Sprintf("the guest is in the recycle bin, and will be destroyed on %s, %s. You can keep it until then: %s",
-				date(day), r.UnderStandingOrder(), d.cfg.Link(r.Nonce)),
+				text.Minute(day), r.UnderStandingOrder(), d.cfg.Link(r.Nonce)),
 			"this needs no approval; " + HowToKeep,
 		}
 	} else if !r.KeptAt.IsZero() {
-		log = append(log, "no standing order covers this removal, because the guest was kept on "+date(r.KeptAt))
+		log = append(log, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))
 	}
 	warnings := r.Plan.PruneWarnings()
 	if reader.SeesJobs {
@@ -78,7 +79,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		log = append(log, "a backup job may prune its backups while it waits")
 	}
 	for _, line := range lines {
-		log = append(log, formatMinute(line.at)+": "+line.text)
+		log = append(log, text.Minute(line.at)+": "+line.text)
 	}
 	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
 		log = append(log, "the guest has left the recycle bin since")
@@ -132,9 +133,9 @@ func (d *Desk) describe(e bin.Event, reader Reader) string {
 	case *bin.Replaced:
 		return "a newer request replaces this one: " + d.cfg.Link(e.Request)
 	case *bin.Began:
-		return "the guest now waits until " + date(e.Day)
+		return "the guest now waits until " + text.Minute(e.Day)
 	case *bin.DayMoved:
-		return withObstacle("the guest now waits until "+date(e.Day), e.Reason)
+		return withObstacle("the guest now waits until "+text.Minute(e.Day), e.Reason)
 	case *bin.Stranded:
 		return withObstacle("the guest won't be destroyed unless that is requested again", e.Reason)
 	case *bin.Failed:
@@ -167,5 +168,3 @@ func withReason(text, reason string) string {
 	}
 	return text + ": " + reason
 }
-
-func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -169,7 +169,7 @@ func whyKept(k *bin.Keep) string {
 	if bin.IsCaller(k.By) {
 		by = " by " + personOf(k.By)
 	}
-	return withReason(fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, date(k.At)), k.Reason)
+	return withReason(fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, text.Minute(k.At)), k.Reason)
 }
 
 // maxKeepReason leaves room in a request's reason for how to lift the keep.

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A guest in the recycle bin holds its number. If its tool creates another guest there, the host answers "already exists". Some
@@ -85,7 +86,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 	case t.untried:
 		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Spec{
 			Intent: o.Intent, Nonce: o.Nonce, AtOnce: true,
-			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, date(g.MarkedAt)),
+			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, text.Minute(g.MarkedAt)),
 			Means: func(now op.Observed) string {
 				if now.Digest != seen.Digest { // it may have been kept
 					return fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)

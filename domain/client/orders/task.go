@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Phase is the progress of an order.
@@ -66,7 +67,7 @@ func (t Task) refusal(to Caller) string {
 	if !to.Page || t.Until.IsZero() {
 		return t.Exit
 	}
-	return t.Exit + ". It can be requested again after " + formatMinute(t.Until.Add(time.Minute-1))
+	return t.Exit + ". It can be requested again after " + text.Minute(t.Until.Add(time.Minute-1))
 }
 
 // maxBackoff bounds the time between two attempts.

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Provenance is what a ledger says about itself.
@@ -95,7 +96,7 @@ func (fixedClock) Wait(context.Context, time.Duration) error {
 type ClosedError struct{ op.StoreClosed }
 
 func (c *ClosedError) Error() string {
-	return fmt.Sprintf("this store was closed on %s: its ledger has moved to %s. Use that one", c.At.UTC().Format("2006-01-02 15:04"), c.To)
+	return fmt.Sprintf("this store was closed on %s: its ledger has moved to %s. Use that one", text.Minute(c.At), c.To)
 }
 
 // CloseStore records in this store that the ledger has moved. Take over first: a leader only notices at its

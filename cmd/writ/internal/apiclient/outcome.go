@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 )
 
 // answerTimeout covers the slowest changes: the service may read the host, claim an op or raise a
@@ -81,7 +80,7 @@ func (f Failure) text(w io.Writer) {
 }
 
 func problemText(w io.Writer, p *route.Problem) {
-	fmt.Fprintf(w, "%s: %s\n", p.Reason, notice.Plain(p.Detail))
+	fmt.Fprintf(w, "%s: %s\n", p.Reason, console.Plain(p.Detail))
 	for _, e := range p.Errors {
 		if !strings.Contains(p.Detail, e.Message) {
 			fmt.Fprintf(w, "  %s: %s\n", e.Location, e.Message)
@@ -143,7 +142,7 @@ func (o OpOutcome) Text(w io.Writer) {
 }
 
 func answerText(w io.Writer, a *ops.Answer) {
-	fmt.Fprintf(w, "%s: %s\n", a.Outcome, notice.Plain(a.Detail))
+	fmt.Fprintf(w, "%s: %s\n", a.Outcome, console.Plain(a.Detail))
 	row := func(name, value string) {
 		if value != "" {
 			fmt.Fprintf(w, "  %-9s %s\n", name, value)

@@ -48,7 +48,7 @@ func (c *Checkup) Certificates(endpoints []inventory.EndpointCheck) {
 			continue
 		}
 		how := "trusted by " + string(basis)
-		until := cert.NotAfter.Format(time.DateOnly)
+		until := console.Time(cert.NotAfter)
 		switch {
 		case basis == hosttrust.ByPin && !follows:
 			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.

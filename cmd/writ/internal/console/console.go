@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/term"
-
-	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A Console has what every command needs: streams, clock and output format.
@@ -67,7 +65,7 @@ func (c *Console) PrintError(err error) {
 		_ = json.NewEncoder(c.Err).Encode(map[string]string{"error": err.Error()})
 		return
 	}
-	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", notice.Plain(err.Error())) // it may quote the service or the host
+	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", Plain(err.Error())) // it may quote the service or the host
 }
 
 // advised marks an error for [Advised].

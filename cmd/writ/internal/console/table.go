@@ -5,13 +5,11 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/term"
 
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -60,7 +58,7 @@ const (
 func (t *Table) Flush() error {
 	var rows [][]string
 	var widths, words []int // of each column: its widest cell, and its longest word
-	for line := range strings.Lines(notice.ExactTimes(t.text.String())) {
+	for line := range strings.Lines(ExactTimes(t.text.String())) {
 		row := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i, cell := range row {
 			if i == len(widths) {
@@ -128,7 +126,7 @@ func (t *Table) narrow(widths []int, least func(column int) int) {
 
 // Paragraph prints a text and a line end. On a terminal it wraps the text at spaces.
 func Paragraph(w io.Writer, text string) {
-	for _, line := range wrap(notice.ExactTimes(text), terminalWidth(w)) {
+	for _, line := range wrap(ExactTimes(text), terminalWidth(w)) {
 		fmt.Fprintln(w, line)
 	}
 }
@@ -217,7 +215,7 @@ type SafeWriter struct{ W io.Writer }
 
 // Write implements io.Writer.
 func (p SafeWriter) Write(b []byte) (int, error) {
-	if _, err := io.WriteString(p.W, notice.ExactTimes(Safe(string(b)))); err != nil {
+	if _, err := io.WriteString(p.W, ExactTimes(Safe(string(b)))); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -226,7 +224,7 @@ func (p SafeWriter) Write(b []byte) (int, error) {
 // PrintWarnings prints one warning per line.
 func PrintWarnings(w io.Writer, warnings []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(w, "Warning: %s\n", notice.ExactTimes(text))
+		fmt.Fprintf(w, "Warning: %s\n", ExactTimes(text))
 	}
 }
 
@@ -244,12 +242,6 @@ func TotalBytes(known int64, incomplete bool) string {
 // HumanBytes formats a size, rounded to a tenth of its unit.
 func HumanBytes(n int64) string { return text.Bytes(n) }
 
-// Time returns a time as people read it.
-func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
-
-// ExactTime is Time with seconds, for the steps of operations.
-func ExactTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
-
 // OrDash replaces an empty cell with a dash.
 func OrDash(s string) string {
 	if s == "" {
@@ -259,9 +251,4 @@ func OrDash(s string) string {
 }
 
 // Count formats a number with its noun.
-func Count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
+func Count(n int, one, many string) string { return text.Count(n, one, many) }

@@ -53,7 +53,8 @@ func TestTableFitsTheTerminal(t *testing.T) {
 }
 
 func TestOutputForPeopleHasNoRawTimes(t *testing.T) {
-	const raw, plain = "2027-01-25T16:28:01Z", "2027-01-25 16:28:01 UTC"
+	moveToCalifornia(t)
+	const raw, plain = "2027-01-25T16:28:01Z", "2027-01-25 08:28:01 PST"
 	var out strings.Builder
 	table := NewTable(&out)
 	fmt.Fprint(table, "AT\tWHAT\n"+raw+"\tx\n")

@@ -14,7 +14,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/catalog"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -118,7 +117,7 @@ func (s *show) answer(to string, got answer) {
 	}
 	s.printf("   %-24s %s\n", to, s.paint(how, fmt.Sprintf("%d %s", got.Status, got.word())))
 	if got.Status != http.StatusOK {
-		s.printf("%s\n", s.paint(paintDim, wrapped(notice.ExactTimes(uuidNote.ReplaceAllString(got.Detail, "")), 28, 94, 2)))
+		s.printf("%s\n", s.paint(paintDim, wrapped(console.ExactTimes(uuidNote.ReplaceAllString(got.Detail, "")), 28, 94, 2)))
 	}
 }
 
@@ -224,7 +223,7 @@ func (s *show) webPage(p playground) {
 	s.printf("%s  %s\n\n", s.paint(paintTitle, "The web page:"), p.page)
 	s.printf("To approve there, make a passkey on it, and confirm the number that it shows:\n\n")
 	s.printf("  writ passkey confirm bob NUMBER --config writ.yaml\n\n")
-	s.printf("Each of these links signs one browser in, until %s:\n\n", p.until.Local().Format("15:04"))
+	s.printf("Each of these links signs one browser in, until %s:\n\n", p.until.Local().Format("15:04 MST"))
 	for _, l := range p.links {
 		s.printf("  %-6s %s\n", l.name, l.link)
 	}

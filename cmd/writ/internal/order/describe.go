@@ -54,7 +54,7 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	}
 	describeTerm(w, "Data is lost", withoutBin(d, now))
 	if !d.SignedAt.IsZero() {
-		describeTerm(w, "Signed on", utc(d.SignedAt.Unix()))
+		describeTerm(w, "Signed on", unixTime(d.SignedAt.Unix()))
 	}
 	describeTerm(w, "Valid", validity(d.NotBefore, d.ExpiresAt, now))
 }
@@ -108,20 +108,20 @@ func describeExpectations(w io.Writer, x signedop.Expect) {
 	row("generation id", x.VMGenID)
 	row("uid", x.UID)
 	if x.RTime != 0 {
-		row("registered", fmt.Sprintf("%s (rtime %d)", utc(x.RTime/1000), x.RTime))
+		row("registered", fmt.Sprintf("%s (rtime %d)", unixTime(x.RTime/1000), x.RTime))
 	}
 	row("writ id", x.WritID)
 	row("config digest", x.Digest)
 	row("status", x.Status)
 	if r := x.Run; r != nil {
-		since := utc(r.Started)
+		since := unixTime(r.Started)
 		if r.PID != 0 {
 			since += fmt.Sprintf(" (process %d)", r.PID)
 		}
 		row("running since", since)
 	}
 	if x.CTime != nil {
-		row("created", utc(*x.CTime))
+		row("created", unixTime(*x.CTime))
 	}
 	row("MAC addresses", listOrNone(x.MACs))
 	row("volumes", listOrNone(x.Volumes))
@@ -137,11 +137,11 @@ func describeSubject(row func(name, value string), x signedop.Expect) {
 		}
 		row(name+" size", sizeText(v.Size))
 		if v.CTime != nil {
-			row(name+" time", utc(*v.CTime))
+			row(name+" time", unixTime(*v.CTime))
 		}
 	}
 	if x.Snapshot != nil {
-		row("snapshot of", utc(x.Snapshot.Time))
+		row("snapshot of", unixTime(x.Snapshot.Time))
 	}
 	volume("archive", x.Archive)
 	volume("volume", x.Volume)
@@ -157,7 +157,7 @@ func describeSubject(row func(name, value string), x signedop.Expect) {
 	}
 }
 
-func utc(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.DateTime) + " UTC" }
+func unixTime(seconds int64) string { return console.ExactTime(time.Unix(seconds, 0)) }
 
 // sizeText formats a size exactly and rounded.
 func sizeText(n int64) string {
@@ -185,8 +185,7 @@ func isTrue(b *bool) bool { return b != nil && *b }
 
 // validity describes the period in which a document is valid.
 func validity(notBefore, expiresAt, now time.Time) string {
-	s := fmt.Sprintf("%s to %s UTC (%s)", notBefore.UTC().Format(time.DateTime), expiresAt.UTC().Format(time.DateTime),
-		plainDuration(expiresAt.Sub(notBefore)))
+	s := fmt.Sprintf("%s to %s (%s)", console.ExactTime(notBefore), console.ExactTime(expiresAt), plainDuration(expiresAt.Sub(notBefore)))
 	switch {
 	case now.Before(notBefore):
 		s += fmt.Sprintf(", begins in %s", plainDuration(notBefore.Sub(now)))
@@ -258,8 +257,7 @@ func StandingHeadline(s signedop.StandingOrder) string {
 	if s.Undo != "" {
 		may += ", with " + text.DurationInWords(s.UndoTime()) + " in the recycle bin"
 	}
-	return fmt.Sprintf("%s may %s: %s, until %s UTC",
-		s.Client, may, limitsInWords(s.Limits), s.ExpiresAt.UTC().Format("2006-01-02 15:04"))
+	return fmt.Sprintf("%s may %s: %s, until %s", s.Client, may, limitsInWords(s.Limits), console.Time(s.ExpiresAt))
 }
 
 // mayDo describes the allowed operations.
@@ -341,7 +339,7 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	fmt.Fprintf(w, "  No removal needs a further approval. Each guest waits in the recycle bin for %s, where people\n"+
 		"  can keep it. Then it is destroyed, and can't be restored.\n\n", text.DurationInWords(s.UndoTime()))
 	describeTerm(w, "In the bin", fmt.Sprintf("up to %d guests within that time, with all their disks", mostWaiting(s)))
-	describeTerm(w, "Last destroy", utc(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the order")
+	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the order")
 }
 
 // mostWaiting returns how many removals the limits allow within one undo period.

@@ -5,10 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -56,7 +54,7 @@ func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
 	for _, i := range items {
 		var details []string
 		if i.Time != 0 {
-			at := time.Unix(i.Time, 0).UTC().Format(time.DateTime) + " UTC"
+			at := unixTime(i.Time)
 			if i.Kind == op.PlanConfig || i.Kind == op.PlanContent {
 				at = "the changes since " + at
 			} else {
@@ -90,7 +88,7 @@ func PlanTexts(w io.Writer, title string, texts []string) {
 	}
 	fmt.Fprintf(w, "\n  %s\n", title)
 	for _, text := range texts {
-		fmt.Fprintf(w, "    - %s\n", notice.Plain(text))
+		fmt.Fprintf(w, "    - %s\n", console.Plain(text))
 	}
 }
 

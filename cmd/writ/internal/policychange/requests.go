@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -113,11 +114,9 @@ func effectOfUndo(before, undo time.Duration, r *requests.OpRequest, now time.Ti
 	case r.Wait == nil: // until its first approval, the list shows the deadline for that instead of the expiry
 		return []string{"its guest will wait for " + text.DurationInWords(undo) + ", and the request may expire before that"}, false
 	case day.Before(r.ExpiresAt):
-		return []string{"its day moves to " + minuteText(day)}, false
+		return []string{"its day moves to " + console.Time(day)}, false
 	default:
 		return []string{fmt.Sprintf("it expires on %s, before its new day, %s. The guest will be stranded until you request it again",
-			minuteText(r.ExpiresAt), minuteText(day))}, true
+			console.Time(r.ExpiresAt), console.Time(day))}, true
 	}
 }
-
-func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

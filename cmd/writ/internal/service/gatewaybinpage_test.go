@@ -183,7 +183,7 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 	alice := w.page("ui-alice")
 	upid := alice.remove(105)
 	first, r := alice.log(upid), w.requests()[0]
-	if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02")+" on") ||
+	if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02 15:04 UTC")+" on") ||
 		first[2] != "TASK OK" {
 		t.Fatalf("the log is %q", first)
 	}
@@ -271,7 +271,7 @@ func TestSecondRemoveSaysWhereTheGuestIs(t *testing.T) {
 	w := newRecyclingWorld(t)
 	alice := w.page("ui-alice")
 	alice.remove(105)
-	day := w.requests()[0].RunsAt.UTC().Format("2006-01-02")
+	day := w.requests()[0].RunsAt.UTC().Format("2006-01-02 15:04 UTC")
 	for name, got := range map[string]string{
 		"alice":       alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message,
 		"a colleague": w.page("ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,

@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/domain/attention"
@@ -43,7 +44,7 @@ func (dr *doctor) checkExpiry(where string, cert *x509.Certificate) {
 		return
 	}
 	dr.certificates = append(dr.certificates, cert)
-	end := cert.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
+	end := console.Time(cert.NotAfter)
 	switch now := dr.now(); {
 	case !now.Before(cert.NotAfter):
 		dr.diagnosis.add(Fail, check, renew, "%s: expired on %s", where, end)

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A waitLine shows on a terminal what doctor is waiting for, and disappears.
@@ -84,7 +83,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 	}
 	for _, f := range shown {
 		fmt.Fprint(w.W, p.paint(colourOf(f.State), fmt.Sprintf("%-4s", f.State)))
-		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(notice.Plain(f.Found), wide+8))
+		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(console.Plain(f.Found), wide+8))
 		if f.Remedy != "" {
 			fmt.Fprintf(w, "%*s-> %s\n", wide+8, "", indented(f.Remedy, wide+11))
 		}

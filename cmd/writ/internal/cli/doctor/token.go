@@ -2,14 +2,15 @@ package doctor
 
 import (
 	"context"
-	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // checkTokenTerm reports when the API token expires, if it does.
 func (dr *doctor) checkTokenTerm(ctx context.Context) {
 	const check = "API token"
 	term, err := dr.host.Access.TokenTerm(ctx)
-	until := term.Expires.Format(time.DateOnly)
+	until := console.Time(term.Expires)
 	switch {
 	case err != nil:
 		dr.diagnosis.add(Warn, check, "run the commands below", "can't read when it expires: %v", err)

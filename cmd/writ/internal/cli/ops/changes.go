@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/change"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -155,7 +154,7 @@ func activityRow(item ops.ActivityItem) string {
 		return row(item.Gap.From, "", "unknown",
 			fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
 	case item.Outside != nil:
-		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, notice.PlainTimes(item.Outside.Detail))
+		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
 		o := item.Op
 		what := cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
@@ -168,7 +167,7 @@ func activityRow(item ops.ActivityItem) string {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}
 		if o.Outcome == "withdrawn" && o.Detail != "" {
-			what += ": " + notice.Plain(o.Detail)
+			what += ": " + console.Plain(o.Detail)
 		}
 		outcome := o.Outcome
 		if outcome == "withdrawn" {

@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // eventLine describes an event of the ledger, with its time and stream. Like a line of a log, it begins with RFC 3339.
 func eventLine(e record.LedgerEvent) string {
-	text := notice.ExactTimes(describeEvent(e.Type, e.Data))
+	text := console.ExactTimes(describeEvent(e.Type, e.Data))
 	if e.Withheld == "data" {
 		text = "contents withheld: the service can't read this event"
 	}

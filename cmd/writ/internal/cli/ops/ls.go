@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -215,7 +214,7 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class,
 			cmp.Or(console.OneLine(o.Title), apiclient.TargetText(o.Target, o.Name)), state,
-			when, console.OneLine(notice.Plain(o.Detail)))
+			when, console.OneLine(console.Plain(o.Detail)))
 	}
 	_ = t.Flush()
 }

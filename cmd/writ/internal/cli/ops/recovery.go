@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -99,7 +98,7 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
 			op.Nonce(it.Nonce).Short(), it.Class, apiclient.TargetText(it.Target, it.Name), it.Attempt,
-			recoveryState(it), now.Sub(it.Since).Round(time.Second), notice.PlainTimes(it.WaitsFor))
+			recoveryState(it), now.Sub(it.Since).Round(time.Second), console.PlainTimes(it.WaitsFor))
 	}
 	_ = t.Flush()
 	if stuck > 0 {
@@ -121,7 +120,7 @@ func protectedGuestsText(w io.Writer, guests []ops.FencedGuest) {
 			who = "LEFT TO YOU"
 		}
 		fmt.Fprintf(w, "  %s, %s %s: %s: %s\n", apiclient.TargetText(g.Target, g.Name), g.Class,
-			op.Nonce(g.Nonce).Short(), who, console.OneLine(notice.PlainTimes(g.Detail)))
+			op.Nonce(g.Nonce).Short(), who, console.OneLine(console.PlainTimes(g.Detail)))
 	}
 }
 
@@ -154,7 +153,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 	t := console.NewTable(w)
 	row := func(name, value string) {
 		if value != "" {
-			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(notice.PlainTimes(value)))
+			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(console.PlainTimes(value)))
 		}
 	}
 	row("id", op.Nonce(it.Nonce).Short())
@@ -176,7 +175,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 	_ = t.Flush()
 	fmt.Fprint(w, "\nLook at:\n")
 	for _, l := range it.Look {
-		fmt.Fprintf(w, "  - %s\n", notice.PlainTimes(l))
+		fmt.Fprintf(w, "  - %s\n", console.PlainTimes(l))
 	}
 	if it.Indeterminate {
 		fmt.Fprintf(w, "\nSettle it once you know the result, or know that it can't be determined:\n"+

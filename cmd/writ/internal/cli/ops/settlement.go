@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A settlement is the output of resolve and void.
@@ -38,7 +37,7 @@ func settledText(w io.Writer, r *ops.Settled) {
 	if r.Effect != "" {
 		state += ", effect " + r.Effect
 	}
-	fmt.Fprintf(w, "%s: %s\n", state, notice.Plain(r.Detail))
+	fmt.Fprintf(w, "%s: %s\n", state, console.Plain(r.Detail))
 	fmt.Fprintf(w, "  nonce     %s\n", r.NonceShort)
 	if r.OpID != "" {
 		fmt.Fprintf(w, "  op        %s, attempt %d\n", r.OpID, r.Attempt)

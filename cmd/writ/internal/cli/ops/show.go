@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 )
 
 func newOpsShowCmd(a *app) *cobra.Command {
@@ -62,7 +61,7 @@ func opText(w io.Writer, o ops.Op) {
 	row("upid", o.UPID)
 	row("effect", o.Effect)
 	row("left behind", strings.Join(o.LeftBehind, ", "))
-	row("detail", notice.Plain(o.Detail))
+	row("detail", console.Plain(o.Detail))
 	row("CORRUPT", o.Corrupt)
 	_ = t.Flush()
 	fmt.Fprintln(w)
@@ -73,7 +72,7 @@ func opText(w io.Writer, o ops.Op) {
 	}
 	for _, e := range o.Events {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, console.ExactTime(e.At), console.OneLine(e.Type),
-			console.OneLine(notice.Plain(describeEvent(e.Type, e.Data))))
+			console.OneLine(console.Plain(describeEvent(e.Type, e.Data))))
 	}
 	_ = t.Flush()
 }

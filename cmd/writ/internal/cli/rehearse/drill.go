@@ -12,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -134,7 +133,7 @@ func (d *drill) judge(g *guest, s step, err error) {
 	}
 	g.settle(s, *v)
 	if v.Result == failed || v.detail != "" {
-		d.paragraph(fmt.Sprintf("%s on %s: %s %s: %s", g, g.Storage, s, v.Result, notice.Plain(v.Error())))
+		d.paragraph(fmt.Sprintf("%s on %s: %s %s: %s", g, g.Storage, s, v.Result, console.Plain(v.Error())))
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -82,7 +81,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	_ = t.Flush()
 	for i := range list.Guests {
 		if g := &list.Guests[i]; g.Why != "" {
-			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+notice.Plain(g.Why))
+			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+console.Plain(g.Why))
 		}
 	}
 	if len(list.Storages) == 0 {
@@ -100,7 +99,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 
 // destroyed says when a guest is destroyed, and what is missing for that. If it is held back, whereWhy points to the reason.
 func destroyed(g *requests.RecycledGuest, whereWhy string) string {
-	day := g.DestroyedAt.Format("2006-01-02 15:04")
+	day := console.Time(g.DestroyedAt)
 	switch state := bin.State(g.Wait.State); {
 	case state == bin.StateLeaving:
 		return "no: it was kept"

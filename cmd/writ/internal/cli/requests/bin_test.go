@@ -26,8 +26,8 @@ var (
 // The request is open in all of them, so only the recorded state tells them apart.
 func TestBinShowsRecordedState(t *testing.T) {
 	for _, c := range []struct{ state, why, want string }{
-		{"entering", "web-1 can't be put into the recycle bin yet: it is locked", "2027-01-06 09:00"},
-		{"waiting", "its day has moved", "2027-01-06 09:00"},
+		{"entering", "web-1 can't be put into the recycle bin yet: it is locked", "2027-01-06 09:00 UTC"},
+		{"waiting", "its day has moved", "2027-01-06 09:00 UTC"},
 		{"due", "", "as soon as possible"},
 		{"due", "it is locked", "not yet: see below"},
 		{"destroying", "", "now"},

@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -116,9 +115,9 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
-			fmt.Fprintln(w, notice.Plain(wait.Why)) // also lists what is missing
+			fmt.Fprintln(w, console.Plain(wait.Why)) // also lists what is missing
 		} else if wait == nil && r.Why != reason {
-			fmt.Fprintln(w, notice.Plain(r.Why))
+			fmt.Fprintln(w, console.Plain(r.Why))
 		}
 	case bin.State(wait.State) != bin.StateLeaving:
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
@@ -128,6 +127,6 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 			name, console.Time(wait.ProtectedUntil))
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
-			"writ goes on trying to remove them. Keep it again to try now.\n", name, notice.Plain(wait.Why))
+			"writ goes on trying to remove them. Keep it again to try now.\n", name, console.Plain(wait.Why))
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -97,7 +96,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
 	if r.Why != "" {
-		fmt.Fprintf(w, "  waits     %s\n", notice.Plain(r.Why))
+		fmt.Fprintf(w, "  waits     %s\n", console.Plain(r.Why))
 	}
 }
 

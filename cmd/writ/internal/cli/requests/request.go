@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -269,6 +268,6 @@ func endText(w io.Writer, r *requests.OpRequest, state string) {
 	if r.EndedBy != "" {
 		by = " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", state, by, notice.Plain(r.Why))
+	fmt.Fprintf(w, "%s%s: %s\n", state, by, console.Plain(r.Why))
 	guestText(w, r)
 }

@@ -85,7 +85,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept {
 				state += ", " + r.Wait.State
 			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
-				state += ", runs from " + day.UTC().Format("2006-01-02 15:04")
+				state += ", runs from " + console.Time(day)
 			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {
 				state += fmt.Sprintf(", %d:%02d h left", int(left.Hours()), int(left.Minutes())%60)
 			}

@@ -19,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -131,7 +130,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 }
 
 func (s *status) problem(format string, args ...any) {
-	s.Problems = append(s.Problems, console.OneLine(notice.Plain(fmt.Sprintf(format, args...))))
+	s.Problems = append(s.Problems, console.OneLine(console.Plain(fmt.Sprintf(format, args...))))
 }
 
 func (s *status) addAttention(said httpapi.ServiceStatus, err error) {

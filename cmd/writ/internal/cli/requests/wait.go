@@ -10,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -98,7 +97,7 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 	case r.Wait != nil:
 		fmt.Fprintf(w, "  state     %s\n", stateText(r))
 		if r.Wait.Why != "" && r.Wait.Why != r.Why {
-			fmt.Fprintf(w, "            %s\n", notice.Plain(r.Wait.Why))
+			fmt.Fprintf(w, "            %s\n", console.Plain(r.Wait.Why))
 		}
 	case r.GuestInBin:
 		fmt.Fprintln(w, "  state     the guest is still in the recycle bin, under another request: see writ bin ls")

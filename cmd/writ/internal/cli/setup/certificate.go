@@ -64,7 +64,7 @@ func checkCertificate(pair tls.Certificate, name string, now time.Time) error {
 	case leaf.VerifyHostname(name) != nil:
 		return fmt.Errorf("the certificate is not for %s, but for %s", name, yamledit.List(leaf.DNSNames))
 	case now.After(leaf.NotAfter):
-		return fmt.Errorf("the certificate for %s expired on %s", name, leaf.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("the certificate for %s expired on %s", name, console.Time(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("the certificate for %s is only valid from %s", name, console.Time(leaf.NotBefore))
 	}
@@ -178,7 +178,7 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 	if changed {
 		state = "was renewed"
 	}
-	a.say("The certificate for %s %s. It expires on %s.", source.Name, state, pair.Leaf.NotAfter.Format(time.DateOnly))
+	a.say("The certificate for %s %s. It expires on %s.", source.Name, state, console.Time(pair.Leaf.NotAfter))
 	return nil
 }
 

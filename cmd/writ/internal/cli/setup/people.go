@@ -94,7 +94,7 @@ func kindText(k httpapi.PersonKey) string {
 	case k.Comment != "":
 		return kind + " " + console.OneLine(k.Comment)
 	case !k.AddedAt.IsZero():
-		return kind + " of " + k.AddedAt.UTC().Format("2 Jan 2006")
+		return kind + " of " + k.AddedAt.Local().Format("2 Jan 2006")
 	}
 	return kind
 }

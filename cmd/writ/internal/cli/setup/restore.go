@@ -262,7 +262,7 @@ func (r *restoration) checkLedger(ctx context.Context, store *ledger.Ledger) err
 }
 
 // backupTime returns when the backup was made, as people read it.
-func backupTime(at time.Time) string { return at.Local().Format("2 Jan 2006 at 15:04") }
+func backupTime(at time.Time) string { return at.Local().Format("2 Jan 2006 at 15:04 MST") }
 
 func (r *restoration) confirm(ctx context.Context) error {
 	b := r.backup

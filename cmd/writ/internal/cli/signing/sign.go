@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -208,7 +207,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
 	order.Describe(a.Err, d, a.Now())
 	for _, o := range obstacle {
-		fmt.Fprintf(a.Err, "\n  Note: %s.\n", notice.Plain(o))
+		fmt.Fprintf(a.Err, "\n  Note: %s.\n", console.Plain(o))
 	}
 	fmt.Fprintln(a.Err)
 	signed, err := a.signFile(ctx, f, raw)

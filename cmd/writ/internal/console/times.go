@@ -1,0 +1,25 @@
+package console
+
+import (
+	"time"
+
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// A terminal shows times in the zone of its machine. They name that zone, because a server's often differs from its reader's.
+
+// Time returns a time as people read it.
+func Time(t time.Time) string { return text.MinuteIn(t, time.Local) }
+
+// ExactTime is Time with seconds, for the steps of operations.
+func ExactTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }
+
+// Plain returns a recorded text in everyday words, and with its times as people read them.
+func Plain(recorded string) string { return PlainTimes(notice.Reword(recorded)) }
+
+// PlainTimes only rewords the times of a recorded text.
+func PlainTimes(recorded string) string { return text.PlainTimesIn(recorded, time.Local) }
+
+// ExactTimes is PlainTimes for evidence and tables: it keeps seconds and their fractions.
+func ExactTimes(recorded string) string { return text.ExactTimes(recorded, time.Local) }
