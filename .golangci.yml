@@ -183,6 +183,7 @@ linters:
             - github.com/writ-pve/writ/domain/signedop$
             - github.com/writ-pve/writ/domain/signin$
             - github.com/writ-pve/writ/domain/standing$
+            - github.com/writ-pve/writ/internal/text$
           deny: *pure
         # For the same reason, the simulator shares nothing with the code that it tests.
         simulator:
@@ -220,7 +221,7 @@ linters:
         # Commands import the service and its parts, never the reverse.
         service:
           list-mode: lax
-          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{cli,demo,simcluster}/**"]
+          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{cli,demo,policychange,simcluster,undoorder}/**"]
           deny:
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/cli, desc: the service runs without the commands}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/apiclient, desc: the service doesn't call its own API}

@@ -103,7 +103,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if c.Reads() { // people need the host's page to stop a guest, even while the ledger's database is down
-		r = r.WithContext(eventstore.FailFast(r.Context()))
+		r = r.WithContext(eventstore.FailFast(r.Context())) //nolint:contextcheck // it inherits the request's context
 	}
 	if g.refuseLongList(w, r, c) {
 		return

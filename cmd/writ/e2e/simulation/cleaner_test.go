@@ -93,8 +93,6 @@ func (r *requests) removeUnderUndo(p *process, vmid int) {
 	r.call(func(ctx context.Context) {
 		_, err := p.standing.Add(ctx, "boss", permit)
 		r.answered("standing order", err)
-		if err != nil {
-		}
 		_, err = p.standing.Order(ctx, standing.ClientOp{Client: cleaner.Name, Nonce: spec.Nonce, Intent: spec.Intent, Seen: seen})
 		undo, waits := errors.AsType[*standing.UndoError](err)
 		if err == nil {

@@ -11,7 +11,8 @@ import (
 func TestTextOnTerminal(t *testing.T) {
 	var out bytes.Buffer
 	d := Diagnosis{
-		Checks: []Finding{{"api", Fail, "answered \x1b[2J\r", "look\nthere"}}, Commands: []string{"pveum role add X --privs 'VM.Audit'"},
+		Checks:   []Finding{{Check: "api", State: Fail, Found: "answered \x1b[2J\r", Remedy: "look\nthere"}},
+		Commands: []string{"pveum role add X --privs 'VM.Audit'"},
 	}
 	d.text(console.SafeWriter{W: &out}, palette(true), true)
 	want := "\x1b[31;1mfail\x1b[0m  api  answered ·[2J·\n           -> look\n              there\n\n" +
@@ -25,7 +26,9 @@ func TestTextOnTerminal(t *testing.T) {
 
 func TestBriefTextPutsProblemsFirstAndCountsTheRest(t *testing.T) {
 	var out bytes.Buffer
-	d := Diagnosis{Checks: []Finding{{"api", OK, "fine", ""}, {"page", Warn, "odd", ""}, {"ledger", Fail, "broken", ""}}}
+	d := Diagnosis{Checks: []Finding{
+		{Check: "api", State: OK, Found: "fine"}, {Check: "page", State: Warn, Found: "odd"}, {Check: "ledger", State: Fail, Found: "broken"},
+	}}
 	d.text(console.SafeWriter{W: &out}, palette(false), true)
 	want := "fail  ledger  broken\nwarn  page    odd\n\n1 check passed, 1 warning, 1 failure.\nTo see every check: writ doctor --all\n"
 	if out.String() != want {
