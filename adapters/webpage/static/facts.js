@@ -19,20 +19,30 @@ export const upText = ({ uptime }) => uptime > 0 ? `up ${spanText(uptime * 1000)
 // guestFacts are about a guest as describe returns it.
 export function guestFacts(guest) {
   if (!guest) return [];
-  const { state, cores, memory, disks, size, tags } = guest, up = upText(guest);
-  const onDisks = disks > 0 && `${size ? sized(size) : 'unknown size'} on ${disks}\u00a0disk${disks === 1 ? '' : 's'}`;
-  const parts = [cores && `${cores}\u00a0core${cores === 1 ? '' : 's'}`, memory && `${sized(memory)} memory`, onDisks];
+  const { cores, memory, tags } = guest;
+  const parts = [cores && `${cores}\u00a0core${cores === 1 ? '' : 's'}`, memory && `${sized(memory)} memory`, disksText(guest)];
   return [
-    [
-      'State',
-      {
-        running: stateText('look', 'Running', up && `, ${up}`), paused: stateText('look', 'Paused'), stopped: 'Switched off',
-      }[state] ?? 'Unknown',
-    ],
+    ['State', powerText(guest)],
     ['Traffic', trafficText(guest)], ['Size', parts.filter(Boolean).join(', ')],
     ['Tags', tags.length > 0 && element('ul', { class: 'tags' }, tags.map(t => element('li', {}, t)))],
   ];
 }
+
+// guestSummary says in a line how a guest is now. `snapshots` is a number that no frame shows.
+export function guestSummary(guest, snapshots) {
+  if (!guest) return undefined;
+  const more = [disksText(guest), snapshots > 0 && `${snapshots}\u00a0snapshot${snapshots === 1 ? '' : 's'}`,
+    guest.tags.length > 0 && `tagged ${guest.tags.join(', ')}`];
+  return [powerText(guest), more.filter(Boolean).map(text => `, ${text}`)];
+}
+
+const disksText = ({ disks, size }) => disks > 0 && `${size ? sized(size) : 'unknown size'} on ${disks}\u00a0disk${disks === 1 ? '' : 's'}`;
+
+const powerText = guest => ({
+  running: stateText('look', 'Running', upText(guest) && `, ${upText(guest)}`),
+  paused: stateText('look', 'Paused'),
+  stopped: 'Switched off',
+})[guest.state] ?? 'Unknown';
 
 export const sized = bytes => roundSize(bytes).replace(' ', '\u00a0');
 

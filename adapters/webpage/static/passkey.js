@@ -26,7 +26,7 @@ export function whyNoPasskeys() {
 // makePasskey makes a passkey for this page's host, and returns the line of its public key and its id
 // at the browser. The browser shows the account's name with every signature, and never the order.
 export async function makePasskey(person) {
-  const site = location.hostname, name = `${person}: orders that destroy`;
+  const site = location.hostname, name = `${person}: approves what destroys`;
   const made = await navigator.credentials.create({
     publicKey: {
       challenge: crypto.getRandomValues(new Uint8Array(32)), // unused: the passkey proves itself by signing a test

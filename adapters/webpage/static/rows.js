@@ -81,25 +81,25 @@ export const attentionRow = e => row({
   href: e.view && `#/${e.view}`,
   colour: e.level === 'suggestion' ? 'quiet' : 'look',
   sign: e.kind === 'unknown' ? 'unknown' : 'alert',
-  title: e.text, about: fullStop(e.remedy),
+  title: plain(e.text), about: fullStop(e.remedy),
 });
 
-// stuckRow shows an operation whose outcome people have to settle.
-export const stuckRow = o => row({
+// unknownRow shows an operation whose outcome people have to settle.
+export const unknownRow = o => row({
   key: o.op_id ?? o.nonce,
   href: o.nonce && `#/${o.corrupt ? 'op' : 'settle'}/${o.nonce}`,
   colour: 'look',
   sign: 'unknown',
   title: named(questionText(o), o),
   about: o.corrupt ? fullStop(o.corrupt) : [
-    stuckText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
+    unknownText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
   ],
   state: o.corrupt ? 'Record damaged' : 'Outcome unknown',
   small: o.resolutions?.length > 0 ? `${o.resolutions[0].signed_by.length} of ${o.resolutions[0].needed} signed` : time(o.since),
 });
 
-// stuckText explains in a sentence why the outcome is unknown.
-export const stuckText = o => o.state === 'launching' ? 'Proxmox VE never answered the request.'
+// unknownText explains in a sentence why the outcome is unknown.
+export const unknownText = o => o.state === 'launching' ? 'Proxmox VE never answered the request.'
   : 'Proxmox VE accepted the request, but the result is unknown.';
 
 // runningRow shows an operation that is under way.

@@ -4,7 +4,7 @@ import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
-import { time, utcText } from './time.js';
+import { momentText, time } from './time.js';
 import { fullStop, noReason, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
@@ -167,10 +167,10 @@ export function stayNote(g, keep, again) {
   }[state];
   const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
     .filter(Boolean).join(' ');
-  return element('section', { class: 'note quiet', key: 'stay' }, icon('bin'), element('div', {},
+  return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),
     more && element('p', {}, more),
-    !isLeaving(g) && (keep || again) && element('p', {}, keep, keep && again && ' ', again)));
+    !isLeaving(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
 }
 
 // earlierDecisions lists what an approver must know about the guest of a request, as titles with more text.
@@ -178,12 +178,12 @@ export const earlierDecisions = r => [
   r.guest_in_bin && {
     title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} in the recycle bin`,
     more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.'
-      : r.set_aside ? 'Once approved, this replaces the order that it has.'
+      : r.set_aside ? 'Once approved, this replaces its earlier request.'
       : 'Keeping the guest won’t bring back what this takes.',
   },
   r.guest_waits && {
     title: `${targetText(r)} ${r.target.guest ? 'waits' : 'belongs to a guest that waits'} for the day of another request`,
     more: 'Keeping the guest won’t bring back what this takes.',
   },
-  r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept on ${utcText(r.kept_at)}.` },
+  r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
 ].filter(Boolean);

@@ -8,8 +8,8 @@ const clock = format({ hour: '2-digit', minute: '2-digit' });
 const seconds = format({ hour: '2-digit', minute: '2-digit', second: '2-digit' });
 const date = format({ day: 'numeric', month: 'long' });
 const dateOfYear = format({ day: 'numeric', month: 'long', year: 'numeric' });
-const utc = format({
-  day: 'numeric', month: 'long', year: 'numeric', hour: '2-digit', minute: '2-digit', second: '2-digit', timeZone: 'UTC',
+const exact = format({
+  day: 'numeric', month: 'long', year: 'numeric', hour: '2-digit', minute: '2-digit', second: '2-digit', timeZoneName: 'short',
 });
 
 // A number and its unit, or a day and its month, stay on one line.
@@ -58,8 +58,13 @@ export function byDay(things, at) {
 const midnight = at => new Date(at.getFullYear(), at.getMonth(), at.getDate());
 const daysBetween = (from, to) => Math.round((midnight(to) - midnight(from)) / day);
 
-// utcText returns an instant as documents hold it: '22 December 2026, 15:17:13 UTC'.
-export const utcText = instant => `${dated(utc.format(new Date(instant)).replace(' at ', ', '))}${space}UTC`;
+// instantText returns an instant to the second, and names the reader's zone: '22 December 2026, 16:17:13 CET'.
+export const instantText = instant => dated(exact.format(new Date(instant)).replace(' at ', ', ')).replace(/ (?=\S+$)/, space);
+
+// withReadersTimes converts the times in a recorded text. The names of backups contain times, too, and must stay as they are.
+export const withReadersTimes = text =>
+  text.replace(/(^|[ (])(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(?:Z| UTC)/g,
+    (all, before, day, clock) => Number.isNaN(Date.parse(`${day}T${clock}Z`)) ? all : before + instantText(`${day}T${clock}Z`));
 
 const shown = {
   relative: at => relativeText(at),
@@ -70,6 +75,9 @@ const shown = {
   moment: at => `${dayText(at)} at ${clock.format(at)}`,
   within: at => `${dayText(at).replace(/^[TY]/, c => c.toLowerCase())} at ${clock.format(at)}`, // a sentence
 };
+
+// momentText returns a time for a sentence: 'on 22 December at 16:17'.
+export const momentText = instant => `${shown.on(new Date(instant))} at ${clock.format(new Date(instant))}`;
 
 // time shows an instant in one of these forms, and keeps it true as time goes by.
 export function time(instant, as = 'relative') {

@@ -5,7 +5,7 @@ import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, saysKept } from './phrases.js';
 import { rewordings } from './rewordings.js';
-import { utcText } from './time.js';
+import { withReadersTimes } from './time.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
 
@@ -137,7 +137,7 @@ export function obstacleOf(text, op) {
   if (isAnotherGuest(obstacle)) {
     return {
       title: `${what} is another machine`,
-      more: 'It has the number that the order names, and isn’t the machine that was there before.',
+      more: 'It has the number that the request names, and isn’t the machine that was there before.',
     };
   }
   if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(rest) };
@@ -165,7 +165,7 @@ export function whyText(op, before) {
   if (isBlocked(op)) {
     if (obstaclesIn(op.detail).some(isAnotherGuest)) {
       const old = before ?? namesIn(op.detail)?.signed;
-      return `The order was for ${old && old !== op.name ? old : `an earlier ${op.name || 'machine'}`}, which had this number before.`;
+      return `The request was for ${old && old !== op.name ? old : `an earlier ${op.name || 'machine'}`}, which had this number before.`;
     }
     return 'It had changed since people signed. Nothing was done.';
   }
@@ -195,11 +195,7 @@ export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
 const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
 
 // plain puts a text of the service into everyday words.
-export const plain = text => text.replace(recordedPhrases, phrase => rewordings.get(phrase))
-  .replace(recordedTimes, (all, before, at) => Number.isNaN(Date.parse(at)) ? all : before + utcText(at));
-
-// The names of backups contain times, too, and must stay as they are.
-const recordedTimes = /(^|[ (])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
+export const plain = text => withReadersTimes(text.replace(recordedPhrases, phrase => rewordings.get(phrase)));
 
 // fullStop makes a sentence of a text of the service.
 export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;

@@ -1,8 +1,10 @@
-// The frame: all that a signature on an order covers, in full, and nothing else.
+// Frames hold what a signature covers, and nothing else. The first has what people decide on. The second has the
+// identifiers and digests, and belongs under a fold.
 
 import { element, icon } from '../element.js';
-import { time, utcText } from '../time.js';
-import { capital, named } from '../words.js';
+import { instantText, time, withReadersTimes } from '../time.js';
+import { capital, listText, named } from '../words.js';
+import { oldValues, parseCall } from './call.js';
 import { expectationWords, orderWords, totalSize } from './words.js';
 
 // orderTitle says in a line what the order does, with the node and the guest's name.
@@ -14,27 +16,29 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
   return capital(act.toLowerCase()) + rest;
 }
 
-// orderFrame shows an order that was read from the signed bytes, with the list whose digest it holds.
-// Once people have signed, `folded` shows the details on request only. `showLosses` keeps the losses, and what a
-// host-call changes, outside that fold.
-export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false, showLosses = false }) {
-  const words = orderWords(signed);
-  const details = [
+// orderFrame shows an order that was read from the signed bytes: what happens, who asked and why, and what is lost.
+// `decided` leaves only the first of these outside a fold, and `withDetails` folds the identifiers into this frame.
+export function orderFrame(order, { label = 'What you sign', seals, decided = false, withDetails = decided } = {}) {
+  const { signed, lost = [] } = order, words = orderWords(signed);
+  const decision = [
+    element('p', { class: 'asked', key: 'asked' }, `${signed.requested_by} requested it: `, element('q', {}, signed.reason)),
     losses(signed, words, lost),
     words.changes && theCall(signed.params, words.changes),
-    expectations(signed, lost),
-    document(signed, sha256),
   ];
-  return element('article', { class: 'order', key: 'order' },
+  return element('article', { class: 'order decision', key: 'order' },
     element('header', {}, element('small', {}, label), named(orderTitle(signed, words), signed.expect)),
-    folded
-      ? [
-        showLosses && details.slice(0, 2),
-        seals,
-        element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 2 : 0)),
-      ]
-      : [details, seals]);
+    !decided && decision,
+    seals,
+    withDetails && fold(decided && decision, details(order)));
 }
+
+// detailsFrame shows the rest of an order.
+export const detailsFrame = (order, label) => element('article', { class: 'order', key: order.signed.nonce },
+  element('header', {}, element('small', {}, label)), details(order));
+
+export const fold = (...folded) => element('details', { class: 'fold', key: 'details' }, element('summary', {}, 'Show details'), folded);
+
+const details = ({ signed, lost = [], sha256 }) => [expectations(signed, lost), document(signed, sha256)];
 
 // withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
 function withoutBin(signed) {
@@ -69,20 +73,52 @@ function losses(signed, words, lost) {
     element('h3', { class: words.takes && 'lost' }, heading),
     element('ul', { class: 'things' },
       disks.length > 0 && element('li', {}, count(disks.length, diskWord(signed)) + withSize(disks)),
-      rest.map(l => element('li', {}, capital(l)))),
-    waits && element('p', {}, 'Until then it stays in the recycle bin, and one click keeps it.'),
-    withoutBin(signed) && element('p', {}, withoutBin(signed)),
+      [...rest, ...furtherLosses(signed, words, lost)].map(l => element('li', {}, capital(l)))),
+    subject(signed, disks),
+    waits && element('p', { class: 'undo' }, 'Undo until then: it waits in the recycle bin.'),
+    withoutBin(signed) && element('p', { class: 'undo' }, withoutBin(signed)),
     words.instead.length > 0 && [
       element('h3', {}, 'In its place'),
       element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i)))),
     ]);
 }
 
-// theCall shows the exact call of a host-call.
-const theCall = ({ call, caller }, changes) => element('div', { key: 'call' },
-  element('h3', {}, changes.length > 0 ? 'What it changes' : 'The call'),
-  changes.length > 0 && element('ul', { class: 'things' }, changes.map(change => element('li', {}, element('code', {}, change)))),
-  element('p', {}, `Once it is approved, ${caller} repeats this call, and writ sends it once: `, element('code', {}, call)));
+// Kinds of losses that `losses` counts, or that an order's own words cover.
+const counted = ['config', 'content', 'volume', 'snapshot', 'membership', 'acl'], purged = ['backup-job', 'ha', 'replication'];
+
+// furtherLosses names the other things on an order's list, such as the backups on a pool that is wiped.
+function furtherLosses({ params, target }, words, lost) {
+  const isSaid = ({ kind, name }) => counted.includes(kind) || (params.purge && purged.includes(kind)) ||
+    [target.volume, target.disk].includes(name) || (kind === 'disk-pool' && words.headline.includes(`${name} (`));
+  const rest = lost.filter(i => !isSaid(i));
+  return [...new Set(rest.map(i => i.kind))].map(kind => {
+    const names = rest.filter(i => i.kind === kind).map(i => i.name);
+    return `${kinds[kind] ?? kind}: ${listText(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)}`;
+  });
+}
+
+// subject says how old or how large the snapshot, backup, pool or disk is that an order names.
+function subject({ expect: { snapshot, archive, volume, pool, disk } }, disks) {
+  const from = (what, seconds) => seconds && [`${what} is from `, time(seconds * 1000, 'within'), '. '];
+  const sized = disks.length === 0 ? volume ?? pool ?? disk : pool ?? disk, size = sized?.size > 0 && totalSize([sized]);
+  const parts = [
+    from('The snapshot', snapshot?.time), from('The backup', archive?.ctime), from('It', volume?.ctime),
+    size && `It has ${size}. `, pool && `It is on ${listText(pool.members)}.`, disk?.model && `Its model is ${disk.model}.`,
+  ].filter(Boolean);
+  return parts.length > 0 && element('p', {}, parts);
+}
+
+const codeList = items => element('ul', { class: 'things' }, items.map(item => element('li', {}, element('code', {}, item))));
+
+// theCall shows the exact call of a host-call. The old values say what it affects, such as the backups at risk.
+function theCall(params, changes) {
+  const old = oldValues(parseCall(params)).map(([name, value]) => `${name}: ${value}`);
+  return element('div', { key: 'call' },
+    element('h3', {}, changes.length > 0 ? 'What it changes' : 'The call'),
+    changes.length > 0 && codeList(changes),
+    element('p', {}, `Once it is approved, ${params.caller} repeats this call, and writ sends it once: `, element('code', {}, params.call)),
+    old.length > 0 && [element('h3', {}, 'Only if Proxmox VE still has'), codeList(old)]);
+}
 
 // lossOfAll adds up what several orders take away: 'Lost for good: 3 guests, 4 disks with 96 GiB'. It is empty if they take nothing.
 export function lossOfAll(orders) {
@@ -139,19 +175,16 @@ const lines = items => items.map((item, i) => [i > 0 && element('br'), item]);
 
 const thing = ({ kind, name, size, time }) => [
   element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`,
-  time && `, ${['config', 'content'].includes(kind) ? 'the changes since ' : ''}${utcText(time * 1000)}`,
+  time && `, ${['config', 'content'].includes(kind) ? 'the changes since ' : ''}${instantText(time * 1000)}`,
 ];
 
 function expectations(signed, lost) {
   const disks = disksOf(signed, lost), others = [...new Set(lost.map(i => i.kind))].filter(k => k !== 'volume');
-  const pairs = expectationWords(signed).filter(([name]) => name !== 'volumes');
+  const pairs = expectationWords({ expect: signed.expect }).filter(([name]) => name !== 'volumes');
   const mayBeShort = ['name', 'created', 'status', 'running since'];
   const isSizeOrTime = name => / (size|time)$/.test(name);
   const short = ([name, value]) => isSizeOrTime(name) || (mayBeShort.includes(name) && value.length <= 24);
-  const shown = ([name, value]) => [
-    labels[name] ?? capital(name),
-    value.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/, at => utcText(at.replace(' UTC', 'Z').replace(' ', 'T'))),
-  ];
+  const shown = ([name, value]) => [labels[name] ?? capital(name), withReadersTimes(value)];
   return element('div', { key: 'expected' },
     element('h3', {}, signed.target.guest ? 'Only if it is still this machine' : 'Only if nothing has changed'),
     element('dl', { class: 'fields' },
@@ -165,20 +198,19 @@ function expectations(signed, lost) {
 function document(signed, sha256) {
   const options = Object.entries(signed.params).map(([name, value]) => `${name}=${value}`);
   return element('div', { key: 'document' },
-    element('h3', {}, 'The order itself'),
+    element('h3', {}, 'The request itself'),
     element('dl', { class: 'fields' },
-      field('Reason', signed.reason, true),
-      field('Requested by', signed.requested_by), field('Signed as', signed.role),
-      field('Valid from', utcText(signed.not_before)), field('Valid until', utcText(signed.expires_at)),
+      field('Signed as', signed.role, true),
+      field('Valid from', instantText(signed.not_before)), field('Valid until', instantText(signed.expires_at)),
       signed.standing_order && field('Under this standing order', element('code', {}, signed.standing_order), true),
-      signed.signed_at && field('Signed on', utcText(signed.signed_at)),
-      signed.after && field('Only after this order has shut it down', element('code', {}, signed.after), true),
+      signed.signed_at && field('Signed on', instantText(signed.signed_at)),
+      signed.after && field('Only after this request has shut it down', element('code', {}, signed.after), true),
       signed.set_aside &&
         field(signed.at_once ? 'Ends this stay in the recycle bin' : 'Only after this stay in the recycle bin',
           element('code', {}, signed.set_aside), true),
       options.length > 0 && field('Options', element('code', {}, options.join(', ')), true),
       field('For', element('code', {}, signed.audience), true),
-      field('Number of the order', element('code', {}, signed.nonce), true),
-      field('SHA-256 of the order', element('code', {}, sha256), true)),
+      field('ID', element('code', {}, signed.nonce), true),
+      field('SHA-256', element('code', {}, sha256), true)),
     element('p', {}, 'To compare it on another machine: ', element('code', {}, `writ requests show ${signed.nonce.slice(0, 8)}`)));
 }

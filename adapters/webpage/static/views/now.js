@@ -5,7 +5,7 @@ import { element, icon, renew } from '../element.js';
 import { factList, sized, stateText } from '../facts.js';
 import { pause } from '../live.js';
 import { passkeysOf } from '../order/signing.js';
-import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, stuckRow } from '../rows.js';
+import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
 import { keeper, missingText } from '../stay.js';
 import { byDay } from '../time.js';
 import { countText, fullStop, named, questionText, targetText } from '../words.js';
@@ -47,25 +47,25 @@ export async function show(place, _params, context) {
     const { requests, next } = asked;
     const yours = requests.filter(r => r.may_sign.includes(me)).sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
     const others = requests.filter(r => !yours.includes(r) && (r.missing || !r.set_aside)); // approved ones wait in the recycle bin
-    const stuck = recovery.ops.filter(o => o.indeterminate || o.corrupt);
-    const running = recovery.ops.filter(o => !stuck.includes(o));
+    const unsettled = recovery.ops.filter(o => o.indeterminate || o.corrupt);
+    const running = recovery.ops.filter(o => !unsettled.includes(o));
     const fresh = requests.length + recovery.ops.length + ended.ops.length === 0;
     const rows = { yours: requestRows(yours, me), others: requestRows(others, me) };
     const entries = attention?.filter(e => e.kind !== 'outcome') ?? []; // unknown outcomes have fuller rows
     const blocked = entries.some(e => e.level === 'stopped'), problems = entries.filter(e => e.level === 'problem').length;
     const news = newsOf({
-      yours: rows.yours.length, stuck, others: rows.others.length, running: running.length, known: session.by !== 'local',
+      yours: rows.yours.length, unsettled, others: rows.others.length, running: running.length, known: session.by !== 'local',
       partly: Boolean(next),
       blocked, problems, checking: !attention,
     });
 
-    const count = rows.yours.length + stuck.length + problems;
+    const count = rows.yours.length + unsettled.length + problems;
     context.title(count > 0 ? `(${count}) Now` : 'Now');
     if (headline !== undefined && headline !== news.headline) context.say(news.headline);
     headline = news.headline;
     renew(place,
       element('header', { class: 'head with wide' },
-        element('div', {}, element('h1', {}, headline), element('p', { class: 'lead' }, named(news.more, stuck[0]))),
+        element('div', {}, element('h1', {}, headline), element('p', { class: 'lead' }, named(news.more, unsettled[0]))),
         may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'),
           element('span', {}, 'Request an operation'))),
       element('div', { class: 'column' },
@@ -74,7 +74,7 @@ export async function show(place, _params, context) {
             element('ul', { class: 'list' }, entries.slice(lately).map(attentionRow)))),
         section('Destroyed without an order', (recovery.destroyed_outside ?? []).slice(0, lately).map(outsideRow)),
         fresh && steps(session),
-        section('Needs your approval', [...stuck.map(stuckRow), ...rows.yours]),
+        section('Needs your approval', [...unsettled.map(unknownRow), ...rows.yours]),
         section('Running', running.map(runningRow)),
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
         next && element('p', { key: 'next' },
@@ -120,8 +120,8 @@ async function openRequests({ get }, pages) {
 }
 
 // newsOf returns the headline, which says what needs the reader, and a sentence about the rest.
-export function newsOf({ yours, stuck, others, running, known, partly, blocked, problems = 0, checking }) {
-  const toDecide = yours + stuck.length + (known ? 0 : others), needs = toDecide + problems;
+export function newsOf({ yours, unsettled, others, running, known, partly, blocked, problems = 0, checking }) {
+  const toDecide = yours + unsettled.length + (known ? 0 : others), needs = toDecide + problems;
   const rest = [
     running > 0 && `${countText(running, 'operation is', 'operations are')} running.`,
     known && others > 0 && `${countText(others, 'request waits', 'requests wait')} for others.`,
@@ -131,7 +131,7 @@ export function newsOf({ yours, stuck, others, running, known, partly, blocked, 
   if (needs === 0) return { headline: checking ? 'Checking what needs you…' : 'Nothing needs you', more };
   const howMany = countText(needs, '', '').trim();
   const headline = `${partly ? `At least ${howMany.toLowerCase()}` : howMany} ${needs === 1 ? 'thing needs' : 'things need'} you`;
-  return { headline, more: stuck.length > 0 ? `Start with this one: ${questionText(stuck[0])}` : rest };
+  return { headline, more: unsettled.length > 0 ? `Start with this one: ${questionText(unsettled[0])}` : rest };
 }
 
 const standstill = 'Nothing can run now';

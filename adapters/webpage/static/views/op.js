@@ -4,8 +4,8 @@ import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
 import { decodeObstacle, differenceOf } from '../phrases.js';
-import { stuckText } from '../rows.js';
-import { utcText } from '../time.js';
+import { unknownText } from '../rows.js';
+import { withReadersTimes } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
 import { capital, fullStop, isBlocked, isKept, named, newsText, plain, targetText, whyText } from '../words.js';
 
@@ -104,7 +104,7 @@ const isGone = op => op.class === 'guest-destroy' && op.state === 'succeeded';
 
 function leadOf(op, waiting, request) {
   const asked = op.reason && [`${op.requested_by} requested it: `, element('q', {}, op.reason)];
-  if (waiting?.indeterminate) return stuckText(waiting);
+  if (waiting?.indeterminate) return unknownText(waiting);
   return named(whyText(op, request?.name), request) || asked || capital(plain(op.detail ?? ''));
 }
 
@@ -129,13 +129,13 @@ function versus({ target, name }, request, reasons) {
   const cell = value =>
     element('td', { role: 'cell' },
       value === '' || value === 'none' ? 'None'
-        : isMoment.test(value) ? utcText(value.replace(' UTC', 'Z').replace(' ', 'T')) : element('code', {}, value));
+        : isMoment.test(value) ? withReadersTimes(value) : element('code', {}, value));
   const head = (text, who) => element('th', { role: 'columnheader', scope: 'col' }, text,
     who && element('b', { class: who.length <= 24 && 'guest' }, who));
   return element('table', { class: 'versus', role: 'table', key: 'versus' },
     element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
       head(target.guest ? `Number ${target.guest.vmid}` : ''),
-      head('The order was for', request?.name ?? differs.find(([f]) => f === 'name')?.[1] ?? name),
+      head('The request was for', request?.name ?? differs.find(([f]) => f === 'name')?.[1] ?? name),
       head('It is now', name))),
     element('tbody', { role: 'rowgroup' }, rows.map(([field, want, got]) => element('tr', { role: 'row' },
       element('th', { role: 'rowheader', scope: 'row' }, fields[field]), cell(want), cell(got)))));

@@ -26,7 +26,7 @@ export async function show(place, _params, context) {
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, report ? headlineOf(report) : 'The record'),
-          element('p', { class: 'lead' }, 'Every order, decision and result is on record, each step bound to the one before.')),
+          element('p', { class: 'lead' }, 'Every request, decision and result is on record, each step bound to the one before.')),
         alarms.map(([title, text, href]) => element('section', { class: 'note look', key: title }, icon('alert'),
           element('div', {}, element('h2', {}, title), element('p', {}, text, href && [' ', element('a', { href }, 'Look')])))),
         element('section', { key: 'sound' }, element('h2', {}, 'Is it sound?'),

@@ -1,18 +1,19 @@
-// A request: the decision first, then the whole order, read from the bytes that are signed. After the
+// A request. What people decide on fits a phone's screen, and is read from the bytes that are signed. After the
 // last signature the page follows the operation.
 
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import {
-  addressWarnings, backupFact, backupWarning, describe, factList, guestFacts, openInHost, planWarnings, pruneWarnings, upText,
+  addressWarnings, backupFact, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
+  pruneWarnings, upText,
 } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
-import { hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
+import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
-import { earlierDecisions, keeper, mayWithdraw, requester, stayNote } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
@@ -62,8 +63,8 @@ export async function show(place, [nonce], context) {
         get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
         order.signed?.set_aside && get('/v1/bin'),
       ]);
-    if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another order than a moment ago.';
-    request = { ...now, params: order.signed?.params };
+    if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another request than a moment ago.';
+    request = asSigned(now, order);
     policy = rules;
     stay = bin?.guests.find(g => g.nonce === nonce);
     next = open.requests.filter(r => r.nonce !== nonce && r.may_sign.includes(me));
@@ -77,30 +78,31 @@ export async function show(place, [nonce], context) {
     context.title(headline);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
-    const frame = order.signed &&
-      orderFrame(order, {
-        seals: seals(request, me),
-        folded: request.state !== 'open',
-        label: request.standing ? 'The order'
-          : { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ?? 'The order',
-      });
+    const open = request.state === 'open', deciding = open && !approved() && !stranded();
+    const label = deciding ? 'What you sign' : !request.standing && (approved() || request.state === 'submitted') ? 'What was signed'
+      : 'The request';
+    const first = shutdown?.order.signed && shutdown.order;
+    const inBin = stay && stayNote({ ...stay, missing: '' }, keep.button(stay), again.button(stay));
     renew(place,
-      element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, request.state === 'open' && hasNoUndo(order) && noUndoBand(', no undo'),
-          element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
+      element('div', { class: open ? 'column request' : 'column', key: 'column' },
+        element('header', { class: 'head' }, open && hasNoUndo(order) && noUndoBand(', no undo'),
+          element('h1', {}, named(headline, request)), [lead].flat(Infinity).some(Boolean) && element('p', { class: 'lead' }, lead)),
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
-          element('div', {}, element('h2', {}, 'Don’t sign this'),
+          element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${order.refused} Tell the people who run the service.`))),
         body,
-        stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay), again.button(stay)),
+        !deciding && inBin,
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
         again.said(),
-        request.state === 'open' && keep.said(),
-        frame,
-        shutdown?.order.signed && element('section', { key: 'shutdown' },
-          orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
-      element('aside', { class: request.state === 'open' && 'beside', key: 'aside' },
-        request.state === 'open' ? [besides(request, guest, plan, session), decide()] : nextForYou(next)));
+        open && keep.said(),
+        order.signed && orderFrame(order, { label, seals: !open && seals(request), decided: !open }),
+        first && element('section', { key: 'shutdown' }, orderFrame(first, { label: 'This comes first', decided: !open })),
+        open && [
+          besides(request, guest, plan, me, deciding && inBin),
+          fold(order.signed && detailsFrame(order, 'Also signed'), first && detailsFrame(first, 'Also signed, for the shutdown'),
+            background(request, guest, session)),
+        ]),
+      element('aside', { class: open && 'beside', key: 'aside' }, open ? decide() : nextForYou(next)));
   }
 
   // approved reports whether enough people have signed, and the operation waits for its day.
@@ -135,7 +137,8 @@ export async function show(place, [nonce], context) {
           `${haveSigned()} `,
           stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
         ],
-        `${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason),
+        request.state !== 'open' ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
+          : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
       body: request.state === 'open' && warnings(request, guest, plan, approved()),
@@ -176,15 +179,15 @@ export async function show(place, [nonce], context) {
       (request.after ? element('a', { class: `button ${first}`, key: 'both', href: `#/together/${nonce}` },
         'Approve it with the shutdown')
         : element('button', { class: first, type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
-          state.busy || (state.signature ? 'Send the signature again' : `Approve: ${lower(orderText(request))}`)));
+          state.busy || (state.signature ? 'Send the signature again'
+            : element('span', {}, named(`Approve: ${lower(orderText(request))}`, request)))));
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {},
-        element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'),
-        element('p', {}, 'Expires ', time(request.expires_at))),
+        element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval')),
       why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)],
         make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
       declines() ? answers(yes, state) : yes,
-      said(!why && 'Read the frame: your device won’t repeat it.'));
+      said(!why && 'Your passkey’s prompt won’t show these details.'));
   }
 
   async function approve(passkeys) {
@@ -192,13 +195,13 @@ export async function show(place, [nonce], context) {
       state.signature ??= await sign(orders, order.payload, passkeys, context.signal);
       state.busy = 'Sending your signature…';
       draw();
-      request = await post(`${path}/signatures`, state.signature);
+      request = asSigned(await post(`${path}/signatures`, state.signature), order);
       state.said = 'Your signature is on record.';
     }, () => request.approvals.some(a => a.key === state.signature?.key) ? 'Your signature is on record.' : '');
   }
 
   async function decline(reason) {
-    await act('Declining…', async () => { request = await post(`${path}/withdraw`, { reason }); },
+    await act('Declining…', async () => { request = asSigned(await post(`${path}/withdraw`, { reason }), order); },
       () => request.state === 'withdrawn' ? 'It is declined.' : '');
   }
 
@@ -227,6 +230,13 @@ export async function show(place, [nonce], context) {
 
 const lower = text => text[0].toLowerCase() + text.slice(1);
 
+// asSigned replaces what the service says of a request with what its order says, so that headline and button can't differ from it.
+function asSigned(request, { signed }) {
+  if (!signed) return request;
+  const { class: cls, target, params, reason, requested_by, expect } = signed;
+  return { ...request, class: cls, target, params, reason, requested_by, name: expect.name ?? request.name };
+}
+
 // readRequest reads the order from the exact bytes that are signed, and checks that the list of losses
 // is the one that the order holds the digest of. `refused` says why no signature is offered.
 export async function readRequest(nonce, request) {
@@ -234,16 +244,16 @@ export async function readRequest(nonce, request) {
   const order = { payload, sha256: hex(await sha256(payload)), refused: '' };
   try {
     order.signed = readOrder(payload);
-    if (order.signed.nonce !== nonce) throw new Error('The service sent the order of another request.');
+    if (order.signed.nonce !== nonce) throw new Error('The service sent another request than this one.');
     if (order.signed.set_aside !== undefined) return order; // it lists no losses, which change in the recycle bin
     const lost = lostItems(request.plan.takes_away);
-    if (order.signed.expect.plan === undefined) throw new Error('The order holds no digest of what would be lost.');
+    if (order.signed.expect.plan === undefined) throw new Error('The request holds no digest of what would be lost.');
     if (order.signed.expect.plan !== await planDigest(order.signed, lost)) {
-      throw new Error('The service’s list of what would be lost is not the one that the order was made for.');
+      throw new Error('The service’s list of what would be lost is not the one that the request was made for.');
     }
     order.lost = lost;
   } catch (err) {
-    order.refused = err.field ? `The order is malformed: ${err.message}.` : err.message;
+    order.refused = err.field ? `The request is malformed: ${err.message}.` : err.message;
   }
   return order;
 }
@@ -262,8 +272,7 @@ const waitsFor = ({ runs_at: day, wait, why }) =>
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
 function warnings(request, guest, fresh, signed) {
   const { plan, obstacles = [] } = request;
-  const users = [...new Set(plan.takes_away.flatMap(i => i.users ?? []))];
-  const all = [
+  return warningNote(request, [
     ...planWarnings(fresh ?? plan),
     ...obstacles.map(o => {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
@@ -274,45 +283,72 @@ function warnings(request, guest, fresh, signed) {
         more: `If it ${signed ? 'runs' : 'is signed'} before that, ` +
           `nothing ${signed ? 'is done' : 'runs'} and it must be requested again.`,
       },
-    users.length > 0 && !obstacles.map(decodeObstacle).some(isInUse) &&
-      { title: 'Others use what would be lost', more: `${listText(users)}.` },
+    usersWarning(request),
     ...earlierDecisions(request),
     !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
     backupWarning(fresh ?? plan),
     ...addressWarnings(plan),
     ...pruneWarnings(plan),
-  ].filter(Boolean);
+  ]);
+}
+
+// usersWarning names the others that use what would be lost, unless an obstacle does.
+export function usersWarning({ plan, obstacles = [] }) {
+  const users = [...new Set(plan.takes_away.flatMap(i => i.users ?? []))];
+  return users.length > 0 && !obstacles.map(decodeObstacle).some(isInUse) &&
+    { title: 'Others use what would be lost', more: `${listText(users)}.` };
+}
+
+// warningNote shows warnings about a request, each with a title and more text. It skips those that don't apply.
+export function warningNote(request, warnings) {
+  const all = warnings.filter(Boolean);
   return all.length > 0 && element('section', { class: 'note look', key: 'warnings' }, icon('alert'),
     element('div', {},
       all.map(({ title, more }) => [
-        title && element('h2', { key: title }, named(title, request)), more && element('p', { key: `${title} more` }, more),
+        title && element('h2', { key: title }, named(title, request)), more && element('p', { key: `${title} ${more}` }, plain(more)),
       ])));
 }
 
-// besides shows what writ knows and the signature doesn't cover.
-function besides(request, guest, fresh, session) {
+// besides shows what people need for their decision, and the signature doesn't cover.
+function besides(request, guest, fresh, me, inBin) {
   const { plan } = request;
-  const notes = plan.takes_away.filter(i => i.note && !/^[a-z]+\d*$/.test(i.note))
-    .map(i => i.kind === 'config' ? capital(i.note.replace(/^with /, '')) : `${i.name}: ${i.note}`);
+  const hasBackups = plan.target.guest && plan.class !== 'host-call'; // a call's plan lists none
+  const warned = backupWarning(fresh ?? plan) && typeof backupOf(fresh ?? plan) === 'string'; // the warning has said it all
+  const runsLater = !request.set_aside && Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded';
+  return element('section', { class: 'unsigned', key: 'besides' },
+    element('h2', {}, request.missing ? 'Not part of what you sign' : 'Not signed'),
+    factList([
+      ['Backup', hasBackups && !warned && backupFact(fresh ?? plan)],
+      ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan).length)],
+      ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
+      ['Runs', runsLater && [time(request.runs_at, 'moment'), ' at the earliest']],
+      ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
+      ['Approvals', approvals(request, me)],
+      [
+        'Losses',
+        plan.takes_away.filter(i => i.kind !== 'config' && i.note && !/^[a-z]+\d*$/.test(i.note)) // not just a drive's name
+          .map(i => element('p', {}, `${i.name}: ${plain(i.note)}`)),
+      ],
+    ]),
+    inBin);
+}
+
+const snapshotsOf = plan => plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name);
+
+// background shows the rest of what the service says.
+function background(request, guest, session) {
+  const { plan } = request;
   const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind))
     .map(i => ({ snapshot: 'snapshot ', 'backup-job': 'backup job ' }[i.kind] ?? '') + i.name);
-  return element('section', { key: 'besides' },
-    element('h2', {}, request.standing ? 'About the guest' : 'Not part of what you sign'),
+  return element('section', { class: 'unsigned', key: 'background' },
+    element('h2', {}, 'Not signed'),
     factList([
-      [
-        'Runs',
-        Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded' &&
-          [time(request.runs_at, 'moment'), ' at the earliest'],
-      ],
-      ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
-      ...guestFacts(guest),
-      ['Backup', plan.target.guest && plan.class !== 'host-call' && backupFact(fresh ?? plan)], // a call's plan lists no backups
-      ['Snapshots', request.set_aside && listText(plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name))],
+      ['Requested', time(request.made_at, 'moment'), request.asked_by !== request.requested_by && `, through ${request.asked_by}`],
+      ...guestFacts(guest).filter(([name]) => ['Traffic', 'Size'].includes(name)),
+      ['Snapshots', request.set_aside && listText(snapshotsOf(plan))],
+      ['Also lost', plan.takes_away.filter(i => i.kind === 'config' && i.note).map(i => capital(plain(i.note.replace(/^with /, ''))))],
       ['Stays', listText(remains)],
-      ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
-      ['About the losses', notes.map(n => element('p', {}, plain(n)))],
-      ['Requested through', request.asked_by !== request.requested_by && request.asked_by],
     ]),
     request.target.guest &&
       element('p', { class: 'links' },
@@ -320,18 +356,23 @@ function besides(request, guest, fresh, session) {
         openInHost(session, request.target.guest)));
 }
 
-function seals(request, me) {
-  const { approvals, state, may_sign: may, needed } = request, missing = needed - approvals.length, yours = may.includes(me);
-  if (request.standing) return false;
-  return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
-    approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person),
-      element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
-    state === 'open' && missing > 0 &&
-      element('li', { key: 'open', class: 'open' }, element('b', {}, yours ? 'You' : listText(may, 'or') || 'No one'),
-        element('small', {},
-          may.length === 0 ? plain(request.why || request.missing || '')
-            : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
+const howSigned = a => a.off_web ? ', in a terminal' : ', with a passkey';
+
+// approvals lists who has approved an open request, and who still can.
+function approvals({ approvals, may_sign: may, needed, missing, why, expires_at: end }, me) {
+  const who = listText(may.includes(me) ? ['you', ...may.filter(person => person !== me)] : may, 'or');
+  const count = missingText({ missing, needed, signed: approvals.length });
+  return [
+    approvals.map(a => element('p', { key: a.key }, `${a.person}, `, time(a.at, 'within'), howSigned(a))),
+    missing && element('p', { key: 'missing' },
+      may.length === 0 ? `No one can approve it. ${fullStop(why || missing)}`
+        : needed - approvals.length === 1 ? `${count}: ${who}.` : `${fullStop(missing)} It needs ${who}.`,
+      ' Expires ', time(end), '.'),
+  ];
 }
+
+const seals = ({ approvals }) => approvals.length > 0 && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
+  approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person), element('small', {}, time(a.at, 'moment'), howSigned(a)))));
 
 const nextForYou = next => next.length > 0 && element('section', { key: 'next' }, element('h2', {}, 'Next for you'),
   element('ul', { class: 'links' },
@@ -369,7 +410,7 @@ const alike = (a, b) => a.toLowerCase() === b.toLowerCase();
 // standing returns the passkeys with which the reader can sign here, or why there are none.
 export function standing(request, order, policy, session) {
   const command = `writ approve ${request.nonce.slice(0, 8)} --key FILE`;
-  if (order.refused) return { why: 'This order can’t be signed.' };
+  if (order.refused) return { why: 'This request can’t be approved.' };
   if (order.signed.standing_order) return { why: 'A standing order covers this, so it takes no approval.' };
   if (order.lacksShutdown) return { why: 'The guest’s shutdown isn’t requested yet.' };
   if (!session.scopes.includes('submit') || !policy) return { why: 'You can read this, but not sign it: that needs the scope submit.' };

@@ -10,8 +10,8 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
-import { stuckText } from '../rows.js';
-import { time, utcText } from '../time.js';
+import { unknownText } from '../rows.js';
+import { time, instantText } from '../time.js';
 import { capital, fullStop, listText, named, plain, questionText, targetText } from '../words.js';
 
 // What people can say, with the short form for the button.
@@ -84,7 +84,7 @@ export async function show(place, [nonce, handedOn], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)),
-          element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : stuckText(item))),
+          element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : unknownText(item))),
         !state.draft && known(),
         sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
           element('ol', { class: 'list checks' },
@@ -106,7 +106,7 @@ export async function show(place, [nonce, handedOn], context) {
           element('ul', { class: 'plain' }, item.look.map(l => element('li', {}, fullStop(l)))))),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
         element('section', {}, element('h2', {}, 'Waiting for this'),
-          element('p', {}, `writ holds back every other order for ${targetText(item)} until this is settled.`)),
+          element('p', {}, `writ holds back every other operation on ${targetText(item)} until this is settled.`)),
         state.draft && decide(state.draft)));
   }
 
@@ -180,11 +180,11 @@ export async function show(place, [nonce, handedOn], context) {
         element('blockquote', {}, `“${said.reason}”`)),
       element('div', {},
         element('h3', { class: said.effect === 'none' && 'lost' },
-          said.effect === 'none' ? 'If this is wrong, it could be done twice' : 'The order can’t run again'),
+          said.effect === 'none' ? 'If this is wrong, it could be done twice' : 'The operation can’t run again'),
         element('p', { class: 'ink' }, plain(claimWords(said).follows)),
         said.effect !== 'none' &&
           element('p', {},
-            'writ then stops holding back other orders for this target. ' +
+            'writ then stops holding back other operations on this target. ' +
               'A late request of this job could still act on whatever has the target’s number by then.')),
       element('div', {}, element('dl', { class: 'fields' },
         field('Order', [element('code', {}, said.nonce)], true),
@@ -192,8 +192,8 @@ export async function show(place, [nonce, handedOn], context) {
         field('After event', said.revision),
         field('Signed as', said.role),
         field('Requested by', said.requested_by),
-        field('Valid from', utcText(said.not_before)),
-        field('Valid until', utcText(said.expires_at)),
+        field('Valid from', instantText(said.not_before)),
+        field('Valid until', instantText(said.expires_at)),
         field('For', element('code', {}, said.audience), true),
         field('SHA-256', element('code', {}, digest), true))),
       element('ul', { class: 'seals', 'aria-label': 'Signatures' },
@@ -227,7 +227,7 @@ export async function show(place, [nonce, handedOn], context) {
       why && element('p', { key: 'why' }, why),
       !stale && missing === 0 && button('Settle it now', handIn, true),
       !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),
-      element('small', { role: 'status', key: 'said' }, state.busy || state.said || 'Read the frame: your device won’t repeat it.'));
+      element('small', { role: 'status', key: 'said' }, state.busy || state.said || 'Your passkey’s prompt won’t show these details.'));
   }
 
   // vouch signs, and has the service keep the signature for the next person. The last one settles it.

@@ -84,5 +84,5 @@ const page = (title, lead, otherwise, act) => [
     element('div', {}, element('h2', {}, 'Use your passkey only here'),
       element('p', {},
         'Signing in on this page approves nothing. ' +
-          'But the same passkey approves orders, so if another page asks for it, close that page.')))),
+          'But the same passkey approves requests, so if another page asks for it, close that page.')))),
 ];

@@ -11,9 +11,9 @@ import { batchOf, batches } from '../order/document.js';
 import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
 import { earlierDecisions } from '../stay.js';
-import { time } from '../time.js';
-import { askerText, countText, fullStop, listText, named, obstacleOf, targetText } from '../words.js';
-import { lacksShutdown, readRequest, standing } from './request.js';
+import { dayText, time } from '../time.js';
+import { askerText, countText, fullStop, interruptionOf, listText, obstacleOf, targetText } from '../words.js';
+import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
 
 export async function show(place, [list], context) {
   const { get, post, session } = context;
@@ -36,7 +36,7 @@ export async function show(place, [list], context) {
     const now = await Promise.all(open.map(({ request: { nonce } }) => requests.find(r => r.nonce === nonce) ?? get(pathOf(nonce))));
     if (state.busy) return true;
     open.forEach((entry, i) => {
-      if (now[i].document_sha256 !== entry.order.sha256) entry.order.refused ||= 'The service shows another order than a moment ago.';
+      if (now[i].document_sha256 !== entry.order.sha256) entry.order.refused ||= 'The service shows another request than a moment ago.';
       entry.request = { ...entry.request, ...now[i] };
     });
     draw();
@@ -88,18 +88,18 @@ export async function show(place, [list], context) {
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
     context.title(title);
     renew(place,
-      element('div', { class: 'column', key: 'column' },
+      element('div', { class: 'column request', key: 'column' },
         element('header', { class: 'head' },
           final.length > 0 && noUndoBand(final.length === open.length ? ', no undo' : ` for ${listText([...new Set(final)])}`),
           element('h1', {}, title),
           element('p', { class: 'lead' },
             open.length > 0
-              ? `One signature approves exactly these, and nothing else. ${open.length > 2 ? 'Open each to read its whole order.' : ''}`
+              ? 'One signature approves exactly these, and nothing else.'
               : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
-          [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))]
-            .map(asked => element('p', { key: asked }, asked))),
+          [...new Set(open.filter(o => o.request.by_agent).map(o => askerText(o.request)))]
+            .map(agent => element('p', { key: agent }, `${agent} made requests here, and wrote their reasons.`))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
-          element('div', {}, element('h2', {}, 'Don’t sign this'),
+          element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
         first.length > 0 && element('section', { class: 'note look', key: 'first' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Read this first'), first.map(text => element('p', { key: text }, text)))),
@@ -114,18 +114,20 @@ export async function show(place, [list], context) {
         pruned.length > 0 && element('section', { class: 'note look', key: 'pruned' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
         lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),
-        open.map(o => frameOf(o, open.length > 2))),
+        open.map(frameOf)),
       element('aside', { class: open.length > 0 && 'beside', key: 'aside' }, open.length > 0 && decide(open, refused)));
   }
 
-  function frameOf({ request, order }, folded) {
-    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded, showLosses: true }),
-      Date.parse(request.runs_at) > Date.now() &&
-        element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
-      request.plan.unknown.filter(gap => !isAboutBackups(gap))
-        .map(({ what, why }, i) => element('p', { key: `gap ${i}` }, `Not seen: ${what}: ${fullStop(why)}`)),
-      [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)]
-        .map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
+  function frameOf({ request, order }) {
+    const frameHasDay = () => order.signed?.set_aside && dayText(new Date(request.runs_at)) === dayText(new Date(order.signed.not_before));
+    const later = Date.parse(request.runs_at) > Date.now() && !frameHasDay();
+    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { withDetails: true }),
+      later && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
+      warningNote(request, [
+        ...(request.obstacles ?? []).map(o => obstacleOf(o, request)), usersWarning(request), ...earlierDecisions(request),
+        interruptionOf(request),
+        ...request.plan.unknown.filter(gap => !isAboutBackups(gap)).map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` })),
+      ]));
   }
 
   function decide(open, refused) {
@@ -150,7 +152,7 @@ export async function show(place, [list], context) {
         element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
       stops && element('p', { key: 'why' }, stops.why),
       declines ? answers(yes, { label: `Decline all ${open.length}`, busy: state.busy }) : yes,
-      element('small', { role: 'status', key: 'said' }, state.said || (!stops && 'Read the frames: your device won’t repeat them.')));
+      element('small', { role: 'status', key: 'said' }, state.said || (!stops && 'Your passkey’s prompt won’t show these details.')));
   }
 
   async function approve(open, passkeys) {

@@ -69,7 +69,7 @@ export async function show(place, [from], context) {
           element('p', { class: 'lead' },
             state.made && awaited ? 'It can sign once the terminal has its number.'
               : state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.'
-                : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
+                : 'A passkey on your phone, computer or security key approves requests, and signs you in.')),
         state.made && made(keys.length > 0), passkeys(keys)),
       element('aside', {},
         element('section', {}, element('h2', {}, local ? 'Local access' : session.name), factList([
@@ -103,7 +103,7 @@ export async function show(place, [from], context) {
           element('p', {},
             element('button', { class: !has && 'first', disabled: state.busy || !isName(state.person) },
               has ? 'Make another passkey' : 'Make a passkey')),
-          element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: orders that destroy`,
+          element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: approves what destroys`,
             '”, and asks twice: to make it, and to try it. If you ever see these words on another site, cancel.')),
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said));
   }

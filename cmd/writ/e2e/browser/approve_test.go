@@ -98,13 +98,15 @@ func (w *four) twoApprove(t *testing.T) {
 
 	bob.open("/" + address)
 	bob.sees("Destroy long-ago?", "alice requested it", "There is no backup",
-		"Lost for good", "1 disk with 4 GiB", "local-lvm:vm-199-disk-0", "writ requests show")
+		"Lost for good", "1 disk with 4 GiB")
+	bob.clicks("Show details")
+	bob.sees("local-lvm:vm-199-disk-0", "writ requests show")
 	bob.looks("request")
 	bob.clicks("Approve: destroy")
 	bob.sees("Your signature is on record", "You have signed. It needs carol")
 
 	carol.open("/" + address)
-	carol.sees("The last approval it needs")
+	carol.sees("bob, today at", "with a passkey", "1 approval missing: you")
 	carol.clicks("Approve: destroy")
 	carol.sees("long-ago was destroyed", "Signed by bob and carol", "Still the same machine")
 	carol.looks("followed")
@@ -137,7 +139,7 @@ func (w *four) severalAtOnce(t *testing.T) {
 			p.sees("Not seen: whether its disks are used by lxc/471")
 		}
 		p.sees("Approve three requests together?", "ci-runner-0", "ci-runner-1", "ci-runner-2",
-			"Show the whole order", "Their branches are merged", "There is no backup")
+			"Show details", "Their branches are merged", "There is no backup")
 		if i == 0 {
 			p.looks("together")
 		}
@@ -206,7 +208,7 @@ func (w *four) shutDownFirst(t *testing.T) {
 	w.alice.until("sees no obstacle", `() => !read().includes('in the way')`)
 	w.alice.looks("running")
 	w.alice.clicks("Send the request")
-	w.alice.sees("Destroy old-shop?", "This comes first", "force_stop=true")
+	w.alice.sees("Destroy old-shop?", "This comes first", "(force_stop)")
 	address := get[string](w.alice, `location.hash`)
 
 	// As before the second request is recorded.

@@ -250,12 +250,13 @@ func (s *site) run(args ...string) string {
 func (p *person) readsRequest(r requests.OpRequest) string {
 	p.t.Helper()
 	get[string](p, `performance.clearResourceTimings(), location.hash = '#/request/`+r.Nonce+`'`) // quicker than loading the page
-	p.sees("writ requests show " + r.Nonce[:8])
+	p.until("shows the request", `() => document.querySelector('main').textContent.includes('writ requests show `+r.Nonce[:8]+`')`)
 	if r.Target.Guest != nil {
 		p.until("has read the plan", `() => performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`)
 	}
 	return get[string](p, `(() => {
 		for (const t of document.querySelectorAll('main time')) t.textContent = 'TIME';
+		for (const fold of document.querySelectorAll('main details')) fold.open = true;
 		return document.querySelector('main').innerText.replace(/\n+/g, '\n').replace(/[\u00a0\u202f]/g, ' ');
 	})()`)
 }

@@ -50,7 +50,7 @@ func TestTheRecycleBin(t *testing.T) {
 	shop := alice.asksWhy(105, "OPS-130: the new shop is live")
 	bob.open("/" + shop)
 	bob.sees("Destroy old-shop?", "In the recycle bin until", "1 approval missing", "Lost for good on",
-		"Until then it stays in the recycle bin", "There is no backup", "Approve: destroy old-shop")
+		"Undo until then", "There is no backup", "Approve: destroy old-shop")
 	bob.seesNo("No recycle bin")
 	s.frameIsSigned(bob, shop)
 	bob.looks("request")
@@ -193,8 +193,7 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 			bob.clicks("Approve it with the shutdown")
 			bob.sees("Approve two requests together?")
 		}
-		text := strings.Join(strings.Fields(get[string](bob, `[...document.querySelectorAll('.order')].map(o => o.innerText).join(' ')`)),
-			" ")
+		text := bob.readsFrames()
 		for _, want := range []string{
 			"Shut down virtual machine 107", "Destroy virtual machine 107", "Valid from " + utcText(made.NotBefore),
 			fmt.Sprintf("Valid from %d %s %d", today.Day(), today.Month(), today.Year()), made.After,
@@ -241,7 +240,7 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	if !get[bool](bob, `document.querySelector('.band') !== null && document.querySelector('button.first.harm') !== null`) {
 		t.Error("the request looks like one that waits")
 	}
-	bob.seesNo("one click keeps it", "protected in Proxmox VE")
+	bob.seesNo("Undo until then", "protected in Proxmox VE")
 	bob.looks("request")
 	if !s.hasGuest(105) {
 		t.Fatal("it was destroyed before the approval")

@@ -32,6 +32,7 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 	options := []chromedp.ExecAllocatorOption{
 		// chromedp adds --no-sandbox only for root.
 		chromedp.ExecPath(path), chromedp.Headless, chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck, chromedp.DisableGPU,
+		chromedp.Env("TZ=UTC"),             // the page shows the reader's times
 		chromedp.StartTimeout(time.Minute), // the machine may be busy with other tests
 	}
 	for _, flag := range []string{

@@ -45,7 +45,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 
 	alice.goes("#/")
 	alice.sees("Was cache-2 destroyed?", "payments-db was protected",
-		"The order was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
+		"The request was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
 	alice.goes("#/ops")
 	alice.sees("Five operations this week, one blocked", "cache-2 may have been destroyed", "mail-1 will not be destroyed")
 	alice.looks("activity")
@@ -71,7 +71,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 		t.Errorf("the filter's address is %s", hash)
 	}
 	alice.clicks("payments-db was protected")
-	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The order was for db-2",
+	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The request was for db-2",
 		"It is now payments-db", "SMBIOS UUID", "sent nothing", "writ audit why "+string(blocked)[:8])
 	alice.looks("blocked")
 	alice.clicks("History of payments-db")

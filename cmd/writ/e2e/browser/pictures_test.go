@@ -56,7 +56,7 @@ func TestReadmePictures(t *testing.T) {
 	alice.sees("Destroy web-1", "ben clicked Remove in Proxmox VE")
 	alice.isPictured("now")
 	alice.clicks("Destroy web-1")
-	alice.sees("Lost for good", "Approve: destroy web-1", "Decline", "Open in Proxmox VE")
+	alice.sees("Lost for good", "Approve: destroy web-1", "Decline", "232 GiB", "In the recycle bin until")
 	alice.isPictured("request")
 	alice.clicks("Approve: destroy web-1")
 	alice.sees("web-1 is in the recycle bin")

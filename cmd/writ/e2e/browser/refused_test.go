@@ -96,8 +96,8 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 	}
 	bob.open("/")
 	for name, c := range map[string]struct{ how, says string }{
-		"a disk is left out": {`request.plan.takes_away.pop()`, "is not the one that the order was made for"},
-		"a disk is smaller":  {`request.plan.takes_away.at(-1).size = 1`, "is not the one that the order was made for"},
+		"a disk is left out": {`request.plan.takes_away.pop()`, "is not the one that the request was made for"},
+		"a disk is smaller":  {`request.plan.takes_away.at(-1).size = 1`, "is not the one that the request was made for"},
 		"a member stands twice": {
 			`request.document = btoa(text.replace('"class":', '"class":"guest-stop","class":'))`, "not in the canonical form",
 		},
@@ -110,13 +110,13 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 		"another version": {`request.document = btoa(text.replace('"version":1', '"version":2'))`, "this page knows only 1"},
 		"the order of another one": {
 			`request.document = btoa(text.replace(/"nonce":"../, '"nonce":"' + (text.includes('"nonce":"00') ? '11' : '00')))`,
-			"the order of another request",
+			"another request than this one",
 		},
 	} {
 		change(c.how)
 		bob.goes(address)
-		bob.sees("Don’t sign this", c.says)
-		got := get[int](bob, `[...document.querySelectorAll('button')].filter(b => flat(b.innerText).startsWith('sign')).length`)
+		bob.sees("Don’t approve this", c.says)
+		got := get[int](bob, `[...document.querySelectorAll('button')].filter(b => flat(b.innerText).startsWith('approve')).length`)
 		if got != 0 {
 			t.Errorf("%s: there is a button to sign", name)
 		}
@@ -130,6 +130,7 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 		const order = JSON.parse(text)
 		request.document = btoa(text.replace(order.expect.plan, await plan.planDigest(order, plan.lostItems(request.plan.takes_away))))`)
 	bob.goes(address)
+	bob.clicks("Show details")
 	bob.sees("Disks local-lvm:vm-107-disk-0", "Replication jobs local-lvm:vm-107-disk-0")
 	bob.meetsNothing()
 	bob.goes("#/")
@@ -139,6 +140,6 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 	bob.sees("Lost for good")
 	change(`request.document = btoa(text.replace('guest-destroy', 'guest-stop'))`)
 	w.alice.asks("guest-destroy", 107, time.Hour) // whatever happens on record has the page look again
-	bob.sees("another order than a moment ago")
+	bob.sees("another request than a moment ago")
 	w.checksWithOpenSSH(op.Nonce(strings.TrimPrefix(address, "#/request/")), 0)
 }

@@ -58,14 +58,14 @@ func (s *site) frameIsSigned(p *person, address string) {
 		}
 	}
 
-	text := strings.Join(strings.Fields(get[string](p, `document.querySelector('.order').innerText`)), " ")
+	text := p.readsFrames()
 	for _, v := range values {
 		if !strings.Contains(text, v) {
 			t.Errorf("%q is signed, and not in the frame:\n%s", v, text)
 		}
 	}
 	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) })
-	for _, shown := range get[[]string](p, `[...document.querySelector('.order').querySelectorAll('dd')].map(d => d.innerText)`) {
+	for _, shown := range get[[]string](p, `[...document.querySelectorAll('.order dd, .order q')].map(d => d.innerText)`) {
 		rest := strings.Join(strings.Fields(shown), " ")
 		for _, v := range values {
 			rest = strings.ReplaceAll(rest, v, "")
@@ -74,6 +74,15 @@ func (s *site) frameIsSigned(p *person, address string) {
 			t.Errorf("%q is in the frame, and %q of it isn't signed", shown, rest)
 		}
 	}
+}
+
+// readsFrames opens all folds, and returns the text of the frames.
+func (p *person) readsFrames() string {
+	p.t.Helper()
+	return strings.Join(strings.Fields(get[string](p, `(() => {
+		for (const fold of document.querySelectorAll('main details')) fold.open = true
+		return [...document.querySelectorAll('.order')].map(o => o.innerText).join(' ')
+	})()`)), " ")
 }
 
 // valuesOf returns all values of a document as the page shows them.
@@ -152,7 +161,7 @@ func TestTheAccountOfAPasskeyWarns(t *testing.T) {
 		await import('/assets/passkey.js').then(m => m.makePasskey('bob'))
 		return [shown.rp.id, shown.user.name, shown.user.displayName, shown.authenticatorSelection.userVerification].join()
 	})()`)
-	if want := "localhost,bob: orders that destroy,bob: orders that destroy,required"; got != want {
+	if want := "localhost,bob: approves what destroys,bob: approves what destroys,required"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -38,7 +38,7 @@ test('what becomes of an operation', () => {
     [{ ...destroy, state: 'failed', effect: 'partial', detail: 'it broke' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'It broke.'],
     [{ ...destroy, state: 'failed', effect: 'unknown' }, 'Destroy web-3', 'web-3 may have been destroyed', 'Unknown'],
     [{ ...destroy, state: 'task-running' }, 'Destroy web-3', 'web-3 is being destroyed', 'Running', ''],
-    [blocked, 'Destroy payments-db', 'payments-db was protected', 'Blocked', 'The order was for worker-1, which had this number before.'],
+    [blocked, 'Destroy payments-db', 'payments-db was protected', 'Blocked', 'The request was for worker-1, which had this number before.'],
     [locked, 'Roll back web-3 to “before”', 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
     [{ ...back, state: 'succeeded' }, 'Roll back web-3 to “before”', 'web-3 was rolled back to “before”', 'Rolled back', ''],
     [{ ...cut, state: 'succeeded' }, 'Delete snapshot “old” of container 200', 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
@@ -73,7 +73,7 @@ test('what becomes of an operation', () => {
   assert.equal(newsText({ ...destroy, state: 'launching' }, true), 'web-3 may have been destroyed');
   assert.equal(questionText(destroy), 'Was web-3 destroyed?');
   // The same name, and another machine.
-  assert.equal(whyText({ ...blocked, name: 'web-3', detail: 'expect.smbios_uuid: signed for "a", the host has "b"' }), 'The order was for an earlier web-3, which had this number before.');
+  assert.equal(whyText({ ...blocked, name: 'web-3', detail: 'expect.smbios_uuid: signed for "a", the host has "b"' }), 'The request was for an earlier web-3, which had this number before.');
   // The same machine, and another name.
   assert.equal(whyText({ ...blocked, detail: 'expect.name: signed for "a", the host has "b"' }), 'It had changed since people signed. Nothing was done.');
 });
@@ -166,7 +166,7 @@ test('every event of an op is told', () => {
 });
 
 test('what needs the reader', () => {
-  const none = { yours: 0, others: 0, stuck: [], running: 0, known: true }, stuck = { ...vm, class: 'guest-destroy' };
+  const none = { yours: 0, others: 0, unsettled: [], running: 0, known: true }, unsettled = { ...vm, class: 'guest-destroy' };
   for (const [now, headline, more] of [
     [{}, 'Nothing needs you', 'No open requests, and nothing is running.'],
     [{ blocked: true }, 'Nothing can run now', 'No open requests, and nothing is running.'],
@@ -174,7 +174,7 @@ test('what needs the reader', () => {
     [{ problems: 1, yours: 1 }, 'Two things need you', ''],
     [{ yours: 2, blocked: true }, 'Two things need you', ''],
     [{ yours: 1, others: 14, running: 2 }, 'One thing needs you', 'Two operations are running. 14 requests wait for others.'],
-    [{ yours: 1, stuck: [stuck] }, 'Two things need you', 'Start with this one: Was web-3 destroyed?'],
+    [{ yours: 1, unsettled: [unsettled] }, 'Two things need you', 'Start with this one: Was web-3 destroyed?'],
     [{ others: 3 }, 'Nothing needs you', 'Three requests wait for others.'],
     [{ others: 3, known: false }, 'Three things need you', ''],
     [{ yours: 2, partly: true }, 'At least two things need you', ''],
@@ -273,5 +273,5 @@ test('a size of 0 is unknown', () => {
 
 test('recorded times read as people write them, except in names', () => {
   assert.equal(fullStop('vm/100/2027-01-25T16:28:01Z stays until 2027-01-25T16:28:01Z').replaceAll('\u00a0', ' '),
-    'Vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 16:28:01 UTC.');
+    'Vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 17:28:01 CET.');
 });
