@@ -22,6 +22,19 @@ import (
 func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	headline, losses := inWords(d)
 	fmt.Fprintf(w, "  %s\n", headline)
+	describeLosses(w, d, losses)
+	if hasConditions(d) {
+		describeExpectations(w, d.Expect)
+	}
+	describeOldValues(w, d.Params)
+	fmt.Fprintln(w)
+	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
+	describeWhen(w, d, now)
+	describeValidity(w, d, now)
+}
+
+// describeLosses prints what is lost, and what takes its place.
+func describeLosses(w io.Writer, d signedop.Document, losses []string) {
 	if d.Class.About().Unverified {
 		fmt.Fprint(w, "\n  Could be lost:\n")
 	} else {
@@ -34,13 +47,15 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 		describeRestored(w, d)
 	}
 	describeCall(w, d.Params)
-	hasExpectations := d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != ""
-	if hasExpectations || !d.Class.About().CarriesCall {
-		describeExpectations(w, d.Expect)
-	}
-	describeOldValues(w, d.Params)
-	fmt.Fprintln(w)
-	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
+}
+
+// hasConditions reports whether a writ depends on what the host shows.
+func hasConditions(d signedop.Document) bool {
+	return d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != "" || !d.Class.About().CarriesCall
+}
+
+// describeWhen prints what comes before the operation, and whether it can be undone.
+func describeWhen(w io.Writer, d signedop.Document, now time.Time) {
 	if d.StandingOrder != "" {
 		describeTerm(w, "Under", "standing order "+d.StandingOrder.Short()+", which people have signed in its place")
 	}
@@ -53,6 +68,9 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 		describeTerm(w, "Recycle bin", fmt.Sprintf("it waits there first (%s), and can be kept until it is destroyed", d.SetAside.Short()))
 	}
 	describeTerm(w, "Data is lost", withoutBin(d, now))
+}
+
+func describeValidity(w io.Writer, d signedop.Document, now time.Time) {
 	if !d.SignedAt.IsZero() {
 		describeTerm(w, "Signed on", unixTime(d.SignedAt.Unix()))
 	}

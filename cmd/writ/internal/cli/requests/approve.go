@@ -93,7 +93,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.State == "open" && unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
-	v.print(a.Err, a.Now())
+	v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
 	switch {
 	case v.differs != "":
 		return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)

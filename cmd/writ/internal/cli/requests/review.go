@@ -1,8 +1,11 @@
 package requests
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,60 +55,162 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 		return nil, err
 	case v.order.SetAside != "": // what would be lost can change in the recycle bin
 	case v.order.Expect.Plan == "":
-		v.differs = "the order is bound to no list of what would be lost"
+		v.differs = "the request is bound to no list of what would be lost"
 	case v.order.Expect.Plan != digest.String():
 		v.differs = fmt.Sprintf("the service's list of what would be lost has the digest %s, "+
-			"and the order is bound to %s", digest, v.order.Expect.Plan)
+			"and the request is bound to %s", digest, v.order.Expect.Plan)
 	}
 	return v, nil
 }
 
-// print shows what signatures cover, then what they don't.
+// print shows a request in the order of its page: warnings, what people sign, what the service says, and last the details.
 func (v *review) print(w io.Writer, now time.Time) {
 	w = console.SafeWriter{W: w}
+	v.printDecision(w, now)
+	v.printDetails(w, now)
+}
+
+// printForApprover leaves the details out on a terminal, where they would push the decision off the screen.
+func (v *review) printForApprover(w io.Writer, terminal bool, now time.Time) {
+	if !terminal {
+		v.print(w, now)
+		return
+	}
+	w = console.SafeWriter{W: w}
+	v.printDecision(w, now)
+	fmt.Fprintf(w, "\nIdentifiers and digests: writ requests show %.8s\n", string(v.order.Nonce))
+}
+
+func (v *review) printDecision(w io.Writer, now time.Time) {
+	var plan op.Plan
+	if v.said.Plan != nil {
+		plan = v.said.Plan.Op()
+	}
 	if v.said.State == "open" {
 		order.WarnOfNoUndo(w, v.order)
 	}
-	obstaclesText(w, &v.said)
-	fmt.Fprintf(w, "\nRequest %s orders:\n\n", v.order.Nonce.Short())
-	order.Describe(w, v.order, now)
-	fmt.Fprintf(w, "  %-13s %s\n", "SHA-256", op.DigestOf(v.said.Document))
-	switch {
-	case v.differs == "" && len(v.lost.TakesAway) == 0: // an empty list would deny the losses above, such as a call's
-	case v.differs == "" && v.order.SetAside != "":
-		const title = "Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):"
-		order.PlanList(w, fmt.Sprintf(title, lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
-	case v.differs == "":
-		const title = "Taken away for good, %s (the order is bound to exactly this list):"
-		order.PlanList(w, fmt.Sprintf(title, lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
-	default:
+	if v.differs != "" {
 		fmt.Fprintf(w, "\n  DON'T SIGN: %s.\n", v.differs)
 	}
+	obstaclesText(w, &v.said)
+	order.PlanBackups(w, plan)
+	order.PlanTexts(w, "WARNING: others use what would be lost:", usersOf(plan))
+	order.PlanGaps(w, plan.Unknown)
+
+	fmt.Fprintf(w, "\nRequest %s, as it is signed:\n\n", v.order.Nonce.Short())
+	inAll := ""
+	if v.isBound() {
+		inAll = lostTotal(v.lost.TakesAway)
+	}
+	order.DescribeDecision(w, v.order, inAll, now)
+	if v.isBound() && !v.listIsDetail() {
+		v.printBoundList(w)
+	}
+
 	fmt.Fprint(w, "\nThe service also says the following. No signature covers it:\n\n")
+	if backup := backupText(plan); backup != "" {
+		fmt.Fprintf(w, "  backup    %s\n", backup)
+	}
+	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
+		fmt.Fprintf(w, "  in all    %s, as it is now\n", lostTotal(v.lost.TakesAway))
+	}
 	by := console.OneLine(v.said.AskedBy)
 	if v.said.ByAgent {
 		by += ", an AI agent, which wrote the reason,"
 	}
 	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, console.Time(v.said.MadeAt), stateWord(&v.said))
 	signersText(w, &v.said)
+	order.PlanList(w, "Stopped:", plan.Stops, "")
+	notable, _ := notesOf(plan)
+	order.PlanTexts(w, "About what is taken away:", notable)
+}
+
+func (v *review) printDetails(w io.Writer, now time.Time) {
+	fmt.Fprint(w, "\nDetails that are signed:\n")
+	order.DescribeIdentifiers(w, v.order, now)
+	fmt.Fprintf(w, "  %-13s %s\n", "SHA-256", op.DigestOf(v.said.Document))
+	if v.isBound() && v.listIsDetail() {
+		v.printBoundList(w)
+	}
 	if v.said.Plan == nil {
 		return
 	}
-	p := v.said.Plan.Op()
-	var notes []string
+	plan := v.said.Plan.Op()
+	var unsigned strings.Builder
+	if v.order.SetAside != "" {
+		const title = "Taken away for good, as it is now (backups and snapshots can change that while the guest waits):"
+		order.PlanList(&unsigned, title, v.lost.TakesAway, "")
+	}
+	_, usual := notesOf(plan)
+	order.PlanTexts(&unsigned, "More about what is taken away:", usual)
+	order.PlanList(&unsigned, "Remains:", plan.Remains, "")
+	if unsigned.Len() > 0 {
+		fmt.Fprint(w, "\nDetails that are not signed:\n", unsigned.String())
+	}
+}
+
+// isBound reports whether the signature covers the list of losses. An empty list would deny other losses, such as a call's.
+func (v *review) isBound() bool {
+	return v.differs == "" && v.order.SetAside == "" && len(v.lost.TakesAway) > 0
+}
+
+// listIsDetail reports whether the list of losses only repeats what the writ's own words say: that a guest is gone, with its disks.
+func (v *review) listIsDetail() bool {
+	return v.order.Class == op.GuestDestroy && !slices.ContainsFunc(v.lost.TakesAway, func(i op.PlanItem) bool {
+		return i.Kind == op.PlanVolume && !slices.Contains(v.order.Expect.Volumes, i.Name)
+	})
+}
+
+func (v *review) printBoundList(w io.Writer) {
+	order.PlanList(w, "Taken away for good (the signature covers exactly this list):", v.lost.TakesAway, "")
+}
+
+func usersOf(p op.Plan) (users []string) {
 	for _, i := range p.TakesAway {
 		if len(i.Users) > 0 {
-			notes = append(notes, fmt.Sprintf("%s is USED BY %s", i.Name, strings.Join(i.Users, ", ")))
-		}
-		if i.Note != "" {
-			notes = append(notes, i.Name+": "+i.Note)
+			users = append(users, fmt.Sprintf("%s is USED BY %s", i.Name, strings.Join(i.Users, ", ")))
 		}
 	}
-	order.PlanTexts(w, "About what is taken away:", notes)
-	order.PlanList(w, "Stopped:", p.Stops, "")
-	order.PlanList(w, "Remains:", p.Remains, "")
-	order.PlanGaps(w, p.Unknown)
-	order.PlanBackups(w, p)
+	return users
+}
+
+var driveName = regexp.MustCompile(`^[a-z]+\d*$`)
+
+// notesOf returns the notes on what is taken away. The usual ones describe a configuration, or only name a disk's drive.
+func notesOf(p op.Plan) (notable, usual []string) {
+	for _, i := range p.TakesAway {
+		switch {
+		case i.Note == "":
+		case i.Kind == op.PlanConfig || driveName.MatchString(i.Note):
+			usual = append(usual, i.Name+": "+i.Note)
+		default:
+			notable = append(notable, i.Name+": "+i.Note)
+		}
+	}
+	return notable, usual
+}
+
+// backupText describes the backup that is restored, or else the guest's newest one. It is empty if there is none.
+func backupText(p op.Plan) string {
+	backups := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return i.Kind != op.PlanBackup })
+	if at := slices.IndexFunc(backups, op.PlanItem.IsRestored); at >= 0 {
+		backups = backups[at : at+1]
+	}
+	backups = slices.DeleteFunc(backups, op.PlanItem.OwnerUnknown)
+	if len(backups) == 0 || p.Target.Guest == nil {
+		return ""
+	}
+	backup := slices.MaxFunc(backups, func(a, b op.PlanItem) int { return cmp.Compare(a.Time, b.Time) })
+	made := "made " + console.Time(time.Unix(backup.Time, 0))
+	_, lacks, incomplete := strings.Cut(backup.Note, op.NoteWithout)
+	switch {
+	case backup.Verification == "failed":
+		return "DAMAGED, " + made
+	case incomplete:
+		lacks, _, _ = strings.Cut(lacks, ";")
+		return "INCOMPLETE, without " + strings.TrimSpace(lacks) + ", " + made
+	}
+	return "yes, " + made
 }
 
 // obstaclesText warns of what would make the operation fail now, and of earlier decisions about its guest.
