@@ -28,10 +28,11 @@ export function guestFacts(guest) {
   ];
 }
 
-// guestSummary says in a line how a guest is now. `snapshots` is a number that no frame shows.
+// guestSummary says in a line how a guest is now. `snapshots` is given if no frame shows the guest's disks and snapshots.
 export function guestSummary(guest, snapshots) {
   if (!guest) return undefined;
-  const more = [disksText(guest), snapshots > 0 && `${snapshots}\u00a0snapshot${snapshots === 1 ? '' : 's'}`,
+  const more = [snapshots && disksText(guest),
+    snapshots?.length > 0 && `${snapshots.length}\u00a0snapshot${snapshots.length === 1 ? '' : 's'}`,
     guest.tags.length > 0 && `tagged ${guest.tags.join(', ')}`];
   return [powerText(guest), more.filter(Boolean).map(text => `, ${text}`)];
 }

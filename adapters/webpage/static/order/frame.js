@@ -182,7 +182,7 @@ function expectations(signed, lost) {
   const disks = disksOf(signed, lost), others = [...new Set(lost.map(i => i.kind))].filter(k => k !== 'volume');
   const pairs = expectationWords({ expect: signed.expect }).filter(([name]) => name !== 'volumes');
   const mayBeShort = ['name', 'created', 'status', 'running since'];
-  const isSizeOrTime = name => / (size|time)$/.test(name);
+  const isSizeOrTime = name => / (size|time|of)$/.test(name);
   const short = ([name, value]) => isSizeOrTime(name) || (mayBeShort.includes(name) && value.length <= 24);
   const shown = ([name, value]) => [labels[name] ?? capital(name), withReadersTimes(value)];
   return element('div', { key: 'expected' },

@@ -320,7 +320,7 @@ function besides(request, guest, fresh, me, inBin) {
     element('h2', {}, request.missing ? 'Not part of what you sign' : 'Not signed'),
     factList([
       ['Backup', hasBackups && !warned && backupFact(fresh ?? plan)],
-      ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan).length)],
+      ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan))],
       ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
       ['Runs', runsLater && [time(request.runs_at, 'moment'), ' at the earliest']],
       ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],

@@ -275,7 +275,7 @@ var whatVaries = []struct {
 	{regexp.MustCompile(`(\d+[dhms])+ left`), "SOME left"},
 	{regexp.MustCompile(`begins in (\d+[dhms])+`), "begins in SOME"},
 	{regexp.MustCompile(`process \d+`), "process PID"},
-	{regexp.MustCompile(`(?m), up .*$`), ""},
+	{regexp.MustCompile(`, up [^,\n]*`), ""},
 	{regexp.MustCompile(`(?m) +$`), ""},
 }
 

@@ -69,7 +69,7 @@ func TestRequestOnAPhone(t *testing.T) {
 			bob.open("/#/request/" + alice.requestsDestroy(c.vmid, c.purge))
 			bob.sees(c.visible...)
 			bob.sees(fmt.Sprintf("Destroy virtual machine %d, shop-frontend-02", c.vmid), "alice requested it", usualReason,
-				"Switched off, 232 GiB on 2 disks", "Approve: destroy", "Decline")
+				"Switched off", "232 GiB", "Approve: destroy", "Decline")
 			bob.needsNoScrolling()
 			bob.seesNo("SHA-256", "UUID", "local-lvm:")
 			bob.clicks("Show details")
@@ -108,15 +108,20 @@ func (p *person) needsNoScrolling() {
 	p.t.Helper()
 	page := get[struct {
 		Height, Width, Folds float64
-		Scrolls              bool
+		Scrolls, ButtonsLast bool
 	}](p, `await document.fonts.ready.then(() => ({
-		height: document.querySelector('.request').getBoundingClientRect().bottom + scrollY + (document.querySelector('.decide')?.offsetHeight ?? 0),
+		height: document.querySelector('.request').getBoundingClientRect().bottom + scrollY +
+			(document.querySelector('.decide')?.offsetHeight ?? 0),
 		scrolls: document.documentElement.scrollHeight > innerHeight, width: document.documentElement.scrollWidth,
+		buttonsLast: (document.querySelector('.decide')?.getBoundingClientRect().bottom ?? innerHeight) === innerHeight,
 		folds: document.querySelectorAll('details:not([open])').length,
 	}))`)
 	p.t.Logf("the page is %.0f px high", page.Height)
 	if page.Scrolls || page.Height > 844 || page.Width > 390 || page.Folds != 1 {
 		p.t.Errorf("got %.0f by %.0f px with %.0f folds, want at most 390 by 844 with one", page.Width, page.Height, page.Folds)
+	}
+	if !page.ButtonsLast {
+		p.t.Error("the buttons aren't at the bottom of the screen")
 	}
 }
 

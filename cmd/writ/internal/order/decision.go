@@ -24,9 +24,6 @@ func DescribeDecision(w io.Writer, d signedop.Document, inAll string, now time.T
 	}
 	fmt.Fprintln(w)
 	describeTerm(w, "In all", inAll)
-	if s := d.Expect.Snapshot; s != nil {
-		describeTerm(w, "Snapshot from", console.Time(time.Unix(s.Time, 0)))
-	}
 	if d.NotBefore.Sub(now) > gate.MaxClockSkew {
 		describeTerm(w, "Not before", console.Time(d.NotBefore))
 	}

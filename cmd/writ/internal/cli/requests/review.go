@@ -99,7 +99,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 
 	fmt.Fprintf(w, "\nRequest %s, as it is signed:\n\n", v.order.Nonce.Short())
 	inAll := ""
-	if v.isBound() {
+	if v.isBound() && v.listIsDetail() {
 		inAll = lostTotal(v.lost.TakesAway)
 	}
 	order.DescribeDecision(w, v.order, inAll, now)
@@ -162,7 +162,8 @@ func (v *review) listIsDetail() bool {
 }
 
 func (v *review) printBoundList(w io.Writer) {
-	order.PlanList(w, "Taken away for good (the signature covers exactly this list):", v.lost.TakesAway, "")
+	title := fmt.Sprintf("Taken away for good, %s (the signature covers exactly this list):", lostTotal(v.lost.TakesAway))
+	order.PlanList(w, title, v.lost.TakesAway, "")
 }
 
 func usersOf(p op.Plan) (users []string) {
