@@ -37,7 +37,7 @@ func (l look) collect(ctx context.Context) []attention.Entry {
 func (l look) sources() []attention.Source {
 	s := l.service
 	readiness := attention.Readiness{
-		Ledger: s.Store.Health, Host: l.host, Views: s.checkViews,
+		Ledger: s.Store.Health, Host: l.host, Views: s.views.check,
 		Disk: func(context.Context) error { return s.checkDiskSpace() },
 		Mark: func(context.Context) error { return s.engine.MarkUnsaved() },
 	}
@@ -58,8 +58,4 @@ func (l look) sources() []attention.Source {
 		{About: "the token for Proxmox VE", Read: l.hostToken},
 		{About: "the host's release", Read: l.release},
 	}...)
-}
-
-func (s *Service) checkViews(context.Context) error {
-	return errors.Join(viewReady(s.appliedKeys), viewReady(s.attemptsView), viewReady(s.inFlightView))
 }

@@ -16,6 +16,8 @@ const attentionEvery = 30 * time.Second
 
 // An attentionWatch holds the notices that the last look has found. The sender sends each of them once.
 type attentionWatch struct {
+	service *Service
+
 	sender  *notice.Sender // nil without recipients
 	delays  *notice.Delays
 	looking sync.Mutex // guards the sender's unrecorded notices
@@ -23,45 +25,40 @@ type attentionWatch struct {
 	due     atomic.Pointer[[]notice.Notice]
 }
 
-func (w *attentionWatch) notices() []notice.Notice {
-	if due := w.due.Load(); due != nil {
+func (a *attentionWatch) notices() []notice.Notice {
+	if due := a.due.Load(); due != nil {
 		return append([]notice.Notice{}, *due...)
 	}
 	return nil
 }
 
-// watchAttention keeps those notices up to date.
-func (s *Service) watchAttention(ctx context.Context) error {
-	if s.watch.sender == nil {
+// start keeps those notices up to date.
+func (a *attentionWatch) start(_ context.Context, w *workers) error {
+	if a.sender == nil {
 		return nil
 	}
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
-		for (clock.System{}).Wait(ctx, attentionEvery) == nil {
-			s.lookForNotices(ctx, clock.System{}.Now())
-		}
-	})
+	w.every(attentionEvery, func(ctx context.Context) { a.update(ctx, clock.System{}.Now()) })
 	return nil
 }
 
-func (s *Service) lookForNotices(ctx context.Context, now time.Time) {
-	s.watch.looking.Lock()
-	defer s.watch.looking.Unlock()
+func (a *attentionWatch) update(ctx context.Context, now time.Time) {
+	a.looking.Lock()
+	defer a.looking.Unlock()
 	var due []notice.Notice
-	for _, o := range s.watch.tracker.Update(look{service: s, now: now}.collect(ctx), now) {
+	for _, o := range a.tracker.Update(look{service: a.service, now: now}.collect(ctx), now) {
 		if o.Kind == attention.Ledger {
-			s.watch.sender.SendUnrecorded(ctx, notice.OfAttention(o))
+			a.sender.SendUnrecorded(ctx, notice.OfAttention(o))
 		} else {
 			due = append(due, notice.OfAttention(o))
 		}
 	}
-	if s.watch.sender != nil {
-		s.watch.sender.ClearUnrecorded(ctx, now)
+	if a.sender != nil {
+		a.sender.ClearUnrecorded(ctx, now)
 	}
-	if s.engine.Leadership().Leads {
+	if a.service.engine.Leadership().Leads {
 		ctx, cancel := context.WithTimeout(ctx, attentionEvery)
 		defer cancel()
-		due = append(due, s.feed().Reminders(ctx, now)...) // after an error, the next look finds the rest
+		due = append(due, a.service.feed().Reminders(ctx, now)...) // after an error, the next look finds the rest
 	}
-	s.watch.due.Store(&due)
+	a.due.Store(&due)
 }

@@ -27,7 +27,7 @@ type look struct {
 
 func (l look) host(ctx context.Context) error {
 	if l.askHost {
-		return l.service.checkHost(ctx)
+		return l.service.hostHealth.check(ctx)
 	}
 	return l.service.hostHealth.recall(ctx)
 }
@@ -130,8 +130,9 @@ func (l look) policyFile(ctx context.Context) attention.PolicyFile {
 	if err != nil {
 		return attention.PolicyFile{Path: path, Rejected: err}
 	}
-	outdated, _ := l.service.whyOutdated(ctx, file.Document) // the entry then only says that the file differs
-	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: l.service.checkUndoIsSafe(file.Document), Outdated: outdated}
+	checks := policyFile{l.service}
+	outdated, _ := checks.whyOutdated(ctx, file.Document) // the entry then only says that the file differs
+	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: checks.checkUndoIsSafe(file.Document), Outdated: outdated}
 }
 
 func (l look) passkeyOrigins(k gate.Key) []string {

@@ -223,10 +223,10 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 	noError(t, err)
 	next("NO RECYCLE BIN: Destroy web-3?")
 	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
-	s.lookForNotices(t.Context(), time.Now().Add(40*time.Minute))
+	s.watch.update(t.Context(), time.Now().Add(40*time.Minute))
 	next("has frozen standing orders")
 	next("Still waiting for approval")
-	s.lookForNotices(t.Context(), time.Now().Add(41*time.Minute))
+	s.watch.update(t.Context(), time.Now().Add(41*time.Minute))
 	brief := destroy105()
 	brief.ValidFor = 10 * time.Second
 	_, err = s.desk.Make(t.Context(), request.Caller{Name: "other"}, brief)

@@ -39,7 +39,7 @@ func (l look) backgroundWork(context.Context) (all []attention.Entry, _ error) {
 	if s.engine.Leadership().Leads {
 		all = s.background.failures.Entries()
 	}
-	for _, view := range s.views() {
+	for _, view := range s.views.byName() {
 		if err := view.Lag().Err; err != nil {
 			all = append(all, attention.UpdatingLists.Failed(err))
 			break
@@ -51,7 +51,7 @@ func (l look) backgroundWork(context.Context) (all []attention.Entry, _ error) {
 	if s.tracer != nil && s.tracer.Failing() {
 		all = append(all, attention.Tracing.Failed(nil))
 	}
-	if s.gateway != nil {
+	if s.GatewayURL != "" {
 		if _, err := s.opts.Config.ReadGatewayClients(); err != nil {
 			all = append(all, attention.ReadingClients.Failed(err))
 		}

@@ -182,8 +182,8 @@ func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
 	for s.engine.Suspended() == nil && t.Context().Err() == nil {
 		runtime.Gosched()
 	}
-	s.lookForNotices(t.Context(), time.Now())
-	if got := s.noticesNow(t.Context()); len(got) > 0 {
+	s.watch.update(t.Context(), time.Now())
+	if got := s.notifier.current(t.Context()); len(got) > 0 {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -14,16 +14,18 @@ import (
 // checkupTimeout is how long writ status waits for a checkup. It leaves time to list the last one instead.
 const checkupTimeout = attentionTimeout - time.Second
 
-// watchCheckups runs doctor's checks of the host now and then, also on a standby.
-func (s *Service) watchCheckups(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	watch := checkup.NewWatch(s.checkUp, clock.System{})
-	s.background.checkups.Store(watch)
-	s.running.Go(func() { watch.Run(ctx) })
+// checkups runs doctor's checks of the host now and then, also on a standby.
+type checkups struct{ service *Service }
+
+func (p checkups) start(_ context.Context, w *workers) error {
+	watch := checkup.NewWatch(p.checkUp, clock.System{})
+	p.service.background.checkups.Store(watch)
+	w.run(watch.Run)
 	return nil
 }
 
-func (s *Service) checkUp(ctx context.Context) (r checkup.Result, _ error) {
+func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
+	s := p.service
 	c := checkup.Checkup{Conf: s.opts.Config, Host: s.host, Trust: s.trust, Now: clock.System{}.Now}
 	if policy, err := s.policyInForce(ctx); err == nil { // otherwise that is an entry itself
 		c.Classes = checkup.ReachOf(policy.Document())

@@ -65,7 +65,7 @@ func (s ciSite) awaitWaiting(guests int) {
 func (s ciSite) startAfterHistory() {
 	s.tb.Helper()
 	s.start()
-	for _, view := range s.service.views() {
+	for _, view := range s.service.views.byName() {
 		for !view.Lag().CaughtUp {
 			s.must(view.Lag().Err)
 			sleep(50 * time.Millisecond)

@@ -20,16 +20,19 @@ import (
 	"github.com/writ-pve/writ/projections/feed"
 )
 
+// collectors connects the ledger and the record of changes to those that get their events.
+type collectors struct{ service *Service }
+
 // changesFor returns the changes that this instance's gateway has recorded, as a collector's source. It reads them from a
 // point in time on.
-func (s *Service) changesFor(collector string, begin time.Time) notice.Source {
+func (c collectors) changesFor(collector string, begin time.Time) notice.Source {
 	return notice.Source{
 		Follow: func(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
 			_ = clock.System{}.Wait(ctx, time.Until(begin)) // if ctx ends, the source ends with its error
-			return s.changesForCollectors(ctx, after)
+			return c.followChanges(ctx, after)
 		},
-		End:      s.changesAtStart,
-		Progress: sentChanges(filepath.Join(s.opts.Config.Serve.ProxmoxChanges, "sent-to-"+collector)),
+		End:      c.changesAtStart,
+		Progress: sentChanges(filepath.Join(c.service.opts.Config.Serve.ProxmoxChanges, "sent-to-"+collector)),
 	}
 }
 
@@ -65,19 +68,20 @@ func positionOf(c eventstore.Cursor) change.Position {
 }
 
 // changesAtStart returns where the record of changes ended when the service started, once the recorder has found that place.
-func (s *Service) changesAtStart(ctx context.Context) (eventstore.Cursor, error) {
-	if _, err := s.changes.List(ctx, change.Query{Limit: 1}); err != nil {
+func (c collectors) changesAtStart(ctx context.Context) (eventstore.Cursor, error) {
+	if _, err := c.service.changes.List(ctx, change.Query{Limit: 1}); err != nil {
 		return eventstore.Cursor{}, err
 	}
-	start := s.changes.Start()
+	start := c.service.changes.Start()
 	if start == 0 {
 		return eventstore.Cursor{}, errors.New("changes can't be recorded yet")
 	}
 	return cursorOf(start), nil
 }
 
-// changesForCollectors returns the changes after a position in their record.
-func (s *Service) changesForCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
+// followChanges returns the changes after a position in their record.
+func (c collectors) followChanges(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
+	s := c.service
 	return func(yield func(notice.Happened, error) bool) {
 		for l, err := range s.changes.Follow(ctx, positionOf(after)) {
 			h := notice.Happened{At: cursorOf(l.Next), CaughtUp: l.CaughtUp}
@@ -93,17 +97,18 @@ func (s *Service) changesForCollectors(ctx context.Context, after eventstore.Cur
 
 // send sends a collector the changes that pass this instance's gateway and, if the instance leads, the ledger's events,
 // until ctx ends.
-func (s *Service) send(ctx context.Context, c notice.Collector, leads bool, observer notice.Observer) {
-	f := notice.Feed{To: c, Clock: clock.System{}, Observer: observer, Log: s.opts.Log}
+func (c collectors) send(ctx context.Context, to notice.Collector, leads bool, observer notice.Observer) {
+	s := c.service
+	f := notice.Feed{To: to, Clock: clock.System{}, Observer: observer, Log: s.opts.Log}
 	begin := time.Now()
 	if leads {
-		f.Sources = append(f.Sources, s.ledgerFor(c.Name))
+		f.Sources = append(f.Sources, c.ledgerFor(to.Name))
 	} else {
 		// After a start, this instance may be about to lead. Its changes must not overtake older operations.
 		begin = begin.Add(s.opts.Config.Store.LeaderLease() + time.Minute)
 	}
 	if s.changes != nil {
-		f.Sources = append(f.Sources, s.changesFor(c.Name, begin))
+		f.Sources = append(f.Sources, c.changesFor(to.Name, begin))
 	}
 	if len(f.Sources) > 0 {
 		f.Run(ctx)
@@ -111,8 +116,12 @@ func (s *Service) send(ctx context.Context, c notice.Collector, leads bool, obse
 }
 
 // ledgerFor returns the ledger as a collector's source.
-func (s *Service) ledgerFor(name string) notice.Source {
-	return notice.Source{Follow: s.feed().Follow, End: s.endOfLedger, Progress: notice.InLedger(s.Store, clock.System{}, name)}
+func (c collectors) ledgerFor(name string) notice.Source {
+	// A new leader enrolls collectors while later parts may be starting, so the request desk is only looked up for following.
+	follow := func(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
+		return c.service.feed().Follow(ctx, after)
+	}
+	return notice.Source{Follow: follow, End: c.endOfLedger, Progress: notice.InLedger(c.service.Store, clock.System{}, name)}
 }
 
 // feed returns the source of notices and of the collectors' events.

@@ -37,19 +37,28 @@ func (s *Service) identity() journal.Identity {
 // leadershipTimeout is how long the service waits for leadership at startup.
 const leadershipTimeout = 10 * time.Second
 
-func (s *Service) startEngine(ctx context.Context) error {
+// An enginePart runs and recovers operations while this instance leads.
+type enginePart struct{ service *Service }
+
+var (
+	_ drainer = enginePart{}
+	_ closer  = enginePart{}
+)
+
+func (p enginePart) start(ctx context.Context, _ *workers) error {
+	s := p.service
 	who := s.identity()
 	s.Audience = who.Site.Audience()
-	s.features = s.openFeatures(ctx, who)
+	s.features = p.openFeatures(ctx, who)
 	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
 	s.pastPolicies = engine.NewPolicyHistory(s.Store)
 	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
 	// be valid.
 	onLead := func(ctx context.Context) error {
-		if err := s.enrollInLedger(ctx); err != nil {
+		if err := (collectors{s}).enrollInLedger(ctx); err != nil {
 			return err
 		}
-		return s.enforceAtTakeover(ctx)
+		return policyFile{s}.enforceAtTakeover(ctx)
 	}
 	pace := s.opts.Pace
 	if pace == (journal.Intervals{}) {
@@ -58,9 +67,13 @@ func (s *Service) startEngine(ctx context.Context) error {
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
 	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
 	s.host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
-		return status.New(s.statuses).FailedRemovals(ctx, s.Store, vmid)
+		return status.New(s.views.statuses).FailedRemovals(ctx, s.Store, vmid)
 	}
-	store, tracer := s.traced(s.metrics.Store(s.features))
+	store := s.metrics.Store(s.features)
+	var tracer engine.Tracer
+	if s.tracer != nil {
+		store, tracer = s.tracer.Store(store), s.tracer
+	}
 	var err error
 	s.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
@@ -68,13 +81,13 @@ func (s *Service) startEngine(ctx context.Context) error {
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
-		Pending:           recoveryqueue.InFlight(s.Store, s.inFlightView),
+		Pending:           recoveryqueue.InFlight(s.Store, s.views.inFlight),
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
 		ReadOwner:         keeper.OwnerOn(s.host),
 		Started:           s.host.Started,
 		FindBackup:        s.host.FindBackup,
-		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
+		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})
 	if err != nil {
@@ -89,3 +102,16 @@ func (s *Service) startEngine(ctx context.Context) error {
 	}
 	return nil
 }
+
+// drain launches nothing more, and lets running operations finish.
+func (p enginePart) drain() func(context.Context) error {
+	return func(ctx context.Context) error {
+		if p.service.engine == nil {
+			return nil
+		}
+		return p.service.engine.Stop(ctx)
+	}
+}
+
+// close stops the engine once more. That saves the high-water mark of what other parts have recorded since it drained.
+func (p enginePart) close() error { return p.drain()(canceledContext()) }

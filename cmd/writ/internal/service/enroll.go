@@ -14,12 +14,12 @@ import (
 // they miss nothing, even if the service stops before it has sent the first event.
 
 // enrollInLedger lets new recipients and collectors begin at the ledger's end. A new leader calls it before it accepts orders.
-func (s *Service) enrollInLedger(ctx context.Context) error {
-	for _, to := range s.opts.Config.Notify {
+func (c collectors) enrollInLedger(ctx context.Context) error {
+	for _, to := range c.service.opts.Config.Notify {
 		// Only the head is read, so that a damaged record of progress can't keep an instance from leading.
-		_, err := s.Store.Head(ctx, eventstore.StreamID(notice.StreamPrefix+to.Name))
+		_, err := c.service.Store.Head(ctx, eventstore.StreamID(notice.StreamPrefix+to.Name))
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			_, err = s.ledgerFor(to.Name).Enroll(ctx)
+			_, err = c.ledgerFor(to.Name).Enroll(ctx)
 		}
 		if _, damaged := errors.AsType[*eventstore.CorruptError](err); err != nil && !damaged {
 			return fmt.Errorf("record where the notices for %s begin: %w", to.Name, err)
@@ -29,8 +29,8 @@ func (s *Service) enrollInLedger(ctx context.Context) error {
 }
 
 // endOfLedger returns the position of the newest event.
-func (s *Service) endOfLedger(ctx context.Context) (eventstore.Cursor, error) {
-	newest, err := s.Store.Newest(ctx)
+func (c collectors) endOfLedger(ctx context.Context) (eventstore.Cursor, error) {
+	newest, err := c.service.Store.Newest(ctx)
 	if err != nil || newest == 0 {
 		return eventstore.Cursor{}, err
 	}
@@ -42,10 +42,10 @@ const enrollTimeout = 5 * time.Second
 
 // enrollInChanges lets new collectors begin before the gateway's first change. After a failure, the collector's feed reports the
 // error and retries with the same position.
-func (s *Service) enrollInChanges(ctx context.Context) {
+func (c collectors) enrollInChanges(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, enrollTimeout)
 	defer cancel()
-	for _, name := range s.opts.Config.CollectorNames() {
-		_, _ = s.changesFor(name, time.Time{}).Enroll(ctx)
+	for _, name := range c.service.opts.Config.CollectorNames() {
+		_, _ = c.changesFor(name, time.Time{}).Enroll(ctx)
 	}
 }

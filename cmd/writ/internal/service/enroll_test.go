@@ -1,8 +1,8 @@
 package service
 
 import (
-	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,11 +45,8 @@ func TestNewRecipientsGetTheFirstOrderAndChange(t *testing.T) {
 func (w *gatewayWorld) startWithoutNotices() {
 	w.t.Helper()
 	s := newService(Options{Config: w.conf, Log: slog.New(slog.DiscardHandler)})
-	for _, step := range []func(context.Context) error{
-		s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.startGateway, s.watchRelease, s.startHTTP,
-	} {
-		noError(w.t, step(w.t.Context()))
-	}
+	parts := slices.DeleteFunc(s.parts(), func(p part) bool { return p == &s.notifier })
+	noError(w.t, s.started.start(w.t.Context(), parts...))
 	w.service, w.gateway = s, s.GatewayURL
 	<-s.Ready()
 }
@@ -59,7 +56,7 @@ func TestCollectorEnrolledLateGetsChangesSinceTheStart(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048")
-	source := w.service.changesFor("late", time.Time{})
+	source := collectors{w.service}.changesFor("late", time.Time{})
 	after, err := source.Enroll(t.Context())
 	noError(t, err)
 	for h, err := range source.Follow(t.Context(), after) {
@@ -81,5 +78,5 @@ func TestDamagedProgressDoesNotPreventLeading(t *testing.T) {
 	conf := *w.conf
 	conf.Notify = []config.Notify{{Name: "lake"}}
 	next := &Service{opts: Options{Config: &conf}, Store: w.service.Store}
-	noError(t, next.enrollInLedger(t.Context()))
+	noError(t, collectors{next}.enrollInLedger(t.Context()))
 }

@@ -8,8 +8,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 )
 
-// startEvents lets EventStoreDB clients read the ledger.
-func (s *Service) startEvents(context.Context) error {
+// An eventsPart lets EventStoreDB clients read the ledger, if configured.
+type eventsPart struct{ service *Service }
+
+func (p eventsPart) start(_ context.Context, w *workers) error {
+	s := p.service
 	c := s.opts.Config.Serve
 	if c.EventsListen == "" {
 		return nil
@@ -24,21 +27,17 @@ func (s *Service) startEvents(context.Context) error {
 		return fmt.Errorf("serve.events_listen: %w", err)
 	}
 	s.opts.Log.Info("EventStoreDB clients can read the ledger", "url", server.URL)
-	s.running.Go(func() {
-		<-server.Ended
+	w.run(func(ctx context.Context) {
 		select {
 		case err := <-server.Failed:
 			s.reportFailure(err)
-		default:
+		case <-ctx.Done():
 		}
-	})
-	endViews := s.stopViews
-	s.stopViews = func() {
+		<-ctx.Done()
 		// It is read-only, so there is nothing to wait for.
-		if err := server.Stop(canceledContext()); err != nil {
+		if err := server.Stop(ctx); err != nil {
 			s.opts.Log.Warn("can't stop the events server cleanly", "err", err)
 		}
-		endViews()
-	}
+	})
 	return nil
 }

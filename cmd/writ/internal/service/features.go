@@ -11,7 +11,8 @@ import (
 
 // openFeatures returns the store for operations, policies and requests. It logs whether older versions can
 // read the ledger, now and before an event that they can't read is written.
-func (s *Service) openFeatures(ctx context.Context, who journal.Identity) eventstore.Store {
+func (p enginePart) openFeatures(ctx context.Context, who journal.Identity) eventstore.Store {
+	s := p.service
 	var names []string
 	used, err := feature.On(ctx, s.Store)
 	for _, u := range used {

@@ -18,11 +18,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/writ-pve/writ/adapters/metrics"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -131,22 +129,17 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 func (s *binSite) startInBubble() {
 	s.startCluster(pvesim.Listen{Addr: "127.0.0.1:8006", Plain: true, Within: true})
 	log := slog.New(slog.DiscardHandler)
-	v := &Service{opts: Options{Config: s.conf, Log: log}, plainLog: log, metrics: metrics.New("test", clock.System{}.Now)}
+	v := newService(Options{Config: s.conf, Log: log, Version: "test"})
 	v.Store = &ledger.Ledger{Store: storetest.NewMemory(faultLedger), StoreName: "memory"}
 	settings, _ := pvehost.Settings(s.conf)
 	settings.Dial = s.server.Dial
 	var err error
 	v.host, err = pvehost.New(settings, log)
 	s.must(err)
-	s.tb.Cleanup(func() { s.must(v.close()); v.host.Close() })
+	s.tb.Cleanup(func() { s.must(v.Stop(canceledContext())); v.host.Close() })
 	v.provenance, err = leader.ReadProvenance(s.tb.Context(), v.Store)
 	s.must(err)
-	ctx, stop := context.WithCancel(context.WithoutCancel(s.tb.Context()))
-	v.stopViews = stop
-	s.must(v.startViewsIn(ctx, func(string) (projections.ViewStore, error) { return viewtest.NewMemory(), nil }))
-	for _, start := range []func(context.Context) error{v.startEngine, v.startDesk, v.startStanding, v.watchOutside} {
-		s.must(start(ctx))
-	}
+	s.must(v.started.start(s.tb.Context(), viewsInMemory{&v.views}, enginePart{v}, requestsPart{v}, standingPart{v}, outsideWatch{v}))
 	s.service = v
 	<-v.Ready()
 }
@@ -154,10 +147,20 @@ func (s *binSite) startInBubble() {
 // startChecks starts the parts that only ask how the host is. The tests that count an op's requests go without them.
 func (s *binSite) startChecks() {
 	v := s.service
-	for _, start := range []func(context.Context) error{v.watchHostHealth, v.watchCheckups, v.watchHostToken, v.watchRelease} {
-		s.must(start(s.tb.Context()))
-	}
+	s.must(v.started.start(s.tb.Context(), &v.hostHealth, checkups{v}, &v.hostToken, &v.releases))
 }
+
+// viewsInMemory is the views' part without a disk.
+type viewsInMemory struct{ views *views }
+
+func (p viewsInMemory) start(_ context.Context, w *workers) error {
+	return p.views.startIn(w, func(string) (projections.ViewStore, error) { return viewtest.NewMemory(), nil })
+}
+
+// closedOnly is a part that the test has started in its own way.
+type closedOnly struct{ closer }
+
+func (closedOnly) start(context.Context, *workers) error { return nil }
 
 // fill lets a tool remove all guests, and approves that. Some are then changed. Those with a short wait are held back:
 // a third each by a missing backup, by a lock, and by a replication job, which only a survey of the cluster finds.

@@ -19,27 +19,38 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/client/orders"
 )
 
 // maxGatewayConnections leaves file handles for the ledger. Tests lower it.
 var maxGatewayConnections = 2048
 
-// A gatewayServer serves tools that only know the API of Proxmox VE.
+// A gatewayServer serves tools that only know the API of Proxmox VE, if configured.
 type gatewayServer struct {
-	server  *http.Server
+	service *Service
+
+	server  *http.Server // nil unless it serves
 	relay   *gateway.Relay
 	callers *gateway.Callers
 	// end closes consoles, which may stay open indefinitely.
 	end context.CancelFunc
+
+	taskWatcher *client.TaskWatcher
+	orders      *orders.Desk
 }
 
-// startGateway serves the gateway, if configured, until the service stops.
-func (s *Service) startGateway(ctx context.Context) error {
+var (
+	_ drainer = (*gatewayServer)(nil)
+	_ closer  = (*gatewayServer)(nil)
+)
+
+func (g *gatewayServer) start(ctx context.Context, w *workers) error {
+	s := g.service
 	c := s.opts.Config
 	if c.Serve.ProxmoxListen == "" {
 		return nil
 	}
-	g := &gatewayServer{}
 	seen := files.Stat(c.Serve.ProxmoxClientsFile)
 	named, err := c.ReadGatewayClients()
 	if err != nil {
@@ -68,16 +79,16 @@ func (s *Service) startGateway(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("serve.proxmox_listen: %w", err)
 	}
-	s.recordChanges()
-	s.enrollInChanges(ctx)
+	g.recordChanges()
+	collectors{s}.enrollInChanges(ctx)
 	running, end := context.WithCancel(context.WithoutCancel(ctx))
 	g.end = end
-	g.server = gateway.NewServer(running, route.CountRequests(s.gatewayHandler(running, g)), tlsConf, s.opts.Log)
+	g.server = gateway.NewServer(running, route.CountRequests(g.handler(running)), tlsConf, s.opts.Log)
 	g.server.ConnContext = route.WithConn
 	limited := route.LimitListener(listener, maxGatewayConnections)
 	limited.WriteTimeout = gateway.Stall
-	s.gateway, s.GatewayURL = g, scheme+"://"+listener.Addr().String()
-	s.running.Go(func() {
+	s.GatewayURL = scheme + "://" + listener.Addr().String()
+	w.run(func(context.Context) {
 		defer transport.Close()
 		if err := serveGateway(g.server, limited); !errors.Is(err, http.ErrServerClosed) {
 			s.reportFailure(fmt.Errorf("serve the Proxmox VE gateway: %w", err))
@@ -88,7 +99,8 @@ func (s *Service) startGateway(ctx context.Context) error {
 }
 
 // recordChanges begins to record the changes that pass the gateway.
-func (s *Service) recordChanges() {
+func (g *gatewayServer) recordChanges() {
+	s := g.service
 	c := s.opts.Config
 	folder, reserve := c.Serve.ProxmoxChanges, c.Limits.DiskReserve
 	s.changes = changefiles.Open(folder, changefiles.Options{
@@ -108,7 +120,6 @@ func (s *Service) recordChanges() {
 			return err
 		},
 	})
-	s.closers = append(s.closers, s.changes.Close)
 }
 
 // markKnown protects a caller's connection from eviction.
@@ -121,9 +132,11 @@ func serveGateway(srv *http.Server, l net.Listener) error {
 	return srv.Serve(l)
 }
 
-// stop shuts the gateway down. Running requests may finish until ctx ends.
-func (g *gatewayServer) stop(ctx context.Context) error {
-	if g == nil {
+func (g *gatewayServer) drain() func(context.Context) error { return g.shutDown }
+
+// shutDown lets running calls finish until ctx ends.
+func (g *gatewayServer) shutDown(ctx context.Context) error {
+	if g.server == nil {
 		return nil
 	}
 	defer g.end()
@@ -131,6 +144,16 @@ func (g *gatewayServer) stop(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("end requests of the Proxmox VE gateway: %w", err), g.server.Close())
 	}
 	return nil
+}
+
+// close ends the work that calls have left behind.
+func (g *gatewayServer) close() error {
+	if g.orders == nil {
+		return nil // the start ended before the record of changes was opened
+	}
+	g.orders.Stop()
+	g.taskWatcher.Stop()
+	return g.service.changes.Close()
 }
 
 // A clientsFile follows the file of the gateway's clients. It checks the file for every call, so that a client has its name,

@@ -113,7 +113,7 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	if g, ok := w.sim.Guest(105); !ok || !g.Protection {
 		t.Errorf("got %+v, want it there, and protected", g)
 	}
-	if all := w.service.noticesNow(t.Context()); len(all) != 1 || all[0].Kind != notice.GuestRecycled {
+	if all := w.service.notifier.current(t.Context()); len(all) != 1 || all[0].Kind != notice.GuestRecycled {
 		t.Errorf("people are notified of %+v, want the guest in the recycle bin", all)
 	}
 	open := w.requests()

@@ -401,7 +401,7 @@ func TestNoCallLiftsAFence(t *testing.T) {
 	alice.at, carl.at = w.gateway, w.gateway
 	carl.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
 	w.until("the void of its op", func() bool {
-		nonces, _ := status.New(w.service.statuses).OnGuest(t.Context(), 300, time.Time{})
+		nonces, _ := status.New(w.service.views.statuses).OnGuest(t.Context(), 300, time.Time{})
 		return len(nonces) > 0 && w.service.desk.Void(t.Context(), nonces[0], "alice", "needed").Outcome == job.Voided
 	})
 	for _, person := range []page{alice, carl} {

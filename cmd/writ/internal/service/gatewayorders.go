@@ -6,24 +6,26 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// gatewayHandler returns the handler that answers in place of Proxmox VE.
-func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *gateway.Gateway {
+// handler returns the handler that answers in place of Proxmox VE.
+func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
+	s := g.service
 	store := s.metrics.Store(s.Store)
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.Monotonic{}, s.opts.Log)
-	s.closers = append(s.closers, func() error { taskWatcher.Stop(); return nil })
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
-		all := guests.NewBin(s.guestsView, store, clock.System{}.Now)
+		all := guests.NewBin(s.views.guests, store, clock.System{}.Now)
 		recycled, lastRecycled = all.Current, all.Guests // reads must also pass while the ledger is unavailable
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
@@ -37,17 +39,17 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *gateway
 		Random:          newClaim,
 		Calls:           s.host,
 		Recycled:        recycled,
-		PeekGuest:       s.peekGuest,
+		PeekGuest:       g.peekGuest,
 		UPID:            gateway.TaskOf,
-		Link:            s.whereToApprove,
-		WithoutApproval: s.withoutApproval,
+		Link:            g.whereToApprove,
+		WithoutApproval: g.withoutApproval,
 		Nonces:          s.desk.Nonces,
 		Log:             s.opts.Log,
 	})
-	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
+	g.taskWatcher, g.orders = taskWatcher, desk
 	var waiting func(ctx context.Context, vmid int) ([]string, error)
 	if s.opts.Config.Serve.ProxmoxNotes {
-		waiting = func(ctx context.Context, vmid int) ([]string, error) { return s.waitingOn(ctx, desk, vmid) }
+		waiting = g.waitingOn
 	}
 	inBin := func(ctx context.Context, vmid int) bool {
 		if recycled == nil {
@@ -70,7 +72,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *gateway
 		ArchiveStorages:   s.host.ArchiveStorages,
 		FindGuest:         s.host.FindGuest,
 		RunningContainers: s.host.RunningContainers,
-		HadOp:             status.New(s.statuses).HadGuest,
+		HadOp:             status.New(s.views.statuses).HadGuest,
 		Waiting:           waiting,
 		Recycled:          lastRecycled,
 		Record:            s.changes,
@@ -78,15 +80,15 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *gateway
 		Now:               clock.System{}.Now,
 
 		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
-		Policy: s.policyInForce, OwnPorts: s.ownPorts,
-		VMIDs:     s.vmids,
-		PeekGuest: s.peekGuest, Detach: s.desk.Detach, LeadsToDisk: s.host.LeadsToDisk,
+		Policy: s.policyInForce, OwnPorts: g.ownPorts,
+		VMIDs:     g.vmids,
+		PeekGuest: g.peekGuest, Detach: s.desk.Detach, LeadsToDisk: s.host.LeadsToDisk,
 	})
 }
 
 // vmids returns the VMIDs of all guests.
-func (s *Service) vmids(ctx context.Context) (map[int]bool, error) {
-	all, err := s.host.AllGuests(ctx)
+func (g *gatewayServer) vmids(ctx context.Context) (map[int]bool, error) {
+	all, err := g.service.host.AllGuests(ctx)
 	exists := make(map[int]bool, len(all))
 	for _, at := range all {
 		exists[at.Guest.VMID] = true
@@ -94,24 +96,19 @@ func (s *Service) vmids(ctx context.Context) (map[int]bool, error) {
 	return exists, err
 }
 
-// movedBetween reports whether a move through the gateway proves that two storages hold different files.
-func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string) (bool, error) {
-	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
-}
-
 // waitingOn says what waits for approval on a guest.
-func (s *Service) waitingOn(ctx context.Context, desk *orders.Desk, vmid int) (texts []string, _ error) {
+func (g *gatewayServer) waitingOn(ctx context.Context, vmid int) (texts []string, _ error) {
 	q := request.Query{State: request.StateOpen, Limit: request.MaxPage}
 	for {
-		page, err := s.desk.List(ctx, request.Caller{Name: "gateway", ReadsAll: true}, q)
+		page, err := g.service.desk.List(ctx, request.Caller{Name: "gateway", ReadsAll: true}, q)
 		if err != nil {
 			return texts, err
 		}
 		for _, r := range page.Requests {
-			g := r.Plan.Target.Guest
+			guest := r.Plan.Target.Guest
 			inBin := r.SetAside != "" && r.Wait != nil // the guest's own notes already name the request
-			if g != nil && g.VMID == vmid && !inBin {
-				texts = append(texts, desk.WaitsFor(r.Nonce))
+			if guest != nil && guest.VMID == vmid && !inBin {
+				texts = append(texts, g.orders.WaitsFor(r.Nonce))
 			}
 		}
 		q.After = page.Next
@@ -122,9 +119,39 @@ func (s *Service) waitingOn(ctx context.Context, desk *orders.Desk, vmid int) (t
 }
 
 // whereToApprove returns the page or command for approving a request.
-func (s *Service) whereToApprove(n op.Nonce) string {
-	if at := s.opts.Config.Serve; at.Web && at.URL != "" {
+func (g *gatewayServer) whereToApprove(n op.Nonce) string {
+	if at := g.service.opts.Config.Serve; at.Web && at.URL != "" {
 		return strings.TrimSuffix(at.URL, "/") + "/#/request/" + string(n)
 	}
 	return "writ approve " + n.Short()
+}
+
+// withoutApproval reports whether the policy lets a call pass the gateway.
+func (g *gatewayServer) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
+	s := g.service
+	peek := func(ctx context.Context, target op.Target) (op.Facts, error) {
+		c, err := s.host.PeekConfig(ctx, target)
+		return op.Facts{Found: c.Seen.Found, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}, err
+	}
+	return orders.FactReader{Peek: peek, PoolOf: s.host.PoolOf, All: s.host.Facts}.Passes(ctx, g.lastPolicy(ctx), s.identity().Site, in)
+}
+
+// peekGuest reads a guest's identity, without its status.
+func (g *gatewayServer) peekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
+	c, err := g.service.host.PeekConfig(ctx, target)
+	return c.Seen, err
+}
+
+// lastPolicy returns the policy in force, or the last one that this instance saw in force; nil if it has seen none.
+func (g *gatewayServer) lastPolicy(ctx context.Context) *gate.Policy {
+	s := g.service
+	if s.engine.Leadership().Suspended == nil { // an old copy of the ledger doesn't show what is in force
+		s.policies.Refresh(ctx)
+	}
+	return s.policies.LastSeen()
+}
+
+// ownPorts returns the node on which the service runs, or "", and the ports that people use there.
+func (g *gatewayServer) ownPorts() (node string, ports []int) {
+	return thisnode.Name(), g.service.opts.Config.PublicPorts()
 }

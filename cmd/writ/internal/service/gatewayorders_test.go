@@ -177,7 +177,7 @@ func (w *gatewayWorld) awaitListed() {
 	filter := eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix}}
 	for e, err := range w.service.Store.ReadAll(ctx, eventstore.Cursor{}, filter) {
 		if err == nil {
-			err = w.service.requestsView.WaitFor(ctx, e.Position)
+			err = w.service.views.requests.WaitFor(ctx, e.Position)
 		}
 		if err != nil {
 			w.t.Logf("the list of requests may be behind: %v", err) // some tests break the ledger

@@ -180,7 +180,7 @@ func TestApprovedCallsAreNamedByWhatTheyDo(t *testing.T) {
 	w.sign(r)
 	alice.do("PUT", "/storage/local", form)
 	w.until("the title in the list of operations", func() bool {
-		page, err := status.New(w.service.statuses).List(t.Context(), status.Query{Class: op.HostCall, Limit: 1})
+		page, err := status.New(w.service.views.statuses).List(t.Context(), status.Query{Class: op.HostCall, Limit: 1})
 		return err == nil && len(page.Ops) == 1 && page.Ops[0].Title == title
 	})
 }

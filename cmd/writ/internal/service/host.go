@@ -9,7 +9,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
 
-func (s *Service) openHost(context.Context) error {
+// A hostPart opens the client for Proxmox VE.
+type hostPart struct{ service *Service }
+
+var _ closer = hostPart{}
+
+func (p hostPart) start(context.Context, *workers) error {
+	s := p.service
 	var observe api.Observer
 	if s.tracer != nil {
 		observe = s.tracer.HostCall
@@ -19,15 +25,22 @@ func (s *Service) openHost(context.Context) error {
 	if s.host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
 		return err
 	}
-	s.closers = append(s.closers, func() error { s.host.Close(); return nil })
-	s.opts.Log.Info("requests to the host are sent", "credentials", string(s.host.Mode()), "as", s.sender())
+	s.opts.Log.Info("requests to the host are sent", "credentials", string(s.host.Mode()), "as", p.sender())
 	return nil
 }
 
 // sender returns the user or token that destructive requests are sent as.
-func (s *Service) sender() string {
+func (p hostPart) sender() string {
+	s := p.service
 	if s.host.Mode() == access.ModeAttempt {
 		return s.opts.Config.Host.Proxmox.User
 	}
 	return s.host.Credential()
+}
+
+func (p hostPart) close() error {
+	if p.service.host != nil {
+		p.service.host.Close()
+	}
+	return nil
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
-
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
 // hostHealthEvery is how often the service checks the host, unless something else has done so meanwhile.
@@ -14,8 +12,10 @@ const hostHealthEvery = time.Minute
 
 // hostHealth remembers whether the host has answered its last check, so that a scrape needn't call it.
 type hostHealth struct {
+	service *Service
+
 	failing atomic.Bool
-	fresh   atomic.Bool // there is a result that refreshHostHealth hasn't seen
+	fresh   atomic.Bool // there is a result that refresh hasn't seen
 }
 
 // note stores the result of a check.
@@ -35,29 +35,24 @@ func (h *hostHealth) recall(context.Context) error {
 	return nil
 }
 
-func (s *Service) checkHost(ctx context.Context) error {
-	_, err := s.host.Version(ctx)
-	s.hostHealth.note(ctx, err)
+func (h *hostHealth) check(ctx context.Context) error {
+	_, err := h.service.host.Version(ctx)
+	h.note(ctx, err)
 	return err
 }
 
-// watchHostHealth keeps the last check recent, also on a standby.
-func (s *Service) watchHostHealth(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
-		for (clock.System{}).Wait(ctx, hostHealthEvery) == nil {
-			s.refreshHostHealth(ctx)
-		}
-	})
+// start keeps the last check recent, also on a standby.
+func (h *hostHealth) start(_ context.Context, w *workers) error {
+	w.every(hostHealthEvery, h.refresh)
 	return nil
 }
 
-// refreshHostHealth checks the host, unless there is a result since the last call.
-func (s *Service) refreshHostHealth(ctx context.Context) {
-	if !s.hostHealth.fresh.Load() {
+// refresh checks the host, unless there is a result since the last call.
+func (h *hostHealth) refresh(ctx context.Context) {
+	if !h.fresh.Load() {
 		ctx, cancel := context.WithTimeout(ctx, attentionTimeout)
 		defer cancel()
-		_ = s.checkHost(ctx) // it notes the result
+		_ = h.check(ctx) // it notes the result
 	}
-	s.hostHealth.fresh.Store(false)
+	h.fresh.Store(false)
 }

@@ -151,10 +151,12 @@ func (s loadSite) startGateway() http.Handler {
 	s.must(err)
 	log, transport := slog.New(slog.DiscardHandler), gateway.NewTransport(new(tls.Config), s.server.Dial)
 	s.tb.Cleanup(transport.Close)
-	g := &gatewayServer{callers: gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: time.Now})}
+	g := &gatewayServer{service: s.service}
+	g.callers = gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: time.Now})
 	g.relay = gateway.NewRelay(gateway.RelayConfig{Host: host, Transport: transport, Credential: g.callers.Behind, Log: log})
-	s.service.recordChanges()
-	return s.service.gatewayHandler(s.tb.Context(), g)
+	g.recordChanges()
+	s.must(s.service.started.start(s.tb.Context(), closedOnly{g}))
+	return g.handler(s.tb.Context())
 }
 
 // click clicks Remove on the host's page. It returns the host's requests until the answer, and until only an approval is missing.

@@ -14,6 +14,8 @@ const hostTokenEvery = time.Hour
 
 // hostToken is the term of the API token, as it was last read. An expired token can't read it again.
 type hostToken struct {
+	service *Service
+
 	term atomic.Pointer[access.TokenTerm] // nil until it was read
 }
 
@@ -26,12 +28,11 @@ func (t *hostToken) dueAt(now time.Time) (expires time.Time, due bool) {
 	return term.Expires, true
 }
 
-// watchHostToken warns in time of an API token that expires. Each instance may have its own.
-func (s *Service) watchHostToken(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
+// start warns in time of an API token that expires. Each instance may have its own.
+func (t *hostToken) start(_ context.Context, w *workers) error {
+	w.run(func(ctx context.Context) {
 		for {
-			s.checkHostToken(ctx)
+			t.check(ctx)
 			if (clock.System{}).Wait(ctx, hostTokenEvery) != nil {
 				return
 			}
@@ -40,12 +41,13 @@ func (s *Service) watchHostToken(ctx context.Context) error {
 	return nil
 }
 
-func (s *Service) checkHostToken(ctx context.Context) {
+func (t *hostToken) check(ctx context.Context) {
+	s := t.service
 	// The check of readiness reports a host that doesn't answer, and doctor a token that can't see itself.
 	if term, err := s.host.Access.TokenTerm(ctx); err == nil {
-		s.hostToken.term.Store(&term)
+		t.term.Store(&term)
 	}
-	if expires, due := s.hostToken.dueAt(clock.System{}.Now()); due {
+	if expires, due := t.dueAt(clock.System{}.Now()); due {
 		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(),
 			"expires", expires)
 	}

@@ -15,7 +15,7 @@ func TestExpiringHostTokenIsAnnounced(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
 	alarms := func() []attention.Entry {
-		w.service.checkHostToken(t.Context())
+		w.service.hostToken.check(t.Context())
 		return entriesOf(t, w.service, attention.Token)
 	}
 	expireIn := func(days int) {

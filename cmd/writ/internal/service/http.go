@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"os"
 	"syscall"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
@@ -26,10 +28,24 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// startHTTP serves the HTTP interface until the service stops.
-func (s *Service) startHTTP(ctx context.Context) error {
+// An httpServer serves the HTTP interface, on its address and on the socket.
+type httpServer struct {
+	service *Service
+
+	server *http.Server // nil unless it serves
+	socket *http.Server // nil if there is none
+	tokens tokensInForce
+}
+
+var (
+	_ drainer = (*httpServer)(nil)
+	_ closer  = (*httpServer)(nil)
+)
+
+func (h *httpServer) start(ctx context.Context, w *workers) error {
+	s := h.service
 	c := s.opts.Config
-	s.tokens.file = files.Stat(c.TokensFile)
+	h.tokens.file = files.Stat(c.TokensFile)
 	tokens, err := c.AllTokens()
 	if err != nil {
 		return err
@@ -37,8 +53,8 @@ func (s *Service) startHTTP(ctx context.Context) error {
 	if files.Missing(c.TokensFile) {
 		s.opts.Log.Warn("tokens_file does not exist, so it lets no caller in; writ token create creates it", "file", c.TokensFile)
 	}
-	s.registerMetrics()
-	conf := s.apiConfig(tokens)
+	metricSources{s}.register()
+	conf := h.apiConfig(tokens)
 	conf.Record.Origin.Version = "writ " + s.opts.Version
 	if conf.Record.Origin.Style, err = webpage.BaseStyle(); err != nil {
 		return err
@@ -54,7 +70,7 @@ func (s *Service) startHTTP(ctx context.Context) error {
 		conf.Callers.Passkeys = signin.NewPasskeys(s.Store, clock.System{}, c.Instance, s.Audience)
 	}
 	if c.TokensFile != "" {
-		conf.Callers.ReadTokens = s.readTokensAgain
+		conf.Callers.ReadTokens = h.readTokensAgain
 	}
 	if s.api, err = httpapi.New(conf); err != nil {
 		return err
@@ -81,52 +97,67 @@ func (s *Service) startHTTP(ctx context.Context) error {
 		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy",
 			"listen", listener.Addr().String())
 	}
-	s.startSocket(ctx) // nothing can fail any more, so Stop will close it
-	s.server = s.api.Server(tlsConf)
+	h.startSocket(ctx, w)
+	h.server = s.api.Server(tlsConf)
 	s.URL = scheme + "://" + listener.Addr().String()
 	if c.TokensFile != "" {
-		watching, end := context.WithCancel(context.WithoutCancel(ctx))
-		s.server.RegisterOnShutdown(end)
-		s.running.Go(func() { s.watchTokens(watching) })
+		w.every(tokensEvery, func(context.Context) { h.readTokensAgain() })
 	}
-	s.running.Go(func() {
-		if err := s.api.Serve(s.server, listener); err != nil {
+	w.run(func(context.Context) {
+		if err := s.api.Serve(h.server, listener); err != nil {
 			s.reportFailure(err)
 		}
 	})
 	return nil
 }
 
+// drain rejects new submissions and answers waiting callers, before the engine stops.
+func (h *httpServer) drain() func(context.Context) error {
+	if h.server != nil {
+		h.service.api.Drain()
+	}
+	return func(ctx context.Context) error { return errors.Join(shutDown(ctx, h.server), shutDown(ctx, h.socket)) }
+}
+
+func (h *httpServer) close() error {
+	if h.socket != nil {
+		_ = os.Remove(h.service.opts.Config.SocketPath()) // the next start replaces it
+	}
+	return nil
+}
+
 // apiConfig returns the configuration of the HTTP interface.
-func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
+func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
+	s := h.service
 	c := s.opts.Config
 	changes := ops.Changes(changefiles.At(c.Serve.ProxmoxChanges)) // from times when the gateway was on
 	if s.changes != nil {
 		changes = s.changes
 	}
 	return httpapi.Config{
-		Engine: keepingEngine{s.engine, s.desk, s.opsInFlight},
-		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
+		Engine: keepingEngine{s.engine, s.desk, s.views.opsInFlight},
+		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
-			People: s.people, Removed: s.pastPolicies.Removed,
+			People: h.people, Removed: s.pastPolicies.Removed,
 			URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
 		},
 		Ops: ops.Config{
-			Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys),
-			Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Warnings: s.requesterWarnings,
+			Status: status.New(s.views.statuses), Applied: appliedkeys.New(s.views.appliedKeys),
+			Changes: changes, RecordsChanges: s.changes != nil,
+			Plan: s.host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.host.TaskLog, Warnings: h.requesterWarnings,
 			ReadGuest: s.host.ReadGuest,
 		},
 		Record: record.Config{
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
-			Rebuild:        func(view string) { s.views()[view].Rebuild() },
+			Rebuild:        func(view string) { s.views.byName()[view].Rebuild() },
 			Backup: func(ctx context.Context, name string) (record.BackupMade, error) {
 				made, err := ledger.Backup(ctx, s.Store, c.Store.Backups, name)
 				return made, ExplainReadOnly(err)
 			},
 		},
-		Requests: s.desk, Releases: s.releases, StandingOrders: s.standingDesk,
+		Requests: s.desk, Releases: &s.releases, StandingOrders: s.standingDesk,
 		Settlements: settlement.NewBook(settlement.Config{
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),
@@ -140,15 +171,15 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
 			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
 			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policyInForce(ctx); return err }},
-			{Name: "views", Test: s.checkViews},
-			{Name: "host", Test: s.checkHost, Recall: s.hostHealth.recall},
+			{Name: "views", Test: s.views.check},
+			{Name: "host", Test: s.hostHealth.check, Recall: s.hostHealth.recall},
 		},
 	}
 }
 
 // guests lists the guests that people can choose.
-func (s *Service) guests(ctx context.Context) ([]ops.Guest, error) {
-	found, err := s.host.NamedGuests(ctx)
+func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
+	found, err := h.service.host.NamedGuests(ctx)
 	all := make([]ops.Guest, 0, len(found))
 	for _, g := range found {
 		shown := ops.Guest{
@@ -168,8 +199,8 @@ func (s *Service) guests(ctx context.Context) ([]ops.Guest, error) {
 }
 
 // describeGuest describes one of them, or returns nil if there is none with the number.
-func (s *Service) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail, error) {
-	d, found, err := s.host.DescribeGuest(ctx, vmid)
+func (h *httpServer) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail, error) {
+	d, found, err := h.service.host.DescribeGuest(ctx, vmid)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -188,4 +219,15 @@ func (s *Service) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail
 		detail.Traffic = append(detail.Traffic, ops.GuestTraffic(t))
 	}
 	return detail, nil
+}
+
+// shutDown lets a server's requests finish until ctx ends. The server may be nil.
+func shutDown(ctx context.Context, server *http.Server) error {
+	if server == nil {
+		return nil
+	}
+	if err := server.Shutdown(ctx); err != nil {
+		return errors.Join(fmt.Errorf("end requests: %w", err), server.Close())
+	}
+	return nil
 }

@@ -308,23 +308,23 @@ func benchLargeRebuild(b *testing.B, l *largeLedger) rebuildCost {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := &Service{opts: Options{Config: c, Log: log}, Store: store, failed: make(chan error, 4)}
-	s.closers = append(s.closers, store.Close)
+	s := newService(Options{Config: c, Log: log})
+	s.Store = store
 	var end eventstore.Position
 	if mark, _, err := l.mark().Seen(b.Context()); err == nil {
 		end = mark.Position
 	}
 	began, used := time.Now(), processorTime(b)
-	if err := s.startViews(b.Context()); err != nil {
+	if err := s.started.start(b.Context(), closedOnly{ledgerPart{s}}, &s.views); err != nil {
 		b.Fatal(err)
 	}
-	for _, view := range s.views() {
+	for _, view := range s.views.byName() {
 		if err := view.WaitCaughtUp(b.Context()); err != nil {
 			b.Fatal(err)
 		}
 	}
 	took, used := time.Since(began), processorTime(b)-used
-	if err := s.close(); err != nil {
+	if err := s.Stop(b.Context()); err != nil {
 		b.Fatal(err)
 	}
 	settleViews(b, c.Store.Views)

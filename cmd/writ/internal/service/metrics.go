@@ -10,8 +10,11 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// registerMetrics connects the metrics with the service's state.
-func (s *Service) registerMetrics() {
+// metricSources reads the service's state for the metrics.
+type metricSources struct{ service *Service }
+
+func (m metricSources) register() {
+	s := m.service
 	var room func() (free, total uint64, err error)
 	var kept func() (uint64, error)
 	var syncs func() (count uint64, within map[float64]uint64, sum float64)
@@ -23,24 +26,24 @@ func (s *Service) registerMetrics() {
 		}
 	}
 	views := make(map[string]func() projections.Lag)
-	for name, v := range s.views() {
+	for name, v := range s.views.byName() {
 		views[name] = v.Lag
 	}
 	s.metrics.Watch(metrics.Sources{
-		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
+		Engine: s.engine, Queue: s.views.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
 		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attentionWithoutHost,
-		OpenRequests: s.desk.ListOpen, Bin: s.binForMetrics, Certificates: s.certificates,
+		OpenRequests: s.desk.ListOpen, Bin: m.bin, Certificates: m.certificates,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
 }
 
-func (s *Service) binForMetrics(ctx context.Context) ([]request.Recycled, error) {
-	guests, _, err := s.desk.ListBin(ctx, request.Caller{Name: "metrics", ReadsAll: true})
+func (m metricSources) bin(ctx context.Context) ([]request.Recycled, error) {
+	guests, _, err := m.service.desk.ListBin(ctx, request.Caller{Name: "metrics", ReadsAll: true})
 	return guests, err
 }
 
 // certificates returns the service's own certificates as their files hold them now, and those that the nodes have last shown.
-func (s *Service) certificates() (all []metrics.Certificate) {
+func (m metricSources) certificates() (all []metrics.Certificate) {
 	add := func(name, certFile, keyFile string) {
 		if certFile == "" {
 			return
@@ -49,12 +52,12 @@ func (s *Service) certificates() (all []metrics.Certificate) {
 			all = append(all, metrics.Certificate{Name: name, NotAfter: cert.Leaf.NotAfter})
 		}
 	}
-	c := s.opts.Config
+	c := m.service.opts.Config
 	add("api", c.TLS.CertFile, c.TLS.KeyFile)
 	add("gateway", c.Serve.ProxmoxTLS.CertFile, c.Serve.ProxmoxTLS.KeyFile)
 	add("events", c.Serve.EventsTLS.CertFile, c.Serve.EventsTLS.KeyFile)
 	for _, to := range c.Notify {
 		add("notify "+to.Name, to.CertFile, to.KeyFile)
 	}
-	return append(all, s.nodeCertificates.list()...)
+	return append(all, m.service.nodeCertificates.list()...)
 }

@@ -95,8 +95,8 @@ func TestScrapeReportsLastCheckOfHost(t *testing.T) {
 	_, err := w.sim.Inject(cluster.Fault{Kind: cluster.FaultCut, Method: "GET", Path: "/version", Times: 1000})
 	noError(t, err)
 	wantMetrics(t, w.service, map[string]float64{failing: 0, listed: 0})
-	w.service.refreshHostHealth(t.Context()) // finds the result of the start
-	w.service.refreshHostHealth(t.Context())
+	w.service.hostHealth.refresh(t.Context()) // finds the result of the start
+	w.service.hostHealth.refresh(t.Context())
 	wantMetrics(t, w.service, map[string]float64{failing: 1, listed: 1})
 }
 
@@ -110,7 +110,7 @@ func TestCertificatesOfServiceAndNodesAreMeasured(t *testing.T) {
 	s, err := startTest(t, c)
 	noError(t, err)
 	defer stopTest(t, s)
-	s.lookAtNodeCertificates(t.Context())
+	s.nodeCertificates.look(t.Context())
 	got := scrape(t, s)[`writ_certificate_remaining_seconds{certificate="node pve2"}`]
 	if want := time.Until(node.Certificate().NotAfter).Seconds(); got < want || got > want+time.Hour.Seconds() {
 		t.Errorf("the node's certificate: got %v s, want %v s", got, want)
@@ -123,7 +123,7 @@ func TestCertificatesOfServiceAndNodesAreMeasured(t *testing.T) {
 	}
 	own.Serve.ProxmoxTLS, own.Serve.EventsTLS = pair, pair
 	var names []string
-	for _, cert := range (&Service{opts: Options{Config: own}}).certificates() {
+	for _, cert := range (metricSources{&Service{opts: Options{Config: own}}}).certificates() {
 		names = append(names, cert.Name)
 		if left := time.Until(cert.NotAfter); left <= 0 || left > time.Hour {
 			t.Errorf("%s expires in %s, want within an hour", cert.Name, left)

@@ -34,7 +34,7 @@ func (i *inbox) Send(_ context.Context, n notice.Notice) error {
 func (s ciSite) notify(to ...notice.Recipient) (stop func()) {
 	v := s.service
 	sender := notice.NewSender(notice.Config{
-		Store: v.Store, Recipients: to, End: v.endOfLedger, Make: v.feed().NoticeOf, Now: v.noticesNow,
+		Store: v.Store, Recipients: to, End: collectors{v}.endOfLedger, Make: v.feed().NoticeOf, Now: v.notifier.current,
 		Streams: eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix}},
 		Clock:   clock.System{}, Observer: v.metrics.Notices(nil), Log: slog.New(slog.DiscardHandler),
 	})

@@ -24,8 +24,8 @@ func TestUntrustedIdleNodeGetsNotice(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stopTest(t, s)
-	s.lookAtNodeCertificates(t.Context())
-	s.lookForNotices(t.Context(), clock.System{}.Now())
+	s.nodeCertificates.look(t.Context())
+	s.watch.update(t.Context(), clock.System{}.Now())
 	if got := fmt.Sprint(s.watch.notices()); !strings.Contains(got, "certificate of node pve2") || !strings.Contains(got, "writ trust") {
 		t.Errorf("got the notices %s, want one with the node and the command", got)
 	}

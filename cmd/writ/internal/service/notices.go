@@ -17,15 +17,25 @@ import (
 // leadershipCheck is how often notifications check whether this instance still leads.
 const leadershipCheck = time.Second
 
-// startNotices records alarms, and sends notifications while this instance leads, and events to collectors.
-func (s *Service) startNotices(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() { s.alarms.record(ctx, s.Store) })
+// A notifier records alarms, and sends notices while this instance leads, and events to collectors.
+type notifier struct {
+	service *Service
+
+	bin struct { // the recycle bin, as it was last read
+		mu     sync.Mutex
+		at     time.Time
+		guests []request.Recycled
+	}
+}
+
+func (n *notifier) start(_ context.Context, w *workers) error {
+	s := n.service
+	w.run(func(ctx context.Context) { s.alarms.record(ctx, s.Store) })
 	recipients, err := s.opts.Config.Recipients(clock.System{}.Now)
 	if err != nil || len(s.opts.Config.Notify) == 0 {
 		return err
 	}
-	collectors, err := s.opts.Config.Collectors()
+	targets, err := s.opts.Config.Collectors()
 	if err != nil {
 		return err
 	}
@@ -35,20 +45,20 @@ func (s *Service) startNotices(ctx context.Context) error {
 	}
 	observer := &notice.Delays{Observer: s.metrics.Notices(names)}
 	sender := notice.NewSender(notice.Config{
-		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
+		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: collectors{s}.endOfLedger,
 		Streams: feed.NoticeStreams(),
-		Make:    s.feed().NoticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Make:    s.feed().NoticeOf, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 		Tracker: &s.watch.tracker,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
-	s.running.Go(func() {
+	w.run(func(ctx context.Context) {
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {
 			var all sync.WaitGroup
 			if leads {
 				all.Go(func() { sender.Run(ctx) })
 			}
-			for _, c := range collectors {
-				all.Go(func() { s.send(ctx, c, leads, observer) })
+			for _, c := range targets {
+				all.Go(func() { collectors{s}.send(ctx, c, leads, observer) })
 			}
 			all.Wait()
 		})
@@ -71,40 +81,41 @@ func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, le
 	}
 }
 
-// noticesNow returns notifications about the current state.
-func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
+// current returns notifications about the current state.
+func (n *notifier) current(ctx context.Context) []notice.Notice {
+	s := n.service
 	now := clock.System{}.Now()
 	all := s.watch.notices()
 	if err := s.engine.Suspended(); err != nil && !leader.IsExpected(err) {
 		all = append(all, notice.OfSuspension(err, now))
 	}
-	for _, r := range s.recycled(ctx, now) {
+	for _, r := range n.recycled(ctx, now) {
 		all = append(all, notice.OfRecycled(r, now)...)
 	}
 	for _, a := range s.engine.Unresolved() {
 		// Recovery settles most of them within minutes.
 		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > recoveryqueue.UsualRecovery {
-			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, s.resolvers(ctx)))
+			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, n.resolvers(ctx)))
 		}
 	}
 	return all
 }
 
 // recycled returns the guests in the recycle bin, as they were within the last minute.
-func (s *Service) recycled(ctx context.Context, now time.Time) []request.Recycled {
-	s.bin.mu.Lock()
-	defer s.bin.mu.Unlock()
-	if now.Sub(s.bin.at).Abs() >= time.Minute {
-		if all, _, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
-			s.bin.at, s.bin.guests = now, all
+func (n *notifier) recycled(ctx context.Context, now time.Time) []request.Recycled {
+	n.bin.mu.Lock()
+	defer n.bin.mu.Unlock()
+	if now.Sub(n.bin.at).Abs() >= time.Minute {
+		if all, _, err := n.service.desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
+			n.bin.at, n.bin.guests = now, all
 		}
 	}
-	return s.bin.guests
+	return n.bin.guests
 }
 
 // resolvers returns the people who may settle operations.
-func (s *Service) resolvers(ctx context.Context) []string {
-	policy, err := s.policyInForce(ctx)
+func (n *notifier) resolvers(ctx context.Context) []string {
+	policy, err := n.service.policyInForce(ctx)
 	if err != nil {
 		return nil // notifies everyone
 	}

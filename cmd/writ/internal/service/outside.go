@@ -13,10 +13,12 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// watchOutside reports what is destroyed without an operation, while this instance leads.
-func (s *Service) watchOutside(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
+// An outsideWatch reports what is destroyed without an operation, while this instance leads.
+type outsideWatch struct{ service *Service }
+
+func (o outsideWatch) start(_ context.Context, w *workers) error {
+	s := o.service
+	w.run(func(ctx context.Context) {
 		select {
 		case <-s.Ready(): // an old copy of the ledger never gets there, and would miss its own operations
 		case <-ctx.Done():
@@ -28,7 +30,7 @@ func (s *Service) watchOutside(ctx context.Context) error {
 			who := s.identity()
 			who.Epoch = s.engine.Leadership().Epoch
 			outside.New(outside.Config{
-				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: s.startedByOp,
+				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: o.startedByOp,
 				Expected: s.opts.Config.Host.Proxmox.NoAlarmFor, Log: s.plainLog, Report: s.reportTo(attention.WatchingHost),
 			}).Run(ctx)
 		})
@@ -38,7 +40,8 @@ func (s *Service) watchOutside(ctx context.Context) error {
 
 // startedByOp reports whether an operation has started a task of the host, or may have. Without a task, it reports whether one
 // may have destroyed the guest.
-func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error) {
+func (o outsideWatch) startedByOp(ctx context.Context, t outside.Task) (bool, error) {
+	s := o.service
 	// The service user only makes tokens for attempts. If the ledger doesn't know one, another copy of the ledger has
 	// acted, which has its own alarm.
 	user, token, _ := strings.Cut(t.User, "!")
@@ -46,15 +49,15 @@ func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error)
 		return true, nil
 	}
 	// Each request is announced before it is sent, so the views know it once they have caught up with the ledger.
-	for _, view := range []*projections.Runner{s.attemptsView, s.statuses} {
+	for _, view := range []*projections.Runner{s.views.attempts, s.views.statuses} {
 		if err := view.ReadCaughtUp(ctx, func(projections.ViewReader, eventstore.Cursor) error { return nil }); err != nil {
 			return false, err
 		}
 	}
 	if t.UPID != "" {
-		if _, _, known, err := s.announcedAttempts.By(ctx, t.User); err != nil || !known {
+		if _, _, known, err := s.views.announcedAttempts.By(ctx, t.User); err != nil || !known {
 			return false, err
 		}
 	}
-	return status.New(s.statuses).MayHaveStarted(ctx, s.Store, t)
+	return status.New(s.views.statuses).MayHaveStarted(ctx, s.Store, t)
 }

@@ -24,36 +24,40 @@ func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate
 	if lead := s.engine.Leadership(); !lead.Leads {
 		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.DescribeLeader())
 	}
-	return s.enforcePolicy(ctx, source)
+	return policyFile{s}.enforcePolicy(ctx, source)
 }
 
+// A policyFile puts the configured file in force.
+type policyFile struct{ service *Service }
+
 // enforcePolicy accepts any file if source is zero.
-func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Policy, error) {
-	file, err := config.ReadPolicy(s.opts.Config.Policy.Path)
+func (f policyFile) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Policy, error) {
+	file, err := config.ReadPolicy(f.service.opts.Config.Policy.Path)
 	if err != nil {
 		return nil, fmt.Errorf("policy: %w", err)
 	}
 	if !source.IsZero() && file.Source != source {
 		return nil, fmt.Errorf("%s has changed, or is another file than the one that the command has written", file.Path)
 	}
-	return s.enforceFile(ctx, file)
+	return f.enforceFile(ctx, file)
 }
 
 // enforceAtTakeover puts the file in force, unless that would undo another instance's change. Only an explicit reload does that.
-func (s *Service) enforceAtTakeover(ctx context.Context) error {
+func (f policyFile) enforceAtTakeover(ctx context.Context) error {
+	s := f.service
 	file, err := config.ReadPolicy(s.opts.Config.Policy.Path)
 	if err != nil {
 		return fmt.Errorf("policy: %w", err)
 	}
-	outdated, err := s.whyOutdated(ctx, file.Document)
+	outdated, err := f.whyOutdated(ctx, file.Document)
 	if err != nil {
 		return err
 	}
 	if outdated == "" {
-		_, err = s.enforceFile(ctx, file)
+		_, err = f.enforceFile(ctx, file)
 		return err
 	}
-	policy, err := s.policies.Adopt(ctx, s.checkUndoIsSafe)
+	policy, err := s.policies.Adopt(ctx, f.checkUndoIsSafe)
 	if err != nil {
 		return err
 	}
@@ -63,40 +67,18 @@ func (s *Service) enforceAtTakeover(ctx context.Context) error {
 
 // whyOutdated returns why a file would undo another instance's change, or "". An embedded ledger has only one instance, even if
 // that has got another name.
-func (s *Service) whyOutdated(ctx context.Context, file gate.PolicyDocument) (string, error) {
-	c := s.opts.Config
+func (f policyFile) whyOutdated(ctx context.Context, file gate.PolicyDocument) (string, error) {
+	c := f.service.opts.Config
 	if !c.Store.Remote() {
 		return "", nil
 	}
-	history, err := s.pastPolicies.Read(ctx)
+	history, err := f.service.pastPolicies.Read(ctx)
 	return history.Outdated(file, c.Instance, clock.System{}.Now()), err
 }
 
-// removalsEvery is how often an instance looks for people whom another one has removed.
-const removalsEvery = 2 * time.Second
-
-// watchRemovals lets the instance refuse the tokens of removed people, even if its own tokens file still has them.
-func (s *Service) watchRemovals(ctx context.Context) error {
-	read := func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, leadershipTimeout)
-		defer cancel()
-		_, _ = s.pastPolicies.Read(ctx) // what was read before still counts, and the readiness check reports the ledger's errors
-	}
-	read(ctx)
-	if !s.opts.Config.Store.Remote() {
-		return nil
-	}
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
-		for (clock.System{}).Wait(ctx, removalsEvery) == nil {
-			read(ctx)
-		}
-	})
-	return nil
-}
-
-func (s *Service) enforceFile(ctx context.Context, file *config.PolicyFile) (*gate.Policy, error) {
-	if err := s.checkUndoIsSafe(file.Document); err != nil {
+func (f policyFile) enforceFile(ctx context.Context, file *config.PolicyFile) (*gate.Policy, error) {
+	s := f.service
+	if err := f.checkUndoIsSafe(file.Document); err != nil {
 		return nil, err
 	}
 	policy, err := s.policies.Enforce(ctx, file.Document, file.Source)
@@ -113,10 +95,46 @@ func (s *Service) enforceFile(ctx context.Context, file *config.PolicyFile) (*ga
 	return policy, nil
 }
 
-func (s *Service) checkUndoIsSafe(doc gate.PolicyDocument) error {
-	if s.opts.Config.Host.Proxmox.User == "" && doc.HasUndo() {
+func (f policyFile) checkUndoIsSafe(doc gate.PolicyDocument) error {
+	if f.service.opts.Config.Host.Proxmox.User == "" && doc.HasUndo() {
 		return errors.New("policy: undo needs a service user (host.proxmox.user): " +
 			"without one, a lost request could destroy a guest that was kept")
 	}
+	return nil
+}
+
+// policyEvery is how often an instance looks for a policy that another one has put in force.
+const policyEvery = 5 * time.Second
+
+// A policyWatch keeps the gateway's policy up to date, so that a standby has it when the database fails.
+type policyWatch struct{ service *Service }
+
+func (p policyWatch) start(ctx context.Context, w *workers) error {
+	s := p.service
+	if c := s.opts.Config; c.Serve.ProxmoxListen == "" || !c.Store.Remote() {
+		return nil
+	}
+	s.gateway.lastPolicy(ctx)
+	w.every(policyEvery, func(ctx context.Context) { s.gateway.lastPolicy(ctx) })
+	return nil
+}
+
+// removalsEvery is how often an instance looks for people whom another one has removed.
+const removalsEvery = 2 * time.Second
+
+// A removalsWatch lets the instance refuse the tokens of removed people, even if its own tokens file still has them.
+type removalsWatch struct{ service *Service }
+
+func (r removalsWatch) start(ctx context.Context, w *workers) error {
+	read := func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, leadershipTimeout)
+		defer cancel()
+		_, _ = r.service.pastPolicies.Read(ctx) // what was read before still counts, and the readiness check reports the ledger's errors
+	}
+	read(ctx)
+	if !r.service.opts.Config.Store.Remote() {
+		return nil
+	}
+	w.every(removalsEvery, read)
 	return nil
 }

@@ -151,13 +151,14 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	p.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: gate.On{VMIDs: []string{"100-199"}}}}
 	_, err = w.book.Enforce(w.t.Context(), p, op.Digest{})
 	w.must(err)
-	s := &Service{host: host, announcedAttempts: announced, opts: Options{Log: log}}
+	s := &Service{host: host, views: views{announcedAttempts: announced}, opts: Options{Log: log}}
+	s.userConfig.service = s
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),
 		Clock: clock.System{}, Random: newClaim, Log: log, Pending: w.pending,
 		RollbackDetection: leader.Detection{
-			Register: host.Register(), Announced: s.announcedAt,
-			Foreign: s.foreignAttempts, HostTime: host.Time, HostFull: s.checkUserConfig,
+			Register: host.Register(), Announced: rollbackChecks{s}.announcedAt,
+			Foreign: rollbackChecks{s}.foreignAttempts, HostTime: host.Time, HostFull: s.userConfig.check,
 		},
 	}
 	for _, f := range change {

@@ -22,18 +22,17 @@ type releases struct {
 	book    *hostversion.Book
 }
 
-// watchRelease records each new release of the host.
-func (s *Service) watchRelease(ctx context.Context) error {
-	ctx = s.untilClosed(ctx)
-	s.releases = releases{service: s, book: hostversion.NewBook(s.Store, clock.System{})}
-	s.running.Go(func() {
+// start records each new release of the host.
+func (r *releases) start(_ context.Context, w *workers) error {
+	r.book = hostversion.NewBook(r.service.Store, clock.System{})
+	w.run(func(ctx context.Context) {
 		select {
-		case <-s.Ready():
+		case <-r.service.Ready():
 		case <-ctx.Done():
 			return
 		}
 		for {
-			s.releases.check(ctx)
+			r.check(ctx)
 			if (clock.System{}).Wait(ctx, releaseInterval) != nil {
 				return
 			}
@@ -44,7 +43,7 @@ func (s *Service) watchRelease(ctx context.Context) error {
 
 // check records the host's release if it is new. It ignores errors: the next check tries again, and /readyz reports a host or
 // a ledger that fails.
-func (r releases) check(ctx context.Context) {
+func (r *releases) check(ctx context.Context) {
 	e := r.service.engine
 	mayBeOldCopy := !route.Ended(e.Ready()) || e.Suspended() != nil
 	if mayBeOldCopy || !e.Leadership().Leads {
@@ -63,7 +62,7 @@ func (r releases) check(ctx context.Context) {
 }
 
 // Rehearse implements httpapi.Releases.
-func (r releases) Rehearse(ctx context.Context, release hostversion.Release, by string) (hostversion.History, error) {
+func (r *releases) Rehearse(ctx context.Context, release hostversion.Release, by string) (hostversion.History, error) {
 	r.check(ctx)
 	return r.book.Rehearse(ctx, release, by)
 }

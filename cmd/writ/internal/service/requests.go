@@ -17,41 +17,41 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// startDesk accepts requests and maintains the open ones.
-func (s *Service) startDesk(ctx context.Context) error {
+// A requestsPart accepts requests and maintains the open ones.
+type requestsPart struct{ service *Service }
+
+func (p requestsPart) start(_ context.Context, w *workers) error {
+	s := p.service
 	limits := s.opts.Config.Limits
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
 	s.desk, err = request.NewDesk(request.Config{
-		Witness:  s.markOnHost,
+		Witness:  rollbackChecks{s}.markOnHost,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.engine, Host: s.host,
-		Requests: requests.New(s.requestsView, s.Store), OnGuest: status.New(s.statuses).OnGuest, Detacher: s.host,
+		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.host,
 		Guests: func(ctx context.Context) ([]string, error) {
-			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
+			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		StandingOrders: s.standingOrders, Frozen: s.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
+		StandingOrders: s.standingOrders, Frozen: p.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
 	if err != nil {
 		return err
 	}
-	ctx = s.untilClosed(ctx)
-	s.running.Go(func() {
-		for (clock.System{}).Wait(ctx, request.ReconcileEvery) == nil {
-			err := s.desk.Reconcile(ctx)
-			if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
-				s.opts.Log.Warn("can't update a request, retrying", "err", err)
-			}
+	w.every(request.ReconcileEvery, func(ctx context.Context) {
+		err := s.desk.Reconcile(ctx)
+		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
+			s.opts.Log.Warn("can't update a request, retrying", "err", err)
 		}
 	})
 	return nil
 }
 
 // frozen returns why nothing may be destroyed unattended, or nil. A freeze of standing orders also stops the recycle bin.
-func (s *Service) frozen(ctx context.Context) error {
-	r, err := s.standingOrders.Registry(ctx)
+func (p requestsPart) frozen(ctx context.Context) error {
+	r, err := p.service.standingOrders.Registry(ctx)
 	if err == nil && r.IsFrozen() {
 		err = errors.New("standing orders are frozen, and so is the recycle bin (writ freeze)")
 	}

@@ -31,7 +31,7 @@ func TestFullDiskStopsNewOps(t *testing.T) {
 		}
 		return r.Checks
 	}
-	room := s.rollbackDetection().CheckSpace
+	room := rollbackChecks{s}.detection().CheckSpace
 	if err := room(); err != nil {
 		t.Fatal(err)
 	}

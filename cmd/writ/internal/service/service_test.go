@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -54,12 +55,16 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 	}
 	defer busy.Close()
 	good := testConfig(t)
+	// The last start needs these ports again.
+	good.Serve.ProxmoxListen, good.Serve.EventsListen = porttest.Free(t), porttest.Free(t)
 	for name, breakConfig := range map[string]func(c *config.Config){
 		"policy":  func(c *config.Config) { c.Policy.Path += ".none" },
 		"host":    func(c *config.Config) { c.Host.Proxmox.URL = "http://pve.example:8006" },
 		"secret":  func(c *config.Config) { c.Host.Proxmox.TokenSecretFile += ".none" },
 		"views":   func(c *config.Config) { c.Store.Views = filepath.Dir(c.Policy.Path) },
 		"address": func(c *config.Config) { c.Listen = busy.Addr().String() },
+		"gateway": func(c *config.Config) { c.Serve.ProxmoxListen = busy.Addr().String() },
+		"events":  func(c *config.Config) { c.Serve.EventsListen = busy.Addr().String() },
 		"tls":     func(c *config.Config) { c.TLS = config.TLS{CertFile: "none", KeyFile: "none"} },
 	} {
 		bad := *good

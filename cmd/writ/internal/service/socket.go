@@ -13,7 +13,8 @@ import (
 )
 
 // startSocket serves the HTTP interface on the socket, too. The service also runs without it.
-func (s *Service) startSocket(ctx context.Context) {
+func (h *httpServer) startSocket(ctx context.Context, w *workers) {
+	s := h.service
 	path := s.opts.Config.SocketPath()
 	listener, err := listenPrivately(ctx, path)
 	if err != nil {
@@ -21,13 +22,9 @@ func (s *Service) startSocket(ctx context.Context) {
 			"file", path, "err", err)
 		return
 	}
-	s.socket = s.api.SocketServer()
-	s.closers = append(s.closers, func() error {
-		_ = os.Remove(path) // the next start replaces it
-		return nil
-	})
-	s.running.Go(func() {
-		if err := s.api.ServeSocket(s.socket, listener); err != nil {
+	h.socket = s.api.SocketServer()
+	w.run(func(context.Context) {
+		if err := s.api.ServeSocket(h.socket, listener); err != nil {
 			s.reportFailure(err)
 		}
 	})
@@ -70,8 +67,8 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 const maxSocketPath = 103
 
 // people returns the names of the policy's people.
-func (s *Service) people(ctx context.Context) ([]string, error) {
-	p, err := s.policyInForce(ctx)
+func (h *httpServer) people(ctx context.Context) ([]string, error) {
+	p, err := h.service.policyInForce(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,11 @@ import (
 	"github.com/writ-pve/writ/domain/standing"
 )
 
-// startStanding accepts standing orders.
-func (s *Service) startStanding(context.Context) error {
+// A standingPart accepts standing orders.
+type standingPart struct{ service *Service }
+
+func (p standingPart) start(context.Context, *workers) error {
+	s := p.service
 	var err error
 	s.standingDesk, err = standing.NewDesk(standing.Config{
 		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},

@@ -1,12 +1,10 @@
 package service
 
 import (
-	"context"
 	"io/fs"
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
@@ -20,24 +18,18 @@ type tokensInForce struct {
 	file fs.FileInfo
 }
 
-// watchTokens reloads the tokens when their file changes, until ctx ends.
-func (s *Service) watchTokens(ctx context.Context) {
-	for (clock.System{}).Wait(ctx, tokensEvery) == nil {
-		s.readTokensAgain()
-	}
-}
-
 // readTokensAgain reloads the tokens if their file has changed. An invalid file changes nothing:
 // half of it could let in too many or too few callers.
-func (s *Service) readTokensAgain() {
-	s.tokens.mu.Lock()
-	defer s.tokens.mu.Unlock()
+func (h *httpServer) readTokensAgain() {
+	s := h.service
+	h.tokens.mu.Lock()
+	defer h.tokens.mu.Unlock()
 	path := s.opts.Config.TokensFile
 	now := files.Stat(path)
-	if files.Unchanged(s.tokens.file, now) {
+	if files.Unchanged(h.tokens.file, now) {
 		return
 	}
-	s.tokens.file = now
+	h.tokens.file = now
 	tokens, err := s.opts.Config.AllTokens()
 	if err == nil {
 		err = s.api.SetTokens(tokens)

@@ -5,12 +5,15 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/tracing"
-	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// startTracing sends traces of operations, if configured.
-func (s *Service) startTracing(context.Context) error {
+// A tracingPart sends traces of operations, if configured.
+type tracingPart struct{ service *Service }
+
+var _ closer = tracingPart{}
+
+func (p tracingPart) start(context.Context, *workers) error {
+	s := p.service
 	conf, on, err := s.opts.Config.Collector()
 	if err != nil || !on {
 		return err
@@ -20,16 +23,13 @@ func (s *Service) startTracing(context.Context) error {
 		return fmt.Errorf("tracing: %w", err)
 	}
 	s.opts.Log.Info("sending traces of ops", "to", conf.Endpoint)
-	// Closed last, it receives the end of every operation.
-	s.closers = append(s.closers, s.tracer.Close)
 	s.metrics.Traces(s.tracer.Dropped)
 	return nil
 }
 
-// traced adds tracing to the engine's store, if configured.
-func (s *Service) traced(store eventstore.Store) (eventstore.Store, engine.Tracer) {
-	if s.tracer == nil {
-		return store, nil
+func (p tracingPart) close() error {
+	if p.service.tracer == nil {
+		return nil
 	}
-	return s.tracer.Store(store), s.tracer
+	return p.service.tracer.Close()
 }

@@ -19,8 +19,10 @@ const userConfigWarned = time.Hour
 // userConfigTTL is how long an idle service relies on a size that is far from the limit. Finding it takes ten requests.
 const userConfigTTL = 15 * time.Minute
 
-// A userConfigState is the last known size of the host's user.cfg.
-type userConfigState struct {
+// A userConfig is the last known size of the host's user.cfg.
+type userConfig struct {
+	service *Service
+
 	mu     sync.Mutex
 	last   access.UserConfig // guarded by mu; zero if unknown
 	warned time.Time         // guarded by mu
@@ -28,9 +30,8 @@ type userConfigState struct {
 	ops    eventstore.Cursor // guarded by mu; how far the ops had got at the last check
 }
 
-// watchUserConfig is checkUserConfig for regular checks. Only ops add tokens, so it asks the host less often without them.
-func (s *Service) watchUserConfig(ctx context.Context, ops eventstore.Cursor) error {
-	r := &s.userConfig
+// watch is check for regular checks. Only ops add tokens, so it asks the host less often without them.
+func (r *userConfig) watch(ctx context.Context, ops eventstore.Cursor) error {
 	r.mu.Lock()
 	if r.ops != ops {
 		r.ops, r.readAt = ops, time.Time{}
@@ -40,19 +41,19 @@ func (s *Service) watchUserConfig(ctx context.Context, ops eventstore.Cursor) er
 	if fresh {
 		return nil
 	}
-	return s.checkUserConfig(ctx)
+	return r.check(ctx)
 }
 
-// checkUserConfig returns an error if user.cfg is too full for more tokens. If the host doesn't
+// check returns an error if user.cfg is too full for more tokens. If the host doesn't
 // answer, it uses the last known size.
-func (s *Service) checkUserConfig(ctx context.Context) error {
+func (r *userConfig) check(ctx context.Context) error {
+	s := r.service
 	if s.host.Mode() != access.ModeAttempt {
 		return nil // nothing is added to that file
 	}
 	now := clock.System{}.Now()
 	u, err := s.host.Access.UserConfig(ctx)
 	s.reportTo(attention.MeasuringUsers)(err)
-	r := &s.userConfig
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -76,7 +77,7 @@ func (s *Service) checkUserConfig(ctx context.Context) error {
 }
 
 // lastSize returns the last known size, or false.
-func (r *userConfigState) lastSize() (size, most, attempts int, known bool) {
+func (r *userConfig) lastSize() (size, most, attempts int, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last.Bytes, access.UserConfigMax, r.last.Attempts, r.last.Bytes > 0

@@ -27,19 +27,20 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		defer host.Close()
 		var log bytes.Buffer
 		s := &Service{host: host, opts: Options{Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		s.userConfig.service = s
 
 		if _, _, _, known := s.userConfig.lastSize(); known {
 			t.Error("figures: known before the first check")
 		}
-		if err := s.checkUserConfig(canceledContext()); err != nil || log.Len() > 0 {
+		if err := s.userConfig.check(canceledContext()); err != nil || log.Len() > 0 {
 			t.Errorf("while the service stops: got %v, and in the log %q", err, log.String())
 		}
-		if err := s.checkUserConfig(t.Context()); err != nil || log.Len() > 0 {
+		if err := s.userConfig.check(t.Context()); err != nil || log.Len() > 0 {
 			t.Errorf("with room: got %v, and in the log %q", err, log.String())
 		}
 		w.sim.FillUserConfig(400_000)
 		for range 3 {
-			if err := s.checkUserConfig(t.Context()); err != nil {
+			if err := s.userConfig.check(t.Context()); err != nil {
 				t.Errorf("half full: got %v", err)
 			}
 		}
@@ -48,7 +49,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		}
 		w.sim.FillUserConfig(200_000)
 		for n := range 2 {
-			err := s.checkUserConfig(t.Context())
+			err := s.userConfig.check(t.Context())
 			if err == nil || !strings.Contains(err.Error(), "/etc/pve/user.cfg") ||
 				!strings.Contains(err.Error(), "remove unused users, API tokens") ||
 				!strings.Contains(err.Error(), "no token whose comment begins with writ") {
@@ -64,7 +65,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		}
 		w.sim.FillUserConfig(1_000_000)
 		sleep(time.Minute)
-		if err := s.checkUserConfig(t.Context()); err != nil {
+		if err := s.userConfig.check(t.Context()); err != nil {
 			t.Errorf("with room again: got %v", err)
 		}
 
@@ -72,7 +73,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 			_, err := w.sim.AddToken(fmt.Sprintf("%s!w-%040x-1", launcher, n), pvesim.Token{Expire: 1, Comment: strings.Repeat("x", 150)})
 			w.must(err)
 		}
-		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "removed automatically") ||
+		if err := s.userConfig.check(t.Context()); err == nil || !strings.Contains(err.Error(), "removed automatically") ||
 			!strings.Contains(err.Error(), "3800 tokens of attempts") {
 			t.Errorf("full of tokens: got %v, want writ's own tokens named", err)
 		}
@@ -88,6 +89,7 @@ func TestIdleServiceChecksUserConfigLessOften(t *testing.T) {
 		w.must(err)
 		defer host.Close()
 		s := &Service{host: host, opts: Options{Log: slog.New(slog.DiscardHandler)}}
+		s.userConfig.service = s
 		const room, full = 1_000_000, 200_000
 		for i, step := range []struct {
 			free  int
@@ -103,7 +105,7 @@ func TestIdleServiceChecksUserConfigLessOften(t *testing.T) {
 		} {
 			w.sim.FillUserConfig(step.free)
 			sleep(step.pause)
-			if err := s.watchUserConfig(t.Context(), eventstore.After(step.ops)); (err != nil) != step.stops {
+			if err := s.userConfig.watch(t.Context(), eventstore.After(step.ops)); (err != nil) != step.stops {
 				t.Errorf("step %d: got %v, want an error: %t", i, err, step.stops)
 			}
 		}

@@ -16,93 +16,128 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-func (s *Service) startViews(ctx context.Context) error {
-	ctx, s.stopViews = context.WithCancel(context.WithoutCancel(ctx))
-	s.running.Go(func() {
-		// A ledger that no longer takes writes has to be reopened: stop, so that the
-		// service manager restarts the service.
-		if s.Store.Embedded == nil {
-			return
-		}
-		select {
-		case <-s.Store.Embedded.Halted():
-			s.reportFailure(fmt.Errorf("the ledger has stopped, restart the service: %w", s.Store.Embedded.HaltReason()))
-		case <-ctx.Done():
-		}
-	})
-	store, err := pebbleviews.Open(s.opts.Config.Store.Views, pebbleviews.Options{Logger: s.opts.Log})
+// views keeps the projections of the ledger up to date.
+type views struct {
+	service *Service
+	store   *pebbleviews.Store
+
+	statuses    *projections.Runner
+	appliedKeys *projections.Runner
+	attempts    *projections.Runner // announced requests to the host
+	inFlight    *projections.Runner // ops in flight
+	requests    *projections.Runner // requests for approval
+	guests      *projections.Runner // guests in the recycle bin
+	seal        *projections.Runner
+
+	announcedAttempts *attempts.Announced
+	opsInFlight       *recoveryqueue.Queue
+}
+
+var _ closer = (*views)(nil)
+
+func (v *views) start(_ context.Context, w *workers) error {
+	store, err := pebbleviews.Open(v.service.opts.Config.Store.Views, pebbleviews.Options{Logger: v.service.opts.Log})
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, store.Close)
-	return s.startViewsIn(ctx, func(name string) (projections.ViewStore, error) { return openView(ctx, store, name) })
+	v.store = store
+	return v.startIn(w, func(name string) (projections.ViewStore, error) { return openView(w.ctx, store, name) })
 }
 
-// startViewsIn starts each view in the store that open returns for it.
-func (s *Service) startViewsIn(ctx context.Context, open func(name string) (projections.ViewStore, error)) error {
-	replay := projections.NewReplay(s.Store)
+func (v *views) close() error {
+	if v.store == nil {
+		return nil
+	}
+	return v.store.Close()
+}
+
+// startIn starts each view in the store that open returns for it.
+func (v *views) startIn(w *workers, open func(name string) (projections.ViewStore, error)) error {
+	replay := projections.NewReplay(v.service.Store)
 	// Also after an error, because the views that have started wait for it.
-	defer s.running.Go(func() { replay.Run(ctx) })
-	for _, v := range []struct {
+	defer w.run(replay.Run)
+	for _, view := range []struct {
 		as **projections.Runner
 		of projections.Projection
 		to func(projections.ViewReader)
 	}{
-		{&s.statuses, status.View{}, nil},
-		{&s.appliedKeys, appliedkeys.View{}, nil},
-		{&s.attemptsView, &attempts.Announced{}, func(v projections.ViewReader) { s.announcedAttempts = attempts.New(v) }},
-		{&s.inFlightView, &recoveryqueue.Queue{}, func(v projections.ViewReader) { s.opsInFlight = recoveryqueue.New(v) }},
-		{&s.requestsView, requests.View{}, nil},
-		{&s.guestsView, guests.View{}, nil},
+		{&v.statuses, status.View{}, nil},
+		{&v.appliedKeys, appliedkeys.View{}, nil},
+		{&v.attempts, &attempts.Announced{}, func(r projections.ViewReader) { v.announcedAttempts = attempts.New(r) }},
+		{&v.inFlight, &recoveryqueue.Queue{}, func(r projections.ViewReader) { v.opsInFlight = recoveryqueue.New(r) }},
+		{&v.requests, requests.View{}, nil},
+		{&v.guests, guests.View{}, nil},
 	} {
-		data, err := open(v.of.Name())
+		data, err := open(view.of.Name())
 		if err != nil {
 			return err
 		}
-		if *v.as, err = s.startView(ctx, replay, data, v.of); err != nil {
+		if *view.as, err = v.startOne(w, replay, data, view.of); err != nil {
 			return err
 		}
-		if v.to != nil {
-			v.to(data)
+		if view.to != nil {
+			view.to(data)
 		}
 	}
 	data, err := open(seal.View{}.Name())
 	if err == nil {
-		s.startSealView(ctx, replay, data)
+		v.startSeal(w, replay, data)
 	}
 	return err
 }
 
-// views returns the views by name.
-func (s *Service) views() map[string]*projections.Runner {
+// byName returns all views.
+func (v *views) byName() map[string]*projections.Runner {
 	return map[string]*projections.Runner{
-		"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView,
-		"requests": s.requestsView, "seal": s.sealView, "status": s.statuses,
+		"appliedkeys": v.appliedKeys, "attempts": v.attempts, "guests": v.guests, "recoveryqueue": v.inFlight,
+		"requests": v.requests, "seal": v.seal, "status": v.statuses,
 	}
 }
 
-// startView keeps a view up to date until ctx ends.
-func (s *Service) startView(
-	ctx context.Context, replay *projections.Replay, data projections.ViewStore, p projections.Projection,
+// startOne keeps a view up to date.
+func (v *views) startOne(
+	w *workers, replay *projections.Replay, data projections.ViewStore, p projections.Projection,
 ) (*projections.Runner, error) {
-	v := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
-	if err := replay.Add(ctx, v); err != nil {
+	s := v.service
+	runner := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
+	if err := replay.Add(w.ctx, runner); err != nil {
 		return nil, err
 	}
-	s.running.Go(func() {
+	w.run(func(ctx context.Context) {
 		// Run ends early only if retrying is pointless. A view that holds more than this
 		// ledger may mean that the ledger is an old copy, which must not act: so the whole
 		// service stops, not just the view.
-		err := v.Run(ctx)
+		err := runner.Run(ctx)
 		if ctx.Err() == nil {
-			s.reportFailure(s.viewFailure(p.Name(), err))
+			s.reportFailure(v.explain(p.Name(), err))
 		}
 	})
-	return v, nil
+	return runner, nil
 }
 
-// viewFailure adds what to do about a view that has stopped.
-func (s *Service) viewFailure(name string, err error) error {
+// startSeal keeps the view of the seal up to date.
+//
+// Unlike the other views, it is rebuilt if it holds events that the ledger lacks. It follows all streams, so it also holds
+// the alarms of an old copy that ran by mistake. That must not keep the newest copy from starting again.
+func (v *views) startSeal(w *workers, replay *projections.Replay, data projections.ViewStore) {
+	s := v.service
+	v.seal = projections.New(s.Store, s.Store.StoreName, data, seal.View{}, s.opts.Log)
+	_ = replay.Add(w.ctx, v.seal) // Run meets the same error
+	w.run(func(ctx context.Context) {
+		err := v.seal.Run(ctx)
+		if _, refused := errors.AsType[*projections.RefusedError](err); refused {
+			if err = data.Clear(ctx); err == nil {
+				err = v.seal.Run(ctx)
+			}
+		}
+		if ctx.Err() == nil {
+			s.reportFailure(v.explain(seal.View{}.Name(), err))
+		}
+	})
+}
+
+// explain adds what to do about a view that has stopped.
+func (v *views) explain(name string, err error) error {
 	refused, ok := errors.AsType[*projections.RefusedError](err)
 	switch {
 	case !ok:
@@ -110,9 +145,9 @@ func (s *Service) viewFailure(name string, err error) error {
 	case refused.OldLedger:
 		return fmt.Errorf("%w. Put the newest copy of the ledger back; "+
 			"or, if there is none, run writ store accept-rollback, which clears the views; "+
-			"or, if that was done on another machine, delete them: %s", err, s.opts.Config.Store.Views)
+			"or, if that was done on another machine, delete them: %s", err, v.service.opts.Config.Store.Views)
 	}
-	return fmt.Errorf("%w. While no service uses it, delete the folder of the views: %s", err, s.opts.Config.Store.Views)
+	return fmt.Errorf("%w. While no service uses it, delete the folder of the views: %s", err, v.service.opts.Config.Store.Views)
 }
 
 // viewReady returns why a view can't be relied on, or nil.
@@ -124,4 +159,9 @@ func viewReady(v *projections.Runner) error {
 		return errors.New("the view lags behind the ledger")
 	}
 	return nil
+}
+
+// check returns why the views that operations need can't be relied on, or nil.
+func (v *views) check(context.Context) error {
+	return errors.Join(viewReady(v.appliedKeys), viewReady(v.attempts), viewReady(v.inFlight))
 }

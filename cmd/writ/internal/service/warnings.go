@@ -8,8 +8,8 @@ import (
 
 // requesterWarnings warns if the policy doesn't know a writ's requester. The gate reports problems
 // with signatures.
-func (s *Service) requesterWarnings(ctx context.Context, envelope []byte) []string {
-	policy, err := s.policyInForce(ctx)
+func (h *httpServer) requesterWarnings(ctx context.Context, envelope []byte) []string {
+	policy, err := h.service.policyInForce(ctx)
 	if err != nil {
 		return nil
 	}

@@ -35,7 +35,7 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 		ledgerWith := func(events ...string) *Service {
 			s := &Service{
 				host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
-				announcedAttempts: attempts.New(viewtest.NewMemory()),
+				views: views{announcedAttempts: attempts.New(viewtest.NewMemory())},
 			}
 			for event := range slices.Chunk(events, 2) {
 				record(s, event[0], event[1])
@@ -44,7 +44,7 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 		}
 		want := func(what string, s *Service, entries, foreign int) []string {
 			t.Helper()
-			got, err := s.foreignAttempts(t.Context())
+			got, err := (rollbackChecks{s}).foreignAttempts(t.Context())
 			if n := strings.Count(w.sim.UserConfig(), launcher+"!k-"); err != nil || n != entries || len(got) != foreign {
 				t.Fatalf("%s: got %d entries, foreign %q, %v; want %d and %d", what, n, got, err, entries, foreign)
 			}
@@ -53,16 +53,16 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 
 		newest := ledgerWith(first, `{}`, second, `{"by":"alice"}`)
 		for _, stream := range []string{first, second, second, first} {
-			w.must(newest.markOnHost(t.Context(), stream, 0))
+			w.must((rollbackChecks{newest}).markOnHost(t.Context(), stream, 0))
 			want("the newest ledger", newest, 1, 0)
 		}
-		if err := newest.markOnHost(t.Context(), first, 1); err == nil {
+		if err := (rollbackChecks{newest}).markOnHost(t.Context(), first, 1); err == nil {
 			t.Error("an event that isn't on record got an entry")
 		}
 		want("another event at that revision", ledgerWith(first, `{}`, second, `{"by":"bob"}`), 1, 1)
 		old := ledgerWith(first, `{}`)
 		unknown := want("an older ledger", old, 1, 1)
-		w.must(old.markOnHost(t.Context(), first, 0))
+		w.must((rollbackChecks{old}).markOnHost(t.Context(), first, 0))
 		want("an older ledger with an entry of its own", old, 2, 1)
 
 		head, err := old.Store.Head(t.Context(), first)
@@ -70,7 +70,7 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 		old.provenance = leader.Provenance{Accepted: map[string]eventstore.Position{unknown[0]: head.Position}}
 		want("an accepted ledger", old, 2, 0)
 		record(old, second, `{"by":"carol"}`)
-		w.must(old.markOnHost(t.Context(), second, 0))
+		w.must((rollbackChecks{old}).markOnHost(t.Context(), second, 0))
 		want("an accepted ledger after its next keep", old, 1, 0)
 		want("the ledger that was given up", newest, 1, 1)
 
