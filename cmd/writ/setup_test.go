@@ -244,6 +244,7 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 		"person": {"Alice Smith"}, "key": {"", at("none.pub"), at("key"), "ssh-rsa AAAA alice"}, "vmids": {"all", "1-9"},
 		"admin": {"root"}, "admin-password-file": {at("none"), at("wrong")},
 		"admin-token": {"root"}, "admin-token-secret-file": {at("none")},
+		"events": {"perhaps"}, "seals": {"pigeon"},
 		"empty-bin": {"perhaps"}, "recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"},
 		"wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
 		"load-draft": {"perhaps"}, "request-again": {"perhaps"},

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -92,6 +93,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	t.Logf("%d answers\n%s\n%s", m.answers, setup.screen, invite.screen)
 
 	m.staysAsItIs()
+	m.servesEvents()
 	m.renewsCertificate()
 	m.followsCustomCertificate()
 }
@@ -135,6 +137,17 @@ func (m *machine) staysAsItIs() {
 	if screen := again.ends(); files() != before {
 		m.t.Errorf("a second run has changed files, or the service:\n%s", screen)
 	}
+}
+
+// servesEvents turns the event stream on. The service's user can only read the copies of its secrets.
+func (m *machine) servesEvents() {
+	u, err := url.Parse(regexp.MustCompile(`esdb://.*`).FindString(m.run("writ", "setup", "--events", "yes", "--yes")))
+	m.must(err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(m.run("setpriv", "--reuid", "65534", "cat", u.Query().Get("tlsCAFile"))))
+	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots, NextProtos: []string{"h2"}}}).DialContext(m.t.Context(), "tcp", u.Host)
+	m.must(err)
+	m.must(conn.Close())
 }
 
 // renewsCertificate runs the timer's command after ACME has renewed the node's certificate.

@@ -54,6 +54,11 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 		yesOrNo("request-again", f.requestAgain),
 		yesOrNo("wipe-rights", f.wipeRights),
 		checkFlag("notices", f.notices, parseRecipient),
+		checkFlag("seals", f.seals, parseAuditor),
+		checkFlag("events", f.events, func(typed string) (bool, error) {
+			_, on, err := parseEvents(typed)
+			return on, err
+		}),
 		checkFlag("mail-server", f.mailServer, parseMailServer),
 		checkFlag("mail-from", f.mailFrom, mail.ParseAddress),
 	)
@@ -123,6 +128,11 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 	if f.gatewayPort != 0 {
 		_, err := choosePort("gateway-port", f.gatewayPort, r.listen, c.Serve.ProxmoxListen, gatewayPort, f.pagePort)
 		if err != nil {
+			return err
+		}
+	}
+	if port, _, _ := parseEvents(f.events); port != 0 {
+		if _, err := choosePort("events", port, r.listen, c.Serve.EventsListen, eventsPort, 0); err != nil {
 			return err
 		}
 	}

@@ -72,7 +72,13 @@ type answers struct {
 	secrets      map[string]string // of notices, by path
 	// withoutNotices is the configuration without the answer about notices; empty unless that answer names a recipient.
 	withoutNotices string
-	details        []string // that a brief setup only shows on request
+	untested       []string          // the names of the new recipients
+	eventFiles     map[string]string // the event stream's secrets, by path
+	details        []string          // that a brief setup only shows on request
+}
+
+func noAnswers() answers {
+	return answers{secrets: make(map[string]string), eventFiles: make(map[string]string)}
 }
 
 func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, login *hostLogin) (err error) {
@@ -83,7 +89,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 		conf:    c,
 		asks:    f.asks(a.Console),
 		systemd: runsInSystemd(ctx, f.config),
-		answers: answers{secrets: make(map[string]string)},
+		answers: noAnswers(),
 	}
 	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
 		return err
@@ -133,6 +139,11 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if g.conf.Serve.ProxmoxListen != "" {
 		r.Gateway = g.conf.Host.Proxmox.WebURL
 	}
+	if g.f.events != "" && g.conf.Serve.EventsListen != "" {
+		if r.Events, err = g.connectionString(); err != nil {
+			return err
+		}
+	}
 	if g.needsManualStart(ctx, changed) {
 		r.Next = startCommands(g.f)
 	}
@@ -178,7 +189,9 @@ func (g *guide) ask(ctx context.Context) error {
 		{g.askStop, !f.amends || f.approveStop != ""},
 		{g.askGaps, !f.amends || f.completePolicy != ""},
 		{g.askPage, runsHere && (!f.amends || hasPage)},
+		{func(context.Context) error { return g.planEvents() }, f.events != ""},
 		{g.askNotices, runsHere && (!f.amends || f.notices != "")},
+		{g.planSeals, f.seals != ""},
 		{g.askEmptyBin, !f.amends || f.emptyBin != "" || f.recycleBin != ""},
 		{g.askKey, true},
 	} {
@@ -230,7 +243,7 @@ func (g *guide) makePlan(ctx context.Context) (p plan, changes bool, err error) 
 		}
 	}
 	makesSecret := slices.ContainsFunc(p.steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
-	needsRestart := g.fresh || g.config.Changed() || len(g.secrets) > 0 || g.route != nil || makesSecret
+	needsRestart := g.fresh || g.config.Changed() || len(g.secrets)+len(g.eventFiles) > 0 || g.route != nil || makesSecret
 	// Without systemd, setup leaves it to the user to load a draft.
 	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
 	p.effect = g.policy.Effect(ctx, g.Now())
@@ -331,6 +344,9 @@ func (g *guide) showFiles(effect policychange.Effect) {
 	for _, path := range slices.Sorted(maps.Keys(g.secrets)) {
 		g.say("\nThe secret for notices will be written to %s.", path)
 	}
+	for _, path := range slices.Sorted(maps.Keys(g.eventFiles)) {
+		g.say("\nA new secret for the event stream will be written to %s.", path)
+	}
 	if r := g.route; r != nil && r.source != nil {
 		g.say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), copyName))
 	}
@@ -347,6 +363,7 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
+	maps.Copy(g.secrets, g.eventFiles)
 	for path, secret := range g.secrets {
 		if filepath.Base(filepath.Dir(path)) == credentialsFolder { // systemd passes these on
 			err = writeSecret(path, secret)
@@ -486,12 +503,16 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		} else if g.key != "" {
 			fmt.Fprintf(w, "Then approve it here: writ approve %d%s\n", r.Guest, g.keyFlag())
 		}
-	case r.Gateway != "" && changed:
+	case r.Gateway != "" && changed && (!g.f.amends || g.route != nil || g.f.gatewayPort != 0):
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
 	case r.Guest != 0:
 		fmt.Fprintf(w, firstGuestText, r.Guest)
 	}
-	if g.fresh && len(g.conf.Notify) == 0 && g.f.start == "" {
+	if r.Events != "" {
+		fmt.Fprintf(w, "\nSubscribers connect with this. Keep it secret, because they can read everything:\n\n  %s\n", r.Events)
+	}
+	forApprovers := func(n config.Notify) bool { return n.Name != auditorName }
+	if g.fresh && !slices.ContainsFunc(g.conf.Notify, forApprovers) && g.f.start == "" {
 		fmt.Fprintf(w, "\nTo get notices, name the app ntfy or a mail address:\n\n  %s\n", g.command("--notices ntfy"))
 	}
 }

@@ -1,10 +1,12 @@
 package setup
 
 import (
+	"net"
 	"os"
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 func must(t *testing.T, err error) {
@@ -19,6 +21,18 @@ func read(t *testing.T, path string) string {
 	text, err := os.ReadFile(path)
 	must(t, err)
 	return string(text)
+}
+
+// ownPorts lets the configuration say where the service listens, and returns the flags for free ports.
+func ownPorts(t *testing.T) (flags []string) {
+	t.Helper()
+	t.Setenv("WRIT_LISTEN", "")
+	must(t, os.Unsetenv("WRIT_LISTEN"))
+	for _, flag := range []string{"--page-port", "--gateway-port"} {
+		_, port, _ := net.SplitHostPort(porttest.Free(t))
+		flags = append(flags, flag, port)
+	}
+	return flags
 }
 
 // readPolicyDraft begins a change of a file that no service has loaded.

@@ -53,21 +53,34 @@ func (g *guide) askNotices(ctx context.Context) error {
 	if strings.Contains(to, "://") {
 		entry, err = g.ntfyEntry(to)
 	} else if to != none {
-		entry, err = g.mailEntry(ctx, to)
+		entry, err = g.mailEntry(ctx, recipientName, to)
+	}
+	if err != nil {
+		return err
+	}
+	return g.setRecipient(recipientName, entry)
+}
+
+// setRecipient replaces or adds an entry under notify. An empty entry removes it.
+func (g *guide) setRecipient(name, entry string) error {
+	c, err := g.loadDraft() // an earlier answer may have moved the entries
+	if err != nil {
+		return err
 	}
 	if entry != "" {
-		g.withoutNotices = g.config.Text // no later question changes the configuration
+		g.withoutNotices = cmp.Or(g.withoutNotices, g.config.Text) // only recipients change the configuration from here on
+		g.untested = append(g.untested, name)
 	}
-	switch i := slices.IndexFunc(g.conf.Notify, func(n config.Notify) bool { return n.Name == recipientName }); {
+	switch i := slices.IndexFunc(c.Notify, func(n config.Notify) bool { return n.Name == name }); {
 	case i < 0 && entry != "":
 		g.config.Add(entry, "notify")
 	case i < 0:
-	case entry == "" && len(g.conf.Notify) == 1:
+	case entry == "" && len(c.Notify) == 1:
 		g.config.Set("", "notify")
 	default:
 		g.config.Set(entry, "notify", i)
 	}
-	return err
+	return nil
 }
 
 // parseRecipient returns none, unchanged, the address of a topic, or a mail address.
@@ -94,7 +107,7 @@ func parseRecipient(typed string) (string, error) {
 }
 
 func (g *guide) ntfyEntry(topic string) (string, error) {
-	entry := fmt.Sprintf("name: %s\ntype: ntfy\nurl_file: %s", recipientName, g.secretFile("ntfy-address", topic))
+	entry := fmt.Sprintf("name: %s\ntype: ntfy\nurl_file: %s", recipientName, g.planSecret(g.secrets, "ntfy-address", topic))
 	g.say("Subscribe to this topic in the app ntfy now, to get the test:\n\n  %s\n", topic)
 	if g.f.noticesSecret == "" {
 		return entry, nil
@@ -103,7 +116,7 @@ func (g *guide) ntfyEntry(topic string) (string, error) {
 	if err != nil {
 		return "", console.Usagef("--notices-secret-file: %w", err)
 	}
-	return entry + "\nsecret_file: " + g.secretFile("ntfy-token", string(token)), nil
+	return entry + "\nsecret_file: " + g.planSecret(g.secrets, "ntfy-token", string(token)), nil
 }
 
 func parseMailServer(typed string) (string, error) {
@@ -116,7 +129,7 @@ func parseMailServer(typed string) (string, error) {
 	return typed, nil
 }
 
-func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
+func (g *guide) mailEntry(ctx context.Context, name, to string) (string, error) {
 	server, err := g.answerOr(ctx, "mail-server", g.f.mailServer, "Mail server", "localhost:25", parseMailServer)
 	if err != nil {
 		return "", err
@@ -134,14 +147,18 @@ func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
 		from = user
 	}
 	entry := fmt.Sprintf("name: %s\ntype: mail\nmail:\n  server: %q\n  from: %q\n  to: [%q]",
-		recipientName, server, cmp.Or(g.f.mailFrom, from), to)
+		name, server, cmp.Or(g.f.mailFrom, from), to)
 	if user == "" || user == none {
 		return entry, nil
 	}
 	if g.mailPassword == nil {
 		g.mailPassword, err = g.askMailPassword(ctx, user)
 	}
-	return fmt.Sprintf("%s\n  user: %q\nsecret_file: %s", entry, user, g.secretFile("mail-password", string(g.mailPassword))), err
+	file := "mail-password"
+	if name != recipientName {
+		file = name + "-" + file
+	}
+	return fmt.Sprintf("%s\n  user: %q\nsecret_file: %s", entry, user, g.planSecret(g.secrets, file, string(g.mailPassword))), err
 }
 
 func (g *guide) askMailPassword(ctx context.Context, user string) (password []byte, err error) {
@@ -156,13 +173,13 @@ func (g *guide) askMailPassword(ctx context.Context, user string) (password []by
 	return password, err
 }
 
-// secretFile plans a file with a secret, beside the host's, and returns its path for the configuration.
-func (g *guide) secretFile(name, secret string) string {
+// planSecret plans a file with a secret, beside the host's, and returns its path for the configuration.
+func (g *guide) planSecret(planned map[string]string, name, secret string) string {
 	if filepath.Base(filepath.Dir(g.conf.Host.Proxmox.TokenSecretFile)) == credentialsFolder {
 		name = credentialsFolder + "/" + name
 	}
 	if path := filepath.Join(filepath.Dir(g.f.config), name); !files.Holds(path, secret) {
-		g.secrets[path] = secret
+		planned[path] = secret
 	}
 	return name
 }
@@ -188,7 +205,7 @@ func (g *guide) sendTestNotice(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return n.Name != recipientName })
+	c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return !slices.Contains(g.untested, n.Name) })
 	// The new secrets aren't in their files yet. Only this user can read the folder.
 	folder, err := os.MkdirTemp("", "writ-setup-")
 	if err != nil {
@@ -210,7 +227,7 @@ func (g *guide) sendTestNotice(ctx context.Context) (err error) {
 	}
 	recipients, err := c.Recipients(g.Now)
 	for _, r := range recipients {
-		err = r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage())
+		err = errors.Join(err, r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage()))
 	}
 	return err
 }

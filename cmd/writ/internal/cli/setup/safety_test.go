@@ -3,10 +3,8 @@ package setup
 import (
 	"crypto/tls"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/textproto"
 	"os"
 	"path/filepath"
 	"slices"
@@ -184,45 +182,9 @@ func TestPageCheckWithTailscaleNeedsNoDNS(t *testing.T) {
 	}
 }
 
-// newMailServer accepts one mail, and returns its text.
-func newMailServer(t *testing.T) (address string, mail <-chan string) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	got := make(chan string, 1)
-	go func() {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		c, envelope := textproto.NewConn(conn), ""
-		for reply := "220 ready"; c.PrintfLine("%s", reply) == nil; {
-			line, err := c.ReadLine()
-			if reply, envelope = "250 ok", envelope+line+"\n"; err != nil {
-				return
-			}
-			switch verb, _, _ := strings.Cut(line, " "); verb {
-			case "EHLO":
-				reply = "250-ok\r\n250 AUTH PLAIN"
-			case "AUTH":
-				reply = "235 ok"
-			case "DATA":
-				_ = c.PrintfLine("354 go on")
-				text, _ := c.ReadDotBytes()
-				got <- envelope + string(text)
-			case "QUIT":
-				reply = "221 bye"
-			}
-		}
-	}()
-	return l.Addr().String(), got
-}
-
 func TestSetupSavesLoginAtMailServer(t *testing.T) {
 	t.Parallel()
-	server, _ := newMailServer(t)
+	server, _ := writtest.MailServer(t)
 	s := newSite(t)
 	s.setup(0, "Sent a test notice.", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", server,
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
@@ -234,7 +196,7 @@ func TestSetupSavesLoginAtMailServer(t *testing.T) {
 
 func TestSetupSendsTestMail(t *testing.T) {
 	t.Parallel()
-	server, mail := newMailServer(t)
+	server, mail := writtest.MailServer(t)
 	newSite(t).setup(0, "Sent a test notice.", "--yes", "--notices", "ops@example.org", "--mail-server", server)
 	select {
 	case text := <-mail:

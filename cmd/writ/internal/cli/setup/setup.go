@@ -57,7 +57,7 @@ type setupFlags struct {
 	gatewayURL                              string
 	pagePort, gatewayPort                   int
 	changeName, renew                       bool
-	notices, noticesSecret                  string
+	notices, noticesSecret, seals, events   string
 	mailServer, mailUser, mailFrom          string
 
 	requestAgain string
@@ -81,7 +81,8 @@ func (f setupFlags) guided(c *console.Console) bool { return f.asks(c) || f.hasA
 
 func (f setupFlags) hasAnswers() bool {
 	hasPort := f.pagePort != 0 || f.gatewayPort != 0
-	return hasPort || cmp.Or(f.recycleBin, f.emptyBin, f.approveStop, f.completePolicy, f.certificate, f.notices, string(f.policy.LoadDraft)) != ""
+	forPolicy := cmp.Or(f.recycleBin, f.emptyBin, f.approveStop, f.completePolicy, string(f.policy.LoadDraft))
+	return hasPort || cmp.Or(forPolicy, f.certificate, f.notices, f.seals, f.events) != ""
 }
 
 func (f setupFlags) hasLogin() bool { return f.adminToken != "" || f.adminPassword != "" }
@@ -108,6 +109,8 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.IntVar(&f.gatewayPort, "gateway-port", 0, "port of the gateway (default: the first free one from 8006)")
 	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does")
 	fl.StringVar(&f.notices, "notices", "", "where notices go: ntfy, the address of an ntfy topic, a mail address, or none")
+	fl.StringVar(&f.seals, "seals", "", "mail address of an auditor, who gets the daily seal and changes of the policy, or none")
+	fl.StringVar(&f.events, "events", "", "turn on the event stream for EventStoreDB clients, and print how to connect: yes, a port, or no")
 	fl.StringVar(&f.noticesSecret, "notices-secret-file", "", "file with the token of ntfy, or the password of --mail-user")
 	fl.StringVar(&f.mailServer, "mail-server", "", "host and port of the mail server (default: localhost:25)")
 	fl.StringVar(&f.mailUser, "mail-user", "", "user name at the mail server")
@@ -117,15 +120,18 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 
 // checkAnswerFlags rejects flags that would be ignored.
 func checkAnswerFlags(cmd *cobra.Command) error {
+	isGiven := func(flag string) bool {
+		return cmd.Flags().Changed(flag) || (flag == "notices" && cmd.Flags().Changed("seals"))
+	}
 	for main, others := range map[string][]string{
 		"certificate": {"certificate-key", "name", "change-name", "gateway-url"},
 		"notices":     {"notices-secret-file", "mail-server", "mail-user", "mail-from"},
 	} {
-		if given := console.Given(cmd, others...); len(given) > 0 && !cmd.Flags().Changed(main) {
+		if given := console.Given(cmd, others...); len(given) > 0 && !isGiven(main) {
 			return console.Usagef("%s goes with --%s", given[0], main)
 		}
 	}
-	for _, flag := range []string{"certificate", "notices", "page-port", "gateway-port"} {
+	for _, flag := range []string{"certificate", "notices", "seals", "events", "page-port", "gateway-port"} {
 		if err := console.OneOf(cmd, "start", flag); err != nil {
 			return err
 		}
@@ -133,7 +139,8 @@ func checkAnswerFlags(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
 		return err
 	}
-	return console.NotEmpty(cmd, "recycle-bin", "empty-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
+	return console.NotEmpty(cmd,
+		"recycle-bin", "empty-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices", "seals", "events")
 }
 
 // A setupResult is the output of setup.
@@ -145,6 +152,7 @@ type setupResult struct {
 
 	Page     string   `json:"page,omitempty"`
 	Gateway  string   `json:"gateway,omitempty"`
+	Events   string   `json:"events,omitempty"` // the connection string, with its password
 	Warnings []string `json:"warnings,omitempty"`
 
 	policychange.Effect
@@ -159,6 +167,7 @@ func newSetupCmd(a *app) *cobra.Command {
 		Use: "setup", Short: "Set writ up for a Proxmox VE host, step by step", Long: setupLong,
 		Example: `  sudo writ setup
   sudo writ setup --recycle-bin 30d
+  sudo writ setup --events yes
   writ setup --config writ.yaml --url https://pve1.example:8006 \
       --admin-token root@pam!setup --admin-token-secret-file secret`,
 		Args: console.NoArgs,

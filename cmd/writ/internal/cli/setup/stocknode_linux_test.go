@@ -31,7 +31,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
-	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -138,16 +137,10 @@ func (s site) without(flag string) []string {
 
 // asOnNode returns the flags that a node would make unnecessary, and free ports.
 func (s site) asOnNode() []string {
-	s.t.Setenv("WRIT_LISTEN", "")
-	must(s.t, os.Unsetenv("WRIT_LISTEN"))
 	s.flags = s.without("--key")
 	s.flags = s.without("--person")
 	flags := slices.DeleteFunc(s.flags[1:], func(flag string) bool { return flag == "--no-guest" })
-	for _, flag := range []string{"--page-port", "--gateway-port"} {
-		_, port, _ := net.SplitHostPort(porttest.Free(s.t))
-		flags = append(flags, flag, port)
-	}
-	return flags
+	return append(flags, ownPorts(s.t)...)
 }
 
 func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {

@@ -109,6 +109,12 @@ func (g *guide) showSummary(p plan) {
 		line("Page", c.Serve.URL)
 		line("Gateway", c.Host.Proxmox.WebURL)
 	}
+	if g.f.events != "" {
+		line("Event stream", g.f.events)
+	}
+	if g.f.seals != "" {
+		line("Seals", g.f.seals)
+	}
 	var onHost []string
 	if len(p.steps) > 0 {
 		onHost = append(onHost, "writ's own users, roles and token")
@@ -187,7 +193,7 @@ func (g *guide) declined() error {
 // askAgain makes the drafts again, and only asks for the answers that are missing.
 func (g *guide) askAgain(ctx context.Context) error {
 	g.config.Text, g.policy.Text = g.blank.config, g.blank.policy
-	g.answers = answers{secrets: make(map[string]string)}
+	g.answers = noAnswers()
 	return g.ask(ctx)
 }
 

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+)
+
+var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
+
+// pastes runs a snippet in a shell at a terminal, and agrees to its changes. Like systemd, it then restarts the service after a
+// setup. Exported variables last.
+func (s lonelySite) pastes(snippet string) string {
+	s.t.Helper()
+	const sudo = `sudo() { "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
+	cmd := exec.CommandContext(s.t.Context(), "bash", "-ec", sudo+snippet)
+	screen, code := runAtTerminal(s.t, cmd, []question{reply("Change it?", "y"), reply("Add your signature?", "y"), reply("User name at", "")})
+	if code != 0 {
+		s.t.Fatalf("%s\nexit code %d:\n%s", snippet, code, screen)
+	}
+	if strings.Contains(snippet, "writ setup") {
+		s.restarts()
+	}
+	return screen
+}
+
+func (s lonelySite) restarts() {
+	s.t.Helper()
+	s.stop()
+	var err error
+	s.conf, err = config.Load(s.stock.at("site/writ.yaml"), os.Environ())
+	must(s.t, err)
+	s.start()
+}
+
+// subscribes runs a command until it has caught up, and returns its output.
+func (s lonelySite) subscribes(command string) (said string) {
+	s.t.Helper()
+	cmd := exec.CommandContext(s.t.Context(), "bash", "-c", ". ./exported; exec timeout 60 "+command)
+	out, err := cmd.StdoutPipe()
+	must(s.t, err)
+	cmd.Stderr = cmd.Stdout
+	must(s.t, cmd.Start())
+	for lines := bufio.NewScanner(out); !strings.Contains(said, "caught up") && lines.Scan(); {
+		said += lines.Text() + "\n"
+	}
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	_ = cmd.Wait() // it was interrupted
+	return said
+}
+
+func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
+	needTools(t, "bash", "curl", "timeout")
+	guide := read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md"))
+	subscriber := goExample(t)[0]
+	s := newLonelySite(t, "--no-guest=false")
+	s.keepsKeyAtHome()
+	mailServer, mail := writtest.MailServer(t)
+	here := strings.NewReplacer("https://writ.example.org:7420", s.conf.Serve.URL, "mail.example.org:587", mailServer)
+	var said string
+	for _, snippet := range snippetForm.FindAllStringSubmatch(guide, -1) {
+		if flags, runs := strings.CutPrefix(snippet[2], "go run ./docs/examples/subscribe-go"); runs {
+			said += s.subscribes(subscriber + flags)
+		} else {
+			said += s.pastes(here.Replace(snippet[2]))
+		}
+	}
+	if !regexp.MustCompile(`(?s)esdb://reader:.*OpSucceeded.*caught up.*"attention".*"name":"writ-first-order".*SOUND: `).MatchString(said) {
+		t.Errorf("got\n%s", said)
+	}
+	if text := <-mail; !strings.Contains(text, "RCPT TO:<auditor@example.org>") {
+		t.Errorf("got the mail\n%s", text)
+	}
+	const wrongPassword = `env SUBSCRIBE_TO="${SUBSCRIBE_TO/reader:/reader:x}" `
+	if said := s.subscribes(wrongPassword + subscriber + " -checkpoint other"); strings.Contains(said, "caught up") {
+		t.Errorf("a wrong password reads the ledger:\n%s", said)
+	}
+}
+
+func TestServiceRunsAfterPastingSubscribersPage(t *testing.T) {
+	needTools(t, "bash")
+	snippets := snippetForm.FindAllStringSubmatch(read(t, filepath.Join(repository, "docs/subscribers.md")), -1)
+	s := newLonelySite(t)
+	for _, snippet := range snippets {
+		if snippet[1] == "yaml" {
+			must(t, os.WriteFile(s.conf.Source, []byte(read(t, s.conf.Source)+snippet[2]), 0o600))
+			s.restarts()
+		} else if strings.HasPrefix(snippet[2], "sudo writ setup") {
+			s.pastes(snippet[2])
+		}
+	}
+	if s.conf.Serve.EventsListen == "" {
+		t.Error("the page doesn't turn the event stream on")
+	}
+}

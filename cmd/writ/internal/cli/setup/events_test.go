@@ -1,0 +1,99 @@
+package setup
+
+import (
+	"crypto/x509"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// connection runs setup, and returns the connection string that it prints.
+func (s site) connection(flags ...string) *url.URL {
+	s.t.Helper()
+	code, said := s.run(append(flags, "--yes")...)
+	u, err := url.Parse(regexp.MustCompile(`esdb://.*`).FindString(said))
+	if code != 0 || err != nil || u.Host == "" {
+		s.t.Fatalf("exit code %d, and no connection string:\n%s", code, said)
+	}
+	return u
+}
+
+func TestEventsKeepPasswordAndCertificate(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	s := newSite(t)
+	cert := newCertificate(t, s.path("page"), inDays(90), "writ.example.org")
+	first := s.connection(append(ownPorts(t), "--certificate", cert, "--events", "yes")...)
+	verify := func(u *url.URL) {
+		t.Helper()
+		tls, roots := s.config().Serve.EventsTLS, x509.NewCertPool()
+		pair, err := files.ReadKeyPair(tls.CertFile, tls.KeyFile)
+		must(t, err)
+		authority := u.Query().Get("tlsCAFile")
+		roots.AppendCertsFromPEM([]byte(read(t, authority)))
+		_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: u.Hostname()})
+		if must(t, err); files.Stat(tls.KeyFile).Mode().Perm() != 0o600 || files.Stat(authority).Mode().Perm() != 0o644 {
+			t.Error("want a private key, and a public authority")
+		}
+	}
+	if verify(first); first.Hostname() != "writ.example.org" {
+		t.Errorf("got %s, want the page's name", first)
+	}
+	authority := read(t, s.path(eventsAuthorityName))
+	must(t, os.Remove(s.path(eventsAuthorityName))) // as after a restore
+	if again := s.connection("--events", "yes"); again.String() != first.String() || read(t, s.path(eventsAuthorityName)) != authority {
+		t.Errorf("a second run has changed %s to %s, or the authority", first, again)
+	}
+	cert = newCertificate(t, s.path("page"), inDays(90), "other.example.org")
+	moved := s.connection("--certificate", cert, "--events", "yes")
+	if verify(moved); moved.Hostname() != "other.example.org" || moved.User.String() != first.User.String() {
+		t.Errorf("got %s after %s", moved, first)
+	}
+	if s.setup(0, "", "--yes", "--events", "no"); s.config().Serve.EventsListen != "" {
+		t.Errorf("got\n%s", s.files())
+	}
+	if s.connection("--events", "yes").User.String() == first.User.String() {
+		t.Error("the old password works again")
+	}
+}
+
+func TestEventsLeaveOwnSettingsAlone(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	must(t, files.Replace(s.path("writ.yaml"), []byte(read(t, s.path("writ.yaml"))+"serve: {events_listen: '127.0.0.1:2999'}\n")))
+	before := s.files()
+	if got := s.connection("--events", "yes").String(); got != "esdb://localhost:2999?tls=false" || s.files() != before {
+		t.Errorf("got %s, and\n%s", got, s.files())
+	}
+	if s.setup(0, "", "--yes", "--events", "no"); s.config().Serve.EventsListen != "" {
+		t.Errorf("got\n%s", s.files())
+	}
+}
+
+func TestSealsUseMailAccountOfNotices(t *testing.T) {
+	t.Parallel()
+	server, mail := writtest.MailServer(t)
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--notices", "ops@example.org", "--mail-server", server,
+		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
+	<-mail
+	s.setup(0, "Sent a test notice.", "--yes", "--seals", "Audit <audit@example.org>")
+	if text := <-mail; !strings.Contains(text, "RCPT TO:<audit@example.org>") || !strings.Contains(text, "AUTH PLAIN") || len(mail) > 0 {
+		t.Errorf("got %d more mails after\n%s", len(mail), text)
+	}
+	n := s.config().Notify
+	if len(n) != 2 || !slices.Equal(n[1].Of, []notice.Kind{notice.Seal}) || read(t, n[1].SecretFile) != "a b\n" {
+		t.Fatalf("got %+v", n)
+	}
+	if s.setup(0, "", "--yes", "--notices", "none", "--seals", "none"); len(s.config().Notify) != 0 {
+		t.Errorf("got\n%s", s.files())
+	}
+}
