@@ -90,21 +90,31 @@ func (s ciSite) signIn() ciTool {
 	return page
 }
 
-// compareInTurns reports the medians of a measure at two sizes, and their ratio. The sizes take turns, so that other load affects both.
-func compareInTurns(b *testing.B, name string, turns int, measure func(size int) time.Duration) {
+// A sample is how long something took, and the processor time of the whole process meanwhile. Other load hardly changes the latter.
+type sample struct{ took, cpu time.Duration }
+
+func sampleOf(b *testing.B, do func()) sample {
 	b.Helper()
-	var took [2][]time.Duration
+	began, used := time.Now(), processorTime(b)
+	do()
+	return sample{time.Since(began), processorTime(b) - used}
+}
+
+// compareInTurns reports the medians of a measure at two sizes, and their ratio. The sizes take turns, so that other load affects both.
+func compareInTurns(b *testing.B, name string, turns int, measure func(size int) sample) {
+	b.Helper()
+	var took, cpu [2][]time.Duration
 	for range turns {
 		for size := range took {
-			took[size] = append(took[size], measure(size))
+			s := measure(size)
+			took[size], cpu[size] = append(took[size], s.took), append(cpu[size], s.cpu)
 		}
 	}
-	median := func(all []time.Duration) float64 {
-		return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
-	}
+	median := func(all []time.Duration) float64 { return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000 }
 	b.ReportMetric(median(took[0]), "ms-"+name+"-few")
 	b.ReportMetric(median(took[1]), "ms-"+name+"-many")
 	b.ReportMetric(median(took[1])/median(took[0]), "times-"+name)
+	b.ReportMetric(median(cpu[1])/median(cpu[0]), "cpu-times-"+name)
 }
 
 // reusedVMID is a number that no guest of a site has.
@@ -125,11 +135,11 @@ func benchReusedVMID(b *testing.B, few, many int) {
 		sites[i].startAfterHistory()
 		pages[i] = sites[i].signIn()
 	}
-	remove := func(size int) time.Duration {
+	remove := func(size int) sample {
 		s := sites[size]
 		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: reusedVMID, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
 		s.must(err)
-		took := pages[size].removeAll(b, reusedVMID, 1)
+		took := sampleOf(b, func() { pages[size].removeAll(b, reusedVMID, 1) })
 		s.must(s.service.desk.Refresh(b.Context(), reusedVMID)) // which waits for the keeper
 		s.wantWaiting(1)
 		s.sim.DestroyGuest(reusedVMID)
@@ -160,40 +170,44 @@ func benchEndedStays(b *testing.B, few, many int) {
 				h.stay(vmids...)
 			}
 		})
+		s.startAfterHistory()
 		sites[i] = s
 	}
 	for _, s := range sites {
-		s.startAfterHistory()
 		s.signIn().removeAll(b, firstInBin, waiting)
 		s.awaitWaiting(waiting)
 	}
 	for b.Loop() {
 		for _, command := range []string{"status", "bin"} {
-			compareInTurns(b, command, 31, func(size int) time.Duration { return sites[size].timeCommand(command) })
+			compareInTurns(b, command, 31, func(size int) sample { return sampleOf(b, func() { sites[size].listBin(command) }) })
 		}
-		compareInTurns(b, "audit-of-stay", 1, func(size int) time.Duration {
-			began := time.Now()
-			r, err := audit.Verify(b.Context(), audit.NewStoreReader(sites[size].service.Store), audit.Options{})
-			if err != nil || !r.Sound || r.Counts.Ops.Succeeded != uint64(2*stays[size]+waiting) { // each stay has two ops
-				b.Fatalf("got %v and %+v with %.1000s, want a sound record of %d stays", err, r.Counts, fmt.Sprint(r.Findings), stays[size])
-			}
-			return time.Since(began) / time.Duration(stays[size]+waiting/2)
+		compareInTurns(b, "audit-of-stay", 1, func(size int) sample {
+			all := sampleOf(b, func() { sites[size].auditStays(stays[size], waiting) })
+			n := time.Duration(stays[size] + waiting/2) // a guest that waits has half of a stay's events
+			return sample{all.took / n, all.cpu / n}
 		})
 	}
 }
 
-// timeCommand runs a command of writ that lists the recycle bin, and returns how long it took.
-func (s ciSite) timeCommand(name string) time.Duration {
+// auditStays audits the ledger. A stay has an op that marks its guest, and one that destroys it.
+func (s ciSite) auditStays(ended, waiting int) {
+	s.tb.Helper()
+	r, err := audit.Verify(s.tb.Context(), audit.NewStoreReader(s.service.Store), audit.Options{})
+	s.must(err)
+	if !r.Sound || r.Counts.Ops.Succeeded != uint64(2*ended+waiting) {
+		s.tb.Fatalf("got %+v with %.1000s, want a sound record of %d stays", r.Counts, fmt.Sprint(r.Findings), ended)
+	}
+}
+
+// listBin runs a command of writ that lists the recycle bin.
+func (s ciSite) listBin(name string) {
 	s.tb.Helper()
 	var out bytes.Buffer
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(requests.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now}, "bench")...)
 	root.SetArgs([]string{name, "--url", s.service.URL})
-	began := time.Now()
-	err := root.ExecuteContext(s.tb.Context())
-	took := time.Since(began)
-	if !strings.Contains(out.String(), "web0") {
+	// writ status exits with 1 if anything needs attention.
+	if err := root.ExecuteContext(s.tb.Context()); !strings.Contains(out.String(), "web") {
 		s.tb.Fatalf("writ %s: %v\n%s", name, err, &out)
 	}
-	return took
 }
