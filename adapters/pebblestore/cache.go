@@ -25,7 +25,9 @@ func openWithinCache(dir string, p *pebble.Options) (*pebble.DB, error) {
 	}
 	db, err := pebble.Open(dir, p)
 	if err == nil {
-		release.Store(sync.OnceFunc(cache.Reserve(2 * int(p.MemTableSize))))
+		// After a long log, the tables have grown already. Reserving their memory twice would leave none for blocks.
+		tables := db.Metrics().MemTable
+		release.Store(sync.OnceFunc(cache.Reserve(max(0, 2*int(p.MemTableSize)-int(tables.Size+tables.ZombieSize)))))
 	}
 	return db, err
 }

@@ -11,6 +11,7 @@ import (
 
 func TestBlocksStayWithinTheirCacheUntilWritesBegin(t *testing.T) {
 	const blocks, table = 1 << 20, 4 << 20
+	const most = blocks + blocks/8 // each of pebble's shards can exceed its share by a block
 	disk := vfs.NewMem()
 	open := func() *pebble.DB {
 		db, err := openWithinCache("db", &pebble.Options{
@@ -52,12 +53,27 @@ func TestBlocksStayWithinTheirCacheUntilWritesBegin(t *testing.T) {
 		t.Fatal(err)
 	}
 	db = open()
-	defer db.Close()
-	if got := cachedAfterScan(db); got > blocks {
-		t.Errorf("got %d bytes of blocks before any write, want at most %d", got, blocks)
+	if got := cachedAfterScan(db); got > most {
+		t.Errorf("got %d bytes of blocks before any write, want at most %d", got, most)
 	}
 	write(db, 1)
-	if got := cachedAfterScan(db); got <= blocks {
+	if got := cachedAfterScan(db); got <= most {
 		t.Errorf("got %d bytes of blocks after the first table, want the reserved memory back", got)
+	}
+
+	// The next opening replays a long log, which lets the tables grow.
+	write(db, 4000)
+	for i := range uint32(800) {
+		if err := db.Set(binary.BigEndian.AppendUint32([]byte("log"), i), make([]byte, 4096), pebble.NoSync); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	db = open()
+	defer db.Close()
+	if got := cachedAfterScan(db); got < blocks/2 || got > most {
+		t.Errorf("got %d bytes of blocks after a long log, want about %d", got, blocks)
 	}
 }
