@@ -117,7 +117,10 @@ func compareInTurns(b *testing.B, name string, turns int, measure func(size int)
 	b.ReportMetric(median(cpu[1])/median(cpu[0]), "cpu-times-"+name)
 }
 
-// reusedVMID is a number that no guest of a site has.
+// Both sites of a comparison have one ledger id and one process. So they use different VMIDs, or each would evict what the process
+// remembers of the other's streams.
+
+// reusedVMID and the next one are numbers that no guest of a site has.
 const reusedVMID = 150
 
 // benchReusedVMID removes guests under a VMID that has been through the recycle bin. The host answers at once, so that it hides nothing.
@@ -129,21 +132,21 @@ func benchReusedVMID(b *testing.B, few, many int) {
 		sites[i] = newCISite(b, 10)
 		sites[i].writeHistory(stays, func(h *ciHistory) {
 			for range stays {
-				h.stay(reusedVMID)
+				h.stay(reusedVMID + i)
 			}
 		})
 		sites[i].startAfterHistory()
 		pages[i] = sites[i].signIn()
 	}
 	remove := func(size int) sample {
-		s := sites[size]
-		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: reusedVMID, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
+		s, vmid := sites[size], reusedVMID+size
+		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
 		s.must(err)
-		took := sampleOf(b, func() { pages[size].removeAll(b, reusedVMID, 1) })
-		s.must(s.service.desk.Refresh(b.Context(), reusedVMID)) // which waits for the keeper
+		took := sampleOf(b, func() { pages[size].removeAll(b, vmid, 1) })
+		s.must(s.service.desk.Refresh(b.Context(), vmid)) // which waits for the keeper
 		s.wantWaiting(1)
-		s.sim.DestroyGuest(reusedVMID)
-		s.must(s.service.desk.Refresh(b.Context(), reusedVMID))
+		s.sim.DestroyGuest(vmid)
+		s.must(s.service.desk.Refresh(b.Context(), vmid))
 		return took
 	}
 	for b.Loop() {
@@ -159,13 +162,13 @@ func benchEndedStays(b *testing.B, few, many int) {
 	var sites [2]ciSite
 	stays := [2]int{few, many}
 	for i := range sites {
-		s := newCISite(b, waiting+1)
+		s := newCISite(b, 2*waiting+1)
 		s.writeHistory(stays[i]/waiting, func(h *ciHistory) {
 			for round := range stays[i] / waiting {
 				// Half of the guests have the VMIDs of those that wait in the end. The others have new ones.
 				var vmids []int
 				for n := range waiting / 2 {
-					vmids = append(vmids, firstInBin+n, 1000+round*waiting+n)
+					vmids = append(vmids, firstInBin+i*waiting+n, 1000+round*waiting+n)
 				}
 				h.stay(vmids...)
 			}
@@ -173,15 +176,15 @@ func benchEndedStays(b *testing.B, few, many int) {
 		s.startAfterHistory()
 		sites[i] = s
 	}
-	for _, s := range sites {
-		s.signIn().removeAll(b, firstInBin, waiting)
+	for i, s := range sites {
+		s.signIn().removeAll(b, firstInBin+i*waiting, waiting)
 		s.awaitWaiting(waiting)
 	}
 	for b.Loop() {
 		for _, command := range []string{"status", "bin"} {
 			compareInTurns(b, command, 31, func(size int) sample { return sampleOf(b, func() { sites[size].listBin(command) }) })
 		}
-		compareInTurns(b, "audit-of-stay", 1, func(size int) sample {
+		compareInTurns(b, "audit-of-stay", 3, func(size int) sample {
 			all := sampleOf(b, func() { sites[size].auditStays(stays[size], waiting) })
 			n := time.Duration(stays[size] + waiting/2) // a guest that waits has half of a stay's events
 			return sample{all.took / n, all.cpu / n}
