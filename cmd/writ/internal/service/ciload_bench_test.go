@@ -110,7 +110,9 @@ func compareInTurns(b *testing.B, name string, turns int, measure func(size int)
 			took[size], cpu[size] = append(took[size], s.took), append(cpu[size], s.cpu)
 		}
 	}
-	median := func(all []time.Duration) float64 { return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000 }
+	median := func(all []time.Duration) float64 {
+		return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() * 1000
+	}
 	b.ReportMetric(median(took[0]), "ms-"+name+"-few")
 	b.ReportMetric(median(took[1]), "ms-"+name+"-many")
 	b.ReportMetric(median(took[1])/median(took[0]), "times-"+name)

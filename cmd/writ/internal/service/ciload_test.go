@@ -175,11 +175,20 @@ func (s ciSite) wantWaiting(guests int) {
 	}
 }
 
-// This is BenchmarkCILoad/burst in simulated time, and at a tenth of its size.
+// This is BenchmarkCILoad/burst in simulated time, where only the host's calls take time.
 func TestRemovalsUnderStandingOrderKeepUpWithHost(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	const removals, guests, callsEach = 20, 100, 81
+	t.Run("20 of 100", func(t *testing.T) { removeInSimulatedTime(t, 20, 100) })
+	t.Run("200 of 1000", func(t *testing.T) {
+		slowtest.OnlyInLongRun(t)
+		removeInSimulatedTime(t, 200, 1000)
+	})
+}
+
+func removeInSimulatedTime(t *testing.T, removals, guests int) {
+	t.Helper()
+	const callsEach = 81
 	s := newCISite(t, guests)
 	s.inBubble(t, func(t *testing.T) {
 		s.sim.SetLoad(ciLoad)
