@@ -137,6 +137,14 @@ type FIDO struct {
 // can't name it.
 const Tokenless = "local"
 
+// Subject returns a recorded caller for the beginning of a sentence.
+func Subject(caller string) string {
+	if caller == Tokenless {
+		return "A user of writ's machine"
+	}
+	return caller
+}
+
 // A BenignRule allows callers to run benign classes on targets without a signature. A
 // single rule must grant caller, class and target; rules don't combine.
 type BenignRule struct {

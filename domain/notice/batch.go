@@ -30,6 +30,7 @@ type batchMember struct {
 	warning string
 	why     string
 	noUndo  bool
+	inBin   bool     // the request puts a guest into the recycle bin
 	request op.Nonce // to approve
 	view    string   // that shows the batch
 }
@@ -84,6 +85,9 @@ func merge(all []Notice) Notice {
 	}
 	if len(all) > maxListed {
 		lines = append(lines, fmt.Sprintf("… and %d more", len(all)-maxListed))
+	}
+	if slices.ContainsFunc(all, func(one Notice) bool { return one.member.inBin }) {
+		lines = append(lines, "To keep a guest that waits in the recycle bin, find it with: writ bin ls")
 	}
 	switch {
 	case n.Kind == GuestRecycled:
@@ -188,4 +192,11 @@ func (d *delivery) build(ctx context.Context, makers []builder) (all []Notice, _
 	return all, nil
 }
 
-func (d *delivery) needs(n *Notice) bool { return n != nil && !d.done[plainID(n.ID)] && d.to.wants(*n) }
+func (d *delivery) needs(n *Notice) bool {
+	if n == nil || d.done[plainID(n.ID)] {
+		return false
+	}
+	// This depends on what was sent, not on what should have been: a request that is approved within seconds has no notice.
+	isRepeat := n.repeats != "" && !d.to.Program && d.done[plainID(n.repeats)]
+	return !isRepeat && d.to.wants(*n)
+}

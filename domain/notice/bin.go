@@ -18,6 +18,24 @@ const cannotGo = 10 * time.Minute
 // toKeepIt begins the last line of a notice about one guest.
 const toKeepIt = "\nTo keep it: "
 
+// promptEntry is how soon after its request a guest must reach the recycle bin for the request's notice to cover that. A later
+// entry is news, because the guest is destroyed later, too.
+const promptEntry = 10 * time.Minute
+
+// entersBin reports whether a request puts its guest into the recycle bin without waiting for an approval.
+func entersBin(r request.Request) bool { return r.SetAside != "" && !r.AtOnce && !r.ByAgent }
+
+// stayText is what a request's notice says about the recycle bin, so that people need no second notice.
+func stayText(r request.Request, g op.Guest) string {
+	verb := "is in"
+	if r.Since.IsZero() {
+		verb = "goes into"
+	}
+	return fmt.Sprintf("It %s the recycle bin until %s.%s%s", verb, clockTime(cmp.Or(r.RunsAt, r.NotBefore)), toKeepIt, keepCommand(g))
+}
+
+func keepCommand(g op.Guest) string { return fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID) }
+
 // A waitingTarget is a guest or volume that waits for a request.
 type waitingTarget struct {
 	request.Request
@@ -32,7 +50,7 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 		view = "bin"
 	}
 	if g := w.target.Guest; g != nil {
-		keep = fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID)
+		keep = keepCommand(*g)
 	}
 	return Notice{
 		ID: "bin-" + w.Nonce.Short() + "-" + what, Kind: GuestRecycled, At: at, Title: title, Text: text + toKeepIt + keep,
@@ -91,6 +109,9 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		why := whoAsked(r.Request, r.Cause)
 		n := w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), why)
 		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
+		if entersBin(r.Request) && r.Since.Sub(r.MadeAt) <= promptEntry {
+			n.repeats = waitingID(r.Request)
+		}
 		all = append(all, n)
 	}
 	if n := w.delayNotice(now); n != nil {

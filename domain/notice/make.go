@@ -23,7 +23,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
 		warning: titleWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
 	}
-	title := strings.TrimSpace(intentText(d) + "? " + m.warning)
+	title := strings.TrimSpace(IntentText(d) + "? " + m.warning)
 	if m.noUndo {
 		title = request.NoBinLabel + ": " + title
 	}
@@ -37,6 +37,9 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	lines = append(lines, r.Plan.AddressWarnings()...)
 	lines = append(lines, r.Plan.PruneWarnings()...)
+	if m.inBin = entersBin(r) && d.Target.Guest != nil; m.inBin {
+		lines = append(lines, stayText(r, *d.Target.Guest))
+	}
 	if r.AtOnce {
 		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")
 		m.batch, m.title = m.batch+" at once", "Destroy # guests in the recycle bin now?"
@@ -46,11 +49,16 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), shortNonce(r.Nonce)))
 	return &Notice{
-		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
-		ID: fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestWaiting, At: r.MadeAt,
+		ID: waitingID(r), Kind: RequestWaiting, At: r.MadeAt,
 		Title: title, Text: strings.Join(lines, "\n"), Details: requestDetails(r, d),
 		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...), member: m,
 	}
+}
+
+// waitingID returns the id of OfRequest's notice. Among 100,000 requests, two probably share the beginning of their nonce, and
+// receivers drop an id that they know.
+func waitingID(r request.Request) string {
+	return fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix())
 }
 
 func requestDetails(r request.Request, d signedop.Document) map[string]string {

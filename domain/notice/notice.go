@@ -57,6 +57,8 @@ type Notice struct {
 	burst  burstMember
 	// coveredBy is the kind of notice that says the same to people; empty if there is none.
 	coveredBy Kind
+	// repeats is the id of a notice that says the same. People who got that one don't get this one.
+	repeats string
 }
 
 // Urgent reports whether a person has to act.

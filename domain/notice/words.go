@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -30,7 +31,7 @@ func nameOf(d signedop.Document) string {
 func objectOf(d signedop.Document) (object, means string) {
 	switch {
 	case d.Class.About().CarriesCall:
-		return "“" + intentText(d) + "”", ""
+		return "“" + IntentText(d) + "”", ""
 	case d.Class == op.SnapshotDelete && d.Params.Snapshot != "":
 		return fmt.Sprintf("snapshot “%s” of %s", d.Params.Snapshot, nameOf(d)), ""
 	case d.Class == op.SnapshotDelete:
@@ -45,8 +46,8 @@ func objectOf(d signedop.Document) (object, means string) {
 	return nameOf(d), means
 }
 
-// intentText returns what an op is meant to do: "Destroy web-1".
-func intentText(d signedop.Document) string {
+// IntentText returns what an op is meant to do: "Destroy web-1".
+func IntentText(d signedop.Document) string {
 	if d.Class.About().CarriesCall {
 		return cmp.Or(d.Params.CallTitle(), "Change Proxmox VE")
 	}
@@ -111,7 +112,7 @@ func asker(r request.Request) string {
 	case request.IsClaim(r.AskedBy):
 		return fmt.Sprintf("%s, in the name of %s,", r.AskedBy, r.RequestedBy)
 	case !r.ByAgent:
-		return r.RequestedBy
+		return gate.Subject(r.RequestedBy)
 	case r.AskedBy == r.RequestedBy:
 		return "AI agent " + r.AskedBy
 	}
