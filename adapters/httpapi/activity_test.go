@@ -57,6 +57,21 @@ func (m *manyOps) List(_ context.Context, q status.Query) (page status.Page, _ e
 	return page, nil
 }
 
+// Decisions has a decision at each of three ages, and a page for each.
+func (*manyOps) Decisions(_ context.Context, q status.Query) (page status.DecisionPage, _ error) {
+	for _, age := range []int{4, 15, 40} {
+		switch at := ageCursor(age); {
+		case q.After != nil && at.Began().After(q.After.Began()):
+		case len(page.Decisions) == 1:
+			page.Next = &at
+			return page, nil
+		default:
+			page.Decisions = []status.Decision{{Kind: status.Freeze, At: at.Began(), Cursor: at, Text: fmt.Sprint("decision ", age)}}
+		}
+	}
+	return page, nil
+}
+
 func (m manyChanges) List(_ context.Context, q change.Query) (page change.Page, _ error) {
 	examined := 0
 	for i, age := range m {
@@ -107,6 +122,8 @@ func TestActivityMergesAllLists(t *testing.T) {
 				switch {
 				case item.Op != nil:
 					texts = append(texts, item.Op.OpID)
+				case item.Decision != nil:
+					texts = append(texts, item.Decision.Text)
 				case item.Outside != nil:
 					texts = append(texts, fmt.Sprint("outside ", item.Outside.Target.Guest.VMID))
 				default:
@@ -123,6 +140,10 @@ func TestActivityMergesAllLists(t *testing.T) {
 		if got := all(fmt.Sprintf("limit=%d", limit)); !slices.Equal(got, want) {
 			t.Errorf("pages of %d: got %q, want %q", limit, got, want)
 		}
+		more := slices.Concat(want[:5], []string{"decision 4"}, want[5:9], []string{"decision 15"}, want[9:], []string{"decision 40"})
+		if got := all(fmt.Sprintf("decisions=true&limit=%d", limit)); !slices.Equal(got, more) {
+			t.Errorf("pages of %d: got %q, want %q", limit, got, more)
+		}
 	}
 	for query, want := range map[string]int{
 		"kind=operation": 0, "state=succeeded": 0, "kind=change": 4, "vmid=112": 2, "person=root": 4,
@@ -130,7 +151,12 @@ func TestActivityMergesAllLists(t *testing.T) {
 	} {
 		got := slices.DeleteFunc(all(query), func(text string) bool { return !strings.HasPrefix(text, "outside") })
 		if len(got) != want {
-			t.Errorf("%s: got %q, want %d things that were destroyed without an order", query, got, want)
+			t.Errorf("%s: got %q, want %d things that were destroyed outside writ", query, got, want)
+		}
+	}
+	for _, filter := range []string{"kind=change", "kind=operation", "outcome=done", "signer=alice"} {
+		if got := all("decisions=true&" + filter); slices.Contains(got, "decision 4") {
+			t.Errorf("%s: got %q", filter, got)
 		}
 	}
 	wantStatus(t, s.do(get("/v1/activity?cursor=3f9c2ab41d6e4a70:memory:ops-"+ageCursor(1).String())), 412)

@@ -44,6 +44,10 @@ func (f *fakeStatus) Count(_ context.Context, q status.Query) (status.Counts, er
 	return f.counts, f.err
 }
 
+func (f *fakeStatus) Decisions(context.Context, status.Query) (status.DecisionPage, error) {
+	return status.DecisionPage{}, nil
+}
+
 func (f *fakeStatus) WaitFor(ctx context.Context, p eventstore.Position) error { return f.wait(ctx, p) }
 func (f *fakeStatus) Lag() projections.Lag                                     { return f.page.Lag }
 

@@ -44,6 +44,8 @@ type Query struct {
 	Undecided []op.Nonce
 	// From (inclusive) and Until (exclusive) limit when the op began. Zero: no limit.
 	From, Until time.Time
+	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
+	KeepsOnce bool
 
 	// After is the Next of the previous page; nil for the first.
 	After *Cursor
@@ -195,7 +197,11 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 		if err := r.parse(data); err != nil {
 			return Page{}, fmt.Errorf("list ops: %w", err)
 		}
-		if o := q.read(&r); q.matches(&o) {
+		omitted, err := q.omits(ctx, view, &r)
+		if err != nil {
+			return Page{}, fmt.Errorf("list ops: %w", err)
+		}
+		if o := q.read(&r); !omitted && q.matches(&o) {
 			o.Cursor = Cursor{format, key}
 			if len(page.Ops) == q.Limit {
 				page.Next = &Cursor{format, key}
@@ -335,8 +341,12 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 			if err := r.parse(e.Value); err != nil {
 				return fmt.Errorf("count ops: %w", err)
 			}
+			omitted, err := q.omits(ctx, view, &r)
+			if err != nil {
+				return fmt.Errorf("count ops: %w", err)
+			}
 			found := q.read(&r)
-			if !q.matchesButPerson(&found) {
+			if omitted || !q.matchesButPerson(&found) {
 				continue
 			}
 			for _, p := range found.people() {

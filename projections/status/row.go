@@ -65,6 +65,8 @@ type row struct {
 	// SetAside and VoidedBy are of a withdrawn op.
 	SetAside op.Nonce `json:"set_aside,omitzero"`
 	VoidedBy string   `json:"voided_by,omitempty"`
+	// Unmarks is the stay whose marks a guest-keep removes.
+	Unmarks string `json:"unmarks,omitempty"`
 }
 
 // begin returns the row of an op that starts with this event.
@@ -106,6 +108,9 @@ func (r *row) follow(rec projections.Event) {
 		r.Blocked = false
 		r.Recalled = false
 		r.readDocument(e.Envelope)
+		if e.Class == op.GuestKeep {
+			r.Unmarks = e.Intent.Params.SetAside
+		}
 		if e.Keyless {
 			r.RequestedBy = callerOf(e.SubmittedBy)
 		}
@@ -137,31 +142,39 @@ func (r *row) follow(rec projections.Event) {
 
 // readRequest keeps what an op was about that was withdrawn before it began. Its own stream doesn't say that.
 func (r *row) readRequest(document []byte) {
-	envelope, err := signedop.Assemble(document)
-	if err != nil {
+	d, ok := requestedDocument(document)
+	if !ok {
 		return
 	}
-	u, err := signedop.Parse(envelope)
-	if err != nil {
-		return
-	}
-	d := u.UnverifiedDocument() // the service has written it
 	r.Class = d.Class
 	r.Target = d.Target
 	r.Name = d.Expect.Name
 	if !d.AtOnce { // the guest stays in the recycle bin when people decline to destroy it early
 		r.SetAside = d.SetAside
 	}
-	r.readDocument(envelope)
+	r.describe(d)
+}
+
+func requestedDocument(payload []byte) (d signedop.Document, ok bool) {
+	envelope, err := signedop.Assemble(payload)
+	if err != nil {
+		return d, false
+	}
+	u, err := signedop.Parse(envelope)
+	if err != nil {
+		return d, false
+	}
+	return u.UnverifiedDocument(), true // the service has written it
 }
 
 // readDocument keeps what lists show of the signed document. A keyless op has none.
 func (r *row) readDocument(envelope []byte) {
-	u, err := signedop.Parse(envelope)
-	if err != nil {
-		return
+	if u, err := signedop.Parse(envelope); err == nil {
+		r.describe(u.UnverifiedDocument()) // the gate has verified it
 	}
-	d := u.UnverifiedDocument() // the gate has verified it
+}
+
+func (r *row) describe(d signedop.Document) {
 	r.Reason = d.Reason
 	r.RequestedBy = d.RequestedBy
 	r.Title = d.Params.CallTitle()
@@ -279,6 +292,10 @@ const (
 
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
 	byRemoval  = "r" // see removalKey
+	byKeep     = "k" // see indexKeep
+
+	decisions    = "d" // with a sort key
+	newestPolicy = "p"
 )
 
 func opIDKey(id string) string { return byOpID + id }

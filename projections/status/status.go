@@ -1,5 +1,5 @@
 // Package status lists and counts all ops, newest first, with filters by state, class, guest, node,
-// people, text and time.
+// people, text and time. It also lists people's decisions: approvals, freezes and changes of the policy.
 //
 // [View] is the projection that builds the view, [Ops] answers queries from it. The view
 // lags behind the ledger, and each answer says how far. Code that acts on an op reads
@@ -13,11 +13,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -115,7 +118,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 13
+const format = 14
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -125,7 +128,8 @@ func (View) Format() int { return format }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, request.StreamPrefix)}
+	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream}
+	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, others...)}
 }
 
 // Apply implements [projections.Projection]. An event that can't be decoded marks its own
@@ -133,7 +137,10 @@ func (View) Filter() eventstore.Filter {
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if n, ok := request.NonceOfStream(string(e.Stream)); ok {
 		follow(view, n, e.Recorded)
-		return nil
+		return recordDecision(ctx, view, e.Recorded)
+	}
+	if strings.HasPrefix(string(e.Stream), standing.Register) || strings.HasPrefix(string(e.Stream), gate.PolicyStream) {
+		return recordDecision(ctx, view, e.Recorded)
 	}
 	nonceKey := byNonce + projections.Key(e.Stream)
 	at, known, err := view.Get(ctx, nonceKey)
@@ -190,6 +197,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
 	}
 	indexRemoval(view, &r, e.Recorded)
+	indexKeep(view, &r, at)
 	return nil
 }
 

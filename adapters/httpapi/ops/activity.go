@@ -30,6 +30,9 @@ type activityInput struct {
 	Kind   string `query:"kind" enum:"operation,change" doc:"Only operations, or only changes."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of items to return."`
 	Cursor string `query:"cursor" maxLength:"200" doc:"The value of next from the previous page. It also works with different filters."`
+
+	// Older clients don't expect that member of an item.
+	Decisions bool `query:"decisions" doc:"Also list approvals, freezes and changes of the policy, unless kind or outcome is given."`
 }
 
 // An Activity is one page of operations and changes.
@@ -46,7 +49,20 @@ type ActivityItem struct {
 	Change *ChangeItem `json:"change,omitempty" doc:"A change that passed the gateway, or an attempt that was refused there."`
 	Gap    *ChangeGap  `json:"gap,omitempty" doc:"Changes that passed the gateway without being recorded."`
 	// Outside needs no gateway.
-	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed without an order."`
+	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed outside writ."`
+
+	Decision *Decision `json:"decision,omitempty" doc:"What people decided. Only listed on request."`
+}
+
+// A Decision is an approval, a freeze, the end of a freeze, or a change of the policy.
+type Decision struct {
+	ID     string    `json:"id"`
+	At     time.Time `json:"at"`
+	Kind   string    `json:"kind" enum:"approval,freeze,unfreeze,policy"`
+	By     []string  `json:"by,omitempty" nullable:"false" doc:"Who decided. The author of a policy isn't on record."`
+	Text   string    `json:"text" doc:"What was decided, in a sentence."`
+	Detail string    `json:"detail,omitempty" doc:"The reason for a freeze, or how the policy changed. Long texts are truncated."`
+	Nonce  string    `json:"nonce,omitempty" doc:"The request that was approved."`
 }
 
 // A ChangeItem is a change in a list.
@@ -93,7 +109,7 @@ func (a *api) registerActivity() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
 		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, " +
-			"the attempts that it refused, and what was destroyed without an order. Items must match all filters. " +
+			"the attempts that it refused, and what was destroyed outside writ. Items must match all filters. " +
 			"Changes have no state, class, identity, signer or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
@@ -123,7 +139,7 @@ func (p *activityPart) newest() time.Time {
 }
 
 // beginning is the cursor for the first page of all lists.
-const beginning = "0_0_0"
+const beginning = "0_0_0_0"
 
 var errActivityCursor = errors.New("the cursor doesn't belong to this list: start again with the first page")
 
@@ -135,7 +151,9 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	q.Limit = in.Limit
 	prefix := a.LedgerText() + ":activity-"
 	out := &activityOutput{Body: Activity{CaughtUp: a.Status.Lag().CaughtUp, RecordsChanges: a.RecordsChanges}}
-	lists := []func(context.Context, status.Query, string) (activityPart, error){a.activeOps, a.activeChanges, a.activeOutside}
+	lists := []func(context.Context, status.Query, string) (activityPart, error){
+		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions,
+	}
 	parts := make([]activityPart, len(lists))
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
@@ -145,7 +163,8 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
 	filtersByWrit := q.Class != "" || q.Identity != "" || q.Signer != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
-	excluded := []bool{in.Kind == "change", onlyOps, onlyOps} // in the order of lists
+	withDecisions := in.Decisions && in.Kind == "" && len(q.Outcomes) == 0
+	excluded := []bool{in.Kind == "change", onlyOps, onlyOps, onlyOps || !withDecisions} // in the order of lists
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {
 			continue
@@ -203,12 +222,8 @@ func merge(parts []activityPart, limit int) (items []ActivityItem, next string) 
 }
 
 func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p activityPart, err error) {
-	if cursor != "0" {
-		at, err := status.ParseCursor(cursor)
-		if err != nil {
-			return p, errActivityCursor
-		}
-		q.After = &at
+	if q.After, err = viewCursor(cursor); err != nil {
+		return p, err
 	}
 	page, err := a.Status.List(ctx, q)
 	for i := range page.Ops {
@@ -219,6 +234,35 @@ func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p a
 		p.next, p.rest = page.Next.String(), page.Next.Began()
 	}
 	return p, err
+}
+
+func (a *api) activeDecisions(ctx context.Context, q status.Query, cursor string) (p activityPart, err error) {
+	if q.After, err = viewCursor(cursor); err != nil {
+		return p, err
+	}
+	page, err := a.Status.Decisions(ctx, q)
+	for _, d := range page.Decisions {
+		item := &Decision{
+			ID: d.Cursor.String(), At: d.At, Kind: string(d.Kind), By: d.By, Text: d.Text, Detail: d.Detail, Nonce: string(d.Nonce),
+		}
+		p.items = append(p.items, datedItem{ActivityItem{Decision: item}, d.At, item.ID})
+	}
+	if page.Next != nil {
+		p.next, p.rest = page.Next.String(), page.Next.Began()
+	}
+	return p, err
+}
+
+// viewCursor parses a cursor of the status view. The first page has none.
+func viewCursor(cursor string) (*status.Cursor, error) {
+	if cursor == "0" {
+		return nil, nil //nolint:nilnil // see above
+	}
+	at, err := status.ParseCursor(cursor)
+	if err != nil {
+		return nil, errActivityCursor
+	}
+	return &at, nil
 }
 
 func (a *api) activeChanges(ctx context.Context, q status.Query, cursor string) (p activityPart, err error) {

@@ -23,6 +23,7 @@ import (
 type Status interface {
 	List(ctx context.Context, q status.Query) (status.Page, error)
 	Count(ctx context.Context, q status.Query) (status.Counts, error)
+	Decisions(ctx context.Context, q status.Query) (status.DecisionPage, error)
 	WaitFor(ctx context.Context, p eventstore.Position) error
 	Lag() projections.Lag
 }
@@ -55,6 +56,8 @@ type Filter struct {
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
 	From     string   `query:"from" format:"date-time" maxLength:"40" doc:"Only operations that began at or after this time."`
 	Until    string   `query:"until" format:"date-time" maxLength:"40" doc:"Only operations that began before this time."`
+
+	KeepsOnce bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
 }
 
 type opsInput struct {
@@ -169,6 +172,7 @@ func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
 		// Recorded names have no surrounding spaces, but pasted names often do.
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
+		KeepsOnce: in.KeepsOnce,
 	}
 	for _, o := range in.Outcome {
 		q.Outcomes = append(q.Outcomes, status.Outcome(o))

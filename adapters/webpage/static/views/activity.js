@@ -1,5 +1,5 @@
 // Everything that ran, was blocked or withdrawn, with search, filters and a chart of the last 30 days, and the changes
-// that passed the gateway. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
+// that passed the gateway, and people's decisions. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
 
 import { answerText, callText, callerText, changeText, originText, outcomeOfChange, settingsText } from '../changes.js';
 import { element, icon, renew } from '../element.js';
@@ -31,7 +31,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   const { get } = context;
   const midnight = days => new Date(new Date().setHours(0, 0, 0, 0) - (days - 1) * day).toISOString();
   const filters = () => ({ search: wanted, person, from: span === 'all' ? '' : midnight(daysOf[span] ?? 30) });
-  const ask = (path, filters) => get(`${path}?${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
+  const ask = (path, filters) =>
+    get(`${path}?keeps_once=true&${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
   let items = [], more, counts, chartOf, inBin, recorded = false, lags = false;
   // Readers who come back to this list see as much of it as before.
   let wants = history.state?.wants ?? atOnce;
@@ -57,6 +58,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       const page = await ask('/v1/activity', {
         ...filters(),
         kind,
+        decisions: true,
         [outcome === recycled ? 'class' : 'outcome']: outcome,
         limit: Math.min(wants - found.length, most),
         cursor: next,
@@ -64,7 +66,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       found.push(...page.items);
       next = page.next;
       lags = page.caught_up === false;
-      recorded ||= page.records_changes || page.items.some(i => !i.op);
+      recorded ||= page.records_changes || page.items.some(i => !i.op && !i.decision);
     } while (next && found.length < wants);
     more = Boolean(next);
     return found;
@@ -79,7 +81,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const sum = (groups, is = () => true) => groups.filter(is).reduce((n, g) => n + g.ops, 0);
     const week = chartOf.groups.filter(g => g.day >= midnight(7)), blocked = sum(week, g => g.outcome === 'blocked');
     const has = name => g => !name || g.outcome === name || g.class === name;
-    const mixed = recorded && kind !== 'operation', counted = name => !mixed || !shared.includes(name);
+    const mixed = recorded && kind !== 'operation', decided = items.some(i => i.decision);
+    const counted = name => (!mixed || !shared.includes(name)) && (name !== '' || !decided);
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
@@ -90,7 +93,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       .filter(name => kind !== 'change' || shared.includes(name))
       .filter(name => name === outcome || mayOccur(name));
     const people = [...new Set([
-      ...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person,
+      ...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user),
+      ...items.flatMap(i => i.decision?.by ?? []), person,
     ])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
@@ -160,8 +164,19 @@ function tableRow({ key, at, is: { word, sign, colour }, what, who }) {
     cell(undefined, what), cell(undefined, who), cell('right when', time(at, 'clock')));
 }
 
-const rowOf = ({ op, change, gap, destroyed_outside: outside }) =>
-  op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : outsideRow(outside);
+const rowOf = ({ op, change, gap, decision, destroyed_outside: outside }) =>
+  op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : decision ? decisionRow(decision) : outsideRow(outside);
+
+const decisions = {
+  approval: { word: 'Approved', sign: 'done', colour: 'quiet' }, freeze: { word: 'Frozen', sign: 'shield', colour: 'look' },
+  unfreeze: { word: 'Unfrozen', sign: 'shield', colour: 'quiet' }, policy: { word: 'Policy', sign: 'tool', colour: 'quiet' },
+};
+
+const decisionRow = d => ({
+  key: `decision ${d.id}`, at: d.at, is: decisions[d.kind], who: listText(d.by ?? []),
+  what: [element(d.nonce ? 'a' : 'b', { class: 'what', href: d.nonce && `#/request/${d.nonce}` }, d.text),
+    d.detail && element('small', {}, d.detail)],
+});
 
 const opRow = o => ({
   key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o),
@@ -231,5 +246,5 @@ function chart({ groups, complete }, first) {
 
 function outsideFate({ upid, failed }) {
   if (!upid) return 'is missing';
-  return failed ? 'may have been destroyed without an order' : 'was destroyed without an order';
+  return failed ? 'may have been destroyed outside writ' : 'was destroyed outside writ';
 }

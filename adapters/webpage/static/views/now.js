@@ -32,7 +32,7 @@ export async function show(place, _params, context) {
     [asked, recovery, ended, policy, bin] = await Promise.all([
       openRequests(context, pages),
       may.read ? context.get('/v1/recovery') : none,
-      may.read ? context.get(`/v1/ops?state=succeeded,failed,voided&limit=${lately}`) : none,
+      may.read ? context.get(`/v1/ops?state=succeeded,failed,voided&keeps_once=true&limit=${lately}`) : none,
       may.read || may.submit ? context.get('/v1/policy') : undefined,
       session.recycle_bin ? context.get('/v1/bin') : { guests: [] },
     ]);
@@ -72,7 +72,7 @@ export async function show(place, _params, context) {
         section(blocked && headline !== standstill ? standstill : 'Needs attention', entries.slice(0, lately).map(attentionRow),
           entries.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${entries.length - lately} more`),
             element('ul', { class: 'list' }, entries.slice(lately).map(attentionRow)))),
-        section('Destroyed without an order', (recovery.destroyed_outside ?? []).slice(0, lately).map(outsideRow)),
+        section('Destroyed outside writ', (recovery.destroyed_outside ?? []).slice(0, lately).map(outsideRow)),
         fresh && steps(session),
         section('Needs your approval', [...unsettled.map(unknownRow), ...rows.yours]),
         section('Running', running.map(runningRow)),

@@ -3,8 +3,11 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -12,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/change"
@@ -35,8 +39,9 @@ func newChangesLsCmd(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List operations and other changes",
 		Long: `Lists operations, all other changes that passed the gateway for
-Proxmox VE, the attempts that it refused, and what was destroyed without an
-order, the newest first. Filters are combined with "and".
+Proxmox VE, the attempts that it refused, and what was destroyed outside
+writ, the newest first. Filters are combined with "and". Without --json, it also
+lists approvals, freezes and changes of the policy.
 
 A change has the outcome "started" if Proxmox VE runs it as a task. writ doesn't
 follow those: Proxmox VE's task history says how they ended.
@@ -85,7 +90,11 @@ Other changes that were made at the host's own address aren't recorded.`,
 			if err != nil {
 				return err
 			}
-			list, err := activity(cmd.Context(), c, query)
+			read := activityForPeople
+			if a.JSON {
+				read = activity
+			}
+			list, err := read(cmd.Context(), c, query)
 			if err != nil {
 				return err
 			}
@@ -112,6 +121,20 @@ Other changes that were made at the host's own address aren't recorded.`,
 }
 
 var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
+
+// activityForPeople is activity with people's decisions, and with each keep once. Older services can't list it that way.
+func activityForPeople(ctx context.Context, c *apiclient.Client, query url.Values) (ops.Activity, error) {
+	more := url.Values{"decisions": {"true"}, "keeps_once": {"true"}}
+	maps.Copy(more, query)
+	list, err := activity(ctx, c, more)
+	if p, ok := errors.AsType[*route.Problem](err); ok && (p.Status == http.StatusBadRequest || p.Status == http.StatusUnprocessableEntity) {
+		return activity(ctx, c, query)
+	}
+	return list, err
+}
+
+// decisionWords are the outcomes of the kinds of decisions.
+var decisionWords = map[string]string{"approval": "approved", "freeze": "frozen", "unfreeze": "unfrozen"}
 
 // activity returns the next page that isn't empty, or the last one.
 func activity(ctx context.Context, c *apiclient.Client, query url.Values) (list ops.Activity, err error) {
@@ -152,7 +175,12 @@ func activityRow(item ops.ActivityItem) string {
 	switch {
 	case item.Gap != nil:
 		return row(item.Gap.From, "", "unknown",
-			fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
+			fmt.Sprintf("%s until %s could not be recorded", console.Count(item.Gap.Missed, "change", "changes"),
+				console.ExactTime(item.Gap.Until)))
+	case item.Decision != nil:
+		d := item.Decision
+		what := strings.TrimSuffix(d.Text+": "+d.Detail, ": ")
+		return row(d.At, strings.Join(d.By, ", "), cmp.Or(decisionWords[d.Kind], "done"), what)
 	case item.Outside != nil:
 		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
