@@ -124,7 +124,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	}
 	if err := g.cfg.Orders.BeforeMaking(r.Context(), who.Client, making); err != nil {
 		ReplyError(w, c.Format, http.StatusInternalServerError,
-			"earlier orders for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
+			"earlier requests for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
 	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts

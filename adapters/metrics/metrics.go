@@ -99,7 +99,7 @@ func New(version string, now func() time.Time) *Metrics {
 		Name: "writ_contested_total", Help: "ALARM: tasks that the host started for attempts that had ended.",
 	})
 	m.bypassed = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed without an order.",
+		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed outside writ.",
 	})
 	m.subscribers = prometheus.NewGauge(prometheus.GaugeOpts{Name: "writ_subscribers", Help: "Subscribers that are following the ledger."})
 	build := prometheus.NewGaugeVec(

@@ -300,7 +300,7 @@ func TestDoctorFindings(t *testing.T) {
 				w.write("policy.yaml", strings.Replace(string(policy), "format: ssh", "format: ssh, revoked_at: 2026-01-01T00:00:00Z", 1))
 			},
 			console.ExitFailed, "keys fail",
-			[]string{"role operator requires 1 people, but only 0"},
+			[]string{"role operator requires 1 person, but none"},
 		},
 		"a policy that can't be meant": {
 			func(w *doctorWorld) { w.write("policy.yaml", "version: 2\n") },

@@ -327,7 +327,7 @@ func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
 	}
 	m.do("people remove ben --yes", 2, "no person")
 
-	m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 people, but only 0")
+	m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
 	m.do("people", 0, "revoked")
 	if role := m.policy().Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
 		t.Errorf("the role was loosened: %+v", role)

@@ -136,7 +136,7 @@ func TestSetupLeadsToFirstOrder(t *testing.T) {
 	must(t, err)
 	s, err := start(t, c, nil)
 	must(t, err)
-	request := do(0, "request", "--qemu", strconv.Itoa(made.Guest), "--reason", "my first order", "--url", s.URL, "--json")
+	request := do(0, "request", "--qemu", strconv.Itoa(made.Guest), "--reason", "my first request", "--url", s.URL, "--json")
 	nonce := regexp.MustCompile(`[0-9a-f]{32,}`).FindString(request)
 	do(0, "approve", nonce, "--key", at("key"), "--yes", "--url", s.URL)
 	for {

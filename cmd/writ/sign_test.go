@@ -264,7 +264,7 @@ roles:
 	writ(0, "it holds 1 now", attach("bob", "--origin", page)...)
 	writ(0, "it holds 2 now", attach("carol", "--origin", page)...)
 	inspect := []string{"inspect", path("x.writ"), "--policy", path("policy.yaml"), "--at", "2026-11-23T09:30:00Z"}
-	writ(1, "requires 1 people who sign off the web", inspect...)
+	writ(1, "requires 1 person to sign off the web", inspect...)
 
 	raw, err = os.ReadFile(path("x.writ"))
 	must(t, err)

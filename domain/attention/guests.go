@@ -25,7 +25,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		switch state := g.Wait.State; {
 		case state == bin.StateStranded:
 			e.Kind = Stuck
-			e.Text = name + " is stuck in the recycle bin"
+			e.Text = name + " is stranded in the recycle bin"
 			e.Remedy = "Keep it, or request it again"
 		case state == bin.StateDue && g.Why != "":
 			e.Text, e.Remedy = name+" is overdue: "+g.Why, "Remove the cause, or keep the guest"

@@ -36,7 +36,7 @@ func TestStrandedAndOverdueGuestsNeedAttention(t *testing.T) {
 		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue,
 			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
 		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
-	}, 0, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
+	}, 0, now), "web-1 (100) is stranded", "is overdue: no backup", "is overdue: 1 more")
 }
 
 func TestExpiringTokensNeedAttention(t *testing.T) {

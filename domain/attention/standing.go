@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -14,7 +15,7 @@ func OfFreeze(r standing.Registry) []Entry {
 	}
 	return []Entry{{
 		Kind: Frozen, Edition: fmt.Sprint(r.Frozen.Freeze, " ", r.Frozen.At.Unix()), View: "freeze",
-		Text:   r.Frozen.By + " has frozen standing orders and the recycle bin",
+		Text:   gate.Subject(r.Frozen.By) + " has frozen standing orders and the recycle bin",
 		Remedy: "When the danger is over, end the freeze on the web page, or see writ freeze --help",
 	}}
 }

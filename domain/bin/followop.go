@@ -45,11 +45,11 @@ func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
 	triedAgain := g.InBin() && WasFencedOff(o)
 	switch {
 	case !g.isOwnOp(o):
-		return StrandedRefused, "another order was submitted with its nonce"
+		return StrandedRefused, "another writ was submitted with its nonce"
 	case voided && expired:
 		return "", ""
 	case voided:
-		return StrandedRefused, cmp.Or(o.Voided.Reason, "its order is void")
+		return StrandedRefused, cmp.Or(o.Voided.Reason, "its request is void")
 	case failedForGood && !triedAgain:
 		return StrandedFailed, "its operation has failed: " + o.Failed.Message
 	}

@@ -19,7 +19,7 @@ const (
 	StateWaiting    State = "waiting"    // for its day, or for approvals
 	StateDue        State = "due"        // it is approved, and its day has come
 	StateDestroying State = "destroying" // its op was released
-	StateStranded   State = "stranded"   // its order can't run, so it stays until people decide
+	StateStranded   State = "stranded"   // its request can't run, so it stays until people decide
 	StateLeaving    State = "leaving"    // it is kept, but may still have the marks of the recycle bin
 	StateKept       State = "kept"
 	StateGone       State = "gone"

@@ -137,11 +137,11 @@ func (g Guest) expire(l Look, now time.Time) Event {
 	case g.State == StateStranded:
 		return nil
 	case expired && l.Backup != nil && l.Backup.Lacks != "":
-		return g.strand(l, StrandedExpired, "its order has expired: %s", l.Backup.Lacks)
+		return g.strand(l, StrandedExpired, "its request has expired: %s", l.Backup.Lacks)
 	case expired:
-		return g.strand(l, StrandedExpired, "its order has expired")
+		return g.strand(l, StrandedExpired, "its request has expired")
 	case !g.Day.Before(g.Order.ExpiresAt):
-		return g.strand(l, StrandedExpired, "its day has moved to %s, and its order expires before that", formatTime(g.Day))
+		return g.strand(l, StrandedExpired, "its day has moved to %s, and its request expires before that", formatTime(g.Day))
 	}
 	return nil
 }

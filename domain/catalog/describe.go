@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 func opStarted(e *op.Started) string {
@@ -99,7 +100,7 @@ func refusalsCounted(e *op.RefusalsCounted) string {
 	for _, n := range e.ByReason {
 		total += n
 	}
-	return fmt.Sprintf("%d more refusals", total)
+	return text.Count(int(total), "more refusal", "more refusals")
 }
 
 func requestMade(e *request.Made) string {
@@ -204,7 +205,7 @@ func tasksRead(e *outside.TasksRead) string {
 	if len(e.Missed) > 0 {
 		return "ALARM: " + outside.Missed(e.Missed)
 	}
-	return fmt.Sprintf("the tasks of %d nodes were read", len(e.Nodes))
+	return "the tasks of " + text.Count(len(e.Nodes), "node", "nodes") + " were read"
 }
 
 func noticesRead(e *notice.Handled) string {

@@ -91,7 +91,7 @@ var rows = []Row{
 	}, collect(notice.Operation)),
 	row(bin.TypeDayMoved, bin.StreamPrefix, func(e *bin.DayMoved) string { return e.Reason }, collect(notice.Operation)),
 	row(bin.TypeStranded, bin.StreamPrefix, func(e *bin.Stranded) string {
-		return "its order can't run, so it stays until people decide: " + e.Reason
+		return "its request can't run, so it stays until people decide: " + e.Reason
 	}, collect(notice.Operation)),
 	row(bin.TypeReleased, bin.StreamPrefix, func(e *bin.Released) string {
 		return fmt.Sprintf("it is unchanged, so attempt %d of request %s may run", e.Attempt, e.Request.Short())
@@ -101,10 +101,10 @@ var rows = []Row{
 		return "it stays until people decide: " + e.Reason
 	}, collect(notice.Operation)),
 	row(bin.TypeDestroyed, bin.StreamPrefix, func(e *bin.Destroyed) string {
-		return "its order was carried out: op " + e.OpID
+		return "its request was carried out: op " + e.OpID
 	}, collect(notice.Operation)),
 	row(bin.TypeKept, bin.StreamPrefix, func(e *bin.Kept) string {
-		return fmt.Sprintf("kept by %s, which bars every earlier order: %s", e.By, e.Reason)
+		return fmt.Sprintf("kept by %s, which bars every earlier writ: %s", e.By, e.Reason)
 	}, collect(notice.Operation)),
 	row(bin.TypeMarksRemoved, bin.StreamPrefix, marksRemoved, collect(notice.Operation)),
 	row(bin.TypeDetachBegan, bin.StreamPrefix, func(e *bin.DetachBegan) string {
@@ -117,7 +117,7 @@ var rows = []Row{
 		return "the volumes are detached, which doesn't count as a change"
 	}, collect(notice.Operation)),
 	row(bin.TypeVanished, bin.StreamPrefix, func(*bin.Vanished) string {
-		return "it no longer exists, although its order was not released"
+		return "it no longer exists, although its request was not released"
 	}, collect(notice.Operation)),
 	row(op.TypeSetAside, op.BinPrefix, func(e *op.SetAside) string {
 		return fmt.Sprintf("%s %d (%s) is in the recycle bin: op %s", e.Guest.Type, e.Guest.VMID, e.Name, e.OpID)

@@ -1,8 +1,9 @@
 package change
 
 import (
-	"fmt"
 	"strconv"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Refusal is an attempt that the gateway refused, or a sign-in that failed.
@@ -30,5 +31,5 @@ func MoreText(n int) string {
 	if n == 1 {
 		return "1 more attempt was refused within a minute"
 	}
-	return fmt.Sprintf("%d more attempts were refused within a minute", n)
+	return text.Count(n, "more attempt was", "more attempts were") + " refused within a minute"
 }

@@ -163,7 +163,7 @@ func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observ
 // checkReleased returns why an op that has waited must not run now.
 func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, owner op.Observed) error {
 	if !g.HasReleased(n, e.cfg.Clock.Now()) {
-		return fmt.Errorf("the guest was not checked and released for this order (its state is %s): "+
+		return fmt.Errorf("the guest was not checked and released for this request (its state is %s): "+
 			"approve its request, which runs the op on its day", g.State)
 	}
 	switch task, err := e.findStartTask(ctx, g, owner); {

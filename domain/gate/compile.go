@@ -329,24 +329,24 @@ func (c *compiler) holders(path string, r *role, people map[string]Person) {
 	case r.quorum < 1:
 		c.problem(path+".quorum", "%d: at least one person must sign", r.quorum)
 	case r.quorum > n:
-		c.problem(path+".quorum", "%d people must sign, but only %d hold the role", r.quorum, n)
+		c.problem(path+".quorum", "%s must sign, but the role has %s", countPeople(r.quorum), text.Count(n, "holder", "holders"))
 	case (r.fido.Touch || r.fido.PIN) && r.quorum > able:
-		c.problem(path+".fido", "%d must sign with a FIDO key, but only %d of the holders have one", r.quorum, able)
+		c.problem(path+".fido", "%d must sign with a FIDO key, but %s one", r.quorum, holdersHave(able))
 	case r.offWeb < 0 || r.offWeb > r.quorum:
 		c.problem(path+".off_web", "%d is not from 0 to the quorum, %d", r.offWeb, r.quorum)
 	case r.offWeb > len(r.signOffWeb):
-		c.problem(path+".off_web", "%d must sign off the web, but only %d of the holders have a key for that, other than a passkey%s",
-			r.offWeb, len(r.signOffWeb), demand)
+		c.problem(path+".off_web", "%d must sign off the web, but %s a key for that, other than a passkey%s",
+			r.offWeb, holdersHave(len(r.signOffWeb)), demand)
 	case r.quorum == n && !r.requesterCounts:
 		c.policy.warnings = append(c.policy.warnings, fmt.Sprintf(
-			"%s.quorum: all %d holders must sign and the requester does not count, "+
+			"%s.quorum: every holder must sign and the requester does not count, "+
 				"so nothing that a holder requests can be allowed: give the role another holder, "+
-				"or requester_counts: true", path, n))
+				"or requester_counts: true", path))
 	case r.offWeb > 0 && r.offWeb == len(r.signOffWeb) && !r.requesterCounts:
 		c.policy.warnings = append(c.policy.warnings, fmt.Sprintf(
-			"%s.off_web: all %d holders who can sign off the web must do so and the requester does not count, "+
+			"%s.off_web: every holder who can sign off the web must do so and the requester does not count, "+
 				"so nothing that one of them requests can be allowed: enrol another key of one more holder, "+
-				"or give the role requester_counts: true", path, r.offWeb))
+				"or give the role requester_counts: true", path))
 	}
 }
 

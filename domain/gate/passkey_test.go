@@ -98,7 +98,7 @@ func TestPasskeysInAPolicy(t *testing.T) {
 			r := d.Roles["stopper"]
 			r.OffWeb = 1
 			d.Roles["stopper"] = r
-		}, "roles.stopper.off_web: 1 must sign off the web, but only 0"},
+		}, "roles.stopper.off_web: 1 must sign off the web, but none"},
 		"no origins at all": {
 			func(d *gate.PolicyDocument) { d.People["bob"].Keys[1].Origins = []string{} }, "people.bob.keys[1].origins: given but empty",
 		},
@@ -108,7 +108,7 @@ func TestPasskeysInAPolicy(t *testing.T) {
 				Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "1h", OffWeb: 1,
 				FIDO: gate.FIDO{Touch: true}, Allow: d.Roles["touched"].Allow,
 			}
-		}, "roles.touched.off_web: 1 must sign off the web, but only 0"},
+		}, "roles.touched.off_web: 1 must sign off the web, but none"},
 	} {
 		doc, _, _ := passkeys(t)
 		if _, err := gate.Compile(doc, 1); err != nil {
@@ -138,7 +138,7 @@ func TestRequesterDoesNotCountOffTheWeb(t *testing.T) {
 	doc.Roles = map[string]gate.Role{"two": two, "three": three}
 	p := must(gate.Compile(doc, serial))
 	w := strings.Join(p.Warnings(), "\n")
-	if !strings.Contains(w, "roles.two.off_web: all 1 holders") || strings.Contains(w, "roles.three") {
+	if !strings.Contains(w, "roles.two.off_web: every holder") || strings.Contains(w, "roles.three") {
 		t.Errorf("got the warnings %q, want one of role two", w)
 	}
 	r := allowed()
@@ -174,7 +174,7 @@ func TestShortages(t *testing.T) {
 					}
 				}
 			}
-		}, "role operator: 1 must sign off the web, but only 0"},
+		}, "role operator: 1 must sign off the web, but none"},
 		"but two are revoked": {func(d *gate.PolicyDocument) {
 			for _, p := range []string{"alice", "bob", "carol"} {
 				for i := range d.People[p].Keys {

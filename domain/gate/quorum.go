@@ -94,15 +94,15 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 		return n.signers, "", ""
 	case len(n.signers) >= r.quorum:
 		return nil, QuorumNotMet,
-			fmt.Sprintf("signatures: role %s requires %d people who sign off the web, %d did: "+
+			fmt.Sprintf("signatures: role %s requires %s to sign off the web, %d did: "+
 				"let a holder cosign with a key that is not a passkey (writ cosign)",
-				r.name, r.offWeb, len(n.offWeb))
+				r.name, countPeople(r.offWeb), len(n.offWeb))
 	case !n.held:
 		// Not even with a revoked or expired key.
 		return nil, RoleNotPermitted, fmt.Sprintf("role: no signer holds %s (%s); its holders are %s",
 			r.name, strings.Join(n.notes, "; "), quoteAll(r.holders))
 	}
-	why := fmt.Sprintf("signatures: %d of the %d people that role %s requires", len(n.signers), r.quorum, r.name)
+	why := fmt.Sprintf("signatures: %d of the %s that role %s requires", len(n.signers), countPeople(r.quorum), r.name)
 	if len(n.notes) > 0 {
 		why += " (" + strings.Join(n.notes, "; ") + ")"
 	}

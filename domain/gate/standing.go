@@ -203,10 +203,11 @@ func exceeded(limits []signedop.Limit, uses []StandingUse) string {
 			return "limits: " + err.Error()
 		case n <= l.Ops:
 		case per == 0:
-			return fmt.Sprintf("limits: the standing order is for %d ops, and all were ordered: sign a new one", l.Ops)
+			return fmt.Sprintf("limits: the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
 		default:
 			free := uses[len(uses)-1-l.Ops].At.Add(per + LaunchWithin)
-			return fmt.Sprintf("limits: the standing order is for %d ops in %s: the next is possible after %s", l.Ops, l.Per, stamp(free))
+			return fmt.Sprintf("limits: the standing order is for %s in %s: the next is possible after %s",
+				text.Count(l.Ops, "op", "ops"), l.Per, stamp(free))
 		}
 	}
 	return ""

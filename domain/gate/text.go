@@ -35,3 +35,13 @@ func quoteAll(list []string) string {
 	}
 	return b.String()
 }
+
+func countPeople(n int) string { return text.Count(n, "person", "people") }
+
+// holdersHave says how many of a role's holders have something, if they are too few.
+func holdersHave(n int) string {
+	if n == 0 {
+		return "none of its holders has"
+	}
+	return "only " + text.Count(n, "of its holders has", "of its holders have")
+}

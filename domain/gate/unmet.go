@@ -60,11 +60,10 @@ func (p *Policy) shortage(now time.Time, r *role, requestedBy string) string {
 	}
 	switch {
 	case able < r.quorum:
-		return fmt.Sprintf("role %s requires %d people, but only %d of its holders have a valid key", r.name, r.quorum, able)
+		return fmt.Sprintf("role %s requires %s, but %s a valid key", r.name, countPeople(r.quorum), holdersHave(able))
 	case offWeb < r.offWeb:
-		return fmt.Sprintf("role %s: %d must sign off the web, "+
-			"but only %d of its holders have a valid key for that, other than a passkey",
-			r.name, r.offWeb, offWeb)
+		return fmt.Sprintf("role %s: %d must sign off the web, but %s a valid key for that, other than a passkey",
+			r.name, r.offWeb, holdersHave(offWeb))
 	}
 	return ""
 }

@@ -46,7 +46,7 @@ func TestNoticesNameAgents(t *testing.T) {
 
 // Among others, this is how people learn that an order would have hit another guest.
 func TestNoticesOfFailuresSayWhy(t *testing.T) {
-	const why = "payments-db was protected. The order was for worker-1, which had this number before"
+	const why = "payments-db was protected. The request was for worker-1, which had this number before"
 	h := op.Header{
 		Nonce: "00112233445566778899aabbccddeeff", OpID: "0a1b", Class: op.GuestDestroy,
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}},
@@ -115,7 +115,7 @@ func TestEachSetbackOfAWaitHasItsOwnNotice(t *testing.T) {
 	for _, wait := range []request.Wait{
 		{State: bin.StateWaiting, Day: day, Cause: bin.MovedByOutage, Why: "writ was down"},
 		{State: bin.StateWaiting, Day: day.Add(time.Hour), Cause: bin.MovedByOutage, Why: "writ was down"},
-		{State: bin.StateStranded, Day: day.Add(time.Hour), Cause: bin.StrandedExpired, Why: "its order has expired"},
+		{State: bin.StateStranded, Day: day.Add(time.Hour), Cause: bin.StrandedExpired, Why: "its request has expired"},
 	} {
 		n := notice.OfWait(request.Request{Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", Wait: &wait}, doc, day)
 		if n == nil || ids[n.ID] || !strings.HasPrefix(n.Text, wait.Why+"\nTo keep it: writ decline 7865daa7") {

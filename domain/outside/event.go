@@ -65,11 +65,11 @@ func (e *Destroyed) String() string {
 	case e.UPID == "":
 		return fmt.Sprintf("%s is missing, and no task shows who destroyed or moved it. It was last there at %s", what, at)
 	case e.Failed != "":
-		return fmt.Sprintf("%s tried to destroy %s without an order, until %s. A part may be gone: %s", e.User, what, at, e.Failed)
+		return fmt.Sprintf("%s tried to destroy %s outside writ, until %s. A part may be gone: %s", e.User, what, at, e.Failed)
 	case e.Replaced:
-		return fmt.Sprintf("%s was replaced by a backup without an order, by %s at %s", what, e.User, at)
+		return fmt.Sprintf("%s was replaced by a backup outside writ, by %s at %s", what, e.User, at)
 	}
-	return fmt.Sprintf("%s was destroyed without an order, by %s at %s", what, e.User, at)
+	return fmt.Sprintf("%s was destroyed outside writ, by %s at %s", what, e.User, at)
 }
 
 // Outcome returns what is known about the target.

@@ -130,7 +130,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			w.cfg.Report(err)
 		}
 		if err != nil && !failing {
-			w.cfg.Log.Warn("can't see everything that is destroyed without an order, trying again", "err", err)
+			w.cfg.Log.Warn("can't see everything that is destroyed outside writ, trying again", "err", err)
 		}
 		failing = err != nil
 		if w.cfg.Clock.Wait(ctx, lookEvery) != nil {
@@ -395,7 +395,7 @@ func Missed(gaps []Gap) string {
 	for _, g := range gaps {
 		texts = append(texts, g.String())
 	}
-	return "what was destroyed without an order isn't known for " + strings.Join(texts, ", ")
+	return "what was destroyed outside writ isn't known for " + strings.Join(texts, ", ")
 }
 
 func (w *Watcher) header() Header {

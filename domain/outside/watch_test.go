@@ -228,11 +228,11 @@ func TestReportsWhatOthersDestroy(t *testing.T) {
 	}{
 		"guest": {
 			func(w *world) { w.destroys("root@pam", 100) },
-			[]string{"web-1 (qemu 100, node pve1) was destroyed without an order, by root@pam at 2000-01-01T00:09:59Z"},
+			[]string{"web-1 (qemu 100, node pve1) was destroyed outside writ, by root@pam at 2000-01-01T00:09:59Z"},
 		},
 		"disk": {
 			func(w *world) { w.ends("pve1", outside.Task{User: "bob@pve", Target: disk}) },
-			[]string{"volume local-lvm:vm-100-disk-1 (node pve1) was destroyed without an order, by bob@pve"},
+			[]string{"volume local-lvm:vm-100-disk-1 (node pve1) was destroyed outside writ, by bob@pve"},
 		},
 		"expected": {func(w *world) { w.destroys("ci@pve!runner", 100) }, []string{"by ci@pve!runner"}},
 		"ordered":  {func(w *world) { w.own[w.destroys("writ@pve!w-1", 100)] = true }, nil},
@@ -356,7 +356,7 @@ func TestNextLeaderContinues(t *testing.T) {
 		clocktest.Pass(time.Hour)
 		w.watches(time.Second) // reads everything, and ends before it can record how far
 		w.watches(time.Hour)
-		w.wants("qemu 100 (node pve1) was destroyed without an order, by root@pam", "qemu 102 (node pve1) is missing")
+		w.wants("qemu 100 (node pve1) was destroyed outside writ, by root@pam", "qemu 102 (node pve1) is missing")
 		w.watches(time.Hour)
 		w.wants("qemu 100", "qemu 102")
 	})
@@ -447,7 +447,7 @@ func TestTasksOfANodeThatWasOff(t *testing.T) {
 		w.wants("qemu 100 (node pve1) is missing")
 		w.off["pve1"] = false
 		w.watches(time.Hour)
-		w.wants("qemu 100 (node pve1) is missing", "qemu 100 (node pve1) was destroyed without an order, by root@pam")
+		w.wants("qemu 100 (node pve1) is missing", "qemu 100 (node pve1) was destroyed outside writ, by root@pam")
 		if read := slices.Collect(maps.Keys(w.events()[0].(*outside.TasksRead).Nodes)); len(read) != 2 {
 			t.Errorf("got marks of %v, want both nodes", read)
 		}

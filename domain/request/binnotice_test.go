@@ -46,7 +46,7 @@ func TestNoticeSaysWhyGuestStays(t *testing.T) {
 			w.policy.Roles["operator"].Allow[0].On.VMIDs = []string{"900"}
 			w.enforce(w.service)
 		},
-		"its order expires before that": func(w *world) {
+		"its request expires before that": func(w *world) {
 			w.setUndo("14d")
 			w.enforce(w.service)
 		},

@@ -165,7 +165,7 @@ func TestDayThatMovesPastTheExpiryStrandsTheGuest(t *testing.T) {
 				r := w.recycle()
 				happens(w, r)
 				w.reconcileUntilIdle()
-				w.wantState(bin.StateStranded, "its order expires before that. It stays until you request it again, or keep it")
+				w.wantState(bin.StateStranded, "its request expires before that. It stays until you request it again, or keep it")
 				if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err == nil {
 					t.Error("it was approved, although it can never run")
 				}

@@ -135,7 +135,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 		return refused(reasonNotOpen, "", "this request can't run any more, but %s still waits, for request %s: "+
 			"to keep it, withdraw that one, or run writ keep", g.Name(), g.Request.Short())
 	}
-	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other orders "+
+	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other requests "+
 		"for the guest can still run: see writ requests")
 }
 

@@ -204,7 +204,7 @@ func encodeDocument(doc signedop.Document) ([]byte, error) {
 		return nil, refused(reasonMalformed, bad.Field, "%s", bad.Why)
 	case err == nil && len(payload) > maxDocumentBytes:
 		return nil, refused(reasonTooLarge, "",
-			"the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
+			"the writ would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
 	}
 	return payload, err
 }
@@ -353,7 +353,7 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	for size() > maxPlanBytes {
 		if len(p.Remains) == 0 {
 			return p, refused(reasonTooLarge, "",
-				"the list of what would be lost is too long for a request: sign the order on your own (writ sign --plan)")
+				"the list of what would be lost is too long for a request: sign a writ on your own (writ sign --plan)")
 		}
 		p.Remains = p.Remains[:len(p.Remains)/2]
 		p.Unknown[len(p.Unknown)-1] = op.PlanGap{

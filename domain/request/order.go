@@ -122,7 +122,7 @@ func (h History) replacedIn(g bin.Guest) *obsolete {
 	case !h.hasWait() || g.State == bin.StateNone, own && g.State != bin.StateGone:
 		return nil
 	case own:
-		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside writ, or by another order"}
+		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside writ, or by another operation"}
 	case !h.Made.At.After(g.Order.MadeAt):
 		return &obsolete{bin.ByNewer, fmt.Sprintf("a newer request for %s replaces it: %s", g.Name(), g.Request.Short())}
 	case sameStay && (!g.State.Active() || g.State == bin.StateLeaving):
@@ -199,7 +199,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
 		current, err := d.loadOp(ctx, g.Request)
 		if err != nil {
-			return false, unavailable("the op of the guest's order can't be read: %s", journal.Redacted(g.Request, err))
+			return false, unavailable("the operation of the guest's request can't be read: %s", journal.Redacted(g.Request, err))
 		}
 		if bin.Keeps(&current) || d.keeper.IsKeeping(g) {
 			return false, errKeepPending

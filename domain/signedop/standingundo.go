@@ -58,11 +58,11 @@ func (s StandingOrder) checkUndo() error {
 	}
 	for i, c := range s.Classes {
 		if c != op.GuestDestroy && c != op.GuestStop && c != op.GuestShutdown {
-			return malformed(fmt.Sprintf("classes[%d]", i), "the recycle bin can't undo %s: allow it in another order, without undo", c)
+			return malformed(fmt.Sprintf("classes[%d]", i), "the recycle bin can't undo %s: allow it in another standing order, without undo", c)
 		}
 	}
 	if !slices.Contains(s.Classes, op.GuestDestroy) {
-		return malformed("undo", "only %s waits for it, and the order doesn't allow that: leave it out", op.GuestDestroy)
+		return malformed("undo", "only %s waits for it, and the standing order doesn't allow that: leave it out", op.GuestDestroy)
 	}
 	return nil
 }

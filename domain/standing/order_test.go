@@ -166,7 +166,7 @@ func TestLimitsHold(t *testing.T) {
 	})
 	in(t, func(s *site) {
 		s.want(s.guest(105), job.Succeeded, "")
-		s.want(s.guest(106), 0, "all were ordered")
+		s.want(s.guest(106), 0, "is used up")
 	}, func(o *signedop.StandingOrder) { o.Limits = []signedop.Limit{{Ops: 1}} })
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // An order with undo replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
@@ -86,7 +87,8 @@ func (l lineage) whyNoUse(h History, now time.Time) string {
 		return gate.Left(limit, h.Uses, now) > 0 && l.left(h, limit, now) == 0
 	}
 	if i := slices.IndexFunc(limits, usedUp); i >= 0 {
-		return fmt.Sprintf("limits: its %d ops are used up, with those under the order that it renews", limits[i].Ops)
+		return fmt.Sprintf("limits: its %s used up, with those under the standing order that it renews",
+			text.Count(limits[i].Ops, "op is", "ops are"))
 	}
 	return ""
 }

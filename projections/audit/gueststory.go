@@ -113,7 +113,7 @@ func guestWords(g bin.Guest, ev bin.Event) string {
 	case *bin.Destroyed:
 		return fmt.Sprintf("The order of %s was carried out.", name)
 	case *bin.Kept:
-		return fmt.Sprintf("%s kept %s, which bars every earlier order: %s.", e.By, name, e.Reason)
+		return fmt.Sprintf("%s kept %s, which bars every earlier writ: %s.", e.By, name, e.Reason)
 	case *bin.DetachBegan:
 		return fmt.Sprintf("The protection of %s was lifted, so that %s could detach %s.", name, e.By, strings.Join(e.Volumes, ", "))
 	case *bin.DetachEnded:

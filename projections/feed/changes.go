@@ -28,8 +28,8 @@ func OfChange(l change.Entry, agent, instance string) *notice.Event {
 	switch {
 	case l.Gap != nil:
 		e.Type, e.Outcome = "ChangesMissed", notice.Failure
-		e.Message = fmt.Sprintf("%d changes passed without being recorded, from %s to %s", l.Gap.Missed, l.Gap.From.Format(time.RFC3339),
-			l.Gap.Until.Format(time.RFC3339))
+		e.Message = fmt.Sprintf("%s passed without being recorded, from %s to %s",
+			text.Count(l.Gap.Missed, "change", "changes"), l.Gap.From.Format(time.RFC3339), l.Gap.Until.Format(time.RFC3339))
 	case l.Kind == change.MoreDenied:
 		e.Type = "ChangesRefused"
 		e.Outcome = notice.Failure

@@ -47,7 +47,7 @@ func TestCollectorsGetObservedGuest(t *testing.T) {
 	noError(t, err)
 	e, err = s.EventOf(t.Context(), eventstore.Recorded{Stream: outside.Stream, Type: outside.TypeDestroyed, Data: data})
 	if err != nil || e.GuestName != "dns-1" {
-		t.Errorf("a destroy without an order: got %+v, %v", e, err)
+		t.Errorf("a destroy outside writ: got %+v, %v", e, err)
 	}
 }
 

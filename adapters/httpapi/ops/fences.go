@@ -88,7 +88,7 @@ func (a *recoveryAPI) nextInBin(ctx context.Context, o *op.Op) (string, error) {
 	case g.IsHeld() && isOrder && bin.WasFencedOff(o):
 		return "the guest stays in the recycle bin, and writ tries its destroy again once the lost request can't arrive any more", nil
 	}
-	return "this order won't run again; writ bin ls shows what becomes of the guest", nil
+	return "this writ won't run again; writ bin ls shows what becomes of the guest", nil
 }
 
 // fencedGuestsTimeout is short, because people need the recovery queue most while the host is down.

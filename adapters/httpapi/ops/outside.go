@@ -6,7 +6,7 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 )
 
-// Destroyed is something that was destroyed without an order.
+// Destroyed is something that was destroyed outside writ.
 type Destroyed struct {
 	Target   Target    `json:"target"`
 	Name     string    `json:"name,omitempty" doc:"The guest's name, if known."`

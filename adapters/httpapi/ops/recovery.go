@@ -34,15 +34,15 @@ type Recovery struct {
 
 	Ops []RecoveryItem `json:"ops" nullable:"false" doc:"Oldest first."`
 
-	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed without an order in the last seven days, newest first."`
+	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed outside writ in the last seven days, newest first."`
 
 	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late request, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
 }
 
-// outsideShown is how long things that were destroyed without an order are shown.
+// outsideShown is how long things that were destroyed outside writ are shown.
 const outsideShown = 7 * 24 * time.Hour
 
-// destroyedOutside returns what was recently destroyed without an order.
+// destroyedOutside returns what was recently destroyed outside writ.
 func (a *recoveryAPI) destroyedOutside(ctx context.Context) (all []Destroyed, err error) {
 	newest, err := outside.List(ctx, a.Ledger, 0)
 	for _, r := range newest.Reports {
@@ -125,7 +125,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context, _ *struct{}) (*recoveryO
 		return nil, a.Fault(ctx, "list the guests that are protected", err)
 	}
 	if out.Body.Outside, err = a.destroyedOutside(ctx); err != nil {
-		return nil, a.Fault(ctx, "list what was destroyed without an order", err)
+		return nil, a.Fault(ctx, "list what was destroyed outside writ", err)
 	}
 	return out, nil
 }

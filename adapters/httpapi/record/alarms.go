@@ -27,7 +27,7 @@ type alarmsOutput struct{ Body RecordedAlarms }
 func (a *api) registerAlarms() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-alarms", Path: "/v1/audit/alarms", Summary: "List the newest alarms on record",
-		Description: "Returns the same alarms as an audit, such as a destroy without an order, but verifies nothing.",
+		Description: "Returns the same alarms as an audit, such as a destroy outside writ, but verifies nothing.",
 	}, RecordedAlarms{}, "The alarms.", nil, route.ScopeRead), a.listAlarms)
 }
 

@@ -21,6 +21,6 @@ func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed)
 	if !needsIdentity || !seen.Identity().Blank() {
 		return ""
 	}
-	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that an order can be bound to. "+
+	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that a writ can be bound to. "+
 		"If it is being restored, wait for that to end. Otherwise run as root on node %s: %s", seen.VMID, seen.Node, NewIdentity(seen.VMID))
 }

@@ -63,7 +63,7 @@ func (k *Keeper) IsKeeping(g bin.Guest) bool {
 }
 
 func isGone(g bin.Guest) error {
-	return refusal.Refused(refusal.NotFound, "", "%s can't be kept: it was destroyed outside writ, or by another order", g.Name())
+	return refusal.Refused(refusal.NotFound, "", "%s can't be kept: it was destroyed outside writ, or by another operation", g.Name())
 }
 
 // TooLate returns the refusal to keep a guest that is gone.

@@ -27,7 +27,7 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.M
 		return decided.event, nil
 	})
 	if err != nil {
-		return Task{}, meaning, unavailable("the order can't be put on record: %v; nothing was done", err)
+		return Task{}, meaning, unavailable("the call can't be put on record: %v; nothing was done", err)
 	}
 	if decided.rejection != nil {
 		return Task{}, meaning, decided.rejection
@@ -134,7 +134,7 @@ func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, 
 
 // rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
 func (w opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
-	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, order it yourself: writ request %d", m.Why, w.guest.VMID)
+	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, request it yourself: writ request %d", m.Why, w.guest.VMID)
 	rejected := decision{rejection: refused("%s", why)}
 	if !h.Refuses(w.in, w.guest, now) {
 		rejected.event = &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}

@@ -80,7 +80,7 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (string, error) {
 	t, err := d.findOrRecordDestroy(ctx, by, g, seen)
 	if err != nil {
-		return "", unavailable("the order can't be put on record: %v; nothing was done", err)
+		return "", unavailable("the call can't be put on record: %v; nothing was done", err)
 	}
 	switch o := t.Order; {
 	case t.untried:

@@ -67,7 +67,7 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 	case <-busy:
 		return nil
 	case <-ctx.Done():
-		return unavailable("an earlier order is still being prepared")
+		return unavailable("an earlier call is still being prepared")
 	}
 }
 

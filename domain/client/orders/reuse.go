@@ -66,7 +66,7 @@ func (d *Desk) otherUse(
 		}
 		earlier, err := d.pastOf(ctx, o)
 		if err != nil {
-			return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
+			return nil, unavailable("an earlier call can't be read: %v; nothing was done", err)
 		}
 		applied := !earlier.appliedAt.IsZero()
 		// Tools can give the next guest the identity of the last one. Then it is another one if the

@@ -106,7 +106,7 @@ func neutral(cell string) string {
 	return formula.ReplaceAllString(cell, "$1'$2")
 }
 
-// writeCSV writes the operations, what was destroyed without an order, and further rows.
+// writeCSV writes the operations, what was destroyed outside writ, and further rows.
 func (r *Report) writeCSV(w io.Writer, further []*Operation) error {
 	if _, err := io.WriteString(w, "\ufeff"); err != nil { // without it, Excel doesn't read UTF-8
 		return err

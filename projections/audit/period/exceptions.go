@@ -52,7 +52,7 @@ var headings = []heading{
 			"The approver may have made the request.",
 	},
 	{
-		WithoutOrder, "Destroyed without an order",
+		WithoutOrder, "Destroyed outside writ",
 		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
 	},
 	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
@@ -140,7 +140,7 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	p.outside = append(p.outside, outsideRow(e, x, number))
 }
 
-// outsideRow returns the CSV's row for something that was destroyed without an order.
+// outsideRow returns the CSV's row for something that was destroyed outside writ.
 func outsideRow(e outside.Destroyed, x Exception, number uint64) *Operation {
 	row := &Operation{
 		Began: x.At, Ended: x.At, Action: "Destroy", Outcome: Done, Evidence: x.Title,

@@ -79,7 +79,7 @@ type Report struct {
 	// First and Last are the times of the record's first and last event.
 	First, Last time.Time
 
-	outside []*Operation // the CSV's rows for what was destroyed without an order
+	outside []*Operation // the CSV's rows for what was destroyed outside writ
 }
 
 // A replay collects a report.

@@ -131,13 +131,13 @@ func TestThePageShowsWhatOthersDestroyed(t *testing.T) {
 		}, nil
 	})
 	s.must(err)
-	dave.sees("Destroyed without an order", "cache-2", "root@pam destroyed it in Proxmox VE.")
+	dave.sees("Destroyed outside writ", "cache-2", "root@pam destroyed it in Proxmox VE.")
 	dave.looks("outside")
 	dave.goes("#/ops")
-	dave.sees("cache-2 was destroyed without an order", "root@pam destroyed it in Proxmox VE.")
+	dave.sees("cache-2 was destroyed outside writ", "root@pam destroyed it in Proxmox VE.")
 	dave.looks("activity")
 	dave.goes("#/record")
-	dave.sees("Alarms", "cache-2 (qemu 106, node pve1) was destroyed without an order, by root@pam")
+	dave.sees("Alarms", "cache-2 (qemu 106, node pve1) was destroyed outside writ, by root@pam")
 	dave.seesNo("None.")
 	dave.looks("record-with-alarm")
 }

@@ -24,7 +24,7 @@ func sceneCrash() scene {
 	var again answer
 	return scene{
 		title: "Killed in the middle",
-		story: "The service now runs as a process of its own. The host has taken the order and is at\n" +
+		story: "The service now runs as a process of its own. The host has taken the call and is at\n" +
 			"work; its answer is on the way. At this moment the service is killed, without warning.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if build, err = mustGuest(w, 104); err != nil {

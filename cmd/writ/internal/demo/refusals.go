@@ -60,7 +60,7 @@ func sceneRefused() scene {
 	var nonces []op.Nonce
 	return scene{
 		title: "Writs that are not what they seem",
-		story: "Five orders about VM 104 \"build-7\" and VM 108 \"sandbox\", each wrong in one way.",
+		story: "Five writs about VM 104 \"build-7\" and VM 108 \"sandbox\", each wrong in one way.",
 		play: func(ctx context.Context, w *world) (err error) {
 			build, err = mustGuest(w, 104)
 			if err == nil {

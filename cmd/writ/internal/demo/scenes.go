@@ -35,7 +35,7 @@ func sceneUnsigned() scene {
 	var web pvesim.Guest
 	var got answer
 	return scene{
-		title: "An unsigned order",
+		title: "An unsigned writ",
 		story: "A client with a valid API token asks to destroy VM 105 \"web-3\".",
 		play: func(ctx context.Context, w *world) (err error) {
 			if web, err = mustGuest(w, 105); err != nil {
@@ -77,7 +77,7 @@ func sceneSigned() scene {
 	var got answer
 	var atDoor <-chan []string
 	return scene{
-		title: "The same order, signed",
+		title: "The same writ, signed",
 		story: "alice asks for it; bob and carol read what it is about and sign exactly that: this\n" +
 			"machine with these disks, not whatever has number 105 by then.",
 		play: func(ctx context.Context, w *world) (err error) {
@@ -184,7 +184,7 @@ func sceneRedelivered() scene {
 	var later answer
 	return scene{
 		title: "One writ, delivered 50 times at once, and again later",
-		story: "A retry loop gone wild sends the signed order for VM 106 \"cache-2\" over 50 connections.",
+		story: "A retry loop gone wild sends the signed writ for VM 106 \"cache-2\" over 50 connections.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if cache, err = mustGuest(w, 106); err != nil {
 				return err

@@ -158,7 +158,7 @@ func (s *show) summary(w *world, checked, failed int) {
 	s.printf("\nTry next:\n")
 	s.printf("  writ demo --keep      the same, and then it is yours to play with\n")
 	s.printf("  writ pvesim --help    a simulated cluster, to take each step yourself as the README shows\n")
-	s.printf("  writ setup --help     a first order on your own cluster\n")
+	s.printf("  writ setup --help     a first request on your own cluster\n")
 	s.printf("In a clone of the repository, type go run ./cmd/writ instead of writ.\n")
 }
 
@@ -190,7 +190,7 @@ func (s *show) keeping(w *world, p playground) {
 	}
 	s.printf("  cd %s; export WRIT_URL=%s WRIT_TOKEN_FILE=api-token\n", w.dir, w.base)
 	s.approving(p)
-	s.printf("Or sign an order yourself, without asking first:\n\n")
+	s.printf("Or sign a writ yourself, without asking first:\n\n")
 	s.printf("  writ sign --config writ.yaml --audience %s --qemu %d --requested-by alice \\\n", w.site.Audience(), p.spare)
 	s.printf("      --reason \"my first writ\" --key bob.key --out first.writ\n")
 	s.printf("  writ cosign first.writ --key carol.key\n")

@@ -348,7 +348,7 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	if s.Undo == "" {
 		fmt.Fprint(w, "  No operation needs a further approval. What is destroyed can't be restored.\n")
 		if slices.Contains(s.Classes, op.GuestDestroy) {
-			fmt.Fprint(w, "  This order has no undo: guests skip the recycle bin. To get undo, sign it with --undo 14d,\n"+
+			fmt.Fprint(w, "  This standing order has no undo: guests skip the recycle bin. For undo, sign it with --undo 14d,\n"+
 				"  and add standing_undo: true to the policy's rule with undo.\n")
 		}
 		fmt.Fprintln(w)
@@ -356,8 +356,8 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	}
 	fmt.Fprintf(w, "  No removal needs a further approval. Each guest waits in the recycle bin for %s, where people\n"+
 		"  can keep it. Then it is destroyed, and can't be restored.\n\n", text.DurationInWords(s.UndoTime()))
-	describeTerm(w, "In the bin", fmt.Sprintf("up to %d guests within that time, with all their disks", mostWaiting(s)))
-	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the order")
+	describeTerm(w, "In the bin", "up to "+console.Count(mostWaiting(s), "guest", "guests")+" within that time, with all their disks")
+	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the standing order")
 }
 
 // mostWaiting returns how many removals the limits allow within one undo period.

@@ -195,7 +195,7 @@ func (f *ExpectFlags) Register(cmd *cobra.Command) {
 	fl.StringVar(&f.writID, "expect-writ-id", "", "offline: the marker writ-id in its description")
 	fl.StringVar(&f.status, "expect-status", "", "offline: running or stopped")
 	fl.Int64Var(&f.started, "expect-started", 0,
-		"offline: since when it has been running, UNIX seconds; then the order is not for a later run (stop, shutdown, reboot)")
+		"offline: since when it has been running, UNIX seconds; then the writ is not for a later run (stop, shutdown, reboot)")
 	fl.Int64Var(&f.ctime, "expect-ctime", 0, "offline: creation time of its config, UNIX seconds (qemu)")
 	fl.StringArrayVar(&f.macs, "expect-mac", nil, "offline: a MAC address, in the order of its interfaces; repeat for each")
 	fl.BoolVar(&f.noMACs, "no-macs", false, "offline: it has no network interface")

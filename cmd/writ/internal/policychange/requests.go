@@ -74,7 +74,7 @@ func lostApprovals(was gate.Role, after gate.PolicyDocument, r *requests.OpReque
 		}
 	}
 	if is.Quorum > was.Quorum {
-		effects = append(effects, fmt.Sprintf("it needs %d approvals instead of %d", is.Quorum, was.Quorum))
+		effects = append(effects, fmt.Sprintf("it needs %s instead of %d", console.Count(is.Quorum, "approval", "approvals"), was.Quorum))
 	}
 	return effects
 }

@@ -54,7 +54,7 @@ func TestDestroyedWhileTheServiceWasOff(t *testing.T) {
 		t.Fatalf("got %+v, want one alarm", all)
 	}
 	if e := all[0]; e.User != "terraform@pve!tf" || e.Target != "qemu 911 (node pve1)" || e.Node != "pve1" ||
-		time.Since(e.Time) > time.Minute || !strings.Contains(e.Message, "destroyed without an order") {
+		time.Since(e.Time) > time.Minute || !strings.Contains(e.Message, "destroyed outside writ") {
 		t.Errorf("got %+v", e)
 	}
 	resp, err := http.Get(w.service.URL + "/v1/recovery") //nolint:noctx // the service ends with the test

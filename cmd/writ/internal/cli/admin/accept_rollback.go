@@ -86,8 +86,9 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			pvehost.Flags{Config: f.config}.Explain(err))
 	}
 	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: strangers}
-	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %d attempts that this copy doesn't know.\n"+
-		"All writs that were signed for this audience become void.\n", done.Ledger, done.Was, len(strangers))
+	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %s that this copy doesn't know.\n"+
+		"All writs that were signed for this audience become void.\n",
+		done.Ledger, done.Was, console.Count(len(strangers), "attempt", "attempts"))
 	if !f.yes {
 		ok, err := a.Confirm(ctx, "Accept this copy as the valid one?")
 		if err != nil {

@@ -31,7 +31,7 @@ func (f *cleanupFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.undo, "undo", "", "sign a standing order: the client's own guests are destroyed after this time "+
 		"in the recycle bin, such as 14d; or none")
-	fl.IntVar(&f.perDay, "per-day", undoorder.PerDay, "limit of that order; further removals need approval")
+	fl.IntVar(&f.perDay, "per-day", undoorder.PerDay, "limit of that standing order; further removals need approval")
 	fl.StringVar(&f.person, "as", "", "your name in the policy (default: $SUDO_USER, or the owner of the key)")
 	fl.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	f.key.Register(cmd)

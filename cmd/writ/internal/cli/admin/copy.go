@@ -132,7 +132,8 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger,
 			done.To, done.Events, done.Streams)
 		if done.Broken > 0 {
-			fmt.Fprintf(w, "%d streams have a broken chain, here as there. writ audit verify says which.\n", done.Broken)
+			fmt.Fprintf(w, "%s a broken chain, here as there. writ audit verify says which.\n",
+				console.Count(int(done.Broken), "stream has", "streams have"))
 		}
 		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", f.to)
 	})

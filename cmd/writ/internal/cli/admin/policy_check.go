@@ -205,7 +205,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 	}
 	for _, r := range s.Roles {
-		fmt.Fprintf(w, "\nROLE %s: %d of %d people (%s)%s, %s of at most %s\n", r.Name, r.Quorum, len(r.Holders),
+		fmt.Fprintf(w, "\nROLE %s: %d of %s (%s)%s, %s of at most %s\n", r.Name, r.Quorum, console.Count(len(r.Holders), "person", "people"),
 			strings.Join(r.Holders, ", "), r.demands(), r.signs(), inWords(r.MaxLifetime))
 		if r.Resolve {
 			fmt.Fprint(w, "  - settles ops that the evidence does not decide, on every target\n")

@@ -213,7 +213,7 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 	if s.Undo != "" {
 		fmt.Fprintf(w, "  undo      %s in the recycle bin\n", s.Undo)
 	}
-	fmt.Fprintf(w, "  used      %d times; left now: %s\n", s.Used, leftText(s.Limits))
+	fmt.Fprintf(w, "  used      %s; left now: %s\n", console.Count(s.Used, "time", "times"), leftText(s.Limits))
 	fmt.Fprintf(w, "  until     %s\n", console.Time(s.ExpiresAt))
 	fmt.Fprintf(w, "  signed    by %s as %s\n", strings.Join(s.SignedBy, ", "), s.Role)
 }

@@ -22,11 +22,11 @@ func newStandingRenewCmd(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "renew ID", Short: "Sign a standing order with undo for another period",
-		Long: `Signs the same terms again, for as long as before, from now on. The new order replaces the old one.
+		Long: `Signs the same terms again, for as long as before, from now on. It replaces the old standing order.
 Guests in the recycle bin keep their day, kept guests stay kept, and recent removals still count
 against the limit.
 
-It looks for your SSH key in ~/.ssh. If the order needs another key, it writes a file to sign.`,
+It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file to sign.`,
 		Example: "  sudo writ standing renew a6beea26",
 		Args:    console.OneArg("the standing order's id"),
 		RunE: func(cmd *cobra.Command, args []string) error {

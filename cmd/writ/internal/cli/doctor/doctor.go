@@ -295,8 +295,8 @@ func (dr *doctor) checkChanges(ctx context.Context) {
 	for _, c := range page.Changes {
 		if c.Gap != nil {
 			dr.diagnosis.add(Warn, check, "the ALARM in the service's log says why",
-				"%d changes passed the gateway without being recorded, from %s until %s",
-				c.Gap.Missed, console.Time(c.Gap.From), console.Time(c.Gap.Until))
+				"%s passed the gateway without being recorded, from %s until %s",
+				console.Count(c.Gap.Missed, "change", "changes"), console.Time(c.Gap.From), console.Time(c.Gap.Until))
 			return
 		}
 	}

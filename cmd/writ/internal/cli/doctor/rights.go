@@ -159,7 +159,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 	}
 	if len(dr.classes) == 0 {
 		if len(lacks) == 0 {
-			dr.diagnosis.ok("privileges", "all that is needed to see what is destroyed without an order")
+			dr.diagnosis.ok("privileges", "all that is needed to see what is destroyed outside writ")
 		}
 		return
 	}

@@ -39,7 +39,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	var no *request.RefusedError
 	switch {
 	case errors.As(err, &no):
-		return fmt.Errorf("nothing is signed: the host's state differs from the order: %w", no)
+		return fmt.Errorf("nothing is signed: the host's state differs from the request: %w", no)
 	case err != nil:
 		return errHostUnread(err)
 	}
@@ -59,7 +59,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	}
 	other := slices.DeleteFunc(host.Unmet(in, expected, seen), func(why op.Obstacle) bool { return slices.Contains(passing, why) })
 	if len(other) > 0 {
-		return fmt.Errorf("nothing is signed: the host's state differs from the order: %s", other)
+		return fmt.Errorf("nothing is signed: the host's state differs from the request: %s", other)
 	}
 	plan, err := onHost.Plan(ctx, in)
 	if err != nil {

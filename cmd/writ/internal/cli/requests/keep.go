@@ -27,7 +27,7 @@ func newKeepCmd(a *app) *cobra.Command {
 		Use:   "keep GUEST...",
 		Short: "Keep guests that are in the recycle bin",
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
-and stays switched off. No earlier order can take data from it any more, and no standing order
+and stays switched off. No earlier writ can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
 
 Name several guests, or select them with --removed-by and --since. If one can't be kept, the others

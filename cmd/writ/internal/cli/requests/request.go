@@ -104,7 +104,7 @@ With --wait also:
 		"how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most, or a week if the guest waits)")
 	fl.DurationVar(&f.in, "in", 0, "let the approved operation wait, such as 12h or 14d; "+
 		"--valid-for begins then, and withdrawing the request keeps the target")
-	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest, so that any change to it voids the order")
+	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest, so that any change to it voids the request")
 	fl.BoolVar(&f.now, "now", false, "destroy the guest at once, even if it is in the recycle bin, if the policy allows that")
 	fl.BoolVar(&f.shutDown, "shut-down", false, "shut down the guest first, if it is running (with --timeout and --force-stop)")
 	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")

@@ -264,7 +264,7 @@ func (s *status) binText(w io.Writer) {
 		case bin.StateLeaving:
 			fate = "is kept"
 		case bin.StateStranded:
-			fate = "is stuck"
+			fate = "is stranded"
 		default:
 			fate = "is destroyed " + destroyed(g, "")
 		}

@@ -79,7 +79,7 @@ func stateText(r *requests.OpRequest) string {
 		bin.StateDestroying: "its operation is running",
 		bin.StateStranded:   "this request can't run any more",
 		bin.StateLeaving:    "it is kept, and can't be destroyed any more",
-		bin.StateKept:       "no earlier order can take data from it",
+		bin.StateKept:       "no earlier request or writ can take data from it",
 		bin.StateGone:       "it no longer waits",
 	}
 	if r.SetAside != "" {
@@ -115,7 +115,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes,
 			"The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
 	case r.SetAside != "":
-		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces the order that it has.")
+		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces its earlier request.")
 	default:
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}

@@ -79,7 +79,7 @@ const firstRoles = `roles:
     holders: [@person@]
     quorum: 1
     requester_counts: true
-    # An order from the recycle bin stays valid this long after its day, at most a week.
+    # A request for a guest in the bin stays valid this long after its day, at most a week.
     max_lifetime: 7d
     allow:
       - classes: [guest-destroy, guest-stop, guest-shutdown, snapshot-rollback, snapshot-delete]

@@ -37,7 +37,7 @@ without --empty-bin, and opens no port without a flag for it. If no flag answers
 policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
-users, tokens, roles, and the virtual machine for the first order if it is unchanged. Guests in the
+users, tokens, roles, and the virtual machine for the first request if it is unchanged. Guests in the
 recycle bin come first: it offers to keep them, which needs the running service. For the rest, stop
 the service. The ledger stays.`
 
@@ -195,14 +195,14 @@ func newSetupCmd(a *app) *cobra.Command {
 		"configuration file, created if it doesn't exist; $"+config.PathVariable+" changes the default")
 	fl.StringVar(&f.url, "url", "", "address of one node's API, such as https://pve1.example:8006")
 	fl.StringVar(&f.fingerprint, "fingerprint", "", "SHA-256 fingerprint of its certificate, which is then not asked about")
-	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs, such as qemu/100: no order can touch it")
+	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs, such as qemu/100: no operation can touch it")
 	fl.StringVar(&f.person, "person", "", "who may order things, by the name in the policy (default: your login name)")
 	fl.StringVar(&f.key, "key", "", "their public key, as a file or as the line in it (default: ~/.ssh/id_ed25519.pub)")
 	fl.StringVar(&f.vmids, "vmids", allGuests, "guests that they may order things for, as a number or range")
 	f.registerLogin(fl)
 	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
-	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")
+	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first request on")
 	fl.StringVar(&f.start, "start", "",
 		"commands that start the service, one a line, if they differ from the usual ones; they are shown at the end")
 	f.registerAnswers(fl)
@@ -313,7 +313,7 @@ func firstRequest(guest int, key string) []string {
 	if guest == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("writ request --qemu %d --reason 'my first order'", guest), "writ approve ID --key " + key}
+	return []string{fmt.Sprintf("writ request --qemu %d --reason 'my first request'", guest), "writ approve ID --key " + key}
 }
 
 const firstGuestText = "\nThe guest %d was made for this. writ request prints the ID.\n"

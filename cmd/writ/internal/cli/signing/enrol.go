@@ -31,7 +31,7 @@ func newEnrolCmd(a *app) *cobra.Command {
 	var f enrolFlags
 	cmd := &cobra.Command{
 		Use:     "enrol --lxc VMID|--qemu VMID",
-		Short:   "Mark a guest, so that orders can be bound to it",
+		Short:   "Mark a guest, so that writs can be bound to it",
 		Long:    enrolLong,
 		Example: `  writ enrol --config writ.yaml --lxc 106`,
 		Args:    console.NoArgs,

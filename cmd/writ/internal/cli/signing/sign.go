@@ -44,8 +44,8 @@ type signResult struct {
 	Obstacles []string        `json:"obstacles,omitempty"`
 }
 
-const signLong = `Makes a writ: a signed order for one operation on one guest, volume, pool or disk, once. It is a
-file. Nothing happens until it is submitted, and everyone who has the file can do that.
+const signLong = `Makes a writ: a signed file that orders one operation on one guest, volume, pool or disk.
+Nothing happens until it is submitted, and everyone who has the file can do that.
 
 VMIDs and the names of volumes, snapshots and devices can be reused within seconds, so the writ
 also describes the target. The description is read from the host: that of --config (default:
@@ -122,7 +122,7 @@ func (f *signFlags) register(cmd *cobra.Command) {
 	fl.StringVar(&f.role, "role", "operator", "the role in which you sign, as named in the policy")
 	fl.StringVar(&f.Reason, "reason", "", "why, in one line, for the record (required)")
 	fl.StringVar(&f.nonce, "nonce", "", "the op's identity, 32 to 128 hex digits (default: 128 random bits)")
-	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest that was read, so that any change to it voids the order")
+	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest that was read, so that any change to it voids the writ")
 	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect exactly that")
 	fl.StringVar(&f.standing, "standing", "",
 		"sign a standing order with the terms in this file: what a program may run without approval")
