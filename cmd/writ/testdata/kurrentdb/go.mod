@@ -2,7 +2,7 @@ module subscribe-go
 
 go 1.26
 
-require github.com/kurrent-io/KurrentDB-Client-Go v1.1.2
+require github.com/kurrent-io/KurrentDB-Client-Go v1.4.2
 
 require (
 	github.com/google/uuid v1.6.0 // indirect
