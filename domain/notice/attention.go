@@ -18,10 +18,10 @@ import (
 
 // The id of an alarm names its topic. So a recipient's stream shows which alarms still need their all-clear, also after a
 // restart, which is how many problems end.
-var alarmID = regexp.MustCompile(`^(` + clearPrefix + `)?attention-([a-z-]+?)-([0-9a-f]{8})-[0-9a-f]{8}`)
+var alarmID = regexp.MustCompile(`^(` + clearMark + `)?attention-([a-z-]+?)-([0-9a-f]{8})-[0-9a-f]{8}`)
 
-// clearPrefix and the id of an alarm make the id of its all-clear.
-const clearPrefix = "clear-"
+// clearMark and the id of an alarm make the id of its all-clear.
+const clearMark = "clear-"
 
 // OfAttention returns the notice of a new entry in the list of what needs attention.
 func OfAttention(o attention.Occurrence) Notice {
@@ -41,7 +41,7 @@ func OfSuspension(why error, now time.Time) Notice {
 // allClear returns the notice that an alarm is over. problem is its last text, or empty if that is unknown.
 func allClear(alarm string, kind attention.Kind, sent time.Time, problem string, now time.Time) Notice {
 	n := Notice{
-		ID: clearPrefix + alarm, Kind: AlarmCleared, At: now,
+		ID: clearMark + alarm, Kind: AlarmCleared, At: now,
 		Title:   "All clear: " + kind.Problem() + " is over",
 		Text:    "The alarm of " + Time(sent) + " no longer applies",
 		Details: map[string]string{"attention": string(kind), "alarm": alarm},
@@ -63,7 +63,7 @@ func topicOf(id string) (topic attention.Topic, ok bool) {
 	return attention.Topic{Kind: attention.Kind(parts[2]), Digest: parts[3]}, true
 }
 
-func isAllClear(id string) bool { return strings.HasPrefix(id, clearPrefix) }
+func isAllClear(id string) bool { return strings.HasPrefix(id, clearMark) }
 
 // note takes a notice that was sent or given up. An alarm that was given up needs no all-clear.
 func (l alarmLog) note(h *Handled) {
