@@ -87,7 +87,7 @@ func TestEventStreams(t *testing.T) {
 
 // Collectors have rules for these names.
 func TestCollectorMembers(t *testing.T) {
-	_, table, _ := strings.Cut(readText(t, "collectors.md"), "| member | holds |\n| --- | --- |\n")
+	_, table, _ := strings.Cut(readText(t, "operations.md"), "| member | holds |\n| --- | --- |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	var described []string
 	for line := range strings.Lines(table) {
@@ -104,6 +104,6 @@ func TestCollectorMembers(t *testing.T) {
 	slices.Sort(described)
 	slices.Sort(sent)
 	if !slices.Equal(described, sent) {
-		t.Errorf("collectors.md describes %q, and writ sends %q", described, sent)
+		t.Errorf("operations.md describes %q, and writ sends %q", described, sent)
 	}
 }

@@ -140,7 +140,7 @@ func TestSyslog(t *testing.T) {
 	}
 	server := newSyslogServer(t, cert.TLS)
 	if unsure := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, "", notify.TLS{})).Unsure(); unsure != 10*time.Minute {
-		t.Errorf("after a lost connection, the events of %s are repeated; docs/collectors.md says ten minutes", unsure)
+		t.Errorf("after a lost connection, the events of %s are repeated; docs/operations.md says ten minutes", unsure)
 	}
 	if err := must[notice.EventTarget](t)(notify.Syslog("tls://"+server.address, "", notify.TLS{})).Send(t.Context(), nil); err == nil {
 		t.Error("an unknown certificate was trusted")

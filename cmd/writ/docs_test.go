@@ -309,7 +309,7 @@ func TestLogKeysAreDocumented(t *testing.T) {
 	t.Parallel()
 	keys := logKeys(t)
 	golden.Compare(t, "testdata/logkeys.txt", strings.Join(keys, "\n")+"\n")
-	docs, err := os.ReadFile(filepath.Join("..", "..", "docs", "observing.md"))
+	docs, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
 	must(t, err)
 	form := regexp.MustCompile(`^[a-z]+(_[a-z]+)*$`)
 	for _, k := range keys {
@@ -317,7 +317,7 @@ func TestLogKeysAreDocumented(t *testing.T) {
 			t.Errorf("%q is not a key such as op_id", k)
 		}
 		if !strings.Contains(string(docs), "`"+k+"`") {
-			t.Errorf("docs/observing.md does not say what %s is", k)
+			t.Errorf("docs/operations.md does not say what %s is", k)
 		}
 	}
 }

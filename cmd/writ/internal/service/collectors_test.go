@@ -261,7 +261,7 @@ func TestPlaceOfACollectorAmongTheChangesIsKept(t *testing.T) {
 	}
 }
 
-// rsyslog runs Debian's with the configuration of docs/collectors.md.
+// rsyslog runs Debian's with the configuration of docs/operations.md.
 type rsyslog struct {
 	t         *testing.T
 	conf, out string
@@ -272,7 +272,7 @@ type rsyslog struct {
 func newRsyslog(t *testing.T) *rsyslog {
 	t.Helper()
 	dir := t.TempDir()
-	page, err := os.ReadFile("../../../../docs/collectors.md")
+	page, err := os.ReadFile("../../../../docs/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -293,7 +293,7 @@ func newRsyslog(t *testing.T) *rsyslog {
 		"key.pem": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "conf": text,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(data), 0o600); err != nil || !ok {
-			t.Fatal("docs/collectors.md has no configuration of rsyslog, or ", err)
+			t.Fatal("docs/operations.md has no configuration of rsyslog, or ", err)
 		}
 	}
 	t.Cleanup(r.kill)
