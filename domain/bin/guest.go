@@ -185,6 +185,9 @@ func (g *Guest) applyToOrder(e Event) error {
 		g.Reason = e.Reason
 		g.MarkedAt = cmp.Or(g.MarkedAt, e.MarkedAt)
 		g.Restart = g.Restart || e.Cause == StrandedChanged || e.Cause == StrandedHistory
+		if e.Cause == StrandedRefused { // only the ledger may know why, such as that its standing order was voided
+			g.Revoked = g.Events
+		}
 	case *Failed:
 		g.Cause, g.Reason = StrandedFailed, e.Reason
 	case *Kept:

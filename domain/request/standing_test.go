@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -233,6 +234,10 @@ func TestGuestIsStrandedWithoutItsStandingOrder(t *testing.T) {
 				w.wantState(bin.StateStranded, c.why)
 				w.passHours(12)
 				w.wantState(bin.StateStranded, c.why)
+				// An old copy of the ledger still has the order, and would destroy the guest.
+				if want := fmt.Sprintf("guest-105@%d", w.guest().Events-1); !slices.Contains(w.witnessed, want) {
+					w.t.Errorf("the host has the entries %q, want %s", w.witnessed, want)
+				}
 			})
 		})
 	}

@@ -46,7 +46,7 @@ func (r *restoration) compare(ctx context.Context, store *ledger.Ledger, host *p
 	}
 	for _, attempt := range r.result.Attempts {
 		if m := takenBackForm.FindStringSubmatch(attempt); m != nil {
-			r.warn("people have kept guest %s, or replaced its request, after the backup. "+
+			r.warn("people have kept guest %s, or replaced or ended its request, after the backup. "+
 				"Proxmox VE only remembers the newest such decision", m[1])
 		}
 	}
