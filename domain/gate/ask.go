@@ -26,7 +26,7 @@ type RoleTerms struct {
 // it is the zero one.
 //
 // It prefers a role that puts the guest into the recycle bin before all others. With atOnce, it considers only roles
-// that needn't.
+// that needn't. It avoids a role whose time in the recycle bin is shorter only for the sake of standing orders.
 //
 // The result allows nothing. It keeps people from signing a document that the gate would refuse.
 func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requestedBy string, atOnce bool) (RoleTerms, Decision) {
@@ -39,6 +39,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	}
 	var may []*role
 	var missed []string
+	var longest time.Duration
 	undo := make(map[*role]time.Duration)
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
 		r := p.roles[name]
@@ -51,13 +52,13 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 			continue
 		}
 		if in.Class == op.GuestDestroy {
-			least, _ := r.undo(in.Class, in.Target, facts, !atOnce)
+			least, _ := r.forRequests(in.Target, facts).undo(in.Class, in.Target, facts, !atOnce)
 			if atOnce && least > 0 {
 				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)",
 					r.name, text.DurationInWords(least)))
 				continue
 			}
-			undo[r] = least
+			undo[r], longest = least, max(longest, least)
 		}
 		may = append(may, r)
 	}
@@ -86,9 +87,15 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		}
 		return 0
 	}
+	shortens := func(r *role) int {
+		if undo[r] > 0 && undo[r] < longest && r.isForStandingOrders(in.Target, facts) {
+			return 1
+		}
+		return 0
+	}
 	r := slices.MinFunc(may, func(a, b *role) int {
 		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(lacksSigners(a), lacksSigners(b)),
-			cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
+			cmp.Compare(shortens(a), shortens(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
 	})
 	return RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}, Decision{}
 }

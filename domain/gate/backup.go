@@ -109,9 +109,10 @@ func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, r
 // LacksBackup returns the backup that a guest in the recycle bin still needs before it may be destroyed, by the facts.
 func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) BackupDemand {
 	destroysFromBin := doc.Class == op.GuestDestroy && !doc.AtOnce && record != nil
-	if p == nil || p.roles[doc.Role] == nil || !destroysFromBin {
+	r := p.waitsBy(doc, facts)
+	if r == nil || !destroysFromBin {
 		return BackupDemand{}
 	}
-	lacks, _ := p.roles[doc.Role].lacksBackup(now, doc, facts, record)
+	lacks, _ := r.lacksBackup(now, doc, facts, record)
 	return lacks
 }

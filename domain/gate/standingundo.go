@@ -33,6 +33,45 @@ func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
 	return fmt.Sprintf("role: no rule of %s allows %s with standing: true: sign in a role that has one", r.name, c)
 }
 
+// forRequests returns the role as it applies to a removal that people approve. It leaves out the rules with standing_undo that are
+// shorter than another rule for the guest. A policy can't name a tool's own guests, so such a rule also matches other guests, which
+// must keep their days and their backup.
+func (r *role) forRequests(t op.Target, facts op.Facts) *role {
+	var longest time.Duration
+	for _, s := range r.rules {
+		if by, _ := s.grants(op.GuestDestroy, t, facts); by != "" && slices.Contains(s.classes, op.GuestDestroy) {
+			longest = max(longest, s.undo)
+		}
+	}
+	usual := *r
+	usual.rules = slices.Clone(r.rules)
+	for i, s := range usual.rules {
+		if s.standingUndo && s.undo < longest {
+			usual.rules[i] = scope{} // messages name the other rules by their index
+		}
+	}
+	return &usual
+}
+
+// waitsBy returns the role by whose rules the guest of a document waits; nil if the policy lacks it.
+func (p *Policy) waitsBy(doc signedop.Document, facts op.Facts) *role {
+	if p == nil || p.roles[doc.Role] == nil {
+		return nil
+	}
+	if doc.StandingOrder != "" {
+		return p.roles[doc.Role]
+	}
+	return p.roles[doc.Role].forRequests(doc.Target, facts)
+}
+
+// isForStandingOrders reports whether only rules with standing_undo let the role put a guest into the recycle bin.
+func (r *role) isForStandingOrders(t op.Target, facts op.Facts) bool {
+	return !slices.ContainsFunc(r.rules, func(s scope) bool {
+		by, _ := s.grants(op.GuestDestroy, t, facts)
+		return by != "" && s.undo > 0 && !s.standingUndo
+	})
+}
+
 // latestExpiry returns until when the document of a counted op may be valid.
 func latestExpiry(order signedop.StandingOrder, doc signedop.Document, counted time.Time) time.Time {
 	if doc.SetAside != "" {

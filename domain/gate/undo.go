@@ -40,10 +40,11 @@ func (r *role) undo(c op.Class, t op.Target, facts op.Facts, inBin bool) (shorte
 
 // Undo returns how long the guest of a document must have been in the recycle bin, by the present facts.
 func (p *Policy) Undo(doc signedop.Document, facts op.Facts) time.Duration {
-	if p == nil || p.roles[doc.Role] == nil {
+	r := p.waitsBy(doc, facts)
+	if r == nil {
 		return 0
 	}
-	undo, _ := p.roles[doc.Role].undo(doc.Class, doc.Target, facts, doc.SetAside != "" && !doc.AtOnce)
+	undo, _ := r.undo(doc.Class, doc.Target, facts, doc.SetAside != "" && !doc.AtOnce)
 	return undo
 }
 

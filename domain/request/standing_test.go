@@ -413,6 +413,52 @@ func TestStandingOrderIgnoresTheBackupOfAnotherRole(t *testing.T) {
 	})
 }
 
+// A policy can't name a tool's own guests, so the rule for a CI system's short undo also matches other guests.
+func TestShortUndoForStandingOrdersDoesNotShortenOtherRemovals(t *testing.T) {
+	for _, role := range []string{"operator", "ci"} {
+		for _, everydayHasOrders := range []bool{true, false} {
+			t.Run(fmt.Sprint(role, ", ", everydayHasOrders), func(t *testing.T) {
+				inUndoWorld(t, func(t *testing.T, w *world) {
+					ci := w.policy.Roles["operator"]
+					short := gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: ci.Allow[0].On, Undo: "1h", StandingUndo: true}
+					ci.Allow[0].StandingUndo = everydayHasOrders
+					if role == "ci" {
+						ci.Allow, ci.Quorum = nil, 1
+					}
+					ci.Allow = append(ci.Allow, short)
+					w.policy.Roles[role] = ci
+					w.enforce(w.service)
+					w.addOrder(func(s *signedop.StandingOrder) { s.Role, s.Undo, s.Limits[0].Ops = role, "1h", 1 })
+					w.remove(105)
+					for _, r := range []request.Request{w.remove(106), w.make(agent, destroy(107))} {
+						doc := w.history(r.Nonce).Order
+						if wait := doc.NotBefore.Sub(r.MadeAt); doc.Role != "operator" || wait < 6*time.Hour-time.Second {
+							t.Errorf("%s waits for %s in role %s, want the 6 hours of operator", doc.Target, wait, doc.Role)
+						}
+					}
+					w.passHours(3)
+					w.wantState(bin.StateGone, "")
+				})
+			})
+		}
+	}
+}
+
+func TestShortUndoForStandingOrdersDoesNotWaiveTheBackupOfOtherRemovals(t *testing.T) {
+	inUndoWorld(t, func(t *testing.T, w *world) {
+		role := w.policy.Roles["operator"]
+		role.Allow[0].Backup = gate.BackupExists
+		role.Allow = append(role.Allow, gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: role.Allow[0].On, Undo: "1h", StandingUndo: true})
+		w.policy.Roles["operator"] = role
+		w.enforce(w.service)
+		w.addOrder(func(s *signedop.StandingOrder) { s.On.VMIDs = []string{"150-199"} })
+		w.remove(105)
+		if got := w.guest().Terms.Backup; got != gate.BackupExists {
+			t.Errorf("it waits for the backup %q, want %q", got, gate.BackupExists)
+		}
+	})
+}
+
 func TestRenewalStrandsNoGuestAndDoublesNoLimit(t *testing.T) {
 	for _, per := range []string{"1d", ""} {
 		t.Run("per "+per, func(t *testing.T) {
