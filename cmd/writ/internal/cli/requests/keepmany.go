@@ -57,11 +57,17 @@ func (f *removalFlags) earliest(now time.Time) (time.Time, error) {
 	return now.Add(-within), nil
 }
 
-// find returns the selected guests, the next to be destroyed first.
-func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest time.Time) (guests []op.Guest, _ error) {
+// find returns the selected guests, the next to be destroyed first. It warns if the selection may lack some.
+func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest time.Time, warn io.Writer) (guests []op.Guest, _ error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if list.Unreadable > 0 {
+		fmt.Fprintln(warn, unreadableText(list.Unreadable))
+	}
+	if list.Partial {
+		fmt.Fprintln(warn, "Your token lacks the scope read, so this only finds the guests of your own requests.")
 	}
 	newest := make(map[string]time.Time) // by client
 	for i := range list.Guests {
@@ -107,7 +113,7 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 	if len(names) > 0 {
 		guests, err = findAllWaiting(ctx, c, names)
 	} else {
-		guests, err = f.find(ctx, c, earliest)
+		guests, err = f.find(ctx, c, earliest, a.Err)
 	}
 	if err != nil {
 		return err

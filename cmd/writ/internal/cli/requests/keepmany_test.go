@@ -92,3 +92,18 @@ func TestKeepGoesOnAfterFailure(t *testing.T) {
 		t.Errorf("got %v for\n%s", err, out)
 	}
 }
+
+func TestKeepBySelectionSaysWhatItCouldNotSee(t *testing.T) {
+	for want, list := range map[string]requests.RecycledList{
+		"lacks the scope read":         {Partial: true},
+		"1 guest has a damaged record": {Unreadable: 1},
+	} {
+		routes := morningRoutes()
+		whole, _ := routes["GET /v1/bin"].(requests.RecycledList)
+		list.Guests = whole.Guests
+		routes["GET /v1/bin"] = list
+		if out, _ := keepWith(t, routes, "--removed-by", "ansible"); keptIn(out) != "103" || !strings.Contains(out, want) {
+			t.Errorf("got\n%swant 103 kept, and %q", out, want)
+		}
+	}
+}
