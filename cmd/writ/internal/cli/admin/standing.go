@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -126,13 +129,41 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void",
-				map[string]string{"reason": reason}, standingText)
+			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
+				func(w io.Writer, s requests.StandingOrder) {
+					standingText(w, s)
+					warnOfOtherOrders(cmd.Context(), console.SafeWriter{W: a.Err}, c, s)
+				})
 		},
 	}
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd
+}
+
+// warnOfOtherOrders names the other orders under which a client's guests still wait. After a renewal, people expect that voiding
+// the new order stops every destroy.
+func warnOfOtherOrders(ctx context.Context, w io.Writer, c *apiclient.Client, voided requests.StandingOrder) {
+	if voided.Undo == "" {
+		return
+	}
+	list, err := c.Bin(ctx)
+	if err != nil {
+		fmt.Fprintf(w, "\nCan't check whether guests still wait under an earlier order: %v. See writ bin ls\n", err)
+		return
+	}
+	guests := make(map[op.Nonce]int) // by order
+	for i := range list.Guests {
+		g := &list.Guests[i]
+		stays := bin.State(g.Wait.State) == bin.StateStranded || bin.State(g.Wait.State) == bin.StateLeaving
+		if g.Standing != nil && g.Standing.Order != voided.Nonce && g.AskedBy == voided.Client && !stays {
+			guests[op.Nonce(g.Standing.Order)]++
+		}
+	}
+	for _, n := range slices.Sorted(maps.Keys(guests)) {
+		fmt.Fprintf(w, "\n%s that %s has removed will still be destroyed, under another standing order. To stop that too:\n"+
+			"  writ standing void %s --reason TEXT\n", console.Count(guests[n], "guest", "guests"), voided.Client, n.Short())
+	}
 }
 
 // findStanding accepts a nonce, the beginning of one on record, or a file.
