@@ -29,7 +29,7 @@ contents:
   - {src: "source/packaging/writ-trust.*", dst: /lib/systemd/system/, file_info: {mode: 0644}, packager: deb}
   - {src: "source/packaging/sysusers.conf", dst: /usr/lib/sysusers.d/writ.conf, file_info: {mode: 0644}}
   - {src: "source/cmd/writ/internal/config/shipped.yaml", dst: /etc/writ/writ.yaml, type: "config|noreplace", file_info: {mode: 0644}}
-  - {src: "source/cmd/writ/internal/cli/setup/shipped_policy.yaml", dst: /etc/writ/policy.yaml, type: "config|noreplace", file_info: {mode: 0644}}
+  - {src: "source/cmd/writ/internal/config/shipped_policy.yaml", dst: /etc/writ/policy.yaml, type: "config|noreplace", file_info: {mode: 0644}}
   - {dst: /etc/writ/credentials, type: dir, file_info: {mode: 0700}}
   - {src: "source/docs/*.md", dst: /usr/share/doc/writ/docs/, file_info: {mode: 0644}}
   - {src: "source/docs/examples", dst: /usr/share/doc/writ/docs/examples, type: tree}

@@ -75,8 +75,8 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 // People fill these files in. If a release brought others, its upgrade would ask about them.
 func TestShippedFilesStayTheSame(t *testing.T) {
 	for path, want := range map[string]string{
-		"../cmd/writ/internal/config/shipped.yaml":           "ee9f0184fccd67f51d19212f10650723deb47c5b6f30d268c58992e5ba2f84fe",
-		"../cmd/writ/internal/cli/setup/shipped_policy.yaml": "2538e060b9518f9bae63b26264a0e54ebdd569d9fc4a4e2852fc943721dc8e62",
+		"../cmd/writ/internal/config/shipped.yaml":        "ee9f0184fccd67f51d19212f10650723deb47c5b6f30d268c58992e5ba2f84fe",
+		"../cmd/writ/internal/config/shipped_policy.yaml": "2538e060b9518f9bae63b26264a0e54ebdd569d9fc4a4e2852fc943721dc8e62",
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -36,7 +36,7 @@ func guidedSite(t *testing.T) stockSite {
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0") // so all commands use this service's socket
 	setup := s.setup("--recycle-bin", "none")
 	mustRun(t, setup...)
-	template := read(t, filepath.Join(repository, "cmd/writ/internal/cli/setup/shipped_policy.yaml"))
+	template := read(t, filepath.Join(repository, "cmd/writ/internal/config/shipped_policy.yaml"))
 	must(t, os.WriteFile(s.at("site/policy.yaml"), []byte(template), 0o600))
 	must(t, os.RemoveAll(s.at("site/policy-versions")))
 	running := s.serve()

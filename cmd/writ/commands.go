@@ -9,8 +9,10 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/rehearse"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
@@ -54,7 +56,7 @@ func newRootCmd(c *console.Console) *cobra.Command {
 	root.AddCommand(rehearse.NewCommand(c, root.Version))
 	root.AddCommand(slices.Concat(
 		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c),
-		setup.Commands(c), admin.Commands(c),
+		setup.Commands(c), people.Commands(c), backup.Commands(c), admin.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {
 		refuseServices(root)

@@ -19,7 +19,7 @@ var mayNameHostCall = map[string]string{
 	"domain/gate/hostcall.go":                "names it in messages about policies",
 	"adapters/gateway/call/hostcall.go":      "makes such ops",
 	"adapters/proxmox/executor/executor.go":  "registers its executor",
-	"cmd/writ/internal/cli/setup/shells.go":  "writes a rule for it",
+	"cmd/writ/internal/everyday/edit.go":     "writes a rule for it",
 	"cmd/writ/internal/cli/doctor/policy.go": "names it in a warning about the policy",
 	"cmd/writ/e2e/":                          "makes such ops for tests",
 	"projections/audit/":                     "doesn't use the descriptions, on purpose",

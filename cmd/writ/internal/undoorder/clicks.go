@@ -72,3 +72,6 @@ func Void(ctx context.Context, service *apiclient.Client, orders []ClickOrder, r
 	}
 	return err
 }
+
+// StrandsText says what voiding does to guests.
+const StrandsText = "Guests that wait under it stay in the recycle bin, until you keep them or request them again."

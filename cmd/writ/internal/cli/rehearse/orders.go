@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
@@ -226,7 +225,7 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 		d.say("Or on the page:\n  %s", link)
 		const mostInCode = 8 // a longer link doesn't fit 80 columns
 		if console.IsTerminal(d.Err) && len(nonces) <= mostInCode {
-			code, _ := setup.QRText(link, console.IsColoured(d.Err)) // the link works without it
+			code, _ := console.QRText(link, console.IsColoured(d.Err)) // the link works without it
 			fmt.Fprint(d.Err, code)
 		}
 	}

@@ -22,9 +22,9 @@ func (g *guide) askRequestAgain(ctx context.Context, stranded []requests.OpReque
 		return false, nil
 	}
 	if g.asks && g.f.requestAgain == "" {
-		g.say("\nNew requests keep these guests from being stranded. One approval covers them all.")
+		g.Say("\nNew requests keep these guests from being stranded. One approval covers them all.")
 	}
-	return g.yesOrNo(ctx, g.asks, "request-again", g.f.requestAgain, "Request them again", g.asks)
+	return g.YesOrNo(ctx, g.asks, "request-again", g.f.requestAgain, "Request them again", g.asks)
 }
 
 // requestAgain replaces requests, once the new policy is in force. It returns the command that approves the new ones.
@@ -38,7 +38,7 @@ func (g *guide) requestAgain(ctx context.Context, stranded []requests.OpRequest)
 			g.warn("%s was not requested again: %v", name, err)
 			continue
 		}
-		g.say("Requested %s again.", name)
+		g.Say("Requested %s again.", name)
 		made = append(made, fmt.Sprintf("%.8s", n))
 	}
 	for batch := range slices.Chunk(made, signedop.MaxBatch) {

@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -14,7 +13,7 @@ import (
 const fourEyes = "holders: [alice]\nquorum: 1\nmax_lifetime: 1h\nallow: [{classes: [backup-delete], on: {storages: [local]}}]"
 
 func TestCompletingPolicyGrantsNothingThatIsGuarded(t *testing.T) {
-	path := writtest.File(t, "policy.yaml", shippedPolicy)
+	path := writtest.File(t, "policy.yaml", config.ShippedPolicy)
 	must(t, newAlice(t).enrol(path))
 	p, err := readPolicyDraft(path)
 	must(t, err)
@@ -26,20 +25,6 @@ func TestCompletingPolicyGrantsNothingThatIsGuarded(t *testing.T) {
 		if strings.Contains(granted, string(class)) != want {
 			t.Errorf("%s: want %t, got\n%s", class, want, granted)
 		}
-	}
-}
-
-func TestSecondPersonLeavesOwnerAbleToEndFreeze(t *testing.T) {
-	p := defaultPolicy(t, allGuests)
-	e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: p, person: "ben"}
-	role, err := e.addHolder("")
-	must(t, err)
-	_, err = e.askSecondPerson(t.Context(), "yes", role)
-	must(t, err)
-	p.AddKey("ben", gate.Key{Key: newAlice(t).line, Format: "ssh"})
-	doc := p.Document()
-	if r := doc.Roles["resolver"]; !r.Unfreeze || !r.RequesterCounts || len(doc.Undercuts()) > 0 {
-		t.Errorf("got %+v, and the warnings %q", r, doc.Undercuts())
 	}
 }
 

@@ -81,7 +81,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if !g.prompts("recycle-bin") {
 		given = cmp.Or(given, usual)
 	}
-	typed, err := g.answer(ctx, "recycle-bin", given,
+	typed, err := g.Answer(ctx, "recycle-bin", given,
 		"How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
 			if typed == usual {
 				return typed, nil
@@ -130,10 +130,10 @@ func (g *guide) askStop(ctx context.Context) error {
 	if can, err := g.canChange("approve-stop", g.f.approveStop); !can {
 		return err
 	}
-	needs, err := g.yesOrNo(ctx, g.prompts("approve-stop"), "approve-stop", g.f.approveStop,
+	needs, err := g.YesOrNo(ctx, g.prompts("approve-stop"), "approve-stop", g.f.approveStop,
 		"Does stopping or rebooting a guest need approval", !g.fresh && g.policy.stopNeedsApproval())
 	if err == nil {
-		g.f.approveStop = yesOrNoWord(needs)
+		g.f.approveStop = console.YesOrNoWord(needs)
 		g.policy.setStopNeedsApproval(needs)
 	}
 	return err
@@ -150,16 +150,16 @@ func (g *guide) askGaps(ctx context.Context) error {
 		for _, gap := range gaps {
 			lacking = append(lacking, gap.names())
 		}
-		g.say("These can't be approved everywhere, or not on storages that are added later.\n"+
+		g.Say("These can't be approved everywhere, or not on storages that are added later.\n"+
 			"So their buttons in Proxmox VE can fail:\n  %s", strings.Join(lacking, "\n  "))
 	}
-	fill, err := g.yesOrNo(ctx, g.asks && !g.fresh, "complete-policy", g.f.completePolicy, "Add them to the policy", g.fresh)
+	fill, err := g.YesOrNo(ctx, g.asks && !g.fresh, "complete-policy", g.f.completePolicy, "Add them to the policy", g.fresh)
 	if fill {
 		g.policy.fill(gaps)
 	}
 	// A person who works alone would only approve their own shells.
 	if g.fresh && !slices.Contains(g.policy.Document().MissingTopics(), class.Shell) {
-		g.policy.setShellsPass(true)
+		everyday.SetShellsPass(g.policy.Change, true)
 	}
 	return err
 }
@@ -184,10 +184,10 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 		given = g.keyAnswer
 	}
 	if signs && given == "" && g.passphrase == nil && (canEnrol || !g.fresh) {
-		g.say("A passkey can't sign the standing order for that, so you need an SSH key.")
+		g.Say("A passkey can't sign the standing order for that, so you need an SSH key.")
 	}
 	canEnrol = canEnrol && !signs
-	if given == "" && canEnrol && hostOf(page) != "localhost" && g.changing != "key" {
+	if given == "" && canEnrol && config.HostOf(page) != "localhost" && g.changing != "key" {
 		g.needsPasskey = true
 		return nil
 	}
@@ -226,29 +226,10 @@ func (g *guide) canEnrolAt(page string) bool {
 
 // useKeyFile adds the public key g.key to the first person.
 func (g *guide) useKeyFile() error {
-	line, _, err := readPublicKey(g.key)
+	line, _, err := order.ReadPublicKey(g.key)
 	if thisnode.IsClusterKey(line, nil) {
-		g.say("Warning: this key is %s.", thisnode.ClusterKeyText)
+		g.Say("Warning: this key is %s.", thisnode.ClusterKeyText)
 	}
 	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return err
-}
-
-func yesOrNoWord(yes bool) string { return map[bool]string{true: "yes", false: "no"}[yes] }
-
-// yesOrNo returns the value of a flag. Without the flag it asks, or returns the default.
-func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question string, usual bool) (bool, error) {
-	if given == "" && !asks {
-		return usual, nil
-	}
-	word, err := a.answer(ctx, flag, given, question, yesOrNoWord(usual), func(typed string) (string, error) {
-		switch strings.ToLower(typed) {
-		case "y", "yes", "true":
-			return "yes", nil
-		case "n", "no", "false":
-			return "no", nil
-		}
-		return "", fmt.Errorf("%q is neither yes nor no", typed)
-	})
-	return word == "yes", err
 }

@@ -60,8 +60,8 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 		return nil
 	}
 	question := fmt.Sprintf("Destroy removed guests after %s without asking again", text.DurationInWords(stay))
-	wanted, err := g.yesOrNo(ctx, true, "empty-bin", cmp.Or(g.f.emptyBin, g.emptyBin), question, g.fresh || hasOrder)
-	g.emptyBin = yesOrNoWord(wanted)
+	wanted, err := g.YesOrNo(ctx, true, "empty-bin", cmp.Or(g.f.emptyBin, g.emptyBin), question, g.fresh || hasOrder)
+	g.emptyBin = console.YesOrNoWord(wanted)
 	switch {
 	case err != nil:
 		return err
@@ -138,17 +138,15 @@ func (g *guide) command(flags string) string {
 func (g *guide) showClicks() {
 	if p := g.clicks; p.terms != nil {
 		s := p.order.Renewal(p.order.Nonce, g.Now(), g.Now().Add(undoorder.Lifetime))
-		g.say("\n%s will sign this standing order, which is valid for a year:\n\n  %s.\n"+
+		g.Say("\n%s will sign this standing order, which is valid for a year:\n\n  %s.\n"+
 			"  Each guest waits in the recycle bin for %s. No one reviews these removals.",
 			g.person, order.StandingHeadline(s), text.DurationInWords(s.UndoTime()))
 	} else if len(p.voids) > 0 {
-		g.say("\nThe standing order for the clicks of %s will be voided.\n%s", undoorder.Logins(p.voids), strandsText)
+		g.Say("\nThe standing order for the clicks of %s will be voided.\n%s", undoorder.Logins(p.voids), undoorder.StrandsText)
 	} else if p.note != "" {
-		g.say("\n%s", p.note)
+		g.Say("\n%s", p.note)
 	}
 }
-
-const strandsText = "Guests that wait under it stay in the recycle bin, until you keep them or request them again."
 
 // applyClicks signs or voids the order, once its policy is in force.
 func (g *guide) applyClicks(ctx context.Context, r *setupResult) error {
@@ -156,7 +154,7 @@ func (g *guide) applyClicks(ctx context.Context, r *setupResult) error {
 		if err := undoorder.Void(ctx, g.policy.Service(), g.clicks.voids, "the recycle bin no longer empties itself"); err != nil {
 			return err
 		}
-		g.say("Voided the standing order for clicks.")
+		g.Say("Voided the standing order for clicks.")
 	}
 	if g.clicks.terms == nil {
 		return nil
@@ -179,7 +177,7 @@ func (g *guide) signClicks(ctx context.Context) (undoorder.Result, error) {
 		return undoorder.Result{}, err
 	}
 	key := order.KeyFlags{Format: signedop.SSH.String()}
-	if _, public, err := readPublicKey(g.key); err == nil {
+	if _, public, err := order.ReadPublicKey(g.key); err == nil {
 		if private := strings.TrimSuffix(g.key, ".pub"); order.FingerprintOf(private) == public.Fingerprint {
 			key.UseFile(private)
 		}
@@ -195,33 +193,8 @@ func (g *guide) signClicks(ctx context.Context) (undoorder.Result, error) {
 	}
 	result, err := signing.Put(ctx, g.Console)
 	if locked, ok := errors.AsType[undoorder.KeyError](err); ok && ctx.Err() == nil {
-		g.say("Your key can't sign here: %v", locked)
+		g.Say("Your key can't sign here: %v", locked)
 		return signing.WriteUnsigned()
 	}
 	return result, err
-}
-
-// askVoidClicks returns the orders for clicks to void, once a second person must approve.
-func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew bool) ([]undoorder.ClickOrder, error) {
-	voids, err := e.yesOrNo(ctx, false, "void-clicks", given, "", false)
-	if err != nil || (given == "" && !secondIsNew) {
-		return nil, err
-	}
-	orders, err := undoorder.ForClicks(ctx, e.service)
-	if err != nil || len(orders) == 0 {
-		return nil, err
-	}
-	if given == "" {
-		e.say("A standing order destroys the guests that %s removes. It doesn't count while a\n"+
-			"second person must approve. Unless you void it, it counts again if you go back to one person.\n%s",
-			undoorder.Logins(orders), strandsText)
-		if !e.CanAsk() {
-			e.say("To void it, add --void-clicks yes.")
-		}
-		voids, err = e.yesOrNo(ctx, e.CanAsk(), "void-clicks", "", "Void the standing order for clicks", e.CanAsk())
-	}
-	if !voids {
-		return nil, err
-	}
-	return orders, err
 }

@@ -1,4 +1,4 @@
-// Package setup has the commands that prepare a ledger, its configuration and its host, and invite people.
+// Package setup has the commands that prepare a ledger, its configuration and its host.
 package setup
 
 import (
@@ -12,7 +12,5 @@ type app struct{ *console.Console }
 // Commands returns the commands.
 func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
-	return []*cobra.Command{
-		newSetupCmd(a), newInviteCmd(a), newPeopleCmd(a), newInitCmd(a), newTrustCmd(a), newBackupCmd(a), newRestoreCmd(a),
-	}
+	return []*cobra.Command{newSetupCmd(a), newInitCmd(a), newTrustCmd(a)}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -86,7 +87,7 @@ func (g *guide) planEvents() error {
 	}
 	name := eventsHost(c)
 	if pair, err := files.ReadKeyPair(s.EventsTLS.CertFile, s.EventsTLS.KeyFile); err == nil &&
-		checkCertificate(pair, name, g.Now().Add(90*24*time.Hour)) == nil {
+		pagecert.Check(pair, name, g.Now().Add(90*24*time.Hour)) == nil {
 		return nil
 	}
 	certificate, err := newEventsCertificate(name, g.Now())
@@ -106,9 +107,9 @@ func eventsHost(c *config.Config) string {
 	}
 	machine, _ := os.Hostname() // it is only the last resort
 	if c.Serve.ProxmoxListen != "" {
-		return cmp.Or(hostOf(c.Host.Proxmox.WebURL), hostOf(c.Serve.URL), machine)
+		return cmp.Or(config.HostOf(c.Host.Proxmox.WebURL), config.HostOf(c.Serve.URL), machine)
 	}
-	return cmp.Or(hostOf(c.Serve.URL), machine)
+	return cmp.Or(config.HostOf(c.Serve.URL), machine)
 }
 
 // newEventsCertificate returns a certificate, that of its authority, and its key. The authority's key is dropped, so a subscriber

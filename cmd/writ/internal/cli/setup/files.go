@@ -2,16 +2,14 @@ package setup
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
@@ -29,7 +27,7 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	m := initResult{Config: f.config, Policy: filepath.Join(filepath.Dir(f.config), policyName)}
 	folders := []string{filepath.Dir(f.config)}
 	if isShipped(m) {
-		folders = append(folders, packagedState)
+		folders = append(folders, config.PackagedState)
 	}
 	for _, folder := range folders {
 		if err := files.CheckWritable(folder); err != nil {
@@ -45,7 +43,7 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	if err != nil {
 		return err
 	}
-	fingerprint, err := a.confirmHost(ctx, url, f.fingerprint, shown)
+	fingerprint, err := hostchoice.Confirm(ctx, a.Console, url, f.fingerprint, shown)
 	if err != nil {
 		return err
 	}
@@ -53,7 +51,7 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	if err != nil {
 		return err
 	}
-	asksWithin := a.CanAsk() && !f.findsSelf(a.Console) && !isThisNode(shown)
+	asksWithin := a.CanAsk() && !f.findsSelf(a.Console) && !hostchoice.IsThisNode(shown)
 	if f.within != "" || asksWithin {
 		if f.within, err = a.askWithin(ctx, host, f.within); err != nil {
 			return err
@@ -64,12 +62,12 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 		return err
 	}
 	if m.ledgerWasThere {
-		a.say("Made %s for the ledger of an earlier installation, %s.\n"+
+		a.Say("Made %s for the ledger of an earlier installation, %s.\n"+
 			"Its record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
 	} else {
-		a.say("Made the ledger %s, and %s.", m.Audience, m.Config)
+		a.Say("Made the ledger %s, and %s.", m.Audience, m.Config)
 	}
-	return a.pinHost(ctx, f.config, shown)
+	return hostchoice.PinHost(ctx, a.Console, f.config, shown)
 }
 
 // keepConfig uses an existing configuration. If it doesn't identify the host, as after writ init,
@@ -80,10 +78,10 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 		return err
 	}
 	p := c.Host.Proxmox
-	if url, err := nodeURL(f.url); f.url != "" && (err != nil || url != withoutAPIPath(p.URL)) {
+	if url, err := hostchoice.NodeURL(f.url); f.url != "" && (err != nil || url != hostchoice.WithoutAPIPath(p.URL)) {
 		return console.Usagef("--url: %s is there and names %s: change host.proxmox.url there, or leave --url out", f.config, p.URL)
 	}
-	a.say("The configuration %s is there. Its host is %s.", f.config, p.URL)
+	a.Say("The configuration %s is there. Its host is %s.", f.config, p.URL)
 	if p.CAFile != "" && !p.FollowsRenewals() {
 		return nil
 	}
@@ -91,7 +89,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if err != nil || shown == nil {
 		return err
 	}
-	if isPinned(p, shown) {
+	if hostchoice.IsPinned(p, shown) {
 		return nil
 	}
 	if len(p.Fingerprints) > 0 {
@@ -100,17 +98,17 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if _, err := hosttrust.ForAdministrator(c).Check(hosttrust.AddressOf(p.URL), shown.Chain); err == nil {
 		return nil
 	}
-	if _, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown); err != nil {
+	if _, err := hostchoice.Confirm(ctx, a.Console, p.URL, f.fingerprint, shown); err != nil {
 		return err
 	}
-	return a.pinHost(ctx, f.config, shown)
+	return hostchoice.PinHost(ctx, a.Console, f.config, shown)
 }
 
 // followCertificate accepts a host's new certificate, such as the one that people have just ordered for their phones.
 func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Proxmox, shown *api.Certificate) error {
-	a.say("The host's certificate differs from the one in the configuration.")
+	a.Say("The host's certificate differs from the one in the configuration.")
 	shown.Trusted = false // the configuration trusts no authority
-	fingerprint, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown)
+	fingerprint, err := hostchoice.Confirm(ctx, a.Console, p.URL, f.fingerprint, shown)
 	if err != nil {
 		return err
 	}
@@ -123,93 +121,31 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 		pins = append(p.Fingerprints, fingerprint)
 	}
 	d.Set(yamledit.List(pins), "host", "proxmox", "fingerprints")
-	url, own := findThisNode(ctx)
+	url, own := hostchoice.FindThisNode(ctx)
 	needsNoPin := url != "" && own.Trusted && own.Fingerprint == fingerprint
 	if needsNoPin && len(p.Nodes) == 0 {
 		d.Set(yamledit.Word(url), "host", "proxmox", "url")
 		d.Set("", "host", "proxmox", "fingerprints")
 	}
-	a.say("Changing %s:\n%s\n", f.config, d.Difference())
+	a.Say("Changing %s:\n%s\n", f.config, d.Difference())
 	return d.Write()
 }
 
 // chooseHost returns the URL of a node's API, and the certificate at that address.
 func (a *app) chooseHost(ctx context.Context, f setupFlags) (url string, shown *api.Certificate, err error) {
 	if f.url == "" {
-		if url, shown = findThisNode(ctx); url != "" {
-			a.say("This machine is a node of Proxmox VE, at %s.", url)
+		if url, shown = hostchoice.FindThisNode(ctx); url != "" {
+			a.Say("This machine is a node of Proxmox VE, at %s.", url)
 			return url, shown, nil
 		}
 	}
 	const question, usual = "Address of one node, such as pve1.example", "https://127.0.0.1:8006"
-	url, err = a.answer(ctx, "url", f.url, question, usual, func(typed string) (string, error) {
-		url, err := nodeURL(typed)
+	url, err = a.Answer(ctx, "url", f.url, question, usual, func(typed string) (string, error) {
+		url, err := hostchoice.NodeURL(typed)
 		if err == nil {
 			shown, err = api.ShownCertificate(ctx, url)
 		}
 		return url, err
 	})
 	return url, shown, err
-}
-
-// withoutAPIPath removes what tools and browsers add to a node's address.
-func withoutAPIPath(address string) string {
-	if i := strings.IndexAny(address, "#?"); i >= 0 {
-		address = address[:i]
-	}
-	return strings.TrimSuffix(strings.TrimRight(address, "/"), "/api2/json")
-}
-
-// nodeURL completes the name or address of a machine to the URL of its API.
-func nodeURL(typed string) (string, error) {
-	typed = withoutAPIPath(strings.TrimSpace(typed))
-	if strings.ContainsAny(typed, " \t") {
-		return "", fmt.Errorf("%q is not an address", typed)
-	}
-	if strings.Contains(typed, "://") {
-		return typed, nil
-	}
-	if _, _, err := net.SplitHostPort(typed); err != nil {
-		typed = net.JoinHostPort(strings.Trim(typed, "[]"), "8006")
-	}
-	return "https://" + typed, nil
-}
-
-// confirmHost returns the fingerprint of a certificate once the user has confirmed it. It returns
-// "" for certificates that this machine trusts, which may be renewed, and for plain HTTP, which
-// only works on loopback addresses.
-func (a *app) confirmHost(ctx context.Context, url, expected string, shown *api.Certificate) (string, error) {
-	if shown == nil {
-		return "", nil
-	}
-	if expected != "" {
-		if !strings.EqualFold(expected, shown.Fingerprint) {
-			return "", fmt.Errorf("--fingerprint: the host at %s shows another certificate: %s", url, shown.Fingerprint)
-		}
-		return shown.Fingerprint, nil
-	}
-	if shown.Trusted {
-		a.say("The host at %s shows a certificate that this machine trusts.", url)
-		return "", nil
-	}
-	if isThisNode(shown) {
-		return shown.Fingerprint, nil
-	}
-	a.say("The host at %s shows this certificate:\n\n  %s\n  SHA-256\n  %s\n\nCompare it on the node itself:\n\n"+
-		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n"+
-		"  (or pveproxy-ssl.pem, if that file is there)\n",
-		url, shown.Subject, shown.Fingerprint)
-	if !a.CanAsk() {
-		return "", console.Usagef("the certificate can't be confirmed without a terminal: "+
-			"compare it, and add --fingerprint %s", shown.Fingerprint)
-	}
-	ok, err := a.Confirm(ctx, "Is it the same?")
-	if err != nil {
-		return "", err
-	}
-	if !ok {
-		a.say("Nothing was sent to the host, and nothing was written.")
-		return "", console.ExitWith(console.ExitFailed)
-	}
-	return shown.Fingerprint, nil
 }

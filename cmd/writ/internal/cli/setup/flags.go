@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -40,13 +41,13 @@ func checkSecretFile(name, path string, read func(string) ([]byte, error)) error
 // checkAnswers checks the flags that name no file.
 func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 	yesOrNo := func(name, value string) error {
-		_, err := a.yesOrNo(ctx, false, name, value, "", false)
+		_, err := a.YesOrNo(ctx, false, name, value, "", false)
 		return err
 	}
 	return cmp.Or(
 		checkFlag("person", f.person, checkName),
 		checkVMIDs(f.vmids),
-		checkFlag("within", f.within, parseWithin),
+		checkFlag("within", f.within, config.ParseWithin),
 		checkFlag("recycle-bin", f.recycleBin, parseStay),
 		yesOrNo("empty-bin", f.emptyBin),
 		yesOrNo("approve-stop", f.approveStop),
@@ -67,7 +68,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 // checkFlags checks the flags that name files and ports, so that a mistake leaves nothing behind. It sets f.route.
 func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 	if f.key != "" && (f.key != passkeyInstead || !a.CanAsk()) {
-		if _, _, err := readPublicKey(f.key); err != nil {
+		if _, _, err := order.ReadPublicKey(f.key); err != nil {
 			return console.Usagef("--key: %w", err)
 		}
 	}
@@ -166,7 +167,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 func whyNotEnrolled(p *config.PolicyFile, f setupFlags) string {
 	people := p.Document.People
 	_, known := people[f.person]
-	line, key, err := readPublicKey(f.key)
+	line, key, err := order.ReadPublicKey(f.key)
 	if err != nil { // there is no --key
 		if known || f.person == "" {
 			return ""

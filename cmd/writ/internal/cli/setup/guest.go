@@ -65,7 +65,7 @@ func (a *app) removeFirstGuest(
 	}
 	unchanged := d.Seen.Name == firstGuest && d.Memory == firstMemory<<20 && d.Disks == 0
 	if !there || !unchanged || d.Seen.Status != "stopped" {
-		a.say("The virtual machine %d, %s, stays: it was changed, or is running.", vmid, firstGuest)
+		a.Say("The virtual machine %d, %s, stays: it was changed, or is running.", vmid, firstGuest)
 		return true, nil
 	}
 	var task string
@@ -75,7 +75,7 @@ func (a *app) removeFirstGuest(
 	if err := host.await(ctx, node, task); err != nil {
 		return true, err
 	}
-	a.say("Destroyed the virtual machine %d, %s.", vmid, firstGuest)
+	a.Say("Destroyed the virtual machine %d, %s.", vmid, firstGuest)
 	upid, err := api.ParseUPID(task)
 	if err != nil {
 		return true, err
@@ -112,7 +112,7 @@ func (a *app) makeFirstGuest(ctx context.Context, host *setupSession) (int, erro
 	if err := host.await(ctx, nodes[at].Name, task); err != nil {
 		return 0, err
 	}
-	a.say("Made the virtual machine %d, %s, without a disk.", vmid, firstGuest)
+	a.Say("Made the virtual machine %d, %s, without a disk.", vmid, firstGuest)
 	return vmid, nil
 }
 

@@ -16,12 +16,15 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
@@ -88,7 +91,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 		login:   login,
 		conf:    c,
 		asks:    f.asks(a.Console),
-		systemd: runsInSystemd(ctx, f.config),
+		systemd: systemd.Runs(ctx, f.config),
 		answers: noAnswers(),
 	}
 	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
@@ -331,27 +334,27 @@ func (g *guide) hostHasRights(ctx context.Context) bool {
 
 func (g *guide) showFiles(effect policychange.Effect) {
 	if g.config.Changed() {
-		g.say("\nThis will be changed in %s:\n%s", g.config.Path, g.config.Difference())
+		g.Say("\nThis will be changed in %s:\n%s", g.config.Path, g.config.Difference())
 	}
 	effect.Print(g.Err)
 	g.showClicks()
 	if g.needsPasskey {
-		g.say("\nThe passkey of %s will be added once you have made it.", g.person)
+		g.Say("\nThe passkey of %s will be added once you have made it.", g.person)
 	}
 	if g.newKey != nil {
-		g.say("\nThe new key of %s will be written to %s.", g.person, g.newKey.path)
+		g.Say("\nThe new key of %s will be written to %s.", g.person, g.newKey.path)
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.secrets)) {
-		g.say("\nThe secret for notices will be written to %s.", path)
+		g.Say("\nThe secret for notices will be written to %s.", path)
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.eventFiles)) {
-		g.say("\nA new secret for the event stream will be written to %s.", path)
+		g.Say("\nA new secret for the event stream will be written to %s.", path)
 	}
 	if r := g.route; r != nil && r.source != nil {
-		g.say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), copyName))
+		g.Say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), pagecert.CopyName))
 	}
 	if g.systemd && !g.reloads {
-		g.say("\nThe service will be enabled and restarted.")
+		g.Say("\nThe service will be enabled and restarted.")
 	}
 }
 
@@ -375,7 +378,7 @@ func (g *guide) writeFiles() (err error) {
 		}
 	}
 	if r := g.route; r != nil && r.source != nil {
-		if err := r.source.write(folder); err != nil { // first, because it marks the copy as setup's
+		if err := r.source.Write(folder); err != nil { // first, because it marks the copy as setup's
 			return err
 		}
 		if _, err := writeCopy(g.conf, folder, r.pair); err != nil {
@@ -385,8 +388,8 @@ func (g *guide) writeFiles() (err error) {
 	if err := g.config.Write(); err != nil {
 		return err
 	}
-	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, sourceName)) {
-		source, copied := filepath.Join(folder, sourceName), filepath.Join(folder, copyName)
+	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, pagecert.SourceName)) {
+		source, copied := filepath.Join(folder, pagecert.SourceName), filepath.Join(folder, pagecert.CopyName)
 		if err := errors.Join(os.Remove(source), os.Remove(copied)); err != nil {
 			return err
 		}
@@ -409,13 +412,13 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 		_, err := g.policy.Apply(ctx)
 		if g.reloads = err == nil; g.reloads {
 			g.service = g.policy.Service()
-			g.say("The policy is in force.")
+			g.Say("The policy is in force.")
 			if err := g.applyClicks(ctx, r); err != nil {
 				return err
 			}
 			return g.diagnose(ctx)
 		}
-		g.say("Warning: %v.", err) // such as at a standby
+		g.Say("Warning: %v.", err) // such as at a standby
 	}
 	stop, err := g.start(ctx)
 	if err != nil {
@@ -428,7 +431,7 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 			g.warn("the page doesn't answer at %s: %v\n"+
 				"Check that the name leads to this machine, and that firewall and proxy let it through", page, err)
 		} else {
-			g.say("The page answers at %s.", page)
+			g.Say("The page answers at %s.", page)
 		}
 	}
 	if err := g.applyClicks(ctx, r); err != nil {
@@ -447,31 +450,31 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 // enrol lets the person make a passkey for a new page.
 func (g *guide) enrol(ctx context.Context) error {
 	page := g.conf.Serve.LinkedPage()
-	suitsPhones := g.route != nil && !g.route.own && hostOf(page) != "localhost"
-	offers := suitsPhones && g.person != "" && !hasPasskey(g.policy.Document().People[g.person], page)
+	suitsPhones := g.route != nil && !g.route.own && config.HostOf(page) != "localhost"
+	offers := suitsPhones && g.person != "" && !people.HasPasskey(g.policy.Document().People[g.person], page)
 	if !g.needsPasskey && !offers {
 		return nil
 	}
-	err := errLater
+	err := people.ErrLater
 	waitsForPasskey := g.asks || g.needsPasskey
 	if g.service != nil && g.CanAsk() && waitsForPasskey {
-		err = enrolment{g.app, g.conf, g.service, g.policy, g.person}.await(ctx)
+		err = people.Enrol(ctx, g.Console, g.conf, g.service, g.policy.Change, g.person)
 	}
 	switch {
-	case !errors.Is(err, errLater):
+	case !errors.Is(err, people.ErrLater):
 		return err
 	case g.needsPasskey:
 		return errors.New("without a passkey no one can approve, so the policy is still empty: " +
 			"run writ setup again. To approve in the terminal instead, add --key FILE.pub")
 	}
-	g.say("To make a passkey once the service is running: writ invite %s", g.person)
+	g.Say("To make a passkey once the service is running: writ invite %s", g.person)
 	return nil
 }
 
 // warn reports a problem that doesn't keep setup from going on.
 func (g *guide) warn(format string, args ...any) {
 	g.warnings = append(g.warnings, fmt.Sprintf(format, args...))
-	g.say("Warning: "+format+".", args...)
+	g.Say("Warning: "+format+".", args...)
 }
 
 func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
@@ -520,7 +523,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 // keyFlag returns the flag that names the person's key, unless writ approve finds that key.
 func (g *guide) keyFlag() string {
 	var found order.KeyFlags
-	if _, public, err := readPublicKey(g.key); err == nil {
+	if _, public, err := order.ReadPublicKey(g.key); err == nil {
 		found.Find(func(fingerprint string) bool { return fingerprint == public.Fingerprint })
 	}
 	if found.Given() {
@@ -544,5 +547,5 @@ func (g *guide) answerOr(
 	if !g.asks {
 		given = cmp.Or(given, usual)
 	}
-	return g.answer(ctx, flag, given, question, usual, check)
+	return g.Answer(ctx, flag, given, question, usual, check)
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/gate"
@@ -59,7 +60,7 @@ func (s site) path(name string) string { return filepath.Join(s.dir, name) }
 
 func (s site) run(flags ...string) (code int, said string) {
 	s.t.Helper()
-	return writtest.Run(s.t, Commands, append(s.flags, flags...)...)
+	return writtest.Run(s.t, withNeighbours, append(s.flags, flags...)...)
 }
 
 // setup runs setup, and checks its exit code and output.
@@ -176,7 +177,7 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 
 	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
 	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||
-		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(copyName)) {
+		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(pagecert.CopyName)) {
 		t.Errorf("behind a proxy:\n%s", s.files())
 	}
 }
@@ -236,10 +237,6 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	}
 	if s.files() != before {
 		t.Errorf("got\n%s", s.files())
-	}
-	restored := &restoration{f: restoreFlags{config: s.path("writ.yaml")}, conf: s.config()}
-	if restored.checkPageAddress(t.Context()); !strings.Contains(restored.result.Page, "The passkeys of ben only work at the present") {
-		t.Errorf("a restore says %q", restored.result.Page)
 	}
 	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
 	s.setup(0, "https://new.example.org", "--yes", "--certificate", "https://new.example.org", "--change-name")

@@ -3,8 +3,14 @@ package setup
 import (
 	"net"
 	"os"
+	"slices"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/internal/porttest"
 )
@@ -39,4 +45,9 @@ func ownPorts(t *testing.T) (flags []string) {
 func readPolicyDraft(path string) (policyDraft, error) {
 	change, err := policychange.Against(path, nil, policychange.Options{})
 	return policyDraft{change}, err
+}
+
+// withNeighbours adds the commands that work on what setup has made.
+func withNeighbours(c *console.Console) []*cobra.Command {
+	return slices.Concat(Commands(c), people.Commands(c), backup.Commands(c))
 }

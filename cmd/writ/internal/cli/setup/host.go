@@ -91,8 +91,8 @@ func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f 
 		switch {
 		case errors.Is(err, access.ErrSecondFactor):
 			return a.withSecondFactor(ctx, err)
-		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword == "" && try < tries:
-			a.say("%v", err)
+		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword == "" && try < console.Tries:
+			a.Say("%v", err)
 		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword != "":
 			return nil, fmt.Errorf("--admin-password-file: %w", err)
 		default:
@@ -122,7 +122,7 @@ func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, erro
 		if err != nil || len(text) > 0 {
 			return api.Secret(text), err
 		}
-		if try == tries {
+		if try == console.Tries {
 			return "", console.Usagef("the password of %s is needed, or --admin-token", f.admin)
 		}
 	}
@@ -139,7 +139,7 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 		return err
 	}
 	if len(steps) == 0 {
-		a.say("The host has all users, roles and rights that the service needs.")
+		a.Say("The host has all users, roles and rights that the service needs.")
 		return nil
 	}
 	return a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes)
@@ -162,7 +162,7 @@ func (a *app) hostSteps(
 	}
 	classes := checkup.ReachOf(policy)
 	had := service.Access.HasWipeRightsIn(have)
-	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
+	wipes, err := a.YesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (a *app) hostSteps(
 			c.Policy.Path, op.StorageWipe)
 	}
 	if wipes && !had {
-		a.say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
+		a.Say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
 	}
 	steps, err := lostToken(c.Host.Proxmox, have)
 	if err != nil {
@@ -196,9 +196,9 @@ func (s *setupSession) access(ctx context.Context) (*access.Access, error) {
 
 // changeHost shows the steps, and executes them if the user agrees.
 func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSession, steps []access.Step, yes bool) error {
-	a.say("This will be changed on the host:\n")
+	a.Say("This will be changed on the host:\n")
 	for _, s := range steps {
-		a.say("  %s", s.Command)
+		a.Say("  %s", s.Command)
 	}
 	if !yes {
 		ok, err := a.Confirm(ctx, "\nChange it?")
@@ -206,7 +206,7 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 			return err
 		}
 		if !ok {
-			a.say("Nothing was changed on the host. To make the changes by hand, run these commands as root on a node.")
+			a.Say("Nothing was changed on the host. To make the changes by hand, run these commands as root on a node.")
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
@@ -214,9 +214,9 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 	if err := host.takeAll(ctx, p, steps); err != nil {
 		return err
 	}
-	a.say("Changed.")
+	a.Say("Changed.")
 	if slices.ContainsFunc(steps, func(s access.Step) bool { return s.Token != "" }) && hadSecret {
-		a.say("The API token has a new secret. If the service is running, restart it.")
+		a.Say("The API token has a new secret. If the service is running, restart it.")
 	}
 	return nil
 }

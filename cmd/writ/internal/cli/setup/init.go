@@ -127,7 +127,7 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 	m = initResult{Config: filepath.Join(dir, config.FileName), Policy: filepath.Join(dir, policyName)}
 	write := files.WriteNew
 	if f.state == "" && isShipped(m) {
-		f.state = packagedState
+		f.state = config.PackagedState
 	}
 	state := dir
 	if f.state != "" {
@@ -152,7 +152,7 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 		return m, err
 	}
 	if f.pvesim != "" {
-		if f.host, err = simcluster.Await(ctx, f.pvesim, a.say); err != nil {
+		if f.host, err = simcluster.Await(ctx, f.pvesim, a.Say); err != nil {
 			return m, err
 		}
 		f.url, m.simulated = f.host.URL, true
@@ -224,7 +224,7 @@ func readLedgerID(state string) (string, error) {
 
 // isShipped reports whether both files are as the package shipped them.
 func isShipped(m initResult) bool {
-	for path, shipped := range map[string]string{m.Config: config.Shipped, m.Policy: shippedPolicy} {
+	for path, shipped := range map[string]string{m.Config: config.Shipped, m.Policy: config.ShippedPolicy} {
 		if !files.Holds(path, shipped) {
 			return false
 		}

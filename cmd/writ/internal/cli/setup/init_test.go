@@ -76,14 +76,14 @@ func TestInitFillsPackagedFiles(t *testing.T) {
 		if err := os.MkdirAll(etc, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		for name, content := range map[string]string{"writ.yaml": text, "policy.yaml": shippedPolicy} {
+		for name, content := range map[string]string{"writ.yaml": text, "policy.yaml": config.ShippedPolicy} {
 			if err := os.WriteFile(filepath.Join(etc, name), []byte(content), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	initialize := func() (int, string) {
-		return writtest.Run(t, Commands, "init", etc, "--state", state)
+		return writtest.Run(t, withNeighbours, "init", etc, "--state", state)
 	}
 
 	write(config.Shipped + "agent: mine\n")

@@ -102,7 +102,7 @@ func (s *movingSite) leaveCluster() {
 
 func (s *movingSite) command(wantCode int, wantText string, args ...string) string {
 	s.t.Helper()
-	code, said := writtest.Run(s.t, Commands, append(args, "--config", s.path("writ.yaml"))...)
+	code, said := writtest.Run(s.t, withNeighbours, append(args, "--config", s.path("writ.yaml"))...)
 	if code != wantCode || !strings.Contains(said, wantText) {
 		s.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", args, code, wantCode, wantText, said)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/gate"
@@ -29,7 +30,7 @@ func (g *guide) planKey(ctx context.Context) error {
 	path := filepath.Join(order.PersonalFolder(), ".ssh", "writ_"+g.person)
 	g.key = path + ".pub"
 	if files.Stat(path) != nil && files.Stat(g.key) != nil {
-		g.say("%s is there already, so it is used again.", path)
+		g.Say("%s is there already, so it is used again.", path)
 		return g.useKeyFile()
 	}
 	if err := files.CheckNew(path, g.key); err != nil {
@@ -41,7 +42,7 @@ func (g *guide) planKey(ctx context.Context) error {
 			return err
 		}
 		if g.passphrase = &typed; len(typed) == 0 {
-			g.say("Without a passphrase, every program that can read the key can approve.")
+			g.Say("Without a passphrase, every program that can read the key can approve.")
 			g.explain("To add a passphrase later: ssh-keygen -p -f %s", files.ShellQuote(path))
 		}
 	}
@@ -59,7 +60,7 @@ func (g *guide) planKey(ctx context.Context) error {
 }
 
 func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
-	for range tries {
+	for range console.Tries {
 		first, err := g.AskSecret(ctx, "Passphrase for your new SSH key (empty for none): ")
 		if err != nil || len(first) == 0 {
 			return nil, err
@@ -68,7 +69,7 @@ func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
 		if err != nil || bytes.Equal(first, second) {
 			return first, err
 		}
-		g.say("The passphrases differ.")
+		g.Say("The passphrases differ.")
 	}
 	return nil, errors.New("the passphrases differ, so no key was made")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
@@ -53,13 +54,13 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 		reached.Nodes = make(map[string]string)
 	}
 	var failed map[string]string
-	for _, addressOf := range []func(string, *api.NodeStatus) string{addressByName, addressByIP} {
+	for _, addressOf := range []func(string, *api.NodeStatus) string{addressByName, hostchoice.AddressByIP} {
 		if failed, err = host.reach(ctx, &reached, nodes, addressOf); err != nil {
 			return err
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(failed)) {
-		a.say("Node %s could not be reached: %s\nRun writ setup again once it can, "+
+		a.Say("Node %s could not be reached: %s\nRun writ setup again once it can, "+
 			"or add its address below host.proxmox.nodes in %s.", node, failed[node], path)
 	}
 	if len(reached.Nodes) == len(p.Nodes) {
@@ -136,14 +137,6 @@ func addressByName(base string, n *api.NodeStatus) string {
 	return u.Scheme + "://" + net.JoinHostPort(host, cmp.Or(u.Port(), "443"))
 }
 
-func addressByIP(base string, n *api.NodeStatus) string {
-	u, err := url.Parse(base)
-	if err != nil || n.Local == 1 || n.IP == "" {
-		return base
-	}
-	return u.Scheme + "://" + net.JoinHostPort(n.IP, cmp.Or(u.Port(), "443"))
-}
-
 // writeNodes changes what the configuration says of nodes and certificates, if it is as writ has
 // written it.
 func (a *app) writeNodes(path string, before, after config.Proxmox) error {
@@ -155,7 +148,7 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	nodes := func(p config.Proxmox) string { return nodesSection(p.Nodes) }
 	for _, section := range []func(config.Proxmox) string{nodes, certificateSection} {
 		if section(before) != section(after) && !strings.Contains(text, section(before)) {
-			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n",
+			a.Say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n",
 				path, nodesSection(after.Nodes), certificateSection(after))
 			return nil
 		}
@@ -164,6 +157,6 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	if err := files.Replace(path, []byte(text)); err != nil {
 		return err
 	}
-	a.say("Put the addresses of %s into %s.", strings.Join(slices.Sorted(maps.Keys(after.Nodes)), ", "), path)
+	a.Say("Put the addresses of %s into %s.", strings.Join(slices.Sorted(maps.Keys(after.Nodes)), ", "), path)
 	return nil
 }

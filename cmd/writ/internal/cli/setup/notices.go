@@ -38,13 +38,13 @@ func (g *guide) askNotices(ctx context.Context) error {
 		return nil
 	}
 	if g.f.notices == "" {
-		g.say("%s", noticesText)
+		g.Say("%s", noticesText)
 	}
 	usual := none
 	if len(g.conf.Notify) > 0 {
 		usual = unchanged
 	}
-	to, err := g.answer(ctx, "notices", g.f.notices, "Notices", usual, parseRecipient)
+	to, err := g.Answer(ctx, "notices", g.f.notices, "Notices", usual, parseRecipient)
 	if err != nil || to == unchanged {
 		return err
 	}
@@ -108,7 +108,7 @@ func parseRecipient(typed string) (string, error) {
 
 func (g *guide) ntfyEntry(topic string) (string, error) {
 	entry := fmt.Sprintf("name: %s\ntype: ntfy\nurl_file: %s", recipientName, g.planSecret(g.secrets, "ntfy-address", topic))
-	g.say("Subscribe to this topic in the app ntfy now, to get the test:\n\n  %s\n", topic)
+	g.Say("Subscribe to this topic in the app ntfy now, to get the test:\n\n  %s\n", topic)
 	if g.f.noticesSecret == "" {
 		return entry, nil
 	}
@@ -197,7 +197,7 @@ func (g *guide) testNotices(ctx context.Context) {
 			"Run writ setup again to correct it. If the server demands a token, add --notices-secret-file", err)
 		return
 	}
-	g.say("Sent a test notice.")
+	g.Say("Sent a test notice.")
 }
 
 func (g *guide) sendTestNotice(ctx context.Context) (err error) {

@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 )
 
 // ownCertificate is the answer for the certificate that every node gets from its cluster's authority.
@@ -25,11 +27,11 @@ For a link that signs you in there, run: writ token create %s --web`
 
 // ownRoute lets workstations reach a node that has no trusted certificate.
 func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
-	source := certificateSource{
+	source := pagecert.Source{
 		CertFile: filepath.Join(machine.NodeFolder, "pve-ssl.pem"),
 		KeyFile:  filepath.Join(machine.NodeFolder, "pve-ssl.key"),
 	}
-	pair, err := source.read(ctx)
+	pair, err := source.Read(ctx)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, errors.New("this machine is not a node of Proxmox VE, so it has no certificate of its own")
 	} else if err != nil {
@@ -55,7 +57,7 @@ func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
 }
 
 // isOwnAddress reports whether other machines can reach this one at an IP address.
-func isOwnAddress(ip net.IP) bool { return !ip.IsLoopback() && isFree(ip.String(), 0) }
+func isOwnAddress(ip net.IP) bool { return !ip.IsLoopback() && config.IsFree(ip.String(), 0) }
 
 // isOwn reports whether the route uses the node's own certificate.
 func (r *pageRoute) isOwn() bool { return r != nil && r.own }

@@ -15,12 +15,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
-	"github.com/writ-pve/writ/domain/gate"
 )
 
 // A pageRoute is a way by which browsers reach the page and the gateway.
@@ -28,7 +29,7 @@ type pageRoute struct {
 	listen string // the IP address to listen on
 	name   string // of the host, for browsers
 
-	source *certificateSource // nil without TLS
+	source *pagecert.Source // nil without TLS
 	pair   tls.Certificate
 
 	proxy string // the page's address at a proxy on this machine
@@ -41,7 +42,7 @@ func (r *pageRoute) isTailscale() bool { return r != nil && r.source != nil && r
 
 const loopback = "127.0.0.1"
 
-// The ports that setup tries first.
+// The ports that setup console.Tries first.
 const pagePort, gatewayPort = 7420, 8006
 
 const routesText = `
@@ -68,13 +69,13 @@ func (g *guide) askPage(ctx context.Context) error {
 			usual = g.findRoute(ctx)
 		}
 		if g.prompts("certificate") || usual == none {
-			g.say("%s", routesText)
+			g.Say("%s", routesText)
 		} else {
 			g.f.certificate = usual
 		}
 		var err error
 		if r, err = g.askRoute(ctx, usual); err != nil && g.f.certificate != "" && ctx.Err() == nil { // the default has failed
-			g.say("%v\n%s", err, routesText)
+			g.Say("%v\n%s", err, routesText)
 			g.f.certificate = ""
 			r, err = g.askRoute(ctx, usual)
 		}
@@ -91,7 +92,7 @@ func (g *guide) askPage(ctx context.Context) error {
 
 // askRoute returns the route of --certificate, or asks for one.
 func (g *guide) askRoute(ctx context.Context, usual string) (r *pageRoute, err error) {
-	_, err = g.answer(ctx, "certificate", g.f.certificate, "Certificate", usual, func(typed string) (_ string, err error) {
+	_, err = g.Answer(ctx, "certificate", g.f.certificate, "Certificate", usual, func(typed string) (_ string, err error) {
 		r, err = g.chooseRoute(ctx, typed)
 		return typed, err
 	})
@@ -128,9 +129,9 @@ func (g *guide) findRoute(ctx context.Context) string {
 		return "tailscale"
 	}
 	if !errors.Is(err, errNoTailscale) {
-		g.say("Tailscale is running, but %v.\n", err)
+		g.Say("Tailscale is running, but %v.\n", err)
 	}
-	if pair, err := nodeSource().read(ctx); err == nil && trusted(pair, g.Now()) {
+	if pair, err := pagecert.OfNode().Read(ctx); err == nil && trusted(pair, g.Now()) {
 		return "node"
 	}
 	if _, err := g.ownRoute(ctx); err == nil {
@@ -151,7 +152,7 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 	case word == ownCertificate:
 		return g.ownRoute(ctx)
 	case word == "node":
-		r, err := g.certificateRoute(ctx, nodeSource())
+		r, err := g.certificateRoute(ctx, pagecert.OfNode())
 		untrusted := err == nil && !trusted(r.pair, g.Now())
 		if errors.Is(err, os.ErrNotExist) || untrusted {
 			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. " +
@@ -163,7 +164,7 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 		if err != nil {
 			return nil, err
 		}
-		return &pageRoute{listen: loopback, name: hostOf(page), proxy: page}, nil
+		return &pageRoute{listen: loopback, name: config.HostOf(page), proxy: page}, nil
 	}
 	return g.filesRoute(ctx, typed)
 }
@@ -174,15 +175,15 @@ func (g *guide) tailscaleRoute(ctx context.Context) (*pageRoute, error) {
 		return nil, err
 	}
 	name := cmp.Or(g.f.name, tailnet.CertDomains[0])
-	g.say("Asking Tailscale for a certificate for %s. That can take a minute.", name)
-	r, err := g.certificateRoute(ctx, certificateSource{Name: name})
+	g.Say("Asking Tailscale for a certificate for %s. That can take a minute.", name)
+	r, err := g.certificateRoute(ctx, pagecert.Source{Name: name})
 	if err != nil {
 		return nil, err
 	}
 	// Only the tailnet gets in. Without a network device, as in many containers, Tailscale forwards to the same port
 	// on 127.0.0.1 (its wgengine/netstack).
 	r.listen = loopback
-	if i := slices.IndexFunc(tailnet.TailscaleIPs, func(ip string) bool { return isFree(ip, 0) }); i >= 0 {
+	if i := slices.IndexFunc(tailnet.TailscaleIPs, func(ip string) bool { return config.IsFree(ip, 0) }); i >= 0 {
 		r.listen = tailnet.TailscaleIPs[i]
 	}
 	return r, nil
@@ -200,7 +201,7 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 	if key == "" {
 		key = findKey(cert)
 	}
-	key, err = g.answer(ctx, "certificate-key", key, "File with its private key", "", func(typed string) (string, error) {
+	key, err = g.Answer(ctx, "certificate-key", key, "File with its private key", "", func(typed string) (string, error) {
 		key, err := filepath.Abs(typedPath(typed, order.PersonalFolder()))
 		if err == nil {
 			_, err = files.ReadKeyPair(cert, key)
@@ -210,7 +211,7 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 	if err != nil {
 		return nil, err
 	}
-	return g.certificateRoute(ctx, certificateSource{CertFile: cert, KeyFile: key})
+	return g.certificateRoute(ctx, pagecert.Source{CertFile: cert, KeyFile: key})
 }
 
 // findKey returns the file with a certificate's key, if it has one of the usual names, or "".
@@ -228,11 +229,11 @@ func findKey(cert string) string {
 }
 
 // certificateRoute reads a certificate, and finds the page's name in it.
-func (g *guide) certificateRoute(ctx context.Context, source certificateSource) (*pageRoute, error) {
-	if err := source.checkPlaceOfCopy(filepath.Dir(g.f.config)); err != nil {
+func (g *guide) certificateRoute(ctx context.Context, source pagecert.Source) (*pageRoute, error) {
+	if err := source.CheckPlaceOfCopy(filepath.Dir(g.f.config)); err != nil {
 		return nil, err
 	}
-	pair, err := source.read(ctx)
+	pair, err := source.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -240,13 +241,13 @@ func (g *guide) certificateRoute(ctx context.Context, source certificateSource) 
 		return nil, errors.New("the certificate has no DNS name (subjectAltName), and browsers make no passkeys without one")
 	}
 	name := cmp.Or(source.Name, g.f.name)
-	if current := hostOf(g.conf.Serve.URL); name == "" && current != "" && pair.Leaf.VerifyHostname(current) == nil {
+	if current := config.HostOf(g.conf.Serve.URL); name == "" && current != "" && pair.Leaf.VerifyHostname(current) == nil {
 		name = current
 	}
-	name = cmp.Or(name, nameIn(pair.Leaf))
+	name = cmp.Or(name, pagecert.NameIn(pair.Leaf))
 	if name == "" || g.f.name != "" {
 		usual := strings.Replace(pair.Leaf.DNSNames[0], "*", "writ", 1)
-		name, err = g.answer(ctx, "name", name, "Name of this machine", usual, func(typed string) (string, error) {
+		name, err = g.Answer(ctx, "name", name, "Name of this machine", usual, func(typed string) (string, error) {
 			return strings.TrimSuffix(strings.ToLower(typed), "."), pair.Leaf.VerifyHostname(typed)
 		})
 		if err != nil {
@@ -254,7 +255,7 @@ func (g *guide) certificateRoute(ctx context.Context, source certificateSource) 
 		}
 	}
 	source.Name = name
-	return &pageRoute{listen: "0.0.0.0", name: name, source: &source, pair: pair}, checkCertificate(pair, name, g.Now())
+	return &pageRoute{listen: "0.0.0.0", name: name, source: &source, pair: pair}, pagecert.Check(pair, name, g.Now())
 }
 
 // proxyAddress returns an address in the form that browsers send.
@@ -284,14 +285,6 @@ func (r *pageRoute) gatewayAddress(typed string) (string, error) {
 	return address, err
 }
 
-func hostOf(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
-}
-
 func origin(scheme, name string, port int) string {
 	return strings.TrimSuffix(scheme+"://"+net.JoinHostPort(name, strconv.Itoa(port)), ":443")
 }
@@ -312,7 +305,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	}
 	scheme, certificate := "http", ""
 	if r.source != nil {
-		scheme, certificate = "https", "cert_file: "+copyName+"\nkey_file: "+copyName
+		scheme, certificate = "https", "cert_file: "+pagecert.CopyName+"\nkey_file: "+pagecert.CopyName
 	}
 	page, gateway := origin(scheme, r.name, port), origin(scheme, r.name, secondPort)
 	switch {
@@ -327,7 +320,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 			return err
 		}
 		g.f.gatewayURL = gateway
-		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n",
+		g.Say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n",
 			page, origin("http", loopback, port), gateway,
 			origin("http", loopback, secondPort))
 	case r.own:
@@ -336,7 +329,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	case r.source == nil:
 		g.explain("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):
-		g.say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\n" +
+		g.Say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\n" +
 			"if the file has the whole chain, and they trust its authority.")
 	}
 	if err := g.checkNewAddress(ctx, page); err != nil {
@@ -353,7 +346,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	if c.TokensFile == "" {
 		g.config.Set(yamledit.Word(filepath.Join(filepath.Dir(c.Store.Views), "tokens.yaml")), "tokens_file")
 		if !g.fresh && !c.AuthenticatesCallers() {
-			g.say("From now on, programs need a token (writ token create). sudo writ needs none.")
+			g.Say("From now on, programs need a token (writ token create). sudo writ needs none.")
 		}
 	}
 	return nil
@@ -364,7 +357,7 @@ func (g *guide) checkNewAddress(ctx context.Context, page string) error {
 	var losers []string
 	doc := g.policy.Document()
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
-		if old, _ := g.conf.PageURL(); hasPasskey(doc.People[name], old) && !hasPasskey(doc.People[name], page) {
+		if old, _ := g.conf.PageURL(); people.HasPasskey(doc.People[name], old) && !people.HasPasskey(doc.People[name], page) {
 			losers = append(losers, name)
 		}
 	}
@@ -375,20 +368,12 @@ func (g *guide) checkNewAddress(ctx context.Context, page string) error {
 	problem := fmt.Sprintf("the passkeys of %s only work on %s, and the page would move to %s",
 		strings.Join(losers, ", "), old, page)
 	if g.asks {
-		g.say("Warning: %s. Everyone would need a new passkey (writ invite).", problem)
+		g.Say("Warning: %s. Everyone would need a new passkey (writ invite).", problem)
 		if move, err := g.Confirm(ctx, "Move the page anyway?"); err != nil || move {
 			return err
 		}
 	}
 	return console.Usagef("nothing was changed: %s. To move it anyway, add --change-name", problem)
-}
-
-// hasPasskey reports whether a person has a passkey for the page at an address.
-func hasPasskey(p gate.Person, page string) bool {
-	return slices.ContainsFunc(p.Keys, func(k gate.Key) bool {
-		key, valid := config.ParseKey(k)
-		return valid && k.RevokedAt == "" && slices.Contains(key.Origins, page)
-	})
 }
 
 // choosePort returns the port of a flag, or else that of the address in use, or else the first free one from usual on.
@@ -401,21 +386,16 @@ func choosePort(flag string, given int, host, inUse string, usual, taken int) (i
 		return current, nil // the service itself may be listening there
 	case given != 0 && (given < 1024 || given > 65535):
 		return 0, console.Usagef("--%s: %d is not from 1024 to 65535, the ports that the service may open", flag, given)
-	case given != 0 && (given == taken || !isFree(host, given)):
+	case given != 0 && (given == taken || !config.IsFree(host, given)):
 		return 0, console.Usagef("--%s: port %d is in use", flag, given)
 	case given != 0:
 		return given, nil
 	}
 	for port := usual; port < usual+100; port++ {
 		// On all addresses, so that the port still works after the route has changed.
-		if port != taken && isFree("", port) {
+		if port != taken && config.IsFree("", port) {
 			return port, nil
 		}
 	}
 	return 0, console.Usagef("--%s is required: no port from %d to %d is free", flag, usual, usual+99)
-}
-
-func isFree(host string, port int) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port))) //nolint:noctx // closed at once
-	return err == nil && l.Close() == nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -35,7 +35,7 @@ func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
 	if err := checkVMIDs(vmids); err != nil {
 		return p, err
 	}
-	if p.line, p.key, err = readPublicKey(key); err != nil {
+	if p.line, p.key, err = order.ReadPublicKey(key); err != nil {
 		return p, console.Usagef("--key: %w", err)
 	}
 	return p, nil
@@ -54,23 +54,6 @@ func checkVMIDs(vmids string) error {
 
 func currentUserName() string {
 	return cmp.Or(os.Getenv("SUDO_USER"), console.LoginName())
-}
-
-// readPublicKey parses a public key or reads its file.
-func readPublicKey(given string) (line string, key signedop.Key, err error) {
-	if line = strings.TrimSpace(given); !isKeyLine(line) {
-		if line, err = files.ReadPublicKey(given); err != nil {
-			return "", key, err
-		}
-	}
-	key, err = signedop.ParseKey(line, signedop.SSH)
-	return line, key, err
-}
-
-// isKeyLine reports whether the text is a public key instead of a file name.
-func isKeyLine(key string) bool {
-	kind, rest, _ := strings.Cut(key, " ")
-	return rest != "" && (strings.HasPrefix(kind, "ssh-") || strings.HasPrefix(kind, "sk-"))
 }
 
 // firstRoles let one person order alone, settle unknown outcomes, and end a freeze.

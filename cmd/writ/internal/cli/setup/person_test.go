@@ -31,7 +31,7 @@ func newAlice(t *testing.T) firstPerson {
 }
 
 func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
-	path := writtest.File(t, "policy.yaml", shippedPolicy)
+	path := writtest.File(t, "policy.yaml", config.ShippedPolicy)
 	if err := newAlice(t).enrol(path); err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
 
 func TestEnrolAcceptsCommonEncodings(t *testing.T) {
 	alice := newAlice(t)
-	for how, text := range writtest.SavedAs(shippedPolicy) {
+	for how, text := range writtest.SavedAs(config.ShippedPolicy) {
 		path := writtest.File(t, "policy.yaml", text)
 		if err := alice.enrol(path); err != nil {
 			t.Errorf("saved %s: %v", how, err)

@@ -23,7 +23,7 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 	}
 	path := policy.Path
 	if !policy.isEmpty() {
-		a.say("The policy %s names people or roles already and stays as it is.", path)
+		a.Say("The policy %s names people or roles already and stays as it is.", path)
 		return privateKey(f.key), nil
 	}
 	key, err := a.publicKey(ctx, f.key, "")
@@ -36,7 +36,7 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 		if usual == "root" || usual == "" { // sudo hides the person's name
 			usual = cmp.Or(nameInKey(key), usual)
 		}
-		name, err = a.answer(ctx, "person", "", "Your name, as it goes on record", usual, func(typed string) (string, error) {
+		name, err = a.Answer(ctx, "person", "", "Your name, as it goes on record", usual, func(typed string) (string, error) {
 			return typed, signedop.CheckName(typed)
 		})
 		if err != nil {
@@ -50,7 +50,7 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 	if err := person.enrolIn(policy.Change); err != nil {
 		return "", err
 	}
-	a.say("Enrolled %s in %s, with the key %s.\n%s", person.name, path, person.key.Fingerprint, person.ordersAlone())
+	a.Say("Enrolled %s in %s, with the key %s.\n%s", person.name, path, person.key.Fingerprint, person.ordersAlone())
 	return privateKey(key), nil
 }
 
@@ -61,7 +61,7 @@ func (p policyDraft) isEmpty() bool {
 
 // privateKey returns the path of a public key's private key.
 func privateKey(public string) string {
-	if public == "" || isKeyLine(public) {
+	if public == "" || order.IsKeyLine(public) {
 		return "KEY"
 	}
 	return files.ShellQuote(strings.TrimSuffix(public, ".pub"))
@@ -81,7 +81,7 @@ func usualKey() string {
 	}
 	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
 		path := filepath.Join(home, ".ssh", name)
-		if line, _, _ := readPublicKey(path); files.Stat(path) != nil && !thisnode.IsClusterKey(line, nil) {
+		if line, _, _ := order.ReadPublicKey(path); files.Stat(path) != nil && !thisnode.IsClusterKey(line, nil) {
 			return path
 		}
 	}
@@ -99,7 +99,7 @@ func (a *app) publicKey(ctx context.Context, given, instead string) (string, err
 		passkeyInstead: "Your public SSH key, or passkey to make one in a browser",
 		newKeyInstead:  "Your public SSH key: its file, the line itself, or new to make one",
 	}[instead]
-	return a.answer(ctx, "key", given, question, cmp.Or(usual, instead), func(typed string) (string, error) {
+	return a.Answer(ctx, "key", given, question, cmp.Or(usual, instead), func(typed string) (string, error) {
 		if instead != "" && typed == instead {
 			return typed, nil
 		}
@@ -109,14 +109,14 @@ func (a *app) publicKey(ctx context.Context, given, instead string) (string, err
 		if given == "" {
 			typed = typedPath(typed, home)
 		}
-		_, _, err := readPublicKey(typed)
+		_, _, err := order.ReadPublicKey(typed)
 		return typed, err
 	})
 }
 
 // nameInKey returns the user in a key's comment, such as alice@laptop, or "".
 func nameInKey(key string) string {
-	line, _, err := readPublicKey(key)
+	line, _, err := order.ReadPublicKey(key)
 	words := strings.Fields(line)
 	if err != nil || len(words) < 3 {
 		return ""

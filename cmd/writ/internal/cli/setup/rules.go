@@ -22,7 +22,7 @@ import (
 // must be the everyday role.
 const (
 	everydayRole = everyday.Role
-	ownerRole    = "owner"
+	ownerRole    = everyday.OwnerRole
 )
 
 // guidedRoles are the roles of a new policy. The answers add the other rules.
@@ -66,12 +66,6 @@ func (p policyDraft) addRoles(person, vmids string) {
 	p.Set(strings.NewReplacer("@person@", yamledit.Word(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
 }
 
-func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
-
-func destroysAtOnce(r gate.Role) bool {
-	return slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool { return destroys(rule) && rule.Undo == "" })
-}
-
 // recycleBin returns how long the everyday role keeps guests in the recycle bin.
 func (p policyDraft) recycleBin() time.Duration {
 	rule, _ := everyday.Rule(p.Document())
@@ -86,7 +80,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	}
 	role := p.Document().Roles[everydayRole]
 	for i, rule := range role.Allow {
-		if !destroys(rule) {
+		if !everyday.Destroys(rule) {
 			continue
 		}
 		if stay > 0 {
@@ -102,7 +96,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 		p.Set("", "roles", everydayRole, "max_standing_lifetime")
 	}
 	_, taken := roles[ownerRole]
-	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
+	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), everyday.DestroysAtOnce) {
 		return
 	}
 	// The same people, with the same demands, could destroy these guests at once before.
@@ -117,8 +111,8 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	}
 	p.Set(owner, "roles", ownerRole)
 	for _, rule := range role.Allow {
-		if destroys(rule) {
-			p.Add(ruleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
+		if everyday.Destroys(rule) {
+			p.Add(everyday.RuleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
 		}
 	}
 }
@@ -133,9 +127,9 @@ func stopsGuests(r gate.PowerRule) bool { return !r.IsForShells() }
 func (p policyDraft) setStopNeedsApproval(needs bool) {
 	switch rule, _ := everyday.Rule(p.Document()); {
 	case needs:
-		p.removeUnapproved(stopsGuests)
+		everyday.RemoveUnapproved(p.Change, stopsGuests)
 	case p.stopNeedsApproval():
-		p.Add(ruleText(gate.PowerClasses(), rule), "without_approval")
+		p.Add(everyday.RuleText(gate.PowerClasses(), rule), "without_approval")
 	}
 }
 
@@ -199,7 +193,7 @@ func (p policyDraft) gaps() []gap {
 				continue
 			}
 		}
-		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && onText(o.rule.On) == onText(g.rule.On) })
+		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && everyday.OnText(o.rule.On) == everyday.OnText(g.rule.On) })
 		if i < 0 {
 			i = len(gaps)
 			gaps = append(gaps, g)
@@ -226,37 +220,6 @@ func isGuarded(doc gate.PolicyDocument, c op.Class, in string) bool {
 
 func (p policyDraft) fill(gaps []gap) {
 	for _, g := range gaps {
-		p.Add(ruleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
+		p.Add(everyday.RuleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
 	}
-}
-
-// ruleText returns a rule for some classes, with the scope of another rule.
-func ruleText(classes []op.Class, like gate.Rule) string {
-	text := "classes: " + yamledit.List(classes) + "\non: " + onText(like.On)
-	if only := onlyText(like.Only); only != "{}" {
-		text += "\nonly: " + only
-	}
-	return text
-}
-
-func onText(on gate.On) string {
-	if len(on.Topics) > 0 {
-		return "{topics: " + yamledit.List(on.Topics) + "}"
-	}
-	return listsText([]string{"vmids", "pools", "storages"}, on.VMIDs, on.Pools, on.Storages)
-}
-
-func onlyText(only gate.Only) string {
-	return listsText([]string{"names", "tags", "nodes"}, only.Names, only.Tags, only.Nodes)
-}
-
-// listsText returns a mapping of the lists that aren't empty.
-func listsText(keys []string, lists ...[]string) string {
-	var members []string
-	for i, list := range lists {
-		if len(list) > 0 {
-			members = append(members, keys[i]+": "+yamledit.List(list))
-		}
-	}
-	return "{" + strings.Join(members, ", ") + "}"
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -91,14 +91,14 @@ func TestRequestsGetEverydayRoleUnlessTheyEmptyBin(t *testing.T) {
 }
 
 func TestRecycleBinInOlderPolicyCanBeEmptied(t *testing.T) {
-	for how, text := range writtest.SavedAs(shippedPolicy) {
+	for how, text := range writtest.SavedAs(config.ShippedPolicy) {
 		path := writtest.File(t, "policy.yaml", text)
 		must(t, newAlice(t).enrol(path))
 		p, err := readPolicyDraft(path)
 		must(t, err)
 		p.setRecycleBin(time.Hour)
 		must(t, p.Write())
-		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !destroysAtOnce(doc.Roles[ownerRole]) {
+		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !everyday.DestroysAtOnce(doc.Roles[ownerRole]) {
 			t.Errorf("saved %s: got\n%s", how, p.Text)
 		}
 	}
@@ -116,26 +116,6 @@ func TestParseStay(t *testing.T) {
 	}
 }
 
-func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
-	e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: defaultPolicy(t, allGuests), person: "null"}
-	if _, err := e.addHolder(ownerRole); err == nil {
-		t.Error("--role owner: got no error")
-	}
-	role, err := e.addHolder("")
-	must(t, err)
-	_, err = e.askSecondPerson(t.Context(), "yes", role)
-	must(t, err)
-	e.policy.AddKey(e.person, gate.Key{Key: newAlice(t).line, Format: "ssh"})
-	must(t, e.policy.Check())
-	doc := e.policy.Document()
-	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{everydayRole}) {
-		t.Errorf("got the roles %v", held)
-	}
-	if doc.Roles[everydayRole].RequesterCounts || doc.Roles[ownerRole].RequesterCounts {
-		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.Text)
-	}
-}
-
 // allows reports whether a role in a policy's text has a class.
 func allows(policy string, class op.Class) bool {
 	file, _ := config.ParsePolicy("", []byte(policy)) // an invalid one allows nothing
@@ -147,20 +127,11 @@ func allows(policy string, class op.Class) bool {
 	return false
 }
 
-func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
-	var said strings.Builder
-	e := enrolment{app: &app{&console.Console{Err: &said}}, policy: defaultPolicy(t, allGuests), person: "alice"}
-	role, err := e.addHolder("")
-	if err != nil || role != "" || !strings.Contains(said.String(), "can approve as operator, owner, resolver") {
-		t.Errorf("got %q, %v, and the output %q", role, err, said.String())
-	}
-}
-
 func TestNewPoliciesCanEndFreeze(t *testing.T) {
 	if !defaultPolicy(t, allGuests).Document().Roles[ownerRole].Unfreeze {
 		t.Error("the owner can't end a freeze")
 	}
-	path := writtest.File(t, "policy.yaml", shippedPolicy)
+	path := writtest.File(t, "policy.yaml", config.ShippedPolicy)
 	must(t, newAlice(t).enrol(path))
 	if !config.PolicyOrNil(path).Document().Roles["resolver"].Unfreeze {
 		t.Error("without an owner, the resolver can't end a freeze")

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -128,15 +129,15 @@ func TestSetupKeepsOwnFileWithNameOfCopy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	cert := newCertificate(t, s.path("mine"), inDays(90), "writ.example.org")
-	must(t, os.WriteFile(s.path(copyName), []byte(read(t, cert)), 0o644))
-	s.setup(2, "give it another name", "--yes", "--certificate", s.path(copyName), "--certificate-key", s.path("mine.key"))
+	must(t, os.WriteFile(s.path(pagecert.CopyName), []byte(read(t, cert)), 0o644))
+	s.setup(2, "give it another name", "--yes", "--certificate", s.path(pagecert.CopyName), "--certificate-key", s.path("mine.key"))
 	s.setup(2, "give it another name", "--yes", "--certificate", cert)
-	if read(t, s.path(copyName)) != read(t, cert) {
+	if read(t, s.path(pagecert.CopyName)) != read(t, cert) {
 		t.Fatal("the file was overwritten")
 	}
-	must(t, os.Remove(s.path(copyName)))
+	must(t, os.Remove(s.path(pagecert.CopyName)))
 	s.setup(0, "", "--yes", "--certificate", cert)
-	s.setup(2, "name the original", "--yes", "--certificate", s.path(copyName))
+	s.setup(2, "name the original", "--yes", "--certificate", s.path(pagecert.CopyName))
 }
 
 const serviceUID = 64_900
@@ -149,12 +150,12 @@ func TestRenewalAsRootRejectsSourceOfAnotherUser(t *testing.T) {
 	}
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--certificate", newCertificate(t, filepath.Join(t.TempDir(), "mine"), inDays(90), "writ.example.org"))
-	for _, path := range []string{s.path(sourceName), s.path("writ.yaml"), s.dir} {
+	for _, path := range []string{s.path(pagecert.SourceName), s.path("writ.yaml"), s.dir} {
 		must(t, os.Chown(path, serviceUID, serviceUID))
 		s.setup(1, "another user than root can change "+path+":", "--renew-certificate")
 		must(t, os.Chown(path, 0, 0))
 	}
-	must(t, os.Chmod(s.path(sourceName), 0o666))
+	must(t, os.Chmod(s.path(pagecert.SourceName), 0o666))
 	s.setup(1, "another user than root", "--renew-certificate")
 }
 
@@ -172,7 +173,7 @@ func TestPageCheckWithTailscaleNeedsNoDNS(t *testing.T) {
 	defer page.Close()
 	g := guide{
 		app: &app{&console.Console{Now: time.Now}}, conf: &config.Config{Listen: page.Listener.Addr().String()},
-		answers: answers{route: &pageRoute{source: new(certificateSource), pair: pair}},
+		answers: answers{route: &pageRoute{source: new(pagecert.Source), pair: pair}},
 	}
 	for name, valid := range map[string]bool{"pve1.invalid": true, "other.invalid": false} {
 		g.conf.Serve.URL = "https://" + name + ":7420"
@@ -216,7 +217,7 @@ func TestInviteRejectsNameOfAnothersToken(t *testing.T) {
 	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) +
 		", created: 2026-01-01T00:00:00Z}\n"
 	must(t, files.Replace(s.config().TokensFile, []byte(tokens)))
-	code, said := writtest.Run(t, Commands, "invite", "ben", "--config", s.path("writ.yaml"))
+	code, said := writtest.Run(t, withNeighbours, "invite", "ben", "--config", s.path("writ.yaml"))
 	if code != 2 || !strings.Contains(said, "belongs to alice") {
 		t.Errorf("exit code %d:\n%s", code, said)
 	}

@@ -16,7 +16,7 @@ func (a *app) withSecondFactor(ctx context.Context, incomplete error) (*access.A
 	if !ok || !a.CanAsk() || !login.TakesCode() {
 		return nil, console.Usagef("%w that can't be typed here: %s", incomplete, instead)
 	}
-	for range tries {
+	for range console.Tries {
 		code, err := a.AskSecret(ctx, "Code of the second factor, or a recovery key: ")
 		if err != nil {
 			return nil, err
@@ -28,7 +28,7 @@ func (a *app) withSecondFactor(ctx context.Context, incomplete error) (*access.A
 		if !errors.Is(err, access.ErrWrongCode) {
 			return person, err
 		}
-		a.say("%v", err)
+		a.Say("%v", err)
 	}
 	return nil, console.Usagef("%w, and no valid code was given: try again, or %s", incomplete, instead)
 }

@@ -17,8 +17,8 @@ import (
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
 func (a *app) askWithin(ctx context.Context, host *setupSession, given string) (string, error) {
 	const question = "If writ runs in a guest on this cluster, which one (such as qemu/100)"
-	return a.answer(ctx, "within", given, question, none, func(typed string) (string, error) {
-		id, err := parseWithin(typed)
+	return a.Answer(ctx, "within", given, question, none, func(typed string) (string, error) {
+		id, err := config.ParseWithin(typed)
 		if err != nil || id == "" {
 			return id, err
 		}
@@ -40,27 +40,20 @@ func (s *setupSession) guests(ctx context.Context) (guests []listedGuest, err er
 	return guests, err
 }
 
-func parseWithin(typed string) (string, error) {
-	if typed == none {
-		return "", nil
-	}
-	return typed, new(config.GuestRef).UnmarshalText([]byte(typed))
-}
-
 // findSelf protects the guest in which the service runs. It only asks if it can't read every guest.
 func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 	needsSearch := g.fresh && g.f.findsSelf(g.Console) && len(g.conf.Self.Guests) == 0
 	if !needsSearch || thisnode.IsNode() {
 		return nil
 	}
-	g.say("Looking for this machine among the guests.")
+	g.Say("Looking for this machine among the guests.")
 	var found []string
 	devices, err := net.Interfaces()
 	if err == nil {
 		found, err = host.guestsWith(ctx, devices)
 	}
 	if len(found) == 0 && err != nil {
-		g.say("Not every guest could be read: %v", err)
+		g.Say("Not every guest could be read: %v", err)
 		named, err := g.askWithin(ctx, host, "")
 		if err != nil || named == "" {
 			return err
@@ -68,10 +61,10 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 		found = []string{named}
 	}
 	if len(found) == 0 {
-		g.say("It is none of them.")
+		g.Say("It is none of them.")
 		return nil
 	}
-	g.say("writ runs in %s, so no request can touch that guest.", strings.Join(found, " or "))
+	g.Say("writ runs in %s, so no request can touch that guest.", strings.Join(found, " or "))
 	g.config.Set(yamledit.List(found), "self", "guests")
 	return nil
 }

@@ -213,9 +213,9 @@ func (a *app) setup(ctx context.Context, f setupFlags) error {
 	err := a.setupAll(ctx, f)
 	if err != nil && ctx.Err() != nil {
 		if files.Stat(f.config) == nil {
-			a.say("Interrupted. Nothing was written.")
+			a.Say("Interrupted. Nothing was written.")
 		} else {
-			a.say("Interrupted. The changes so far are kept: run writ setup again to continue.")
+			a.Say("Interrupted. The changes so far are kept: run writ setup again to continue.")
 		}
 		return console.ExitWith(console.ExitFailed)
 	}
@@ -274,38 +274,6 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 		return err
 	}
 	return a.Show(r, r.text)
-}
-
-// tries is how often a question is repeated after an invalid answer.
-const tries = 3
-
-// answer returns the value of a flag or asks for it, and checks it.
-func (a *app) answer(ctx context.Context, flag, given, question, usual string, check func(string) (string, error)) (string, error) {
-	if given == "" && !a.CanAsk() {
-		return "", console.Usagef("--%s is required without a terminal", flag)
-	}
-	for try := 1; ; try++ {
-		typed := given
-		if given == "" {
-			var err error
-			if typed, err = a.Ask(ctx, question, usual); err != nil {
-				return "", err
-			}
-		}
-		value, err := check(typed)
-		if err == nil {
-			return value, nil
-		}
-		if given != "" || try == tries || ctx.Err() != nil {
-			return "", console.Usagef("--%s: %w", flag, err)
-		}
-		a.say("%v", err)
-	}
-}
-
-// say prints progress to standard error.
-func (a *app) say(format string, args ...any) {
-	fmt.Fprintf(console.SafeWriter{W: a.Err}, format+"\n", args...)
 }
 
 // firstRequest returns the commands that destroy the test guest.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
@@ -15,35 +15,20 @@ import (
 
 func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
 	p := defaultPolicy(t, allGuests)
-	p.setShellsPass(true)
+	everyday.SetShellsPass(p.Change, true)
 	for _, step := range []struct {
 		change        func()
 		shells, stops bool // pass
 	}{
 		{func() { p.setStopNeedsApproval(true) }, true, false},
 		{func() { p.setStopNeedsApproval(false) }, true, true},
-		{func() { p.setShellsPass(false) }, false, true},
+		{func() { everyday.SetShellsPass(p.Change, false) }, false, true},
 		{func() { p.setStopNeedsApproval(true) }, false, false},
 	} {
 		step.change()
 		must(t, p.Check())
-		if p.shellsPass() != step.shells || p.stopNeedsApproval() == step.stops {
+		if everyday.ShellsPass(p.Change) != step.shells || p.stopNeedsApproval() == step.stops {
 			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.Text)
-		}
-	}
-}
-
-func TestSecondPersonEndsShellsWithoutApproval(t *testing.T) {
-	for _, c := range []struct {
-		given       string
-		secondIsNew bool
-		want        string
-	}{{"", true, "yes"}, {"no", true, "no"}, {"", false, ""}, {"yes", false, "yes"}} {
-		e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: defaultPolicy(t, allGuests)}
-		e.policy.setShellsPass(true)
-		got, err := e.askShells(t.Context(), c.given, c.secondIsNew)
-		if err != nil || got != c.want || e.policy.shellsPass() == (got == "yes") {
-			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.Text)
 		}
 	}
 }
@@ -58,7 +43,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.Path).ShellPasses("pve1") {
 		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.Text)
 	}
-	p.setShellsPass(false)
+	everyday.SetShellsPass(p.Change, false)
 	p.Text = strings.Replace(p.Text, yamledit.List(class.Topics()), "[retention]", 1)
 	must(t, p.Write())
 	code, said = s.run("--yes")

@@ -5,13 +5,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -20,38 +18,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 )
-
-// The package's units.
-const (
-	serviceUnit = "writ.service"
-	renewalUnit = "writ-certificate.timer"
-)
-
-// runsInSystemd reports whether systemd runs the service of a configuration.
-func runsInSystemd(ctx context.Context, configPath string) bool {
-	if configPath != config.PackagedPath {
-		return false
-	}
-	// The exit code is also 1 if any unit has failed.
-	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output()
-	switch string(bytes.TrimSpace(state)) {
-	case "", "offline", "unknown":
-		return false
-	}
-	return true
-}
-
-func systemctl(ctx context.Context, args ...string) error {
-	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput() //nolint:gosec // constants
-	if err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s\nThe log says why: journalctl -u writ -n 20",
-			strings.Join(args, " "), err, bytes.TrimSpace(out))
-	}
-	return nil
-}
 
 // startsHere reports whether a passkey or a standing order needs a service that only this process can run.
 func (g *guide) startsHere() bool {
@@ -65,15 +34,15 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	stop = func() {}
 	switch {
 	case g.systemd:
-		g.say("Starting the service.")
-		commands := [][]string{{"enable", serviceUnit}, {"restart", serviceUnit}}
+		g.Say("Starting the service.")
+		commands := [][]string{{"enable", systemd.ServiceUnit}, {"restart", systemd.ServiceUnit}}
 		if g.route != nil && g.route.source != nil {
-			commands = append(commands, []string{"enable", "--now", renewalUnit})
+			commands = append(commands, []string{"enable", "--now", systemd.RenewalUnit})
 		} else if g.route != nil {
-			commands = append(commands, []string{"disable", "--now", renewalUnit})
+			commands = append(commands, []string{"disable", "--now", systemd.RenewalUnit})
 		}
 		for _, args := range commands {
-			if err := systemctl(ctx, args...); err != nil {
+			if err := systemd.Control(ctx, args...); err != nil {
 				return nil, err
 			}
 		}
@@ -92,7 +61,7 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 		return stop, nil
 	}
 	if g.service, err = apiclient.Local(g.conf); err == nil {
-		err = awaitReady(ctx, g.service)
+		err = g.service.AwaitReady(ctx)
 	}
 	if err != nil {
 		stop()
@@ -108,24 +77,6 @@ func isRunning(ctx context.Context, conf *config.Config) bool {
 		_, err = c.Readiness(ctx)
 	}
 	return err == nil
-}
-
-// awaitReady waits until the service leads: only then does it put policies in force.
-func awaitReady(ctx context.Context, c *apiclient.Client) error {
-	late := time.After(time.Minute)
-	for {
-		ready, err := c.Readiness(ctx)
-		if err == nil && ready.Ready {
-			return nil
-		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-late:
-			return errors.Join(errors.New("the service is not ready after a minute: writ doctor says why"), err)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
 
 // checkPage opens the page under its public name, as a browser would.
@@ -178,12 +129,8 @@ func (g *guide) diagnose(ctx context.Context) error {
 
 // startCommands returns the commands that start the service, for people to run.
 func startCommands(f setupFlags) []string {
-	switch {
-	case f.start != "":
+	if f.start != "" {
 		return strings.Split(f.start, "\n")
-	case f.config == config.PackagedPath:
-		// enable --now wouldn't make a running service read what has changed.
-		return []string{"sudo systemctl enable writ", "sudo systemctl restart writ"}
 	}
-	return []string{"writ serve --config " + files.ShellQuote(f.config)}
+	return systemd.StartCommands(f.config)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 	"github.com/writ-pve/writ/internal/text"
@@ -75,7 +76,7 @@ func (g *guide) describeKey() string {
 		return "a passkey, which you make next"
 	case g.newKey != nil:
 		return "new, in " + g.newKey.path
-	case isKeyLine(g.key):
+	case order.IsKeyLine(g.key):
 		return "the one that you gave"
 	}
 	return g.key
@@ -86,7 +87,7 @@ func (g *guide) explain(format string, args ...any) {
 	if g.brief {
 		g.details = append(g.details, fmt.Sprintf(format, args...))
 	} else {
-		g.say(format, args...)
+		g.Say(format, args...)
 	}
 }
 
@@ -99,12 +100,12 @@ type plan struct {
 }
 
 func (g *guide) showSummary(p plan) {
-	g.say("\nSetup will do this:\n")
+	g.Say("\nSetup will do this:\n")
 	for i, s := range g.settings() {
-		g.say("  %d  %-13s %s", i+1, s.label, s.value)
+		g.Say("  %d  %-13s %s", i+1, s.label, s.value)
 	}
-	g.say("")
-	line := func(label, value string) { g.say("     %-13s %s", label, value) }
+	g.Say("")
+	line := func(label, value string) { g.Say("     %-13s %s", label, value) }
 	if c, err := g.loadDraft(); err == nil && c.Serve.ProxmoxListen != "" { // ask has checked the draft
 		line("Page", c.Serve.URL)
 		line("Gateway", c.Host.Proxmox.WebURL)
@@ -137,23 +138,23 @@ func (g *guide) showSummary(p plan) {
 func (g *guide) showPlan(p plan) {
 	g.showFiles(p.effect)
 	if len(p.steps) > 0 || p.makesGuest {
-		g.say("\nThis will be changed on the host:\n")
+		g.Say("\nThis will be changed on the host:\n")
 		for _, s := range p.steps {
-			g.say("  %s", s.Command)
+			g.Say("  %s", s.Command)
 		}
 		if p.makesGuest {
-			g.say("  a test guest without a disk: %s", firstGuest)
+			g.Say("  a test guest without a disk: %s", firstGuest)
 		}
 	}
 }
 
 func (g *guide) showDetails(p plan) {
 	for _, detail := range g.details {
-		g.say("\n%s", detail)
+		g.Say("\n%s", detail)
 	}
 	g.showPlan(p)
 	if !g.f.policy.Diff {
-		g.say("\nThis will be changed in %s:\n%s", g.policy.Path, g.policy.Difference())
+		g.Say("\nThis will be changed in %s:\n%s", g.policy.Path, g.policy.Difference())
 	}
 	if c, err := g.loadDraft(); err == nil {
 		printFirewall(g.Err, c)
@@ -180,13 +181,13 @@ func (g *guide) review(ctx context.Context, p plan) (agreed bool, err error) {
 			g.changing = settings[n-1].flag
 			return false, g.askAgain(ctx)
 		default:
-			g.say("%q is not y, n, d, or a number from 1 to %d.", answer, len(settings))
+			g.Say("%q is not y, n, d, or a number from 1 to %d.", answer, len(settings))
 		}
 	}
 }
 
 func (g *guide) declined() error {
-	g.say("None of these changes were made.")
+	g.Say("None of these changes were made.")
 	return console.ExitWith(console.ExitFailed)
 }
 

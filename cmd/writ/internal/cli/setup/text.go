@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 )
 
 //go:embed init_config.yaml
@@ -19,14 +20,6 @@ var initConfig string
 
 //go:embed init_policy.yaml
 var initPolicy string
-
-// shippedPolicy is the /etc/writ/policy.yaml of packages. Like config.Shipped it must never change.
-//
-//go:embed shipped_policy.yaml
-var shippedPolicy string
-
-// packagedState is the folder of a packaged service's ledger.
-const packagedState = "/var/lib/writ"
 
 // credentialsFolder holds secrets that systemd passes to a packaged service (LoadCredential).
 const credentialsFolder = "credentials"
@@ -92,11 +85,8 @@ func certificateSection(host config.Proxmox) string {
 	case len(host.Fingerprints) > 0:
 		return `fingerprints: ["` + strings.Join(host.Fingerprints, `", "`) + `"]`
 	}
-	return unknownCertificate
+	return hostchoice.UnknownCertificate
 }
-
-// unknownCertificate replaces a missing certificate.
-const unknownCertificate = `# fingerprints: ["AA:BB:…"]`
 
 // hostNames are the names of a service's token, user and roles on its host.
 type hostNames struct{ reader, launcher, roles string }

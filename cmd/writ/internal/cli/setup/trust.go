@@ -18,9 +18,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
-	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 const trustLong = `Makes writ trust the certificates that the nodes have now. The service needs no restart.
@@ -32,9 +33,6 @@ It also records the cluster's own authority and each node's public name, so that
 no command. In a configuration with fingerprints, it offers to replace them by that record.
 
 If writ's files have moved to another node, it offers to correct the nodes' addresses.`
-
-// trustUnit runs writ trust --this-node.
-const trustUnit = "writ-trust.timer"
 
 type trustFlags struct {
 	config        string
@@ -130,7 +128,7 @@ func (a *app) reviewCertificates(ctx context.Context, c *config.Config) *certifi
 	}
 	looking.Wait()
 	for _, s := range r.pending() {
-		switch own := isThisNode(s.shown); {
+		switch own := hostchoice.IsThisNode(s.shown); {
 		case own && isOtherNode(c, s.Node.Node):
 			// Calls for that node would come back to this one, which can't confirm that they are void.
 			s.shown, s.err = nil, fmt.Errorf("that address leads to this machine, which is node %s", thisnode.Name())
@@ -182,9 +180,9 @@ func (r *certificateReview) ask(ctx context.Context, compared []string) error {
 		if r.acceptVouched(ctx, s) {
 			continue
 		}
-		r.say("The certificate of %s is new, and nothing vouches for it.", nodeLabel(s.Node.Node, s.Address))
+		r.Say("The certificate of %s is new, and nothing vouches for it.", nodeLabel(s.Node.Node, s.Address))
 		s.shown.Trusted = false // only the configuration says which authorities count
-		_, err := r.confirmHost(ctx, "https://"+s.Address, "", s.shown)
+		_, err := hostchoice.Confirm(ctx, r.Console, "https://"+s.Address, "", s.shown)
 		switch {
 		case err == nil:
 			r.accept(s)
@@ -211,7 +209,7 @@ func (r *certificateReview) record(ctx context.Context, path string) hosttrust.R
 		}
 		node, authority, err := r.describe(ctx, s)
 		if err != nil {
-			r.say("Warning: can't read the cluster's authority from %s, so a renewal may need this again: %v", s.Address, err)
+			r.Say("Warning: can't read the cluster's authority from %s, so a renewal may need this again: %v", s.Address, err)
 		}
 		if r.conf.Host.Proxmox.Nodes[s.Node.Node] == "" { // the configuration's name stays, even if another node answers
 			s.Node.Node = cmp.Or(node, s.Node.Node)
@@ -228,7 +226,7 @@ func (r *certificateReview) record(ctx context.Context, path string) hosttrust.R
 
 // describe asks an accepted node for its name and for the cluster's authority.
 func (r *certificateReview) describe(ctx context.Context, s *sighting) (node, authority string, err error) {
-	host, err := pinnedHost(r.conf.Host.Proxmox, "https://"+s.Address, s.shown)
+	host, err := hostchoice.PinnedHost(r.conf.Host.Proxmox, "https://"+s.Address, s.shown)
 	if err != nil {
 		return "", "", err
 	}
@@ -265,7 +263,7 @@ func (r *certificateReview) result() (result trustResult, all bool) {
 }
 
 func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
-	path := trustPath(c)
+	path := hostchoice.TrustPath(c)
 	if err := files.CheckWritable(filepath.Dir(path)); err != nil {
 		return err
 	}
@@ -286,10 +284,10 @@ func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 		changes = slices.ContainsFunc(r.nodes, func(s *sighting) bool { return s.accepted })
 	}
 	if changes {
-		if err := a.follow(ctx, c, r.record(ctx, path), f.yes); err != nil {
+		if err := hostchoice.Follow(ctx, a.Console, c, r.record(ctx, path), f.yes); err != nil {
 			return err
 		}
-		if err := enableTrustTimer(ctx, f.config); err != nil {
+		if err := systemd.EnableTrustTimer(ctx, f.config); err != nil {
 			return err
 		}
 	}
@@ -326,82 +324,6 @@ func (a *app) trustThisNode(ctx context.Context, c *config.Config) error {
 	return a.Show(result, result.text)
 }
 
-// trustPath returns the trust file that a configuration has, or would get.
-func trustPath(c *config.Config) string {
-	return cmp.Or(c.Host.Proxmox.TrustFile, filepath.Join(filepath.Dir(c.Source), hosttrust.FileName))
-}
-
-// follow writes a record, and makes the configuration use it.
-func (a *app) follow(ctx context.Context, c *config.Config, record hosttrust.Record, yes bool) error {
-	p := c.Host.Proxmox
-	if p.FollowsRenewals() {
-		return record.Write(p.TrustFile)
-	}
-	d, err := yamledit.Read(c.Source)
-	if err != nil {
-		return err
-	}
-	const key = "trust_file: " + hosttrust.FileName
-	switch {
-	case p.TrustFile != "":
-	case strings.Contains(d.Text, "\n    "+unknownCertificate):
-		d.Text = strings.Replace(d.Text, unknownCertificate, key, 1)
-	default:
-		d.Set(hosttrust.FileName, "host", "proxmox", "trust_file")
-	}
-	d.Set("", "host", "proxmox", "fingerprints")
-	if d.Err != nil {
-		return d.Err
-	}
-	if os.Getenv(fingerprintsVariable) != "" {
-		return fmt.Errorf("%s pins the certificates: change or remove that variable, and restart the service", fingerprintsVariable)
-	}
-	if !yes {
-		a.say("From now on, writ follows renewals. It trusts the cluster's authority, public certificates for the\n"+
-			"nodes' names, and what a trusted node vouches for. This will be changed in %s:\n%s", d.Path, d.Difference())
-		if ok, err := a.Confirm(ctx, "\nChange it?"); err != nil {
-			return err
-		} else if !ok {
-			a.say("Nothing was changed.")
-			return console.ExitWith(console.ExitFailed)
-		}
-	}
-	if err := record.Write(trustPath(c)); err != nil { // first, because the service follows the configuration at once
-		return err
-	}
-	return d.Write()
-}
-
-const fingerprintsVariable = "WRIT_HOST_PROXMOX_FINGERPRINTS"
-
-// enableTrustTimer lets this node's files vouch for its certificates from now on.
-func enableTrustTimer(ctx context.Context, configPath string) error {
-	if !thisnode.IsNode() || !runsInSystemd(ctx, configPath) {
-		return nil
-	}
-	return systemctl(ctx, "enable", "--now", trustUnit)
-}
-
-// pinHost makes a configuration trust the certificate at its URL, which people have confirmed. recordTrust adds the rest once
-// an administrator has signed in.
-func (a *app) pinHost(ctx context.Context, configPath string, shown *api.Certificate) error {
-	if shown == nil { // plain HTTP
-		return nil
-	}
-	c, err := config.Load(configPath, os.Environ())
-	if err != nil || len(c.Host.Proxmox.Fingerprints) > 0 {
-		return err
-	}
-	var record hosttrust.Record
-	if c.Host.Proxmox.FollowsRenewals() {
-		record, _ = hosttrust.ReadRecord(trustPath(c)) // a damaged file is replaced
-	}
-	n := record.At(hosttrust.AddressOf(c.Host.Proxmox.URL))
-	n.Fingerprint = shown.Fingerprint
-	record.Set(n)
-	return a.follow(ctx, c, record, true)
-}
-
 // recordTrust records the cluster's authority and the nodes' names. It reads them with the administrator's token, because the
 // service may have none yet.
 func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSession) error {
@@ -419,11 +341,39 @@ func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSes
 		if s.shown.Trusted && hosttrust.NameIn(s.Address) != "" {
 			r.accept(s)
 		} else if !r.acceptVouched(ctx, s) {
-			a.say("Nothing vouches for the certificate of %s. Run %s", nodeLabel(s.Node.Node, s.Address), hosttrust.Command(c))
+			a.Say("Nothing vouches for the certificate of %s. Run %s", nodeLabel(s.Node.Node, s.Address), hosttrust.Command(c))
 		}
 	}
 	if err := r.record(ctx, p.TrustFile).Write(p.TrustFile); err != nil {
 		return err
 	}
-	return enableTrustTimer(ctx, configPath)
+	return systemd.EnableTrustTimer(ctx, configPath)
+}
+
+// followMove corrects a configuration that takes this node for another one, as after its files were copied from that node.
+func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*config.Config, error) {
+	p := c.Host.Proxmox
+	nodes := hosttrust.ForAdministrator(c).Nodes()
+	if len(nodes) == 0 || !hostchoice.IsLoopbackURL(p.URL) || !isOtherNode(c, nodes[0].Node) {
+		return c, nil
+	}
+	shown, _ := api.ShownCertificate(ctx, p.URL) // the review of the certificates reports an error
+	if !hostchoice.IsThisNode(shown) {
+		return c, nil
+	}
+	m, err := hostchoice.PlanMove(ctx, c, p.URL, shown)
+	if err != nil {
+		return nil, err
+	}
+	a.Say("The configuration is from node %s, and this machine is node %s.\n%s", nodes[0].Node, thisnode.Name(), m)
+	if !yes {
+		if ok, err := a.Confirm(ctx, "Change the addresses?"); err != nil || !ok {
+			a.Say("Nothing was changed.")
+			return nil, cmp.Or(err, console.ExitWith(console.ExitFailed))
+		}
+	}
+	if c, err = hostchoice.ApplyMove(ctx, a.Console, m); err == nil {
+		a.Say("Changed %s. Restart the service, so that it uses the new addresses.", c.Source)
+	}
+	return c, err
 }

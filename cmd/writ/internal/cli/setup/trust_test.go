@@ -139,7 +139,7 @@ func (r *renewing) wantRefused(after, node string) {
 
 func (s site) trust(wantCode int, wantText string, flags ...string) {
 	s.t.Helper()
-	code, said := writtest.Run(s.t, Commands, append([]string{"trust", "--config", s.path("writ.yaml")}, flags...)...)
+	code, said := writtest.Run(s.t, withNeighbours, append([]string{"trust", "--config", s.path("writ.yaml")}, flags...)...)
 	if code != wantCode || !strings.Contains(said, wantText) {
 		s.t.Fatalf("trust %v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
 	}

@@ -26,7 +26,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	login := &hostLogin{app: a, f: f}
 	defer login.leave()
 	// A purge of the package removes the configuration, but neither the ledger nor its users on the host.
-	if files.Holds(f.config, config.Shipped) && files.Stat(filepath.Join(packagedState, config.LedgerFolder)) != nil {
+	if files.Holds(f.config, config.Shipped) && files.Stat(filepath.Join(config.PackagedState, config.LedgerFolder)) != nil {
 		if err := a.setupFiles(ctx, f, login); err != nil {
 			return err
 		}
@@ -48,9 +48,9 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		return fmt.Errorf("nothing was removed: the ledger doesn't show what is in flight: %w", err)
 	}
 	if len(unfinished) > 0 {
-		a.say("Operations still need the service's users on the host:\n")
+		a.Say("Operations still need the service's users on the host:\n")
 		for _, o := range unfinished {
-			a.say("  %s  %s of %s: %s", o.Nonce.Short(), o.Class, o.Target, o.Why)
+			a.Say("  %s  %s of %s: %s", o.Nonce.Short(), o.Class, o.Target, o.Why)
 		}
 		return errors.New("nothing was removed: start the service, and settle these first (writ recovery ls)")
 	}
@@ -80,7 +80,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		if hadGuest {
 			return nil
 		}
-		a.say("The host has nothing that writ setup made for this ledger.")
+		a.Say("The host has nothing that writ setup made for this ledger.")
 		return nil
 	}
 	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {
@@ -96,7 +96,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 			err = errors.Join(err, os.Remove(path)) // the host no longer accepts what it holds
 		}
 	}
-	a.say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
+	a.Say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
 	return err
 }
 

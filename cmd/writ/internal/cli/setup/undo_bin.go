@@ -31,17 +31,17 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 		return fmt.Errorf("nothing was removed: read the recycle bin: %w", err)
 	}
 	if list.Unreadable > 0 {
-		a.say("Warning: %s a damaged record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
+		a.Say("Warning: %s a damaged record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
 			console.Count(list.Unreadable, "guest has", "guests have"))
 	}
 	if len(list.Guests) == 0 {
 		return nil
 	}
-	a.say("These guests are in the recycle bin:\n")
+	a.Say("These guests are in the recycle bin:\n")
 	for i := range list.Guests {
-		a.say("  %s", apiclient.TargetText(list.Guests[i].Target, list.Guests[i].Name))
+		a.Say("  %s", apiclient.TargetText(list.Guests[i].Target, list.Guests[i].Name))
 	}
-	a.say("\nA guest that is kept loses the marks of the recycle bin, and stays switched off.")
+	a.Say("\nA guest that is kept loses the marks of the recycle bin, and stays switched off.")
 	if !yes {
 		if ok, err := a.Confirm(ctx, "Keep them all?"); err != nil {
 			return err
@@ -56,7 +56,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if err := errors.Join(failed...); err != nil {
 		return fmt.Errorf("%w\nNothing was removed. Run writ setup --undo again once writ bin lists no guest", err)
 	}
-	a.say("\nThe recycle bin is empty. Now stop the service, and run writ setup --undo again.")
+	a.Say("\nThe recycle bin is empty. Now stop the service, and run writ setup --undo again.")
 	return console.ExitWith(console.ExitFailed)
 }
 
@@ -73,7 +73,7 @@ func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *reque
 	case kept.Wait != nil && bin.State(kept.Wait.State) != bin.StateKept:
 		return fmt.Errorf("%s still has the marks of the recycle bin: %s", name, kept.Wait.Why)
 	}
-	a.say("Kept %s.", name)
+	a.Say("Kept %s.", name)
 	return nil
 }
 
@@ -87,9 +87,9 @@ func (a *app) checkBinIsEmpty(ctx context.Context, store journal.Ledger) error {
 	if len(guests) == 0 {
 		return nil
 	}
-	a.say("These guests are in the recycle bin, and would stay protected for good:\n")
+	a.Say("These guests are in the recycle bin, and would stay protected for good:\n")
 	for i := range guests {
-		a.say("  %s", guests[i].Name())
+		a.Say("  %s", guests[i].Name())
 	}
 	return errors.New("nothing was removed: start the service, and run writ setup --undo again, which then offers to keep them")
 }

@@ -27,14 +27,14 @@ func TestUndoKeepsWhatAnOperationNeeds(t *testing.T) {
 	fenced.Launching()
 	fenced.Fenced()
 	fenced.Failed(op.KindNotExecuted, op.EffectNone)
-	if code, said := writtest.Run(t, Commands, "setup", "--undo", "--config", path); code == 0 || !strings.Contains(said, "stop it first") {
+	if code, said := writtest.Run(t, withNeighbours, "setup", "--undo", "--config", path); code == 0 || !strings.Contains(said, "stop it first") {
 		t.Errorf("while a service holds the ledger: exit code %d\n%s", code, said)
 	}
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
 	// The host of this configuration can't be reached: it isn't asked.
-	code, said := writtest.Run(t, Commands, "setup", "--undo", "--config", path)
+	code, said := writtest.Run(t, withNeighbours, "setup", "--undo", "--config", path)
 	if code == 0 || !strings.Contains(said, viewtest.Nonce(1).Short()) ||
 		!strings.Contains(said, viewtest.Nonce(2).Short()) || !strings.Contains(said, "nothing was removed") {
 		t.Errorf("with an operation in flight and a fence: exit code %d\n%s", code, said)

@@ -1,12 +1,20 @@
-package setup
+package backup
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/base64"
 	"net"
+	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/go-json-experiment/json/jsontext"
+	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
@@ -29,10 +37,10 @@ func TestRestoreInPackageKeepsPolicyAndTrustFromService(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("packages are for Linux")
 	}
-	const tokens = packagedState + "/tokens.yaml"
-	r := &restoration{f: restoreFlags{config: config.PackagedPath}, state: packagedState, work: packagedState + "/work"}
+	const tokens = config.PackagedState + "/tokens.yaml"
+	r := &restoration{f: restoreFlags{config: config.PackagedPath}, state: config.PackagedState, work: config.PackagedState + "/work"}
 	r.conf, r.backup = &config.Config{TokensFile: tokens}, &archive.Backup{Manifest: archive.Manifest{Config: config.PackagedPath}}
-	r.conf.Store.Embedded.Path = packagedState + "/ledger"
+	r.conf.Store.Embedded.Path = config.PackagedState + "/ledger"
 	r.conf.Policy.Path, r.conf.Host.Proxmox.TrustFile = "/etc/writ/policy.yaml", "/etc/writ/host-trust.yaml"
 	for _, path := range backedUpFiles(r.conf, config.PackagedPath) { // of a service that ran as root
 		r.backup.Contents = append(r.backup.Contents, archive.File{Path: path, Mode: 0o600, ServiceOwns: true})
@@ -46,5 +54,20 @@ func TestRestoreInPackageKeepsPolicyAndTrustFromService(t *testing.T) {
 		if onlyReads == (p.to == tokens) {
 			t.Errorf("got %+v, want that the service only owns its tokens, and can read the rest", p)
 		}
+	}
+}
+
+func TestRestoreNamesPasskeysOfPresentAddress(t *testing.T) {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	point, err := private.PublicKey.Bytes()
+	must(t, err)
+	blob := ssh.Marshal(struct{ Type, Curve, Point, Site string }{ssh.KeyAlgoSKECDSA256, "nistp256", string(point), "writ.example.org"})
+	key := ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob)
+	r := &restoration{f: restoreFlags{config: filepath.Join(t.TempDir(), "writ.yaml")}, conf: new(config.Config)}
+	r.conf.Serve.URL, r.conf.Serve.Web = "https://writ.example.org", true
+	r.conf.Policy.Path = writtest.File(t, "policy.yaml", "version: 1\npeople: {ben: {keys: [{key: "+key+", format: webauthn}]}}\nroles: {}\n")
+	if r.checkPageAddress(t.Context()); !strings.Contains(r.result.Page, "The passkeys of ben only work at the present") {
+		t.Errorf("got %q", r.result.Page)
 	}
 }

@@ -1,4 +1,4 @@
-package setup
+package backup
 
 import (
 	"context"
@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 )
 
@@ -131,7 +132,7 @@ func (a *app) chooseBackupFile(named string, m archive.Manifest) (string, error)
 	case named == "" || os.IsPathSeparator(named[len(named)-1]):
 		return "", fmt.Errorf("there is no folder %q. If it is on a share, mount that. Otherwise create it", named)
 	case info == nil && filepath.Ext(named) == "":
-		a.say("Warning: there is no folder %s, so the backup becomes a file of that name. If you meant a share, mount it,\n"+
+		a.Say("Warning: there is no folder %s, so the backup becomes a file of that name. If you meant a share, mount it,\n"+
 			"and end its name with a slash.", named)
 	}
 	path, err := filepath.Abs(named)
@@ -143,7 +144,7 @@ func (a *app) chooseBackupFile(named string, m archive.Manifest) (string, error)
 
 // backedUpFiles returns the files of an installation that belong in a backup. Some may not exist.
 func backedUpFiles(c *config.Config, configPath string) []string {
-	return append([]string{configPath, filepath.Join(filepath.Dir(configPath), sourceName)}, c.BackedUpFiles()...)
+	return append([]string{configPath, filepath.Join(filepath.Dir(configPath), pagecert.SourceName)}, c.BackedUpFiles()...)
 }
 
 func readInstallation(c *config.Config, configPath string) ([]archive.File, error) {
@@ -181,7 +182,7 @@ func (a *app) withPolicyInForce(ctx context.Context, c *config.Config, contents 
 	case !policy.Changed():
 		return contents, nil
 	}
-	a.say("Warning: %s is not the policy in force. The backup holds the policy in force instead.", c.Policy.Path)
+	a.Say("Warning: %s is not the policy in force. The backup holds the policy in force instead.", c.Policy.Path)
 	i := slices.IndexFunc(contents, func(f archive.File) bool { return f.Path == c.Policy.Path })
 	if i < 0 {
 		return append(contents, archive.File{Path: c.Policy.Path, Data: policy.Bytes(), Mode: 0o644}), nil
@@ -211,7 +212,7 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 		return os.RemoveAll(path)
 	}
 	if !a.JSON {
-		a.say("Copying and checking the ledger.")
+		a.Say("Copying and checking the ledger.")
 	}
 	copyOf := copyOfStopped
 	if serviceListens(ctx, c) {
@@ -274,7 +275,7 @@ func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Wr
 	}
 	_ = syncFolder(filepath.Dir(path)) // network shares may not support it
 	if info := files.Stat(path); info != nil && info.Mode().Perm()&0o077 != 0 {
-		a.say("Warning: that file system lets other users read %s. Move the file, or restrict the mount.", path)
+		a.Say("Warning: that file system lets other users read %s. Move the file, or restrict the mount.", path)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package setup
+package backup
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -68,7 +69,7 @@ func (r *restoration) mayUseState() bool {
 }
 
 func (r *restoration) isPackaged() bool {
-	return r.f.config == config.PackagedPath && r.state == packagedState
+	return r.f.config == config.PackagedPath && r.state == config.PackagedState
 }
 
 // makeState creates the ledger's parent folder, whose owner counts as the service's user. In a package it may be a new disk,
@@ -138,7 +139,7 @@ func (r *restoration) planFiles() error {
 // service's user. Here the service must only read them, or root's timers would refuse to run.
 func (r *restoration) keptFromService(p placement) placement {
 	folder := filepath.Dir(r.f.config)
-	deciding := []string{r.f.config, r.conf.Policy.Path, r.conf.Host.Proxmox.TrustFile, filepath.Join(folder, sourceName)}
+	deciding := []string{r.f.config, r.conf.Policy.Path, r.conf.Host.Proxmox.TrustFile, filepath.Join(folder, pagecert.SourceName)}
 	if r.isPackaged() && p.ServiceOwns && slices.Contains(deciding, p.to) {
 		p.ServiceOwns, p.ServiceGroup = false, true
 		p.Mode |= 0o040
@@ -200,7 +201,7 @@ func (r *restoration) place(p placement) error {
 
 // setAside keeps a file that differs from the backup's. It may be newer, and show which keys were revoked since.
 func (r *restoration) setAside(p placement) error {
-	if files.Missing(p.to) || files.Holds(p.to, config.Shipped) || files.Holds(p.to, shippedPolicy) {
+	if files.Missing(p.to) || files.Holds(p.to, config.Shipped) || files.Holds(p.to, config.ShippedPolicy) {
 		return nil
 	}
 	old, err := os.ReadFile(p.to)
@@ -216,7 +217,7 @@ func (r *restoration) setAside(p placement) error {
 	for n := 2; files.Stat(aside) != nil; n++ {
 		aside = fmt.Sprintf("%s.before-restore-%d", p.to, n)
 	}
-	r.say("Warning: %s differs from the backup, and may be newer. It is kept as %s.", p.to, aside)
+	r.Say("Warning: %s differs from the backup, and may be newer. It is kept as %s.", p.to, aside)
 	return os.Rename(p.to, aside)
 }
 
@@ -227,7 +228,7 @@ func (r *restoration) moveChanges() error {
 	case files.Missing(from):
 		return nil
 	case !files.Missing(to):
-		r.say("The changes in %s stay as they are.", to)
+		r.Say("The changes in %s stay as they are.", to)
 		return nil
 	}
 	if !r.mayWrite(to) || os.Rename(from, to) != nil { // such as on another disk
@@ -276,10 +277,10 @@ func (r *restoration) dropRootPassword(d *yamledit.Draft) {
 func (r *restoration) fitAddresses(d *yamledit.Draft) {
 	fit := func(address string, key ...any) {
 		host, port, _ := net.SplitHostPort(address)
-		if net.ParseIP(host) == nil || isFree(host, 0) {
+		if net.ParseIP(host) == nil || config.IsFree(host, 0) {
 			return
 		}
-		d.Set(yamledit.Word(net.JoinHostPort(loopback, port)), key...)
+		d.Set(yamledit.Word(net.JoinHostPort("127.0.0.1", port)), key...)
 		r.warn("%s: this machine doesn't have the address %s, so only it can reach port %s. "+
 			"To change that, run writ setup", yamledit.Path(key), host, port)
 	}

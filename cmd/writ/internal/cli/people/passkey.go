@@ -1,4 +1,4 @@
-package setup
+package people
 
 import (
 	"context"
@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
-
-	"github.com/skip2/go-qrcode"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/domain/gate"
 )
 
 // An enrolment registers a person's passkey, and then writes the policy with it.
@@ -26,8 +27,8 @@ type enrolment struct {
 	person  string
 }
 
-// errLater means that the person has not confirmed a passkey.
-var errLater = errors.New("no passkey was confirmed")
+// ErrLater means that the person has not confirmed a passkey.
+var ErrLater = errors.New("no passkey was confirmed")
 
 // Where a link leads after the sign-in.
 const (
@@ -55,30 +56,17 @@ func (e enrolment) showLink() error {
 		return err
 	}
 	how := "Open this link in a browser on this machine."
-	if hostOf(link) != "localhost" {
+	if config.HostOf(link) != "localhost" {
 		how = "Scan the code with " + e.person + "'s phone, or open this link there."
-		code, err := QRText(link, console.IsColoured(e.Err))
+		code, err := console.QRText(link, console.IsColoured(e.Err))
 		if err != nil {
 			return err
 		}
 		fmt.Fprint(e.Err, "\n", code)
 	}
-	e.say("\n%s\nIt works once, for ten minutes:\n\n%s\n\n"+
+	e.Say("\n%s\nIt works once, for ten minutes:\n\n%s\n\n"+
 		"Sign in there, and make a passkey. The page then shows a number.", how, link)
 	return nil
-}
-
-// QRText draws a QR code. Its light parts are the text, so without colours it needs a dark terminal.
-func QRText(link string, coloured bool) (string, error) {
-	code, err := qrcode.New(link, qrcode.Low)
-	if err != nil {
-		return "", err
-	}
-	text := code.ToSmallString(false)
-	if coloured {
-		text = "\x1b[97;40m" + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\x1b[0m\n\x1b[97;40m") + "\x1b[0m\n"
-	}
-	return text, nil
 }
 
 // await shows a link, and waits until the number of the new passkey is typed.
@@ -92,7 +80,7 @@ func (e enrolment) await(ctx context.Context) error {
 		case err != nil:
 			return err
 		case word == "later":
-			return errLater
+			return ErrLater
 		case word == "link":
 			if err := e.showLink(); err != nil {
 				return err
@@ -102,10 +90,10 @@ func (e enrolment) await(ctx context.Context) error {
 			if err := e.confirm(ctx, typed); !errors.As(err, &wrong) {
 				return err
 			}
-			e.say("%v", wrong)
+			e.Say("%v", wrong)
 		}
 	}
-	return errLater
+	return ErrLater
 }
 
 var numberForm = regexp.MustCompile(`^(\d{4})[ -]?(\d{4})$`)
@@ -122,7 +110,22 @@ func (e enrolment) confirm(ctx context.Context, typed string) error {
 		return console.Usagef("%s has no new passkey with the number %s: compare it with the page", e.person, typed)
 	}
 	if err == nil {
-		e.say("Confirmed the passkey of %s.", e.person)
+		e.Say("Confirmed the passkey of %s.", e.person)
 	}
 	return err
+}
+
+// HasPasskey reports whether a person has a passkey for the page at an address.
+func HasPasskey(p gate.Person, page string) bool {
+	return slices.ContainsFunc(p.Keys, func(k gate.Key) bool {
+		key, valid := config.ParseKey(k)
+		return valid && k.RevokedAt == "" && slices.Contains(key.Origins, page)
+	})
+}
+
+// Enrol lets a person make a passkey, and puts a change of the policy in force with it. It may return ErrLater.
+func Enrol(
+	ctx context.Context, c *console.Console, conf *config.Config, service *apiclient.Client, change *policychange.Change, person string,
+) error {
+	return enrolment{&app{c}, conf, service, policyDraft{change}, person}.await(ctx)
 }

@@ -1,4 +1,4 @@
-package setup
+package backup
 
 import (
 	"cmp"
@@ -22,9 +22,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/engine/leader"
 )
@@ -89,7 +91,7 @@ var errRestoreDatabase = errors.New("the ledger is in EventStoreDB, which has it
 	"see A restored EventStoreDB in docs/incidents.md")
 
 func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err error) {
-	if _, err := parseWithin(f.within); f.within != "" && err != nil {
+	if _, err := config.ParseWithin(f.within); f.within != "" && err != nil {
 		return console.Usagef("--within: %v", err)
 	}
 	if f.config, err = filepath.Abs(f.config); err != nil {
@@ -228,7 +230,7 @@ func (r *restoration) unpack(ctx context.Context, file *os.File) (*ledger.Ledger
 		return nil, fmt.Errorf("the backup needs %s in %s, and %s are free",
 			config.ByteSize(r.backup.FolderBytes), r.state, config.ByteSize(free))
 	}
-	r.say("Unpacking and checking the ledger.")
+	r.Say("Unpacking and checking the ledger.")
 	if _, err := archive.Unpack(ctx, fromStart(file), r.work); err != nil {
 		return nil, err
 	}
@@ -266,20 +268,20 @@ func backupTime(at time.Time) string { return at.Local().Format("2 Jan 2006 at 1
 
 func (r *restoration) confirm(ctx context.Context) error {
 	b := r.backup
-	r.say("\nThe backup is whole. It was made on %s, on the machine %s, for the host %s.\nIt restores:\n",
+	r.Say("\nThe backup is whole. It was made on %s, on the machine %s, for the host %s.\nIt restores:\n",
 		backupTime(b.MadeAt), b.Machine, r.conf.Host.Proxmox.URL)
-	r.say("  %s (%d events)", r.conf.Store.Embedded.Path, r.result.Events)
+	r.Say("  %s (%d events)", r.conf.Store.Embedded.Path, r.result.Events)
 	for _, p := range r.places {
-		r.say("  %s", p.to)
+		r.Say("  %s", p.to)
 	}
-	r.say("\nEverything that was signed before becomes void, and all browsers are signed out.\n" +
+	r.Say("\nEverything that was signed before becomes void, and all browsers are signed out.\n" +
 		"If the old machine ever runs again, it can destroy guests that you have kept here.\n")
 	if r.f.yes {
 		return nil
 	}
 	off, err := r.Confirm(ctx, "Is the old machine off for good?")
 	if err == nil && !off {
-		r.say("Nothing was changed. Turn it off first, and make sure that it doesn't start at boot.")
+		r.Say("Nothing was changed. Turn it off first, and make sure that it doesn't start at boot.")
 		return console.ExitWith(console.ExitFailed)
 	}
 	return err
@@ -303,7 +305,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 		return err
 	}
 	defer host.Close()
-	r.say("Comparing the ledger with Proxmox VE.")
+	r.Say("Comparing the ledger with Proxmox VE.")
 	guests, err := r.compare(ctx, store, host)
 	if err != nil {
 		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
@@ -361,8 +363,8 @@ func (r *restoration) finish(ctx context.Context) error {
 		return err
 	}
 	// Before the ledger is there, because a restore can't be repeated after that.
-	systemd := runsInSystemd(ctx, r.f.config)
-	if systemd {
+	inSystemd := systemd.Runs(ctx, r.f.config)
+	if inSystemd {
 		if err := r.enableUnits(ctx); err != nil {
 			return err
 		}
@@ -376,41 +378,41 @@ func (r *restoration) finish(ctx context.Context) error {
 	err := syncFolder(r.state)
 	switch {
 	case err != nil:
-	case systemd:
+	case inSystemd:
 		err = r.startRestored(ctx)
 		r.result.Running = err == nil
 	case inContainer():
 		r.result.Next = []string{"docker compose up -d"}
 	default:
-		r.result.Next = startCommands(setupFlags{config: r.f.config})
+		r.result.Next = systemd.StartCommands(r.f.config)
 	}
 	// The report can't be made again, so it is also shown after a failure.
 	return errors.Join(r.Show(r.result, r.result.text), err)
 }
 
 func (r *restoration) enableUnits(ctx context.Context) error {
-	if err := systemctl(ctx, "enable", serviceUnit); err != nil {
+	if err := systemd.Control(ctx, "enable", systemd.ServiceUnit); err != nil {
 		return err
 	}
-	if err := enableTrustTimer(ctx, r.f.config); err != nil {
+	if err := systemd.EnableTrustTimer(ctx, r.f.config); err != nil {
 		return err
 	}
-	if files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
+	if files.Missing(filepath.Join(filepath.Dir(r.f.config), pagecert.SourceName)) {
 		return nil // there is no certificate to renew
 	}
-	return systemctl(ctx, "enable", "--now", renewalUnit)
+	return systemd.Control(ctx, "enable", "--now", systemd.RenewalUnit)
 }
 
 func (r *restoration) startRestored(ctx context.Context) error {
-	r.say("Starting the service.")
-	if err := systemctl(ctx, "restart", serviceUnit); err != nil {
+	r.Say("Starting the service.")
+	if err := systemd.Control(ctx, "restart", systemd.ServiceUnit); err != nil {
 		return err
 	}
 	client, err := apiclient.Local(r.conf)
 	if err != nil {
 		return err
 	}
-	return awaitReady(ctx, client)
+	return client.AwaitReady(ctx)
 }
 
 // inContainer reports whether this program runs in writ's own image, which has no shell.

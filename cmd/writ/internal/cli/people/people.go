@@ -1,4 +1,4 @@
-package setup
+package people
 
 import (
 	"cmp"

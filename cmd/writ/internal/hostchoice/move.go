@@ -1,4 +1,4 @@
-package setup
+package hostchoice
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -15,13 +16,12 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
-	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
-// A move fits the host's addresses to a new machine. On a node, setup records 127.0.0.1 for that node. On any other machine,
+// A Move fits the host's addresses to a new machine. On a node, setup records 127.0.0.1 for that node. On any other machine,
 // that address leads to another node, or nowhere.
-type move struct {
+type Move struct {
 	conf   *config.Config // before the move
 	config *yamledit.Draft
 
@@ -32,8 +32,8 @@ type move struct {
 	left, leftURL string
 }
 
-// pinnedHost returns a reader that only sends the service's token to the server with a certificate that was accepted.
-func pinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.Host, error) {
+// PinnedHost returns a reader that only sends the service's token to the server with a certificate that was accepted.
+func PinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.Host, error) {
 	secret, err := p.TokenSecret()
 	if err != nil {
 		return nil, err
@@ -45,15 +45,16 @@ func pinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.
 	return proxmox.New(conf, nil)
 }
 
-func isLoopbackURL(url string) bool {
-	host := hostOf(url)
+// IsLoopbackURL reports whether a URL leads to this machine.
+func IsLoopbackURL(url string) bool {
+	host := config.HostOf(url)
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// planMove asks the node at an address where the others are. The caller must have reason to trust its certificate.
-func planMove(ctx context.Context, c *config.Config, url string, shown *api.Certificate) (*move, error) {
+// PlanMove asks the node at an address where the others are. The caller must have reason to trust its certificate.
+func PlanMove(ctx context.Context, c *config.Config, url string, shown *api.Certificate) (*Move, error) {
 	p := c.Host.Proxmox
-	host, err := pinnedHost(p, url, shown)
+	host, err := PinnedHost(p, url, shown)
 	if err != nil {
 		return nil, err
 	}
@@ -62,14 +63,14 @@ func planMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for the cluster's nodes: %w", url, err)
 	}
-	m := &move{conf: c, url: url, shown: shown}
+	m := &Move{conf: c, url: url, shown: shown}
 	if m.config, err = yamledit.Read(c.Source); err != nil {
 		return nil, err
 	}
 	nodes := make(map[string]string) // without those that have left the cluster, as a lost one may have
 	for _, n := range members {
 		address := p.Nodes[n.Name]
-		wasThisMachine := address == p.URL && isLoopbackURL(address)
+		wasThisMachine := address == p.URL && IsLoopbackURL(address)
 		switch {
 		case n.Local == 1:
 			m.local = n.Name
@@ -79,7 +80,7 @@ func planMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 		case wasThisMachine && n.IP == "":
 			address = ""
 		case wasThisMachine:
-			address = addressByIP(url, n)
+			address = AddressByIP(url, n)
 			m.left, m.leftURL = n.Name, address
 		}
 		if address != "" {
@@ -97,17 +98,21 @@ func planMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 		}
 		m.config.Set(strings.Join(lines, "\n"), "host", "proxmox", "nodes")
 	}
-	if len(p.Fingerprints) > 0 && shown != nil && !isPinned(p, shown) {
+	if len(p.Fingerprints) > 0 && shown != nil && !IsPinned(p, shown) {
 		m.config.Set(yamledit.List(append(p.Fingerprints, shown.Fingerprint)), "host", "proxmox", "fingerprints")
 	}
 	return m, m.config.Err
 }
 
-func isPinned(p config.Proxmox, shown *api.Certificate) bool {
+// IsPinned reports whether the configuration has the fingerprint of a certificate.
+func IsPinned(p config.Proxmox, shown *api.Certificate) bool {
 	return slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) })
 }
 
-func (m *move) String() string {
+// ChangesConfig reports whether an address changes.
+func (m *Move) ChangesConfig() bool { return m.config.Changed() }
+
+func (m *Move) String() string {
 	text := fmt.Sprintf("From this machine, writ reaches Proxmox VE at %s, which is node %s.", m.url, m.local)
 	if m.left != "" {
 		text += fmt.Sprintf("\nNode %s was the old machine, and has the address %s from now on.", m.left, m.leftURL)
@@ -116,7 +121,7 @@ func (m *move) String() string {
 }
 
 // writeTrust lets what was known about each node follow it to its new address.
-func (m *move) writeTrust() error {
+func (m *Move) writeTrust() error {
 	p := m.conf.Host.Proxmox
 	if !p.FollowsRenewals() || m.shown == nil {
 		return nil
@@ -137,9 +142,9 @@ func (m *move) writeTrust() error {
 	return record.Write(p.TrustFile)
 }
 
-// applyMove writes a move, and returns the new configuration. It writes the trust file first, so that a repeat after a crash
+// ApplyMove writes a move, and returns the new configuration. It writes the trust file first, so that a repeat after a crash
 // still finds the old addresses.
-func (a *app) applyMove(ctx context.Context, m *move) (*config.Config, error) {
+func ApplyMove(ctx context.Context, con *console.Console, m *Move) (*config.Config, error) {
 	if err := m.writeTrust(); err != nil {
 		return nil, err
 	}
@@ -152,16 +157,17 @@ func (a *app) applyMove(ctx context.Context, m *move) (*config.Config, error) {
 		return nil, err
 	case c.Host.Proxmox.URL != m.url:
 		return nil, fmt.Errorf("WRIT_HOST_PROXMOX_URL overrides the host's address: set it to %s", m.url)
-	case isTrustedAt(c, m.url, m.shown):
+	case IsTrustedAt(c, m.url, m.shown):
 		return c, nil
 	}
-	if err := a.pinHost(ctx, c.Source, m.shown); err != nil { // the configuration only trusts authorities
+	if err := PinHost(ctx, con, c.Source, m.shown); err != nil { // the configuration only trusts authorities
 		return nil, err
 	}
 	return config.Load(c.Source, os.Environ())
 }
 
-func isTrustedAt(c *config.Config, url string, shown *api.Certificate) bool {
+// IsTrustedAt reports whether a configuration accepts a certificate at an address.
+func IsTrustedAt(c *config.Config, url string, shown *api.Certificate) bool {
 	if shown == nil { // plain HTTP, which only works on loopback addresses
 		return true
 	}
@@ -169,30 +175,11 @@ func isTrustedAt(c *config.Config, url string, shown *api.Certificate) bool {
 	return err == nil
 }
 
-// followMove corrects a configuration that takes this node for another one, as after its files were copied from that node.
-func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*config.Config, error) {
-	p := c.Host.Proxmox
-	nodes := hosttrust.ForAdministrator(c).Nodes()
-	if len(nodes) == 0 || !isLoopbackURL(p.URL) || !isOtherNode(c, nodes[0].Node) {
-		return c, nil
+// AddressByIP returns a node's address in the cluster, with the port of base.
+func AddressByIP(base string, n *api.NodeStatus) string {
+	u, err := url.Parse(base)
+	if err != nil || n.Local == 1 || n.IP == "" {
+		return base
 	}
-	shown, _ := api.ShownCertificate(ctx, p.URL) // the review of the certificates reports an error
-	if !isThisNode(shown) {
-		return c, nil
-	}
-	m, err := planMove(ctx, c, p.URL, shown)
-	if err != nil {
-		return nil, err
-	}
-	a.say("The configuration is from node %s, and this machine is node %s.\n%s", nodes[0].Node, thisnode.Name(), m)
-	if !yes {
-		if ok, err := a.Confirm(ctx, "Change the addresses?"); err != nil || !ok {
-			a.say("Nothing was changed.")
-			return nil, cmp.Or(err, console.ExitWith(console.ExitFailed))
-		}
-	}
-	if c, err = a.applyMove(ctx, m); err == nil {
-		a.say("Changed %s. Restart the service, so that it uses the new addresses.", c.Source)
-	}
-	return c, err
+	return u.Scheme + "://" + net.JoinHostPort(n.IP, cmp.Or(u.Port(), "443"))
 }

@@ -1,4 +1,4 @@
-package setup
+package backup
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
@@ -171,8 +172,8 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 // askSelf returns the guest of --within, or asks for it.
 func (r *restoration) askSelf(ctx context.Context, guests []hostGuest) ([]string, error) {
 	const question = "If writ now runs in a guest on this cluster, which one (such as qemu/100)"
-	named, err := r.answer(ctx, "within", r.f.within, question, none, func(typed string) (string, error) {
-		id, err := parseWithin(typed)
+	named, err := r.Answer(ctx, "within", r.f.within, question, "none", func(typed string) (string, error) {
+		id, err := config.ParseWithin(typed)
 		exists := slices.ContainsFunc(guests, func(g hostGuest) bool { return guestRef(g.Guest) == id })
 		if err == nil && id != "" && !exists {
 			err = fmt.Errorf("the cluster has no guest %s", id)
@@ -185,7 +186,7 @@ func (r *restoration) askSelf(ctx context.Context, guests []hostGuest) ([]string
 func (r *restoration) setSelf(d *yamledit.Draft, guests []string) {
 	r.result.Self = guests
 	if before := r.selfBefore(); !slices.Equal(before, guests) {
-		r.say("self.guests was %s, and is %s now.", yamledit.List(before), yamledit.List(guests))
+		r.Say("self.guests was %s, and is %s now.", yamledit.List(before), yamledit.List(guests))
 		d.Set(yamledit.List(guests), "self", "guests")
 	}
 }

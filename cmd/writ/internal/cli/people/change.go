@@ -1,4 +1,4 @@
-package setup
+package people
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/gate"
@@ -214,7 +215,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	if err := signedop.CheckName(person); err != nil {
 		return console.Usagef("%v", err)
 	}
-	line, key, err := readPublicKey(args[0])
+	line, key, err := order.ReadPublicKey(args[0])
 	if err != nil {
 		return console.Usagef("%w", err)
 	}
@@ -258,7 +259,7 @@ func (c *personChange) apply(ctx context.Context) error {
 			return err
 		}
 		if !agreed {
-			c.say("Nothing was changed.")
+			c.Say("Nothing was changed.")
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
@@ -279,14 +280,14 @@ func (c *personChange) preview(ctx context.Context) {
 	r.Effect = c.policy.Effect(ctx, c.Now())
 	r.Print(c.Err)
 	if !c.policy.Changed() {
-		c.say("%s needs no change. The service will load it again.", c.policy.Path)
+		c.Say("%s needs no change. The service will load it again.", c.policy.Path)
 	}
-	c.say("")
+	c.Say("")
 	if len(r.Revoked) > 0 && c.policy.Changed() {
-		c.say("All browsers of %s will be signed out.", r.Person)
+		c.Say("All browsers of %s will be signed out.", r.Person)
 	}
 	if len(r.RevokedTokens) > 0 {
-		c.say("These tokens will be revoked: %s", strings.Join(r.RevokedTokens, ", "))
+		c.Say("These tokens will be revoked: %s", strings.Join(r.RevokedTokens, ", "))
 	}
 	console.PrintWarnings(console.SafeWriter{W: c.Err}, r.Warnings)
 	r.Warnings = append(r.Warnings, r.Unmet...)

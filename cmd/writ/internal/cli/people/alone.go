@@ -1,4 +1,4 @@
-package setup
+package people
 
 import (
 	"context"
@@ -54,9 +54,9 @@ func (c *personChange) offerWorkingAlone(ctx context.Context) (bool, error) {
 	}
 	asks := c.CanAsk() && !c.f.yes
 	if asks && c.f.secondPerson == "" {
-		c.say("Only %s is left. While a second person must approve, no request of %[1]s can be approved.", last)
+		c.Say("Only %s is left. While a second person must approve, no request of %[1]s can be approved.", last)
 	}
-	second, err := c.yesOrNo(ctx, asks, "second-person", string(c.f.secondPerson), "Must a second person still approve", true)
+	second, err := c.YesOrNo(ctx, asks, "second-person", string(c.f.secondPerson), "Must a second person still approve", true)
 	if err != nil {
 		return false, err
 	}

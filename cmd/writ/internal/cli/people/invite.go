@@ -1,4 +1,4 @@
-package setup
+package people
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -68,14 +69,14 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	f.policy.Register(fl)
-	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everydayRole)
+	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everyday.Role)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
 	fl.StringVar(&f.secondPerson, "second-person", "",
 		"whether a person other than the requester must approve from now on: yes or no")
 	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
 	fl.StringVar(&f.voidClicks, "void-clicks", "", "whether to void the standing order that destroys removed guests: yes or no")
 	fl.StringVar(&f.destroyNow, "destroy-now", "",
-		"whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
+		"whether the person joins the role "+everyday.OwnerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	return cmd
 }
@@ -94,7 +95,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
-	wasAlone := e.policy.Document().Roles[cmp.Or(role, everydayRole)].RequesterCounts
+	wasAlone := e.policy.Document().Roles[cmp.Or(role, everyday.Role)].RequesterCounts
 	second, err := e.askSecondPerson(ctx, f.secondPerson, role)
 	if err != nil {
 		return err
@@ -144,18 +145,18 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		err = e.await(ctx)
 	default:
 		if r.Link, err = e.newLink(toPasskeys); err == nil {
-			err = errLater
+			err = ErrLater
 		}
 	}
 	r.Confirmed = err == nil
-	if err != nil && !errors.Is(err, errLater) {
+	if err != nil && !errors.Is(err, ErrLater) {
 		return err
 	}
 	if r.Confirmed && len(voids) > 0 {
 		if err := undoorder.Void(ctx, e.service, voids, "a second person must approve"); err != nil {
 			return fmt.Errorf("the policy is changed, but %w", err)
 		}
-		a.say("Voided the standing order for clicks.")
+		a.Say("Voided the standing order for clicks.")
 	}
 	return a.Show(r, func(w io.Writer) { r.text(w, f, second, owner) })
 }
@@ -216,7 +217,7 @@ func (e enrolment) checkCaller() error {
 // hasPasskey reports whether the person keeps a passkey for the page, as after writ passkey confirm.
 func (e enrolment) hasPasskey() bool {
 	page, _ := e.conf.PageURL()
-	return hasPasskey(e.policy.Document().People[e.person], page)
+	return HasPasskey(e.policy.Document().People[e.person], page)
 }
 
 func rolesOf(doc gate.PolicyDocument, person string) []string {
@@ -230,14 +231,14 @@ func (e enrolment) addHolder(named string) (string, error) {
 	doc := e.policy.Document()
 	held := rolesOf(doc, e.person)
 	if len(held) > 0 {
-		e.say("%s is already in the policy, so a new passkey can approve as %s.\n"+
+		e.Say("%s is already in the policy, so a new passkey can approve as %s.\n"+
 			"For another person, choose another name.", e.person, strings.Join(held, ", "))
 	}
 	keepsRoles := named == "" && len(held) > 0
 	if keepsRoles || slices.Contains(held, named) {
 		return "", nil
 	}
-	name := cmp.Or(named, everydayRole)
+	name := cmp.Or(named, everyday.Role)
 	role, found := doc.Roles[name]
 	switch {
 	case len(doc.Roles) == 0:
@@ -245,7 +246,7 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case !found:
 		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s",
 			name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
-	case destroysAtOnce(role) && (doc.HasUndo() || name == ownerRole):
+	case everyday.DestroysAtOnce(role) && (doc.HasUndo() || name == everyday.OwnerRole):
 		return "", console.Usagef("--role: %s can empty the recycle bin, "+
 			"and writ invite doesn't add people to such a role: name another one, or edit %s",
 			name, e.policy.Path)
@@ -260,10 +261,10 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	if role == "" && given == "" {
 		return false, nil
 	}
-	role = cmp.Or(role, everydayRole)
+	role = cmp.Or(role, everyday.Role)
 	r := doc.Roles[role]
 	already := !r.RequesterCounts || r.Quorum > 1
-	second, err := e.yesOrNo(ctx, e.CanAsk() && !already, "second-person", given,
+	second, err := e.YesOrNo(ctx, e.CanAsk() && !already, "second-person", given,
 		"Must a second person approve from now on", already)
 	if err != nil || second == already {
 		return second, err
@@ -278,9 +279,9 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	}
 	e.policy.Set(strconv.FormatBool(!second), "roles", role, "requester_counts")
 	// Otherwise its holders could still destroy every guest alone.
-	if owner, there := doc.Roles[ownerRole]; there && owner.RequesterCounts && second {
-		e.policy.Set("false", "roles", ownerRole, "requester_counts")
-		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.",
+	if owner, there := doc.Roles[everyday.OwnerRole]; there && owner.RequesterCounts && second {
+		e.policy.Set("false", "roles", everyday.OwnerRole, "requester_counts")
+		e.Say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.",
 			strings.Join(owner.Holders, " or "))
 	}
 	return second, nil
@@ -289,35 +290,35 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 // ownerNeedsSecondPerson reports whether the owners can't approve each other's requests to empty the recycle bin.
 func (e enrolment) ownerNeedsSecondPerson() bool {
 	doc := e.policy.Document()
-	owner := doc.Roles[ownerRole]
-	emptiesBin := doc.HasUndo() && destroysAtOnce(owner)
+	owner := doc.Roles[everyday.OwnerRole]
+	emptiesBin := doc.HasUndo() && everyday.DestroysAtOnce(owner)
 	return emptiesBin && !owner.RequesterCounts && len(owner.Holders) <= owner.Quorum
 }
 
 // askDestroyNow reports whether the person joins the owner's role. That takes an explicit yes.
 func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool) (bool, error) {
-	owner, there := e.policy.Document().Roles[ownerRole]
+	owner, there := e.policy.Document().Roles[everyday.OwnerRole]
 	if slices.Contains(owner.Holders, e.person) {
 		return false, nil
 	}
 	asks := mayAsk && e.CanAsk() && e.ownerNeedsSecondPerson()
 	if asks && given == "" {
-		e.say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\n"+
-			"with all of its other rights.", e.person, ownerRole)
+		e.Say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\n"+
+			"with all of its other rights.", e.person, everyday.OwnerRole)
 	}
-	joins, err := e.yesOrNo(ctx, asks, "destroy-now", given, fmt.Sprintf(`May %s approve "Destroy now"`, e.person), false)
+	joins, err := e.YesOrNo(ctx, asks, "destroy-now", given, fmt.Sprintf(`May %s approve "Destroy now"`, e.person), false)
 	if err != nil || !joins {
 		return false, err
 	}
 	if !there {
-		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", ownerRole, e.policy.Path)
+		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", everyday.OwnerRole, e.policy.Path)
 	}
-	e.policy.Add(yamledit.Word(e.person), "roles", ownerRole, "holders")
+	e.policy.Add(yamledit.Word(e.person), "roles", everyday.OwnerRole, "holders")
 	return true, nil
 }
 
 func (e enrolment) ownerWarnings() []string {
-	holders := e.policy.Document().Roles[ownerRole].Holders
+	holders := e.policy.Document().Roles[everyday.OwnerRole].Holders
 	if !e.ownerNeedsSecondPerson() || slices.Contains(holders, e.person) {
 		return nil
 	}
@@ -335,7 +336,7 @@ func (e enrolment) askRetireOld(ctx context.Context, given string, mayAsk bool) 
 	if len(old) > 1 {
 		question = fmt.Sprintf("Retire all %d old passkeys once the new one is confirmed", len(old))
 	}
-	retires, err := e.yesOrNo(ctx, mayAsk && e.CanAsk() && len(old) > 0, "retire-old", given, question, false)
+	retires, err := e.YesOrNo(ctx, mayAsk && e.CanAsk() && len(old) > 0, "retire-old", given, question, false)
 	if err != nil {
 		return nil, err
 	}
@@ -344,7 +345,7 @@ func (e enrolment) askRetireOld(ctx context.Context, given string, mayAsk bool) 
 			e.policy.revoke(e.person, k, e.Now())
 			retired = append(retired, k.fingerprint)
 		} else if mayAsk {
-			e.say("The %s stays valid. To retire it: writ people revoke %s %s", k, e.person, shortKey(k.fingerprint))
+			e.Say("The %s stays valid. To retire it: writ people revoke %s %s", k, e.person, shortKey(k.fingerprint))
 		}
 	}
 	return retired, nil

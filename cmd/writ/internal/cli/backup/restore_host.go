@@ -1,4 +1,4 @@
-package setup
+package backup
 
 import (
 	"context"
@@ -10,9 +10,12 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
@@ -23,18 +26,18 @@ func (r *restoration) fitHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	meansTheSame := url == p.URL && (len(p.Nodes) == 0 || !isLoopbackURL(url))
-	if meansTheSame && isTrustedAt(r.conf, url, shown) {
+	meansTheSame := url == p.URL && (len(p.Nodes) == 0 || !hostchoice.IsLoopbackURL(url))
+	if meansTheSame && hostchoice.IsTrustedAt(r.conf, url, shown) {
 		return nil
 	}
-	m, err := planMove(ctx, r.conf, url, shown)
+	m, err := hostchoice.PlanMove(ctx, r.conf, url, shown)
 	if err != nil {
 		return err
 	}
-	if m.config.Changed() {
-		r.say("%s", m)
+	if m.ChangesConfig() {
+		r.Say("%s", m)
 	}
-	if _, err := r.applyMove(ctx, m); err != nil {
+	if _, err := hostchoice.ApplyMove(ctx, r.Console, m); err != nil {
 		return err
 	}
 	return r.loadConfig()
@@ -48,10 +51,10 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 		return r.askHost(ctx)
 	}
 	shown, unreachable := api.ShownCertificate(ctx, p.URL)
-	if unreachable == nil && (isThisNode(shown) || isTrustedAt(r.conf, p.URL, shown)) {
+	if unreachable == nil && (hostchoice.IsThisNode(shown) || hostchoice.IsTrustedAt(r.conf, p.URL, shown)) {
 		return p.URL, shown, nil
 	}
-	if url, own := findThisNode(ctx); url != "" {
+	if url, own := hostchoice.FindThisNode(ctx); url != "" {
 		return url, own, nil
 	}
 	if unreachable == nil {
@@ -61,7 +64,7 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 		if url == p.URL {
 			continue
 		}
-		if other, err := api.ShownCertificate(ctx, url); err == nil && isTrustedAt(r.conf, url, other) {
+		if other, err := api.ShownCertificate(ctx, url); err == nil && hostchoice.IsTrustedAt(r.conf, url, other) {
 			return url, other, nil
 		}
 	}
@@ -69,14 +72,14 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 	if !r.CanAsk() || r.f.yes {
 		return "", nil, fmt.Errorf("%s: %w. To name a node, add --url, such as --url pve1.example", problem, unreachable)
 	}
-	r.say("%s.", problem)
+	r.Say("%s.", problem)
 	return r.askHost(ctx)
 }
 
 // askHost returns the node of --url, or asks for one.
 func (r *restoration) askHost(ctx context.Context) (url string, shown *api.Certificate, err error) {
-	url, err = r.answer(ctx, "url", r.f.url, "Address of one node, such as pve1.example", "", func(typed string) (string, error) {
-		url, err := nodeURL(typed)
+	url, err = r.Answer(ctx, "url", r.f.url, "Address of one node, such as pve1.example", "", func(typed string) (string, error) {
+		url, err := hostchoice.NodeURL(typed)
 		if err == nil {
 			shown, err = api.ShownCertificate(ctx, url)
 		}
@@ -91,7 +94,7 @@ func (r *restoration) askHost(ctx context.Context) (url string, shown *api.Certi
 // confirmNode lets people compare a certificate, unless the backup covers it.
 func (r *restoration) confirmNode(ctx context.Context, url string, shown *api.Certificate) error {
 	if p := r.conf.Host.Proxmox; r.f.fingerprint == "" {
-		if isTrustedAt(r.conf, url, shown) {
+		if hostchoice.IsTrustedAt(r.conf, url, shown) {
 			return nil
 		}
 		var record hosttrust.Record
@@ -104,34 +107,34 @@ func (r *restoration) confirmNode(ctx context.Context, url string, shown *api.Ce
 		// A public certificate only counts for an address that people have just named. An old name may have a new owner.
 		shown.Trusted = shown.Trusted && url != p.URL
 	}
-	_, err := r.confirmHost(ctx, url, r.f.fingerprint, shown)
+	_, err := hostchoice.Confirm(ctx, r.Console, url, r.f.fingerprint, shown)
 	return err
 }
 
 // checkPageAddress says what the page's address needs on this machine, and what a new one means for passkeys.
 func (r *restoration) checkPageAddress(ctx context.Context) {
 	page := r.conf.Serve.LinkedPage()
-	if host := hostOf(page); host == "" || host == "localhost" || net.ParseIP(host) != nil {
+	if host := config.HostOf(page); host == "" || host == "localhost" || net.ParseIP(host) != nil {
 		return
 	}
 	setup := "writ setup"
 	if r.f.config != config.PackagedPath {
 		setup += " --config " + files.ShellQuote(r.f.config)
 	}
-	var source certificateSource
-	if _, err := files.ReadYAML(filepath.Join(filepath.Dir(r.f.config), sourceName), &source); err == nil {
-		pair, err := source.read(ctx)
+	var source pagecert.Source
+	if _, err := files.ReadYAML(filepath.Join(filepath.Dir(r.f.config), pagecert.SourceName), &source); err == nil {
+		pair, err := source.Read(ctx)
 		if err == nil {
-			err = checkCertificate(pair, source.Name, r.Now())
+			err = pagecert.Check(pair, source.Name, r.Now())
 		}
 		if err != nil {
 			r.warn("this machine can't renew the page's certificate: %v. To choose another one, run %s%s", err, setup, certificateHint())
 		}
 	}
 	var holders []string
-	people := config.PolicyOrNil(r.conf.Policy.Path).Document().People
-	for _, name := range slices.Sorted(maps.Keys(people)) {
-		if hasPasskey(people[name], page) {
+	all := config.PolicyOrNil(r.conf.Policy.Path).Document().People
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if people.HasPasskey(all[name], page) {
 			holders = append(holders, name)
 		}
 	}
