@@ -78,7 +78,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	}
 	guest := op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}
 	destroy := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: l.Seen.Node, Guest: &guest}}
-	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+	ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 	defer cancel()
 	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.forwardRemoval(w, r, c, v, l) })
 	if err != nil {
@@ -114,7 +114,7 @@ func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.
 		if !failed(a) || a.Status >= Unreachable || !g.cfg.Harmless.Unchanged(r.Context(), l) {
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+		ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 		defer cancel()
 		if err := g.cfg.Harmless.TakeBack(ctx, l); err != nil {
 			g.cfg.Log.Warn("a client can't remove its own protection or disks later: they aren't on record",
@@ -124,7 +124,7 @@ func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.
 }
 
 func (g *Gateway) noteProtection(ctx context.Context, l orders.Evidence) {
-	ctx, cancel := context.WithTimeout(ctx, recordTime)
+	ctx, cancel := context.WithTimeout(ctx, g.recordTime())
 	defer cancel()
 	if err := g.cfg.Harmless.Protected(ctx, l); err != nil {
 		g.cfg.Log.Warn("a client can't remove its protection of a guest later: it isn't on record",

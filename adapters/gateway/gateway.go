@@ -70,6 +70,8 @@ type Config struct {
 	Record Record
 	Log    *slog.Logger
 	Now    func() time.Time
+	// Patience replaces the few seconds that an answer waits for an append, unless it is zero.
+	Patience time.Duration
 }
 
 // A Gateway answers API calls in place of the host.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -19,7 +20,7 @@ import (
 )
 
 // recordTime is the longest that an answer waits for an append. Some tools have a timeout of 5 s.
-const recordTime = 2 * time.Second
+func (g *Gateway) recordTime() time.Duration { return cmp.Or(g.cfg.Patience, 2*time.Second) }
 
 // forwardRead forwards a read. The guests in the answer are recorded before the client sees them.
 func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Call) {
@@ -38,7 +39,7 @@ func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Cal
 	if upid, ok := statusOf(c); ok && g.cfg.TaskWatcher.Follows(upid) {
 		g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 			if bytes.Contains(a.Body, []byte(`"stopped"`)) {
-				ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+				ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 				defer cancel()
 				g.cfg.TaskWatcher.Ended(ctx, upid)
 			}
@@ -143,7 +144,7 @@ func (g *Gateway) forwardIdentityChange(
 	then func(HostAnswer),
 ) {
 	settle := func(upid string) {
-		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+		ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 		defer cancel()
 		changed(ctx, upid)
 	}
@@ -188,7 +189,7 @@ func (g *Gateway) thenRecordDisks(r *http.Request, at op.Target, storages []stri
 	}
 	return func(a HostAnswer) { //nolint:contextcheck // it is in the request
 		if !failed(a) {
-			ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+			ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 			defer cancel()
 			added(ctx, taskOf(a))
 		}
@@ -204,7 +205,7 @@ func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, 
 	if err != nil {
 		return then // the host will refuse the call
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+	ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 	defer cancel()
 	begun := g.cfg.TaskWatcher.Moves(ctx, who.Client, at, storage)
 	return func(a HostAnswer) {
@@ -219,7 +220,7 @@ func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, 
 
 // awaitNewGuest waits briefly for a new guest that may not be on record yet.
 func (g *Gateway) awaitNewGuest(ctx context.Context, vmid int) {
-	ctx, cancel := context.WithTimeout(ctx, recordTime)
+	ctx, cancel := context.WithTimeout(ctx, g.recordTime())
 	defer cancel()
 	g.cfg.TaskWatcher.Await(ctx, vmid)
 }
@@ -268,7 +269,7 @@ func deletedBy(c call.Call) []string {
 const takenWords = "already exists"
 
 func (g *Gateway) foundTaken(ctx context.Context, name string, vmid int) {
-	ctx, cancel := context.WithTimeout(ctx, recordTime)
+	ctx, cancel := context.WithTimeout(ctx, g.recordTime())
 	defer cancel()
 	if err := g.cfg.Book.FoundTaken(ctx, name, vmid); err != nil {
 		g.cfg.Log.Error("can't record that a client wanted a VMID that was taken", "client", name, "vmid", vmid, "err", err)

@@ -107,7 +107,7 @@ func resultOf(a HostAnswer) change.Result {
 
 // settings returns the settings that a call changes, by name; nil if the client can't read them.
 func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
-	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+	ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 	defer cancel()
 	old, _ := g.readSettings(r.WithContext(ctx), c.Path) // the record does without them
 	return old

@@ -129,7 +129,7 @@ func (g *Gateway) existingUser(ctx context.Context, claimed string) string {
 	defer u.mu.Unlock()
 	if now := g.cfg.Now(); now.Sub(u.read).Abs() >= time.Minute {
 		u.read = now
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.recordTime())
 		defer cancel()
 		if names, err := g.cfg.Users(ctx); err != nil {
 			g.cfg.Log.Warn("can't read the host's users, so failed sign-ins may lack their names", "err", err)

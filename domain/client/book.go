@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -15,6 +16,9 @@ import (
 // A Book reads and records what clients have seen, made and ordered. Any instance may record what its clients saw and
 // made; only the leader records orders. Its methods may be called concurrently.
 type Book struct {
+	// Patience replaces the second that an answer waits for the ledger, unless it is zero. Set it before the first use.
+	Patience time.Duration
+
 	who   journal.Identity
 	store eventstore.Store
 	clock journal.Clock
@@ -114,7 +118,7 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 		return
 	}
 	if reachable {
-		ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 		defer cancel()
 		if b.recordSeen(ctx, p, news) == nil {
 			return
@@ -206,7 +210,7 @@ func (b *Book) CatchUp(ctx context.Context) {
 	caches := slices.Collect(maps.Values(b.caches))
 	b.mu.Unlock()
 	for _, p := range caches {
-		brief, cancel := context.WithTimeout(ctx, recordTimeout)
+		brief, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 		_ = b.recordSeen(brief, p, nil) // otherwise the next time
 		cancel()
 	}

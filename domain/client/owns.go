@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -73,7 +74,7 @@ func (b *Book) Owns(ctx context.Context, client string, vmid int, madeBy string)
 
 // ChangeOwns records what else a client may remove from its guest, or may not any more.
 func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy string, change func(*Owns)) error {
-	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 	defer cancel()
 	_, err := b.ownsJournal(client, vmid).Update(ctx, func(newest Owns) (journal.Event, error) {
 		before := newest.of(client, vmid, madeBy)
@@ -91,7 +92,7 @@ func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy s
 
 // Disown records that disks of a guest may get data from another guest, so that no client may delete them without approval.
 func (b *Book) Disown(ctx context.Context, vmid int, isShared func(volid string) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 	defer cancel()
 	owns, err := b.ownsJournal("", vmid).Read(ctx)
 	if err != nil || !slices.ContainsFunc(owns.Disks, isShared) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -39,7 +40,7 @@ func (b *Book) Protected(ctx context.Context, client string, seen op.Observed) e
 
 // MayUnprotectUntil records a person's deadline for removing a guest's protection. A zero time revokes the permission.
 func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Observed, until time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 	defer cancel()
 	_, err := b.protectedJournal(client, seen.VMID).Update(ctx, func(Protected) (journal.Event, error) {
 		return &Protected{Header: b.header(client, b.clock.Now()), VMID: seen.VMID, Digest: seen.Digest, Until: until.UTC()}, nil

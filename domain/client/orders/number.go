@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 		return err
 	}
 	if g.State == bin.StateDestroying {
-		brief, cancel := context.WithTimeout(ctx, soon)
+		brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, soon))
 		defer cancel()
 		d.cfg.Engine.Wait(brief, g.Request)
 	}

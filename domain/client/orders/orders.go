@@ -7,6 +7,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,8 @@ type Config struct {
 	// Link says where people look at a request: an address, or a command.
 	Link func(n op.Nonce) string
 	Log  *slog.Logger
+	// Patience replaces the few seconds that a call waits for the ledger or for its op, unless it is zero.
+	Patience time.Duration
 }
 
 // A Desk takes what programs order. Its methods may be called concurrently.
@@ -262,7 +265,7 @@ const soon = 2 * time.Second
 // awaitBriefly returns an order's task after a short wait. If the guest's state rules the op out,
 // the first response then says so, as the host's would.
 func (d *Desk) awaitBriefly(ctx context.Context, o *client.Order) Task {
-	brief, cancel := context.WithTimeout(ctx, soon)
+	brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, soon))
 	defer cancel()
 	_ = d.awaitPrepared(brief, o.Nonce)
 	t, err := d.Task(ctx, o.Client, o.UPID) // it may have been refused in the meantime

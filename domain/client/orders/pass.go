@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -32,7 +33,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 		return false, nil // only the leader knows what tools have just seen and made
 	}
 	// The rest needs the record, and so does an order. Without the ledger, callers must learn that soon.
-	brief, cancel := context.WithTimeout(ctx, recordWait)
+	brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
 	g, err := d.loadGuest(brief, in.Target.Owner())
 	if err != nil || !allowed {
@@ -50,7 +51,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	if !seen.Found || seen.Node != in.Target.Node {
 		return false, nil
 	}
-	ctx, cancel = context.WithTimeout(ctx, recordWait)
+	ctx, cancel = context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
 	w := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
 	if k, err := d.keepOf(ctx, w); k != nil || err != nil {

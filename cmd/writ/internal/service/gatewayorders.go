@@ -22,6 +22,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	s := g.service
 	store := s.metrics.Store(s.Store)
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
+	book.Patience = s.opts.Patience
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.Monotonic{}, s.opts.Log)
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
@@ -43,6 +44,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		UPID:            gateway.TaskOf,
 		Link:            g.whereToApprove,
 		WithoutApproval: g.withoutApproval,
+		Patience:        s.opts.Patience,
 		Nonces:          s.desk.Nonces,
 		Log:             s.opts.Log,
 	})
@@ -75,6 +77,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		HadOp:             status.New(s.views.statuses).HadGuest,
 		Waiting:           waiting,
 		Recycled:          lastRecycled,
+		Patience:          s.opts.Patience,
 		Record:            s.changes,
 		Log:               s.opts.Log,
 		Now:               clock.System{}.Now,

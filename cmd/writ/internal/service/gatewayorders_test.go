@@ -37,7 +37,9 @@ type gatewayWorld struct {
 	behind *atomic.Int64 // how far the host's clock is behind
 	calls  *hostCalls
 	pace   journal.Intervals // for the next start; zero is the default
-	away   atomic.Bool       // the collector of collect refuses everything
+	// patience is for the next start. Zero selects the gateway's real timeouts, for tests in which something hangs.
+	patience time.Duration
+	away     atomic.Bool // the collector of collect refuses everything
 }
 
 func newGatewayWorld(t *testing.T, nodes ...string) *gatewayWorld {
@@ -84,7 +86,7 @@ func newGatewaySite(t *testing.T, nodes ...string) *gatewayWorld {
 		}
 	}
 	behind.Store(0)
-	w := &gatewayWorld{t: t, sim: sim, bob: bob, conf: c, host: c.Host.Proxmox.URL, behind: behind, calls: calls}
+	w := &gatewayWorld{t: t, sim: sim, bob: bob, conf: c, host: c.Host.Proxmox.URL, behind: behind, calls: calls, patience: time.Minute}
 	t.Cleanup(func() {
 		if w.service != nil {
 			stopTest(t, w.service)
@@ -95,7 +97,9 @@ func newGatewaySite(t *testing.T, nodes ...string) *gatewayWorld {
 
 func (w *gatewayWorld) start() {
 	w.t.Helper()
-	s, err := Start(w.t.Context(), Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Version: "test", Pace: w.pace})
+	s, err := Start(w.t.Context(), Options{
+		Config: w.conf, Log: slog.New(slog.DiscardHandler), Version: "test", Pace: w.pace, Patience: w.patience,
+	})
 	if err != nil {
 		w.t.Fatal(err)
 	}

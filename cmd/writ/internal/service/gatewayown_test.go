@@ -311,6 +311,7 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 
 // After a lost request, writ protects the guest for a while. The reply says when to retry.
 func TestClientLearnsWhenFenceEnds(t *testing.T) {
+	t.Parallel()
 	w := newGatewaySite(t)
 	w.addPastTask()
 	w.pace = journal.DefaultIntervals()
@@ -345,7 +346,9 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 // A fence relies on existing protection, so clients can't remove it while an op has the guest.
 func TestClientKeepsProtectionDuringOp(t *testing.T) {
 	t.Parallel()
-	w := newGatewayWorld(t)
+	w := newGatewaySite(t)
+	w.patience = 0 // the call waits for the op
+	w.start()
 	w.clone(300)
 	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=1")
 	guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 300}}

@@ -29,6 +29,7 @@ type recorded struct {
 
 // The tool reads the log of a task that ends with warnings, and shows its lines with WARN.
 func TestRecordedOpenTofu(t *testing.T) {
+	t.Parallel()
 	file, err := os.Open("testdata/tools/opentofu.jsonl")
 	if err != nil {
 		t.Fatal(err)

@@ -35,6 +35,7 @@ const noCeph = "binary not installed: /usr/bin/ceph-mon\n"
 // Reads return what the host returns. Clicks take effect at once or after an approval.
 func TestRecordedPage(t *testing.T) {
 	slowtest.OnlyInCI(t)
+	t.Parallel()
 	file, err := os.Open("testdata/tools/page.jsonl")
 	if err != nil {
 		t.Fatal(err)

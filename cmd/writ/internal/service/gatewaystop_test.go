@@ -180,6 +180,7 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w, first, second, outage := newReplicasWithOutage(t)
+	w.patience = 0
 	w.conf = &first
 	w.start()
 	w.letPass("[{classes: [guest-stop], on: {vmids: [100-199]}}]")

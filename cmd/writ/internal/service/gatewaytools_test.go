@@ -291,6 +291,7 @@ func newCapmox(w *gatewayWorld) (c *proxmox.Client, made func() int) {
 // The provider deletes a machine's cloud-init image before the machine. If the machine never became ready,
 // the image is still in its drive.
 func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
+	t.Parallel()
 	w := newToolWorld(t)
 	w.allowOwn(5, op.GuestDestroy)
 	c, made := newCapmox(w)

@@ -11,8 +11,7 @@ import (
 
 func TestMain(m *testing.M) {
 	machinetest.Isolate()
-	// Tests mostly wait, so run more of them in parallel than there are processors. Those that depend on the
-	// gateway's short timeouts run alone.
+	// Tests mostly wait, so run more of them in parallel than there are processors.
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}

@@ -36,6 +36,8 @@ type Options struct {
 	Pace journal.Intervals
 	// SealEvery replaces seal.Every unless it is zero.
 	SealEvery time.Duration
+	// Patience replaces the gateway's timeouts of a few seconds unless it is zero, so that tests don't depend on the machine's speed.
+	Patience time.Duration
 	// Version is shown in the OpenAPI document.
 	Version string
 }
