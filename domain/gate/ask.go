@@ -20,13 +20,12 @@ type RoleTerms struct {
 	Undo time.Duration
 }
 
-// RoleFor chooses the role for an op document, by the present facts of the target. It considers
-// only the named role, if any. It prefers roles whose quorum can be met without the requester,
-// then the smallest quorum, then the first name. If no role fits, the Decision says why; otherwise
-// it is the zero one.
+// RoleFor chooses the role for an op document, by the present facts of the target. If no role fits, the Decision says why;
+// otherwise it is the zero one. It considers only the named role, if any. With atOnce, it considers only roles that needn't put
+// the guest into the recycle bin.
 //
-// It prefers a role that puts the guest into the recycle bin before all others. With atOnce, it considers only roles
-// that needn't. It avoids a role whose time in the recycle bin is shorter only for the sake of standing orders.
+// It prefers, in this order: a role that puts the guest into the recycle bin, a role whose quorum can be met without the
+// requester, the smallest quorum, and the first name.
 //
 // The result allows nothing. It keeps people from signing a document that the gate would refuse.
 func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requestedBy string, atOnce bool) (RoleTerms, Decision) {
