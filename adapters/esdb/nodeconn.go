@@ -79,28 +79,28 @@ func (t *target) dial(name, addr string) (*nodeConn, error) {
 }
 
 // alive reports whether the connection accepts calls. It may end at any time.
-func (l *nodeConn) alive() bool { return l.conn.GetState() == connectivity.Ready }
+func (c *nodeConn) alive() bool { return c.conn.GetState() == connectivity.Ready }
 
-func (l *nodeConn) now() int64 { return int64(time.Since(l.born)) }
+func (c *nodeConn) now() int64 { return int64(time.Since(c.born)) }
 
 // sawMessage records that the node has sent a message.
-func (l *nodeConn) sawMessage() { l.lastMessage.Store(l.now()) }
+func (c *nodeConn) sawMessage() { c.lastMessage.Store(c.now()) }
 
 // silentSince reports whether the node has sent nothing since a time.
-func (l *nodeConn) silentSince(then int64) bool { return l.lastMessage.Load() < then }
+func (c *nodeConn) silentSince(then int64) bool { return c.lastMessage.Load() < then }
 
 // waitedInVain records a call that its caller abandoned before the node had sent anything. It returns how
 // long such calls have waited since the last message, counting simultaneous calls once.
-func (l *nodeConn) waitedInVain(began int64) time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.silentSince(l.inVainUntil) {
-		l.inVain = 0
+func (c *nodeConn) waitedInVain(began int64) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.silentSince(c.inVainUntil) {
+		c.inVain = 0
 	}
-	now := l.now()
-	l.inVain += now - max(began, l.inVainUntil)
-	l.inVainUntil = now
-	return time.Duration(l.inVain)
+	now := c.now()
+	c.inVain += now - max(began, c.inVainUntil)
+	c.inVainUntil = now
+	return time.Duration(c.inVain)
 }
 
 var _ credentials.PerRPCCredentials = (*login)(nil)

@@ -32,18 +32,18 @@ func (a Archive) Storages() []string {
 }
 
 // ReadArchivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
-func (h *Cluster) ReadArchivedConfig(ctx context.Context, node, volid string) (string, error) {
+func (cl *Cluster) ReadArchivedConfig(ctx context.Context, node, volid string) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)
 	var text string
-	if err := h.readStorage(ctx, node, path, &text); err != nil {
+	if err := cl.readStorage(ctx, node, path, &text); err != nil {
 		return "", fmt.Errorf("read the configuration in the backup: %w", err)
 	}
 	return text, nil
 }
 
 // ReadArchive returns the guest in a backup, and which of its disks were saved.
-func (h *Cluster) ReadArchive(ctx context.Context, node, volid string) (Archive, error) {
-	text, err := h.ReadArchivedConfig(ctx, node, volid)
+func (cl *Cluster) ReadArchive(ctx context.Context, node, volid string) (Archive, error) {
+	text, err := cl.ReadArchivedConfig(ctx, node, volid)
 	if err != nil {
 		return Archive{}, err
 	}

@@ -28,10 +28,10 @@ type Unsearched struct {
 }
 
 // BackupsOf finds the backups of a VMID on some storages, on all nodes. For a shared storage, it prefers the given node.
-func (h *Cluster) BackupsOf(
+func (cl *Cluster) BackupsOf(
 	ctx context.Context, node string, vmid int, storages []Storage,
 ) (found []ListedBackup, unseen []Unsearched, err error) {
-	state, err := h.State(ctx, h.Front)
+	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -40,14 +40,14 @@ func (h *Cluster) BackupsOf(
 			continue
 		}
 		miss := func(why string) { unseen = append(unseen, Unsearched{"on storage " + s.Name, why}) }
-		switch sees, err := h.SeesBackups(ctx, s.Name, vmid); {
+		switch sees, err := cl.SeesBackups(ctx, s.Name, vmid); {
 		case bool(s.Disabled):
 			miss("the storage is disabled")
 		case err != nil:
 			miss(err.Error())
 		default:
 			for _, at := range s.nodesToAsk(node, state) {
-				rows, why := h.backupsOn(ctx, s, at, state, vmid, sees)
+				rows, why := cl.backupsOn(ctx, s, at, state, vmid, sees)
 				if why != "" {
 					unseen = append(unseen, Unsearched{fmt.Sprintf("on storage %s of node %s", s.Name, at), why})
 				}
@@ -58,7 +58,7 @@ func (h *Cluster) BackupsOf(
 	return found, unseen, nil
 }
 
-func (h *Cluster) backupsOn(
+func (cl *Cluster) backupsOn(
 	ctx context.Context, s Storage, node string, state State, vmid int, sees bool,
 ) (found []ListedBackup, why string) {
 	if !state.Online[node] {
@@ -68,10 +68,10 @@ func (h *Cluster) backupsOn(
 	var err error
 	nameOnly := ""
 	if sees {
-		rows, err = h.Backups(ctx, node, s.Name)
+		rows, err = cl.Backups(ctx, node, s.Name)
 	} else {
-		nameOnly = h.GrantAdvice(rightsToSeeBackups(s.Name, vmid))
-		if rows, err = h.backupNames(ctx, node, s.Name, vmid); err != nil {
+		nameOnly = cl.GrantAdvice(rightsToSeeBackups(s.Name, vmid))
+		if rows, err = cl.backupNames(ctx, node, s.Name, vmid); err != nil {
 			err = fmt.Errorf("%w; to list them in another way: %s", err, nameOnly)
 		}
 	}
@@ -88,7 +88,7 @@ func (h *Cluster) backupsOn(
 
 // backupNames lists the backups of a guest, or of all if the VMID is 0, without their sizes. It asks for the preview of a
 // pruning that keeps everything, for which Datastore.Audit is enough (pve-storage API2/Storage/PruneBackups.pm#dryrun).
-func (h *Cluster) backupNames(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
 	query := url.Values{"prune-backups": {"keep-all=1"}}
 	if vmid != 0 {
 		query.Set("vmid", api.FormatVMID(vmid))
@@ -99,7 +99,7 @@ func (h *Cluster) backupNames(ctx context.Context, node, storage string, vmid in
 		Mark string `json:"mark"`
 	}
 	path := "/nodes/" + url.PathEscape(node) + "/storage/" + url.PathEscape(storage) + "/prunebackups?" + query.Encode()
-	if err := h.ReadNode(ctx, node, path, &marked); err != nil {
+	if err := cl.ReadNode(ctx, node, path, &marked); err != nil {
 		return nil, err
 	}
 	rows := make([]Volume, len(marked))
@@ -127,11 +127,11 @@ func (s Storage) nodesToAsk(preferred string, state State) []string {
 }
 
 // BackupNotes reads all notes of a backup. A backup server lists only their first line.
-func (h *Cluster) BackupNotes(ctx context.Context, node, volid string) (string, error) {
+func (cl *Cluster) BackupNotes(ctx context.Context, node, volid string) (string, error) {
 	var backup struct {
 		Notes *string `json:"notes"`
 	}
-	if err := h.readStorage(ctx, node, VolumePath(node, volid), &backup); err != nil {
+	if err := cl.readStorage(ctx, node, VolumePath(node, volid), &backup); err != nil {
 		return "", err
 	}
 	if backup.Notes == nil { // the host leaves out what it can't read (pve-storage API2/Storage/Content.pm#info)

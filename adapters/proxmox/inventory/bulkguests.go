@@ -11,8 +11,8 @@ import (
 
 // BulkGuests lists all guests by VMID, with the facts by which the host picks them for a bulk action. It leaves out their status,
 // which lags in the cluster's list.
-func (h *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
-	if err := h.seesAllGuests(ctx); err != nil {
+func (cl *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
+	if err := cl.seesAllGuests(ctx); err != nil {
 		return nil, err
 	}
 	rows, err := listGuests[struct {
@@ -21,7 +21,7 @@ func (h *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
 		Node     string       `json:"node"`
 		Template api.Number   `json:"template"`
 		HAState  string       `json:"hastate"`
-	}](ctx, h)
+	}](ctx, cl)
 	if err != nil {
 		return nil, err
 	}

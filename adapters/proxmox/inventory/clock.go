@@ -11,21 +11,21 @@ import (
 )
 
 // Time returns the clock of a quorate node, truncated to seconds.
-func (h *Cluster) Time(ctx context.Context) (time.Time, error) {
-	at, state, err := h.findQuorate(ctx, "")
+func (cl *Cluster) Time(ctx context.Context) (time.Time, error) {
+	at, state, err := cl.findQuorate(ctx, "")
 	if err != nil {
 		return time.Time{}, fmt.Errorf("ask for the time: %w", err)
 	}
-	return h.localTime(ctx, at, state)
+	return cl.localTime(ctx, at, state)
 }
 
 // Uptime returns how many seconds a node has been running.
-func (h *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
+func (cl *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/status"
 	var answer struct {
 		Uptime *api.Number `json:"uptime"`
 	}
-	if err := h.ReadNode(ctx, node, path, &answer); err != nil {
+	if err := cl.ReadNode(ctx, node, path, &answer); err != nil {
 		return 0, err
 	}
 	if answer.Uptime == nil || *answer.Uptime < 0 {
@@ -36,8 +36,8 @@ func (h *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 
 // NodeTimeAt converts the start of a look to the clock of the node that dates the op's task. It returns 0 if the
 // token may not read that clock; the caller then uses the service's clock.
-func (h *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) (int64, error) {
-	now, err := h.NodeTime(ctx, node)
+func (cl *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) (int64, error) {
+	now, err := cl.NodeTime(ctx, node)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
 		return 0, nil
 	}
@@ -49,9 +49,9 @@ func (h *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) 
 
 // ClockAhead returns how far a node's clock is ahead of now, and the maximum error: the node's clock is
 // truncated to seconds, and its answer takes time.
-func (h *Cluster) ClockAhead(ctx context.Context, node string, now func() time.Time) (ahead, margin time.Duration, err error) {
+func (cl *Cluster) ClockAhead(ctx context.Context, node string, now func() time.Time) (ahead, margin time.Duration, err error) {
 	before := now()
-	there, err := h.NodeTime(ctx, node)
+	there, err := cl.NodeTime(ctx, node)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -53,7 +53,7 @@ type State struct {
 }
 
 // State returns the state that one node sees. After a split, other nodes may see another one.
-func (h *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
+func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 	const path = "/cluster/status"
 	var rows []struct {
 		Type    string    `json:"type"`
@@ -62,7 +62,7 @@ func (h *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 		Online  *api.Flag `json:"online"`
 		Local   *api.Flag `json:"local"`
 	}
-	if err := h.Read(ctx, at, path, &rows); err != nil {
+	if err := cl.Read(ctx, at, path, &rows); err != nil {
 		return State{}, err
 	}
 	s := State{Online: make(map[string]bool)}
@@ -101,13 +101,13 @@ type Placement struct {
 }
 
 // FindVMID looks a VMID up. False means that the token sees no such guest, not that there is none.
-func (h *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, error) {
+func (cl *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, error) {
 	rows, err := listGuests[struct {
 		Type op.GuestType `json:"type"`
 		VMID api.Number   `json:"vmid"`
 		Node string       `json:"node"`
 		Pool string       `json:"pool"`
-	}](ctx, h)
+	}](ctx, cl)
 	if err != nil {
 		return Placement{}, false, err
 	}
@@ -129,9 +129,9 @@ func (h *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, erro
 
 // VMIDFree reports whether no guest of the cluster has the VMID, which any token may ask. Half-destroyed
 // guests still have theirs. The host may still forbid a free VMID for new guests.
-func (h *Cluster) VMIDFree(ctx context.Context, at api.Endpoint, vmid int) (bool, error) {
+func (cl *Cluster) VMIDFree(ctx context.Context, at api.Endpoint, vmid int) (bool, error) {
 	path := "/cluster/nextid?vmid=" + api.FormatVMID(vmid)
-	r, err := h.Get(ctx, at, path)
+	r, err := cl.Get(ctx, at, path)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest {
 		if free, known := freeByRefusal(vmid, e.ParamError("vmid")); known {
 			return free, nil
@@ -159,11 +159,11 @@ type VMIDStatus struct {
 }
 
 // VMIDStatus asks a quorate node, or else another one.
-func (h *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) {
+func (cl *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) {
 	var old *VMIDStatus
 	var failed []error
-	for _, at := range h.endpoints("") {
-		v, err := h.vmidStatusAt(ctx, at, vmid)
+	for _, at := range cl.endpoints("") {
+		v, err := cl.vmidStatusAt(ctx, at, vmid)
 		switch {
 		case err != nil:
 			failed = append(failed, err)
@@ -180,17 +180,17 @@ func (h *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) 
 }
 
 // vmidStatusAt gets all answers from one node, and so from one copy of the cluster's state.
-func (h *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
+func (cl *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
 	ctx = api.ReadAgain(ctx) // the order of the answers is the proof
-	before, err := h.State(ctx, at)
+	before, err := cl.State(ctx, at)
 	if err != nil {
 		return VMIDStatus{}, err
 	}
-	free, err := h.VMIDFree(ctx, at, vmid)
+	free, err := cl.VMIDFree(ctx, at, vmid)
 	if err != nil {
 		return VMIDStatus{}, err
 	}
-	after, err := h.State(ctx, at)
+	after, err := cl.State(ctx, at)
 	if err != nil {
 		return VMIDStatus{}, err
 	}
@@ -199,8 +199,8 @@ func (h *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) (
 
 // PoolOf returns the resource pool of a guest; empty if there is none, or if the token may not see it. Only
 // the pool's own list of members counts.
-func (h *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
-	p, listed, err := h.FindVMID(ctx, g.VMID)
+func (cl *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
+	p, listed, err := cl.FindVMID(ctx, g.VMID)
 	if err != nil || !listed || p.pool == "" {
 		return "", err
 	}
@@ -212,7 +212,7 @@ func (h *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
 			VMID api.Number `json:"vmid"`
 		} `json:"members"`
 	}
-	if err := h.ReadCluster(ctx, path, &pools); err != nil {
+	if err := cl.ReadCluster(ctx, path, &pools); err != nil {
 		return "", err
 	}
 	for _, pool := range pools {

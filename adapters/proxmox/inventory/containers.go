@@ -11,11 +11,11 @@ import (
 
 // RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count. It
 // asks the nodes, because the cluster's list can be ten seconds old.
-func (h *Cluster) RunningContainers(ctx context.Context, node string, vmids []int) ([]op.Target, error) {
-	if err := h.seesAllGuests(ctx); err != nil {
+func (cl *Cluster) RunningContainers(ctx context.Context, node string, vmids []int) ([]op.Target, error) {
+	if err := cl.seesAllGuests(ctx); err != nil {
 		return nil, err
 	}
-	all, err := h.AllGuests(ctx)
+	all, err := cl.AllGuests(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (h *Cluster) RunningContainers(ctx context.Context, node string, vmids []in
 			continue
 		}
 		if stopped[p.Node] == nil {
-			if stopped[p.Node], err = h.stoppedContainers(ctx, p.Node); err != nil {
+			if stopped[p.Node], err = cl.stoppedContainers(ctx, p.Node); err != nil {
 				return nil, err
 			}
 		}
@@ -39,12 +39,12 @@ func (h *Cluster) RunningContainers(ctx context.Context, node string, vmids []in
 	return running, nil
 }
 
-func (h *Cluster) stoppedContainers(ctx context.Context, node string) (map[int]bool, error) {
+func (cl *Cluster) stoppedContainers(ctx context.Context, node string) (map[int]bool, error) {
 	var rows []struct {
 		VMID   api.Number `json:"vmid"`
 		Status string     `json:"status"`
 	}
-	err := h.ReadNode(ctx, node, "/nodes/"+url.PathEscape(node)+"/lxc", &rows)
+	err := cl.ReadNode(ctx, node, "/nodes/"+url.PathEscape(node)+"/lxc", &rows)
 	stopped := make(map[int]bool, len(rows))
 	for _, row := range rows {
 		stopped[int(row.VMID)] = row.Status == "stopped"

@@ -18,27 +18,27 @@ func (s Storage) has(content string) bool {
 }
 
 // definitionOf reads a storage's definition.
-func (h *Cluster) definitionOf(ctx context.Context, storage string) (Storage, error) {
+func (cl *Cluster) definitionOf(ctx context.Context, storage string) (Storage, error) {
 	var rows []Storage
-	if err := h.ReadCluster(ctx, "/storage", &rows); err != nil {
+	if err := cl.ReadCluster(ctx, "/storage", &rows); err != nil {
 		return Storage{}, err
 	}
 	i := slices.IndexFunc(rows, func(s Storage) bool { return s.Name == storage })
 	if i < 0 {
 		return Storage{}, lacksPrivilege(
 			"token %s does not see storage %s, give it Datastore.Audit on /storage, with propagate",
-			h.TokenID, storage)
+			cl.TokenID, storage)
 	}
 	return rows[i], nil
 }
 
 // listsType returns an error unless a storage lists volumes of the type that a name shows.
-func (h *Cluster) listsType(ctx context.Context, storage, name string) error {
+func (cl *Cluster) listsType(ctx context.Context, storage, name string) error {
 	kind, _, inFolder := strings.Cut(name, "/")
 	if !inFolder || !ownerless.MatchString(name) {
-		return h.listsDisksOf(ctx, storage, op.ParseVolumeName(name).DiskOwner)
+		return cl.listsDisksOf(ctx, storage, op.ParseVolumeName(name).DiskOwner)
 	}
-	s, err := h.definitionOf(ctx, storage)
+	s, err := cl.definitionOf(ctx, storage)
 	if err != nil || s.has(kind) {
 		return err
 	}
@@ -47,8 +47,8 @@ func (h *Cluster) listsType(ctx context.Context, storage, name string) error {
 
 // listsDisksOf returns an error unless a storage lists the disks with a VMID. Their type follows the guest that has the VMID now:
 // without a guest, they count as a machine's (pve-storage Plugin.pm#list_volumes).
-func (h *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) error {
-	s, err := h.definitionOf(ctx, storage)
+func (cl *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) error {
+	s, err := cl.definitionOf(ctx, storage)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (h *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) er
 	if listsMachines && listsContainers {
 		return nil
 	}
-	owner, _, err := h.FindVMID(ctx, vmid)
+	owner, _, err := cl.FindVMID(ctx, vmid)
 	isContainer := owner.Guest.Type == op.LXC
 	switch {
 	case err != nil:

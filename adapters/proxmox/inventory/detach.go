@@ -15,8 +15,8 @@ import (
 )
 
 // PlanDetach implements host.Detacher.
-func (h *Cluster) PlanDetach(ctx context.Context, target op.Target, drives []string) (host.DetachPlan, error) {
-	seen, config, err := h.ReadGuestConfig(ctx, target)
+func (cl *Cluster) PlanDetach(ctx context.Context, target op.Target, drives []string) (host.DetachPlan, error) {
+	seen, config, err := cl.ReadGuestConfig(ctx, target)
 	plan := host.DetachPlan{Seen: seen}
 	isOther := func(key string) bool { return !config.holdsForeignDisk(key) }
 	if err != nil || seen.Node != target.Node || slices.ContainsFunc(drives, isOther) {

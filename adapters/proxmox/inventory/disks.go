@@ -98,9 +98,9 @@ func (d diskRow) holds() string {
 }
 
 // disks lists the disks of a node with their partitions. Without Sys.Audit it returns an error.
-func (h *Cluster) disks(ctx context.Context, node string) (rows []diskRow, err error) {
+func (cl *Cluster) disks(ctx context.Context, node string) (rows []diskRow, err error) {
 	path := "/nodes/" + url.PathEscape(node) + "/disks/list?include-partitions=1&skipsmart=1"
-	err = h.ReadNode(ctx, node, path, &rows)
+	err = cl.ReadNode(ctx, node, path, &rows)
 	return rows, err
 }
 
@@ -111,8 +111,8 @@ type Disk struct {
 }
 
 // ReadDisk finds a whole disk by its path; nil if there is none. Its uses are those that the node knows.
-func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error) {
-	rows, err := h.disks(ctx, node)
+func (cl *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error) {
+	rows, err := cl.disks(ctx, node)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error
 		Model: emptyIfUnknown(disk.Model), Size: int64(*disk.Size),
 	}}
 	own := slices.DeleteFunc(slices.Clone(rows), func(r diskRow) bool { return r.Path != path && r.Parent != path })
-	groups, err := h.groupsOn(ctx, node, rows, own)
+	groups, err := cl.groupsOn(ctx, node, rows, own)
 	if err != nil {
 		return nil, err
 	}
@@ -171,12 +171,12 @@ func (d diskRow) hasLVM() bool { return d.Used == "LVM" || d.Used == "LVM2_membe
 
 // groupsOn returns the volume groups on a disk, by device. LVM may name devices differently than the node
 // does. If a group has such a device, every LVM label counts as in use.
-func (h *Cluster) groupsOn(ctx context.Context, node string, all, own []diskRow) (map[string]string, error) {
+func (cl *Cluster) groupsOn(ctx context.Context, node string, all, own []diskRow) (map[string]string, error) {
 	if !slices.ContainsFunc(own, func(r diskRow) bool { return r.hasLVM() || r.Used == "partitions" }) {
 		return nil, nil
 	}
 	var tree DeviceRow
-	if err := h.ReadNode(ctx, node, disksPath(node, op.LVM), &tree); err != nil {
+	if err := cl.ReadNode(ctx, node, disksPath(node, op.LVM), &tree); err != nil {
 		return nil, err
 	}
 	on := make(map[string]string)

@@ -21,23 +21,23 @@ type EndpointCheck struct {
 }
 
 // CheckEndpoints checks each configured URL, the front URL first.
-func (h *Cluster) CheckEndpoints(ctx context.Context) []EndpointCheck {
-	return h.checkEndpoints(ctx, true)
+func (cl *Cluster) CheckEndpoints(ctx context.Context) []EndpointCheck {
+	return cl.checkEndpoints(ctx, true)
 }
 
 // CheckConnections is CheckEndpoints without a credential: it only connects, and checks the certificates.
-func (h *Cluster) CheckConnections(ctx context.Context) []EndpointCheck {
-	return h.checkEndpoints(ctx, false)
+func (cl *Cluster) CheckConnections(ctx context.Context) []EndpointCheck {
+	return cl.checkEndpoints(ctx, false)
 }
 
-func (h *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck {
+func (cl *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck {
 	check := func(node string, at api.Endpoint) EndpointCheck {
 		s := EndpointCheck{For: node, URL: at.URL.Scheme + "://" + at.URL.Host}
-		s.Certificate, s.Err = h.CertificateAt(ctx, at)
+		s.Certificate, s.Err = cl.CertificateAt(ctx, at)
 		if s.Err != nil || !ask {
 			return s
 		}
-		state, err := h.Identify(ctx, at)
+		state, err := cl.Identify(ctx, at)
 		s.Node = state.Local
 		s.Quorate = state.Quorate
 		s.Online = state.Online
@@ -45,14 +45,14 @@ func (h *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck 
 		return s
 	}
 	// In parallel, because each node that is down costs a full timeout.
-	names := append([]string{""}, slices.Sorted(maps.Keys(h.Nodes))...)
+	names := append([]string{""}, slices.Sorted(maps.Keys(cl.Nodes))...)
 	all := make([]EndpointCheck, len(names))
 	var asking sync.WaitGroup
 	for i, node := range names {
 		asking.Go(func() {
-			at := h.Front
+			at := cl.Front
 			if node != "" {
-				at = h.Nodes[node]
+				at = cl.Nodes[node]
 			}
 			all[i] = check(node, at)
 		})

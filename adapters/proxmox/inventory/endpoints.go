@@ -12,27 +12,27 @@ import (
 )
 
 // Identify is State, and remembers which node answers there.
-func (h *Cluster) Identify(ctx context.Context, at api.Endpoint) (State, error) {
-	state, err := h.State(ctx, at)
-	if err == nil && state.Local != "" && h.At(state.Local).URL.Host == at.URL.Host {
-		h.mu.Lock()
-		h.direct[state.Local] = true
-		h.mu.Unlock()
+func (cl *Cluster) Identify(ctx context.Context, at api.Endpoint) (State, error) {
+	state, err := cl.State(ctx, at)
+	if err == nil && state.Local != "" && cl.At(state.Local).URL.Host == at.URL.Host {
+		cl.mu.Lock()
+		cl.direct[state.Local] = true
+		cl.mu.Unlock()
 	}
 	return state, err
 }
 
 // DirectEndpoint returns the endpoint at which the node itself answers. Questions that aren't about a node,
 // such as those about tokens, would otherwise be answered from another node's copy of the cluster's state.
-func (h *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint, error) {
-	at := h.At(node)
-	h.mu.Lock()
-	known := h.direct[node]
-	h.mu.Unlock()
+func (cl *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint, error) {
+	at := cl.At(node)
+	cl.mu.Lock()
+	known := cl.direct[node]
+	cl.mu.Unlock()
 	if known {
 		return at, nil
 	}
-	state, err := h.Identify(ctx, at)
+	state, err := cl.Identify(ctx, at)
 	switch {
 	case err != nil:
 		return api.Endpoint{}, err
@@ -45,23 +45,23 @@ func (h *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint
 }
 
 // QuorateState returns the state that a node with quorum sees.
-func (h *Cluster) QuorateState(ctx context.Context) (State, error) {
-	_, state, err := h.findQuorate(ctx, "")
+func (cl *Cluster) QuorateState(ctx context.Context) (State, error) {
+	_, state, err := cl.findQuorate(ctx, "")
 	return state, err
 }
 
 // QuorateEndpoint finds a quorate node, which can write to the cluster's files. It returns the node to avoid
 // only if there is no other one, because that node may hang, with the write queued behind the request that
 // the write should stop. Other is false then.
-func (h *Cluster) QuorateEndpoint(ctx context.Context, avoid string) (at api.Endpoint, other bool, err error) {
-	at, state, err := h.findQuorate(ctx, avoid)
+func (cl *Cluster) QuorateEndpoint(ctx context.Context, avoid string) (at api.Endpoint, other bool, err error) {
+	at, state, err := cl.findQuorate(ctx, avoid)
 	return at, err == nil && state.Local != avoid, err
 }
 
-func (h *Cluster) findQuorate(ctx context.Context, avoid string) (api.Endpoint, State, error) {
+func (cl *Cluster) findQuorate(ctx context.Context, avoid string) (api.Endpoint, State, error) {
 	var failed []error
-	for _, at := range h.endpoints(avoid) {
-		state, err := h.Identify(ctx, at)
+	for _, at := range cl.endpoints(avoid) {
+		state, err := cl.Identify(ctx, at)
 		switch {
 		case err != nil:
 			failed = append(failed, err)
@@ -75,15 +75,15 @@ func (h *Cluster) findQuorate(ctx context.Context, avoid string) (api.Endpoint, 
 }
 
 // endpoints returns all endpoints, with that of the node to avoid last.
-func (h *Cluster) endpoints(avoid string) []api.Endpoint {
-	all := []api.Endpoint{h.Front}
-	for _, name := range slices.Sorted(maps.Keys(h.Nodes)) {
-		if h.Nodes[name].URL.Host != h.Front.URL.Host {
-			all = append(all, h.Nodes[name])
+func (cl *Cluster) endpoints(avoid string) []api.Endpoint {
+	all := []api.Endpoint{cl.Front}
+	for _, name := range slices.Sorted(maps.Keys(cl.Nodes)) {
+		if cl.Nodes[name].URL.Host != cl.Front.URL.Host {
+			all = append(all, cl.Nodes[name])
 		}
 	}
 	if avoid != "" {
-		last := h.At(avoid).URL.Host
+		last := cl.At(avoid).URL.Host
 		slices.SortStableFunc(all, func(a, b api.Endpoint) int {
 			return boolOrder(a.URL.Host == last) - boolOrder(b.URL.Host == last)
 		})
@@ -99,8 +99,8 @@ func boolOrder(last bool) int {
 }
 
 // NodeTime reads a node's clock, truncated to seconds.
-func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) {
-	answer, err := h.TypedAt(h.At(node)).Time(api.ReadAgain(ctx), node)
+func (cl *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) {
+	answer, err := cl.TypedAt(cl.At(node)).Time(api.ReadAgain(ctx), node)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -111,17 +111,17 @@ func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) 
 }
 
 // TimeAt reads the clock of the node that answers at an endpoint.
-func (h *Cluster) TimeAt(ctx context.Context, at api.Endpoint) (time.Time, error) {
-	state, err := h.Identify(ctx, at)
+func (cl *Cluster) TimeAt(ctx context.Context, at api.Endpoint) (time.Time, error) {
+	state, err := cl.Identify(ctx, at)
 	if err != nil {
 		return time.Time{}, err
 	}
-	return h.localTime(ctx, at, state)
+	return cl.localTime(ctx, at, state)
 }
 
-func (h *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) (time.Time, error) {
+func (cl *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) (time.Time, error) {
 	if state.Local == "" {
 		return time.Time{}, fmt.Errorf("the node at %s doesn't report its name, so its clock can't be read", at.URL.Host)
 	}
-	return h.NodeTime(ctx, state.Local)
+	return cl.NodeTime(ctx, state.Local)
 }

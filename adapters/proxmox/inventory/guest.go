@@ -13,8 +13,8 @@ import (
 
 // FindGuest looks up type and node of the guest with a VMID, among those that the token may see. It is for
 // people who only know the number. What they sign comes from ReadGuest.
-func (h *Cluster) FindGuest(ctx context.Context, vmid int) (op.Target, bool, error) {
-	p, found, err := h.FindVMID(ctx, vmid)
+func (cl *Cluster) FindGuest(ctx context.Context, vmid int) (op.Target, bool, error) {
+	p, found, err := cl.FindVMID(ctx, vmid)
 	if err != nil || !found {
 		return op.Target{}, false, err
 	}
@@ -24,32 +24,32 @@ func (h *Cluster) FindGuest(ctx context.Context, vmid int) (op.Target, bool, err
 // ReadGuest reads a guest, wherever it is now: its identity from a single read of its configuration, then its
 // status, then the state of the cluster as its node sees it. Found is false only if a quorate node says that
 // there is no such guest.
-func (h *Cluster) ReadGuest(ctx context.Context, target op.Target) (op.Observed, error) {
-	seen, _, err := h.ReadGuestConfig(ctx, target)
+func (cl *Cluster) ReadGuest(ctx context.Context, target op.Target) (op.Observed, error) {
+	seen, _, err := cl.ReadGuestConfig(ctx, target)
 	return seen, err
 }
 
 // ReadGuestConfig is ReadGuest, and also returns the configuration.
-func (h *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Observed, GuestConfig, error) {
+func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Observed, GuestConfig, error) {
 	none := GuestConfig{}
 	g, err := GuestOf(target)
 	if err != nil {
 		return op.Observed{}, none, err
 	}
-	at, err := h.Locate(ctx, target.Node, g)
+	at, err := cl.Locate(ctx, target.Node, g)
 	if err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
 	}
 	if !at.Found {
-		seen, err := h.noGuest(ctx)
+		seen, err := cl.noGuest(ctx)
 		return seen, none, err
 	}
 	seen := at.Config.Seen
-	if err := h.ReadStatus(ctx, g, &seen, false); err != nil {
+	if err := cl.ReadStatus(ctx, g, &seen, false); err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
 	}
 	// The guest's own node must be quorate to carry out the request.
-	state, err := h.State(ctx, h.At(seen.Node))
+	state, err := cl.State(ctx, cl.At(seen.Node))
 	if err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
 	}
@@ -57,8 +57,8 @@ func (h *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Obs
 	return seen, at.Config, nil
 }
 
-func (h *Cluster) noGuest(ctx context.Context) (op.Observed, error) {
-	state, err := h.State(ctx, h.Front)
+func (cl *Cluster) noGuest(ctx context.Context) (op.Observed, error) {
+	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return op.Observed{}, err
 	}
@@ -86,30 +86,30 @@ type Location struct {
 
 // Locate reads a guest's configuration. It tries the hinted node first, because guests seldom move, and then
 // follows the cluster's list.
-func (h *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Location, error) {
-	config, firstErr := h.ReadConfig(ctx, hint, g)
+func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Location, error) {
+	config, firstErr := cl.ReadConfig(ctx, hint, g)
 	if firstErr == nil {
 		return Location{Found: true, Config: config}, nil
 	}
 	if !IsNoGuest(firstErr, hint, g) && !api.Unanswered(firstErr) && !isUnknownNode(firstErr) {
 		return Location{}, firstErr // such as 403
 	}
-	p, listed, err := h.FindVMID(ctx, g.VMID)
+	p, listed, err := cl.FindVMID(ctx, g.VMID)
 	switch {
 	case err != nil:
 		return Location{}, errors.Join(firstErr, err)
 	case !listed:
-		return h.confirmAbsence(ctx, g, firstErr)
+		return cl.confirmAbsence(ctx, g, firstErr)
 	case p.Guest.Type != g.Type:
 		// A VMID belongs to one guest only.
-		return h.confirmOther(ctx, p)
+		return cl.confirmOther(ctx, p)
 	case p.Node == hint:
 		if IsNoGuest(firstErr, hint, g) {
 			return Location{}, fmt.Errorf("it is moving or being removed; try again: %w", firstErr)
 		}
 		return Location{}, firstErr
 	}
-	if config, err = h.ReadConfig(ctx, p.Node, g); err != nil {
+	if config, err = cl.ReadConfig(ctx, p.Node, g); err != nil {
 		return Location{}, err
 	}
 	return Location{Found: true, Config: config}, nil
@@ -135,8 +135,8 @@ func IsHidden(err error) bool {
 }
 
 // confirmAbsence checks that a guest which isn't listed doesn't exist.
-func (h *Cluster) confirmAbsence(ctx context.Context, g op.Guest, cause error) (Location, error) {
-	v, err := h.VMIDStatus(ctx, g.VMID)
+func (cl *Cluster) confirmAbsence(ctx context.Context, g op.Guest, cause error) (Location, error) {
+	v, err := cl.VMIDStatus(ctx, g.VMID)
 	switch {
 	case err != nil:
 		return Location{}, errors.Join(cause, err)
@@ -149,8 +149,8 @@ func (h *Cluster) confirmAbsence(ctx context.Context, g op.Guest, cause error) (
 }
 
 // confirmOther checks that a guest of another type has the VMID.
-func (h *Cluster) confirmOther(ctx context.Context, p Placement) (Location, error) {
-	v, err := h.VMIDStatus(ctx, p.Guest.VMID)
+func (cl *Cluster) confirmOther(ctx context.Context, p Placement) (Location, error) {
+	v, err := cl.VMIDStatus(ctx, p.Guest.VMID)
 	switch {
 	case err != nil:
 		return Location{}, err
@@ -161,28 +161,28 @@ func (h *Cluster) confirmOther(ctx context.Context, p Placement) (Location, erro
 }
 
 // ReadConfig reads a guest's configuration at one node.
-func (h *Cluster) ReadConfig(ctx context.Context, node string, g op.Guest) (GuestConfig, error) {
-	return h.ReadConfigOf(ctx, node, g, "", h.ListOnce())
+func (cl *Cluster) ReadConfig(ctx context.Context, node string, g op.Guest) (GuestConfig, error) {
+	return cl.ReadConfigOf(ctx, node, g, "", cl.ListOnce())
 }
 
 // ReadConfigOf reads one of a guest's configurations: as it will be after a restart (no query),
 // as it is in force (?current=1), or of a snapshot (?snapshot=NAME).
-func (h *Cluster) ReadConfigOf(ctx context.Context, node string, g op.Guest, query string, list VolumeLister) (GuestConfig, error) {
-	c, err := h.readConfig(ctx, node, g, query)
+func (cl *Cluster) ReadConfigOf(ctx context.Context, node string, g op.Guest, query string, list VolumeLister) (GuestConfig, error) {
+	c, err := cl.readConfig(ctx, node, g, query)
 	if err == nil {
-		h.findOwners(ctx, node, g, &c, list)
+		cl.findOwners(ctx, node, g, &c, list)
 	}
 	return c, err
 }
 
 // PeekConfig reads a guest's configuration with one request to the target's node. It lists no storage and asks no other node, so
 // it lacks the status, and volumes whose names don't show their owner. Seen.Found is false if the guest isn't on that node.
-func (h *Cluster) PeekConfig(ctx context.Context, target op.Target) (GuestConfig, error) {
+func (cl *Cluster) PeekConfig(ctx context.Context, target op.Target) (GuestConfig, error) {
 	g, err := GuestOf(target)
 	if err != nil {
 		return GuestConfig{}, err
 	}
-	c, err := h.readConfig(ctx, target.Node, g, "")
+	c, err := cl.readConfig(ctx, target.Node, g, "")
 	switch {
 	case IsNoGuest(err, target.Node, g), isUnknownNode(err):
 		return GuestConfig{}, nil
@@ -193,14 +193,14 @@ func (h *Cluster) PeekConfig(ctx context.Context, target op.Target) (GuestConfig
 }
 
 // ReadDigest reads the digest of a guest's configuration, which changes with any of its content.
-func (h *Cluster) ReadDigest(ctx context.Context, node string, g op.Guest) (string, error) {
-	c, err := h.readConfig(ctx, node, g, "")
+func (cl *Cluster) ReadDigest(ctx context.Context, node string, g op.Guest) (string, error) {
+	c, err := cl.readConfig(ctx, node, g, "")
 	return c.Seen.Digest, err
 }
 
-func (h *Cluster) readConfig(ctx context.Context, node string, g op.Guest, query string) (GuestConfig, error) {
+func (cl *Cluster) readConfig(ctx context.Context, node string, g op.Guest, query string) (GuestConfig, error) {
 	path := api.GuestPath(node, g) + "/config" + query
-	r, err := h.getConfig(ctx, node, g, path)
+	r, err := cl.getConfig(ctx, node, g, path)
 	if err != nil {
 		return GuestConfig{}, err
 	}
@@ -212,7 +212,7 @@ func (h *Cluster) readConfig(ctx context.Context, node string, g op.Guest, query
 }
 
 // ReadStatus adds the guest's status. A paused machine counts as running, unless pauses is set.
-func (h *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed, pauses bool) error {
+func (cl *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed, pauses bool) error {
 	path := api.GuestPath(seen.Node, g) + "/status/current"
 	var status struct {
 		Status string     `json:"status"`
@@ -223,7 +223,7 @@ func (h *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed,
 			Managed *api.Flag `json:"managed"`
 		} `json:"ha"`
 	}
-	if err := h.ReadNode(ctx, seen.Node, path, &status); err != nil {
+	if err := cl.ReadNode(ctx, seen.Node, path, &status); err != nil {
 		return err
 	}
 	if status.Status != "running" && status.Status != "stopped" {
@@ -236,7 +236,7 @@ func (h *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed,
 	seen.HAManaged, seen.HAState = bool(*status.HA.Managed), ""
 	if seen.HAManaged && seen.Status == "stopped" {
 		var err error
-		if seen.HAState, err = h.requestedHAState(ctx, seen.Node, g); err != nil {
+		if seen.HAState, err = cl.requestedHAState(ctx, seen.Node, g); err != nil {
 			return err
 		}
 	}

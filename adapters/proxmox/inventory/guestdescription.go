@@ -42,17 +42,17 @@ type Traffic struct {
 
 // DescribeGuest reads a guest with this number; found is false if there is none that the token
 // may see.
-func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescription, found bool, err error) {
-	p, found, err := h.FindVMID(ctx, vmid)
+func (cl *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescription, found bool, err error) {
+	p, found, err := cl.FindVMID(ctx, vmid)
 	if err != nil || !found {
 		return GuestDescription{}, false, err
 	}
-	at, err := h.Locate(ctx, p.Node, p.Guest)
+	at, err := cl.Locate(ctx, p.Node, p.Guest)
 	if err != nil || !at.Found {
 		return GuestDescription{}, false, err
 	}
 	d = GuestDescription{Seen: at.Config.Seen, Tags: at.Config.Tags, Disks: len(at.Config.Seen.Volumes)}
-	if err := h.ReadStatus(ctx, p.Guest, &d.Seen, true); err != nil {
+	if err := cl.ReadStatus(ctx, p.Guest, &d.Seen, true); err != nil {
 		return GuestDescription{}, false, err
 	}
 	d.Notes = text.Shorten(strings.ToValidUTF8(at.Config.Option("description"), "\uFFFD"), maxNotes)
@@ -67,7 +67,7 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 		d.Size = &size
 	}
 	path := api.GuestPath(d.Seen.Node, p.Guest)
-	r, err := h.Get(ctx, h.At(d.Seen.Node), path+"/status/current")
+	r, err := cl.Get(ctx, cl.At(d.Seen.Node), path+"/status/current")
 	var status struct {
 		CPUs   api.Number `json:"cpus"`
 		Memory api.Number `json:"maxmem"`
@@ -79,11 +79,11 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 		return GuestDescription{}, false, fmt.Errorf("GET %s/status/current: %w", path, err)
 	}
 	d.Cores, d.Memory = int(status.CPUs), int64(status.Memory)
-	if d.Traffic, err = h.traffic(ctx, d.Seen.Node, path); err != nil {
+	if d.Traffic, err = cl.traffic(ctx, d.Seen.Node, path); err != nil {
 		d.Traffic = nil // a guest can be described without it
 	}
 	if d.Seen.CTime == 0 || d.Seen.Status == "stopped" {
-		d.Created, d.LastStart = h.datesFromTasks(ctx, d.Seen.Node, vmid)
+		d.Created, d.LastStart = cl.datesFromTasks(ctx, d.Seen.Node, vmid)
 	}
 	if d.Seen.CTime != 0 {
 		d.Created = time.Unix(d.Seen.CTime, 0).UTC()
@@ -95,8 +95,8 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 }
 
 // datesFromTasks returns when a guest was created and last started, as far as its node's list of tasks shows that.
-func (h *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (created, started time.Time) {
-	rows, err := h.ListTasks(ctx, node, url.Values{"vmid": {api.FormatVMID(vmid)}, "limit": {fmt.Sprint(PageRows)}})
+func (cl *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (created, started time.Time) {
+	rows, err := cl.ListTasks(ctx, node, url.Values{"vmid": {api.FormatVMID(vmid)}, "limit": {fmt.Sprint(PageRows)}})
 	if err != nil {
 		return created, started // a guest can be described without them
 	}
@@ -139,10 +139,10 @@ type trafficRow struct {
 
 // traffic sums up each of the last days. Guests whose data Proxmox VE 8 began to collect have one value a week for a year, so
 // for them it returns a month (PVE/RRD.pm#create_rrd_data).
-func (h *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traffic, error) {
-	rows, err := h.trafficRows(ctx, node, guestPath, "year")
+func (cl *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traffic, error) {
+	rows, err := cl.trafficRows(ctx, node, guestPath, "year")
 	if err == nil && len(rows) > 1 && rows[1].Time-rows[0].Time > 24*60*60 {
-		rows, err = h.trafficRows(ctx, node, guestPath, "month")
+		rows, err = cl.trafficRows(ctx, node, guestPath, "month")
 	}
 	if err != nil {
 		return nil, err
@@ -171,9 +171,9 @@ func (h *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traffi
 	return slices.DeleteFunc(days, func(d Traffic) bool { return d.Day.Before(first) }), nil
 }
 
-func (h *Cluster) trafficRows(ctx context.Context, node, guestPath, timeframe string) (rows []trafficRow, err error) {
+func (cl *Cluster) trafficRows(ctx context.Context, node, guestPath, timeframe string) (rows []trafficRow, err error) {
 	path := guestPath + "/rrddata?timeframe=" + timeframe
-	r, err := h.Get(ctx, h.At(node), path)
+	r, err := cl.Get(ctx, cl.At(node), path)
 	if err == nil {
 		err = r.Decode(&rows)
 	}

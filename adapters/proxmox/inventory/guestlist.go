@@ -10,15 +10,15 @@ import (
 
 // seesAllGuests returns an error unless the token may see all guests. The host silently leaves the others out
 // of its lists.
-func (h *Cluster) seesAllGuests(ctx context.Context) error {
-	byPath, err := h.Typed().Permissions(ctx, "/vms")
+func (cl *Cluster) seesAllGuests(ctx context.Context) error {
+	byPath, err := cl.Typed().Permissions(ctx, "/vms")
 	if err != nil {
 		return err
 	}
 	if propagates, held := byPath["/vms"]["VM.Audit"]; !held || !bool(propagates) {
 		return lacksPrivilege("can't check whether a guest uses it: "+
 			"token %s does not see all guests, give it VM.Audit on /vms, with propagate",
-			h.TokenID)
+			cl.TokenID)
 	}
 	return nil
 }
@@ -36,13 +36,13 @@ func listGuests[Row any](ctx context.Context, h *Cluster) ([]Row, error) {
 }
 
 // AllGuests lists every guest of the cluster that the token may see.
-func (h *Cluster) AllGuests(ctx context.Context) ([]Placement, error) {
+func (cl *Cluster) AllGuests(ctx context.Context) ([]Placement, error) {
 	rows, err := listGuests[struct {
 		Type op.GuestType `json:"type"`
 		VMID api.Number   `json:"vmid"`
 		Node string       `json:"node"`
 		Lock string       `json:"lock"` // up to date, unlike name and status
-	}](ctx, h)
+	}](ctx, cl)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ type NamedGuest struct {
 
 // NamedGuests lists the guests that the token may see, sorted by number, for people to pick one. The names may
 // be outdated, so what people sign comes from ReadGuest.
-func (h *Cluster) NamedGuests(ctx context.Context) ([]NamedGuest, error) {
+func (cl *Cluster) NamedGuests(ctx context.Context) ([]NamedGuest, error) {
 	rows, err := listGuests[struct {
 		Type op.GuestType `json:"type"`
 		VMID api.Number   `json:"vmid"`
@@ -34,7 +34,7 @@ func (h *Cluster) NamedGuests(ctx context.Context) ([]NamedGuest, error) {
 		Uptime api.Number `json:"uptime"`
 		Tags   string     `json:"tags"`
 		Lock   string     `json:"lock"`
-	}](ctx, h)
+	}](ctx, cl)
 	if err != nil {
 		return nil, err
 	}

@@ -10,11 +10,11 @@ import (
 )
 
 // ListDisks returns a guest's volumes as its node lists them. It leaves out those that it can't list.
-func (h *Cluster) ListDisks(ctx context.Context, seen op.Observed) []op.ListedVolume {
+func (cl *Cluster) ListDisks(ctx context.Context, seen op.Observed) []op.ListedVolume {
 	if len(seen.Volumes) == 0 {
 		return nil
 	}
-	storages, err := ReadStorages(ctx, h)
+	storages, err := ReadStorages(ctx, cl)
 	if err != nil {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (h *Cluster) ListDisks(ctx context.Context, seen op.Observed) []op.ListedVo
 	for _, volid := range seen.Volumes {
 		lists[diskListKeyOf(seen.Node, guest, volid)] = new(listing)
 	}
-	readLists(ctx, h, lists)
+	readLists(ctx, cl, lists)
 	var volumes []op.ListedVolume
 	for _, volid := range seen.Volumes {
 		at := diskListKeyOf(seen.Node, guest, volid)
@@ -35,15 +35,15 @@ func (h *Cluster) ListDisks(ctx context.Context, seen op.Observed) []op.ListedVo
 }
 
 // listed describes a row of a list of disks.
-func (g *Storages) listed(at diskListKey, volid string, row *Volume) op.ListedVolume {
+func (st *Storages) listed(at diskListKey, volid string, row *Volume) op.ListedVolume {
 	// A file's time changes with every write. A snapshot of a qcow2 image on LVM makes a new logical volume (pve-storage
 	// LVMPlugin.pm#volume_snapshot).
-	typ := g.byName(at.storage).Type
+	typ := st.byName(at.storage).Type
 	isLVM := typ == "lvm" || typ == "lvmthin"
 	return op.ListedVolume{
 		VolumeSeen:  op.VolumeSeen{ID: volid, Size: sizeOf(row), CTime: ctimeOf(row), Content: row.Content, VMID: at.owner},
 		StableCTime: isLVM && !SizeVaries(volid),
-		Shared:      g.Everywhere(at.storage),
+		Shared:      st.Everywhere(at.storage),
 	}
 }
 
@@ -56,12 +56,12 @@ func ctimeOf(v *Volume) int64 {
 
 // MigratedFrom returns when a migration last took a guest away from the target's node, in UNIX seconds by that node's clock. It
 // returns 0 if the node's tasks show none.
-func (h *Cluster) MigratedFrom(ctx context.Context, target op.Target) (int64, error) {
+func (cl *Cluster) MigratedFrom(ctx context.Context, target op.Target) (int64, error) {
 	task := "qmigrate"
 	if target.Guest.Type == op.LXC {
 		task = "vzmigrate"
 	}
-	rows, err := h.ListTasks(ctx, target.Node, url.Values{"typefilter": {task}, "vmid": {api.FormatVMID(target.Guest.VMID)}})
+	rows, err := cl.ListTasks(ctx, target.Node, url.Values{"typefilter": {task}, "vmid": {api.FormatVMID(target.Guest.VMID)}})
 	var last int64
 	for _, row := range rows {
 		if row.End != nil && hasMovedGuest(row.Status) {

@@ -55,20 +55,20 @@ func (r *configRead) since(t time.Time) bool {
 
 // Mentions returns what a guest refers to: in its configuration as it is in force, and as it
 // will be after a restart. The host was asked at the given time or later.
-func (h *Cluster) Mentions(ctx context.Context, g Placement, since time.Time) ([]Mention, error) {
-	return h.shareRead(ctx, g, pendingPath(g), since, pendingMentions)
+func (cl *Cluster) Mentions(ctx context.Context, g Placement, since time.Time) ([]Mention, error) {
+	return cl.shareRead(ctx, g, pendingPath(g), since, pendingMentions)
 }
 
 // readConfigMentions returns what one configuration of a guest refers to, such as that of a
 // snapshot. Unlike Mentions it includes raw LXC options.
-func (h *Cluster) readConfigMentions(ctx context.Context, g Placement, query string, since time.Time) ([]Mention, error) {
-	return h.shareRead(ctx, g, api.GuestPath(g.Node, g.Guest)+"/config"+query, since, configMentions)
+func (cl *Cluster) readConfigMentions(ctx context.Context, g Placement, query string, since time.Time) ([]Mention, error) {
+	return cl.shareRead(ctx, g, api.GuestPath(g.Node, g.Guest)+"/config"+query, since, configMentions)
 }
 
 // sortByLastRead sorts guests by when their configurations were last read. All searches then
 // read in the same order, whenever they began, and each read serves all of them.
-func (h *Cluster) sortByLastRead(guests []Placement) {
-	c := &h.configs
+func (cl *Cluster) sortByLastRead(guests []Placement) {
+	c := &cl.configs
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	read := make(map[op.Guest]time.Time, len(guests))
@@ -92,14 +92,14 @@ type mentionParser func(op.GuestType, api.Reply) ([]Mention, error)
 
 // shareRead reads one path of a guest, unless another caller has done so since the given time
 // or is doing so.
-func (h *Cluster) shareRead(ctx context.Context, g Placement, path string, since time.Time, parse mentionParser) ([]Mention, error) {
+func (cl *Cluster) shareRead(ctx context.Context, g Placement, path string, since time.Time, parse mentionParser) ([]Mention, error) {
 	for {
-		r, mine := h.configs.join(path, since)
+		r, mine := cl.configs.join(path, since)
 		if mine {
-			r.mentions, r.err = h.readMentions(ctx, g, path, parse)
+			r.mentions, r.err = cl.readMentions(ctx, g, path, parse)
 			r.abandoned = r.err != nil && ctx.Err() != nil
 			if r.err != nil {
-				h.configs.forget(path, r)
+				cl.configs.forget(path, r)
 			}
 			close(r.done)
 			return r.mentions, r.err
@@ -152,15 +152,15 @@ func (c *configReads) slotsOf(node string) chan struct{} {
 	return c.slots[node]
 }
 
-func (h *Cluster) readMentions(ctx context.Context, g Placement, path string, parse mentionParser) ([]Mention, error) {
-	slots := h.configs.slotsOf(g.Node)
+func (cl *Cluster) readMentions(ctx context.Context, g Placement, path string, parse mentionParser) ([]Mention, error) {
+	slots := cl.configs.slotsOf(g.Node)
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("GET %s: %w", path, ctx.Err())
 	}
-	reply, err := h.getConfig(api.ReadAgain(ctx), g.Node, g.Guest, path) // other searches use it, too
+	reply, err := cl.getConfig(api.ReadAgain(ctx), g.Node, g.Guest, path) // other searches use it, too
 	if err != nil {
 		return nil, err
 	}

@@ -36,19 +36,19 @@ type NextIDRule struct {
 }
 
 // NextIDRule reads the option, with the host's defaults. It needs Sys.Audit on /: otherwise the option seems unset.
-func (h *Cluster) NextIDRule(ctx context.Context) (NextIDRule, error) {
+func (cl *Cluster) NextIDRule(ctx context.Context) (NextIDRule, error) {
 	var options struct {
 		Rule NextIDRule `json:"next-id"`
 	}
-	err := h.ReadCluster(ctx, "/cluster/options", &options)
+	err := cl.ReadCluster(ctx, "/cluster/options", &options)
 	rule := options.Rule
 	rule.Lower, rule.Upper = cmp.Or(rule.Lower, 100), cmp.Or(rule.Upper, 1_000_000)
 	return rule, err
 }
 
 // MayReuseVMID reports whether the host lets a new guest have a VMID after its present guest is destroyed.
-func (h *Cluster) MayReuseVMID(ctx context.Context, vmid int) (bool, error) {
-	rule, err := h.NextIDRule(ctx)
+func (cl *Cluster) MayReuseVMID(ctx context.Context, vmid int) (bool, error) {
+	rule, err := cl.NextIDRule(ctx)
 	inRange := vmid >= int(rule.Lower) && vmid < int(rule.Upper)
 	return !bool(rule.Enforce) || (inRange && !bool(rule.Unique)), err
 }

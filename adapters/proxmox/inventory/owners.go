@@ -44,7 +44,7 @@ func ownerByName(name string, vmid int) ownership {
 type VolumeLister func(ctx context.Context, node, storage string, vmid int) ([]Volume, error)
 
 // ListOnce returns a lister that caches its answers.
-func (h *Cluster) ListOnce() VolumeLister {
+func (cl *Cluster) ListOnce() VolumeLister {
 	type at struct {
 		node, storage string
 		vmid          int
@@ -59,9 +59,9 @@ func (h *Cluster) ListOnce() VolumeLister {
 		switch {
 		case known:
 		case vmid == 0:
-			l.rows, l.err = h.ListVolumes(ctx, node, storage)
+			l.rows, l.err = cl.ListVolumes(ctx, node, storage)
 		default:
-			l.rows, l.err = h.VolumesOf(ctx, node, storage, vmid)
+			l.rows, l.err = cl.VolumesOf(ctx, node, storage, vmid)
 		}
 		lists[at{node, storage, vmid}] = l
 		return l.rows, l.err
@@ -70,16 +70,16 @@ func (h *Cluster) ListOnce() VolumeLister {
 
 // OwnVolumes returns all volumes that the host removes with a guest: those of its configuration, before and
 // after pending changes, and the memory of snapshots. OwnerErrors say why a volume may not be the guest's.
-func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (all []string, ownerErrors map[string]error, err error) {
-	list := h.ListOnce()
-	now, err := h.ReadConfigOf(ctx, c.Seen.Node, g, "?current=1", list)
+func (cl *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (all []string, ownerErrors map[string]error, err error) {
+	list := cl.ListOnce()
+	now, err := cl.ReadConfigOf(ctx, c.Seen.Node, g, "?current=1", list)
 	if err != nil {
 		return nil, nil, err
 	}
 	all, ownerErrors = slices.Concat(c.Seen.Volumes, now.Seen.Volumes), make(map[string]error)
 	maps.Copy(ownerErrors, c.OwnerErrors)
 	maps.Copy(ownerErrors, now.OwnerErrors)
-	rows, _, err := h.Snapshots(ctx, c.Seen.Node, g)
+	rows, _, err := cl.Snapshots(ctx, c.Seen.Node, g)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -87,7 +87,7 @@ func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (al
 		if !row.Memory {
 			continue
 		}
-		then, err := h.ReadConfigOf(ctx, c.Seen.Node, g, "?snapshot="+url.QueryEscape(row.Name), list)
+		then, err := cl.ReadConfigOf(ctx, c.Seen.Node, g, "?snapshot="+url.QueryEscape(row.Name), list)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -104,13 +104,13 @@ func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (al
 
 // findOwners lists storages to find the owners that names don't show. Volumes of unknown owners count as the
 // guest's: rules must grant them, and people see that they may be lost.
-func (h *Cluster) findOwners(ctx context.Context, node string, g op.Guest, c *GuestConfig, list VolumeLister) {
+func (cl *Cluster) findOwners(ctx context.Context, node string, g op.Guest, c *GuestConfig, list VolumeLister) {
 	if len(c.unclear) == 0 {
 		return
 	}
 	c.OwnerErrors, c.Owners = make(map[string]error), make(map[string]int)
 	for _, volid := range c.unclear {
-		owner, err := h.askOwner(ctx, node, g.VMID, volid, list)
+		owner, err := cl.askOwner(ctx, node, g.VMID, volid, list)
 		if err != nil {
 			c.OwnerErrors[volid] = err
 		}
@@ -126,7 +126,7 @@ func (h *Cluster) findOwners(ctx context.Context, node string, g op.Guest, c *Gu
 
 // askOwner returns the owner of a volume as its storage lists it; 0 if there is none. A missing volume counts as
 // the guest's, because an earlier destroy of the guest may have removed it.
-func (h *Cluster) askOwner(ctx context.Context, node string, vmid int, volid string, list VolumeLister) (int, error) {
+func (cl *Cluster) askOwner(ctx context.Context, node string, vmid int, volid string, list VolumeLister) (int, error) {
 	storage, _, _ := strings.Cut(volid, ":")
 	named := func(r Volume) bool { return r.VolID == volid }
 	rows, err := list(ctx, node, storage, vmid)
@@ -142,5 +142,5 @@ func (h *Cluster) askOwner(ctx context.Context, node string, vmid int, volid str
 		}
 		return int(*rows[i].VMID), nil
 	}
-	return vmid, h.WouldListDisks(ctx, storage, vmid, "whether "+volid+" is the guest's own")
+	return vmid, cl.WouldListDisks(ctx, storage, vmid, "whether "+volid+" is the guest's own")
 }

@@ -13,7 +13,7 @@ import (
 // PendingChanges returns the options whose changes any write to a guest's configuration would apply, sorted. Only a stopped
 // virtual machine has such changes (qemu-server API2/Qemu.pm#update_vm_api). The digest covers them, so the result holds for a
 // write that names a digest which was read earlier.
-func (h *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) ([]string, error) {
+func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) ([]string, error) {
 	if g.Type != op.QEMU {
 		return nil, nil
 	}
@@ -22,7 +22,7 @@ func (h *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) (
 		Pending jsontext.Value `json:"pending"`
 		Delete  api.Number     `json:"delete"`
 	}
-	if err := h.ReadNode(ctx, node, pendingPath(Placement{Node: node, Guest: g}), &rows); err != nil {
+	if err := cl.ReadNode(ctx, node, pendingPath(Placement{Node: node, Guest: g}), &rows); err != nil {
 		return nil, err
 	}
 	var options []string
@@ -35,7 +35,7 @@ func (h *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) (
 		return nil, nil
 	}
 	seen := op.Observed{Node: node}
-	if err := h.ReadStatus(ctx, g, &seen, false); err != nil || seen.Status != "stopped" {
+	if err := cl.ReadStatus(ctx, g, &seen, false); err != nil || seen.Status != "stopped" {
 		return nil, err
 	}
 	slices.Sort(options)

@@ -3,6 +3,6 @@ package inventory
 import "context"
 
 // Rights returns the token's own privileges on one object.
-func (h *Cluster) Rights(ctx context.Context, object string) (map[string]bool, error) {
-	return h.token().rights(ctx, object)
+func (cl *Cluster) Rights(ctx context.Context, object string) (map[string]bool, error) {
+	return cl.token().rights(ctx, object)
 }

@@ -33,16 +33,16 @@ func (d DeviceRow) leaves() []string {
 }
 
 // ReadPool finds a pool on a node; nil if there is none. Without Sys.Audit it returns an error.
-func (h *Cluster) ReadPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
+func (cl *Cluster) ReadPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
 	switch p.Kind {
 	case op.ZFS:
-		return h.readZPool(ctx, node, p)
+		return cl.readZPool(ctx, node, p)
 	case op.LVM:
-		return h.readVolumeGroup(ctx, node, p, p.Name)
+		return cl.readVolumeGroup(ctx, node, p, p.Name)
 	case op.LVMThin:
-		return h.readThinPool(ctx, node, p)
+		return cl.readThinPool(ctx, node, p)
 	case op.Directory:
-		return h.readDirectory(ctx, node, p)
+		return cl.readDirectory(ctx, node, p)
 	}
 	return nil, fmt.Errorf("%q is not a kind of pool", api.Clip(string(p.Kind)))
 }
@@ -61,9 +61,9 @@ func poolSeen(p op.Pool, size *api.Number, members []string) (*op.PoolSeen, erro
 	return &op.PoolSeen{Pool: p, Size: int64(*size), Members: members}, nil
 }
 
-func (h *Cluster) readZPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
+func (cl *Cluster) readZPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
 	var rows []DeviceRow
-	if err := h.ReadNode(ctx, node, disksPath(node, op.ZFS), &rows); err != nil {
+	if err := cl.ReadNode(ctx, node, disksPath(node, op.ZFS), &rows); err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(rows, func(r DeviceRow) bool { return r.Name == p.Name })
@@ -71,16 +71,16 @@ func (h *Cluster) readZPool(ctx context.Context, node string, p op.Pool) (*op.Po
 		return nil, nil //nolint:nilnil // no such pool is an answer
 	}
 	var detail DeviceRow
-	if err := h.ReadNode(ctx, node, disksPath(node, op.ZFS)+"/"+url.PathEscape(p.Name), &detail); err != nil {
+	if err := cl.ReadNode(ctx, node, disksPath(node, op.ZFS)+"/"+url.PathEscape(p.Name), &detail); err != nil {
 		return nil, err
 	}
 	return poolSeen(p, rows[i].Size, detail.leaves())
 }
 
 // VolumeGroup finds a volume group; nil if there is none.
-func (h *Cluster) VolumeGroup(ctx context.Context, node, name string) (*DeviceRow, error) {
+func (cl *Cluster) VolumeGroup(ctx context.Context, node, name string) (*DeviceRow, error) {
 	var tree DeviceRow
-	if err := h.ReadNode(ctx, node, disksPath(node, op.LVM), &tree); err != nil {
+	if err := cl.ReadNode(ctx, node, disksPath(node, op.LVM), &tree); err != nil {
 		return nil, err
 	}
 	for _, vg := range tree.Children {
@@ -92,8 +92,8 @@ func (h *Cluster) VolumeGroup(ctx context.Context, node, name string) (*DeviceRo
 }
 
 // readVolumeGroup returns a pool with the size and devices of a volume group.
-func (h *Cluster) readVolumeGroup(ctx context.Context, node string, p op.Pool, name string) (*op.PoolSeen, error) {
-	vg, err := h.VolumeGroup(ctx, node, name)
+func (cl *Cluster) readVolumeGroup(ctx context.Context, node string, p op.Pool, name string) (*op.PoolSeen, error) {
+	vg, err := cl.VolumeGroup(ctx, node, name)
 	if err != nil || vg == nil {
 		return nil, err
 	}
@@ -108,13 +108,13 @@ type thinRow struct {
 	Used api.Number  `json:"used"` // bytes; 0 while the pool is inactive
 }
 
-func (h *Cluster) thinPools(ctx context.Context, node string) (rows []thinRow, err error) {
-	err = h.ReadNode(ctx, node, disksPath(node, op.LVMThin), &rows)
+func (cl *Cluster) thinPools(ctx context.Context, node string) (rows []thinRow, err error) {
+	err = cl.ReadNode(ctx, node, disksPath(node, op.LVMThin), &rows)
 	return rows, err
 }
 
-func (h *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
-	rows, err := h.thinPools(ctx, node)
+func (cl *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
+	rows, err := cl.thinPools(ctx, node)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (h *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op
 		if row.LV != p.Name || row.VG != p.VolumeGroup {
 			continue
 		}
-		group, err := h.readVolumeGroup(ctx, node, p, p.VolumeGroup)
+		group, err := cl.readVolumeGroup(ctx, node, p, p.VolumeGroup)
 		if err != nil {
 			return nil, err
 		}
@@ -135,8 +135,8 @@ func (h *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op
 }
 
 // UsedInThinPool returns how many bytes the volumes of a thin pool use, including those that no storage lists.
-func (h *Cluster) UsedInThinPool(ctx context.Context, node string, p op.Pool) (int64, error) {
-	rows, err := h.thinPools(ctx, node)
+func (cl *Cluster) UsedInThinPool(ctx context.Context, node string, p op.Pool) (int64, error) {
+	rows, err := cl.thinPools(ctx, node)
 	for _, row := range rows {
 		if row.LV == p.Name && row.VG == p.VolumeGroup {
 			return int64(row.Used), nil
@@ -148,12 +148,12 @@ func (h *Cluster) UsedInThinPool(ctx context.Context, node string, p op.Pool) (i
 // MountFolder is where the host mounts directories on disks of their own.
 const MountFolder = "/mnt/pve/"
 
-func (h *Cluster) readDirectory(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
+func (cl *Cluster) readDirectory(ctx context.Context, node string, p op.Pool) (*op.PoolSeen, error) {
 	var rows []struct {
 		Path   string `json:"path"`
 		Device string `json:"device"`
 	}
-	if err := h.ReadNode(ctx, node, disksPath(node, op.Directory), &rows); err != nil {
+	if err := cl.ReadNode(ctx, node, disksPath(node, op.Directory), &rows); err != nil {
 		return nil, err
 	}
 	for _, row := range rows {
@@ -172,15 +172,15 @@ func (h *Cluster) readDirectory(ctx context.Context, node string, p op.Pool) (*o
 
 // StrayVolumes counts the logical volumes of a group that are neither thin pools nor on a storage, such as the
 // node's own file systems and swap.
-func (h *Cluster) StrayVolumes(ctx context.Context, node, name string, known int) (int, error) {
-	vg, err := h.VolumeGroup(ctx, node, name)
+func (cl *Cluster) StrayVolumes(ctx context.Context, node, name string, known int) (int, error) {
+	vg, err := cl.VolumeGroup(ctx, node, name)
 	if err != nil || vg == nil {
 		return 0, err
 	}
 	if vg.Volumes == nil {
 		return 0, fmt.Errorf("the host does not say how many volumes volume group %s has", name)
 	}
-	rows, err := h.thinPools(ctx, node)
+	rows, err := cl.thinPools(ctx, node)
 	if err != nil {
 		return 0, err
 	}

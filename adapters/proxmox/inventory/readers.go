@@ -20,8 +20,8 @@ type reader struct {
 	user api.UserReader // nil for the token
 }
 
-func (h *Cluster) token() reader       { return reader{h: h} }
-func (h *Cluster) serviceUser() reader { return reader{h, h.UserReader} }
+func (cl *Cluster) token() reader       { return reader{h: cl} }
+func (cl *Cluster) serviceUser() reader { return reader{cl, cl.UserReader} }
 
 func (r reader) String() string {
 	if r.user == nil {
@@ -101,29 +101,29 @@ func (r reader) visibility(ctx context.Context) (visibility, error) {
 // A volume counts as missing if a list lacks it and the reader may see it, so list and check must have the same reader.
 // Therefore only the choice of the service user is remembered, and for good. A remembered token could have lost its rights
 // since, and its empty list would then be judged by the user's rights.
-func (h *Cluster) lister(ctx context.Context) (reader, error) {
+func (cl *Cluster) lister(ctx context.Context) (reader, error) {
 	switch chosen, ok := ctx.Value(listerKey{}).(chosenLister); {
 	case ok:
 		return chosen.reader, chosen.err
-	case h.UserReader == nil:
-		return h.token(), nil
-	case h.userLists.Load():
-		return h.serviceUser(), nil
+	case cl.UserReader == nil:
+		return cl.token(), nil
+	case cl.userLists.Load():
+		return cl.serviceUser(), nil
 	}
-	if !h.UserReader.HasTicket() { // a token that lists disks doesn't depend on a login
-		if tokens, err := h.token().visibility(ctx); err != nil || tokens&ofDisks != 0 {
-			return h.token(), err
+	if !cl.UserReader.HasTicket() { // a token that lists disks doesn't depend on a login
+		if tokens, err := cl.token().visibility(ctx); err != nil || tokens&ofDisks != 0 {
+			return cl.token(), err
 		}
 	}
-	users, err := h.serviceUser().visibility(ctx)
+	users, err := cl.serviceUser().visibility(ctx)
 	if err != nil || users == 0 {
-		return h.token(), err
+		return cl.token(), err
 	}
-	if tokens, err := h.token().visibility(ctx); err != nil || tokens&^users != 0 {
-		return h.token(), err
+	if tokens, err := cl.token().visibility(ctx); err != nil || tokens&^users != 0 {
+		return cl.token(), err
 	}
-	h.userLists.Store(true)
-	return h.serviceUser(), nil
+	cl.userLists.Store(true)
+	return cl.serviceUser(), nil
 }
 
 type listerKey struct{}
@@ -134,23 +134,23 @@ type chosenLister struct {
 }
 
 // ChooseLister returns a context for several reads of storages at once. Otherwise each would ask for the token's rights.
-func (h *Cluster) ChooseLister(ctx context.Context) context.Context {
-	r, err := h.lister(ctx)
+func (cl *Cluster) ChooseLister(ctx context.Context) context.Context {
+	r, err := cl.lister(ctx)
 	return context.WithValue(ctx, listerKey{}, chosenLister{r, err})
 }
 
 // readStorage decodes a path about what is on a node's storage.
-func (h *Cluster) readStorage(ctx context.Context, node, path string, into any) error {
-	r, err := h.lister(ctx)
+func (cl *Cluster) readStorage(ctx context.Context, node, path string, into any) error {
+	r, err := cl.lister(ctx)
 	if err != nil {
 		return err
 	}
-	return r.read(ctx, h.At(node), path, into)
+	return r.read(ctx, cl.At(node), path, into)
 }
 
 // ListerRights returns the privileges on an object of the account that lists storages.
-func (h *Cluster) ListerRights(ctx context.Context, object string) (map[string]bool, error) {
-	r, err := h.lister(ctx)
+func (cl *Cluster) ListerRights(ctx context.Context, object string) (map[string]bool, error) {
+	r, err := cl.lister(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -158,37 +158,37 @@ func (h *Cluster) ListerRights(ctx context.Context, object string) (map[string]b
 }
 
 // Lister names the account that has listed storages, such as "token writ@pve!look".
-func (h *Cluster) Lister() string {
-	if h.userLists.Load() {
-		return h.serviceUser().String()
+func (cl *Cluster) Lister() string {
+	if cl.userLists.Load() {
+		return cl.serviceUser().String()
 	}
-	return h.token().String()
+	return cl.token().String()
 }
 
 // GrantAdvice says what to do about privileges that are missing for listing a storage. Signers aren't told to get them.
-func (h *Cluster) GrantAdvice(privileges string) string {
-	if h.Signer != nil {
+func (cl *Cluster) GrantAdvice(privileges string) string {
+	if cl.Signer != nil {
 		return fmt.Sprintf("that takes %s, which also allow deleting; the service can read it for you (writ request)", privileges)
 	}
-	return fmt.Sprintf("give %s %s", h.Lister(), privileges)
+	return fmt.Sprintf("give %s %s", cl.Lister(), privileges)
 }
 
 // getConfig reads a path with a guest's configuration. The host refuses that of a container with environment variables unless
 // the caller has VM.Config.Options as well as VM.Audit (pve-container LXC.pm#delete_read_restricted_options).
-func (h *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path string) (api.Reply, error) {
-	reply, err := h.Get(ctx, h.At(node), path)
+func (cl *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path string) (api.Reply, error) {
+	reply, err := cl.Get(ctx, cl.At(node), path)
 	if e := api.AsStatus(err); e == nil || e.Status != http.StatusForbidden || !strings.Contains(e.Text(), "VM.Config.Options") {
 		return reply, err
 	}
-	r := h.token()
-	if h.UserReader != nil {
-		r = h.serviceUser()
-		reply, err = r.get(ctx, h.At(node), path)
+	r := cl.token()
+	if cl.UserReader != nil {
+		r = cl.serviceUser()
+		reply, err = r.get(ctx, cl.At(node), path)
 	}
 	switch {
 	case !IsPrivilegeError(err):
 		return reply, err
-	case h.Signer != nil:
+	case cl.Signer != nil:
 		return reply, fmt.Errorf("%w: the role PVEAuditor can't show a container with environment variables", err)
 	}
 	return reply, fmt.Errorf(
@@ -197,20 +197,20 @@ func (h *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path s
 }
 
 // logReader returns the reader of the cluster's log: the service user, unless the token may see all of it.
-func (h *Cluster) logReader(ctx context.Context) (reader, error) {
-	if h.UserReader == nil {
-		return h.token(), nil
+func (cl *Cluster) logReader(ctx context.Context) (reader, error) {
+	if cl.UserReader == nil {
+		return cl.token(), nil
 	}
-	held, err := h.Rights(ctx, "/")
+	held, err := cl.Rights(ctx, "/")
 	if held["Sys.Syslog"] {
-		return h.token(), nil
+		return cl.token(), nil
 	}
-	return h.serviceUser(), err
+	return cl.serviceUser(), err
 }
 
 // SeesLog reports whether Log certainly returns the lines of all users.
-func (h *Cluster) SeesLog(ctx context.Context) bool {
-	r, err := h.logReader(ctx)
+func (cl *Cluster) SeesLog(ctx context.Context) bool {
+	r, err := cl.logReader(ctx)
 	if err != nil {
 		return false
 	}

@@ -17,21 +17,21 @@ import (
 
 // Recreated returns why a volume without a creation time may be newer than a time; empty if nothing suggests that. It doesn't
 // see changes that leave no task, or the tasks of a node that is off.
-func (h *Cluster) Recreated(ctx context.Context, target op.Target, since time.Time) (string, error) {
-	s := recreation{host: h, volid: target.Volume, storage: target.Storage(), owner: target.Owner()}
+func (cl *Cluster) Recreated(ctx context.Context, target op.Target, since time.Time) (string, error) {
+	s := recreation{host: cl, volid: target.Volume, storage: target.Storage(), owner: target.Owner()}
 	if s.owner == 0 {
 		return "", nil
 	}
-	at, exists, err := h.FindVMID(ctx, s.owner)
+	at, exists, err := cl.FindVMID(ctx, s.owner)
 	if err != nil {
 		return "", err
 	}
 	s.ownerExists = exists
-	storages, err := ReadStorages(ctx, h)
+	storages, err := ReadStorages(ctx, cl)
 	if err != nil {
 		return "", err
 	}
-	state, err := h.State(ctx, h.Front)
+	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return "", err
 	}
@@ -42,7 +42,7 @@ func (h *Cluster) Recreated(ctx context.Context, target op.Target, since time.Ti
 		if !state.Online[node] || (!reachesVolume && !hasOwner) {
 			continue
 		}
-		from, err := h.byClockOf(ctx, node, since)
+		from, err := cl.byClockOf(ctx, node, since)
 		if err != nil {
 			return "", err
 		}
@@ -61,8 +61,8 @@ func (h *Cluster) Recreated(ctx context.Context, target op.Target, since time.Ti
 }
 
 // byClockOf returns a time of this machine in UNIX seconds by a node's clock.
-func (h *Cluster) byClockOf(ctx context.Context, node string, t time.Time) (int64, error) {
-	ahead, margin, err := h.ClockAhead(ctx, node, time.Now)
+func (cl *Cluster) byClockOf(ctx context.Context, node string, t time.Time) (int64, error) {
+	ahead, margin, err := cl.ClockAhead(ctx, node, time.Now)
 	if ahead.Abs() <= margin {
 		ahead = 0 // the error of measuring would make a task right before the order look later
 	}

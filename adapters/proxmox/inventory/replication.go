@@ -15,13 +15,13 @@ type ReplicationJob struct{ ID, Target string }
 func (j ReplicationJob) String() string { return api.Clip(j.ID) + " to " + api.Clip(j.Target) }
 
 // ReplicationJobs returns the replication jobs of a guest.
-func (h *Cluster) ReplicationJobs(ctx context.Context, vmid int) ([]ReplicationJob, error) {
+func (cl *Cluster) ReplicationJobs(ctx context.Context, vmid int) ([]ReplicationJob, error) {
 	var rows []struct {
 		ID     string     `json:"id"`
 		Guest  api.Number `json:"guest"`
 		Target string     `json:"target"`
 	}
-	if err := h.ReadCluster(ctx, "/cluster/replication", &rows); err != nil {
+	if err := cl.ReadCluster(ctx, "/cluster/replication", &rows); err != nil {
 		return nil, err
 	}
 	var jobs []ReplicationJob

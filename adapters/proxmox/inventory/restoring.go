@@ -11,12 +11,12 @@ import (
 
 // Restores describes the running restores of a virtual machine. Only their tasks show them: the machine has no lock, and its
 // configuration names none of the new disks (qemu-server QemuServer.pm#restore_vma_archive).
-func (h *Cluster) Restores(ctx context.Context, vmid int) (running []string, err error) {
-	at, found, err := h.FindVMID(ctx, vmid)
+func (cl *Cluster) Restores(ctx context.Context, vmid int) (running []string, err error) {
+	at, found, err := cl.FindVMID(ctx, vmid)
 	if err != nil || !found || at.Guest.Type != op.QEMU {
 		return nil, err
 	}
-	rows, err := h.ListTasks(ctx, at.Node, url.Values{"source": {"active"}, "typefilter": {"qmrestore"}, "vmid": {api.FormatVMID(vmid)}})
+	rows, err := cl.ListTasks(ctx, at.Node, url.Values{"source": {"active"}, "typefilter": {"qmrestore"}, "vmid": {api.FormatVMID(vmid)}})
 	for _, row := range rows {
 		if row.End == nil {
 			const format = "%s is being restored by a task that may be making it: wait for the end of %s"

@@ -14,75 +14,75 @@ import (
 )
 
 // Retention reads everything that decides which backups the host prunes.
-func (h *Cluster) Retention(ctx context.Context) (retention.Cluster, error) {
-	ctx = h.ReadOnce(ctx)
-	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+func (cl *Cluster) Retention(ctx context.Context) (retention.Cluster, error) {
+	ctx = cl.ReadOnce(ctx)
+	jobs, err := cl.settingsByID(ctx, "/cluster/backup", "id")
 	if err != nil {
 		return retention.Cluster{}, err
 	}
-	return h.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
+	return cl.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
 }
 
 // RetentionOf is Retention for one guest. It only reads that guest's node, and nothing more if there are no backup jobs.
-func (h *Cluster) RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error) {
-	ctx = h.ReadOnce(ctx)
-	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+func (cl *Cluster) RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error) {
+	ctx = cl.ReadOnce(ctx)
+	jobs, err := cl.settingsByID(ctx, "/cluster/backup", "id")
 	if err != nil || len(jobs) == 0 {
 		return retention.Cluster{}, err
 	}
-	return h.readRetention(ctx, jobs, func(c retention.Cluster, node string) bool { return node == c.Guests[vmid].Node })
+	return cl.readRetention(ctx, jobs, func(c retention.Cluster, node string) bool { return node == c.Guests[vmid].Node })
 }
 
 // RetentionOfPool is Retention if a backup job selects a pool. Otherwise it reads nothing more, and returns an empty cluster.
-func (h *Cluster) RetentionOfPool(ctx context.Context, pool string) (retention.Cluster, error) {
-	ctx = h.ReadOnce(ctx)
-	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+func (cl *Cluster) RetentionOfPool(ctx context.Context, pool string) (retention.Cluster, error) {
+	ctx = cl.ReadOnce(ctx)
+	jobs, err := cl.settingsByID(ctx, "/cluster/backup", "id")
 	for _, job := range jobs {
 		if job["pool"] == pool {
-			return h.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
+			return cl.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
 		}
 	}
 	return retention.Cluster{}, err
 }
 
-func (h *Cluster) readRetention(
+func (cl *Cluster) readRetention(
 	ctx context.Context, jobs map[string]retention.Settings, needsNode func(retention.Cluster, string) bool,
 ) (retention.Cluster, error) {
 	c := retention.Cluster{Jobs: jobs, Nodes: make(map[string]retention.Settings)}
-	_, err := h.Storages(ctx) // fails unless the token sees all of them
+	_, err := cl.Storages(ctx) // fails unless the token sees all of them
 	if err != nil {
 		return c, err
 	}
-	if c.Storages, err = h.settingsByID(ctx, "/storage", "storage"); err != nil {
+	if c.Storages, err = cl.settingsByID(ctx, "/storage", "storage"); err != nil {
 		return c, err
 	}
-	if c.Guests, err = h.guestsForJobs(ctx); err != nil {
+	if c.Guests, err = cl.guestsForJobs(ctx); err != nil {
 		return c, err
 	}
-	held, err := h.Typed().Permissions(ctx, "/pool")
+	held, err := cl.Typed().Permissions(ctx, "/pool")
 	if err != nil {
 		return c, err
 	}
 	c.PoolsHidden = !bool(held["/pool"]["Pool.Audit"])
-	state, err := h.State(ctx, h.Front)
+	state, err := cl.State(ctx, cl.Front)
 	for node, online := range state.Online {
 		c.Nodes[node] = nil
 		if online && needsNode(c, node) {
-			c.Nodes[node] = h.backupDefaults(ctx, node, c.Storages)
+			c.Nodes[node] = cl.backupDefaults(ctx, node, c.Storages)
 		}
 	}
 	return c, err
 }
 
-func (h *Cluster) guestsForJobs(ctx context.Context) (map[int]retention.Guest, error) {
-	if err := h.seesAllGuests(ctx); err != nil {
+func (cl *Cluster) guestsForJobs(ctx context.Context) (map[int]retention.Guest, error) {
+	if err := cl.seesAllGuests(ctx); err != nil {
 		return nil, err
 	}
 	rows, err := listGuests[struct {
 		VMID api.Number `json:"vmid"`
 		Node string     `json:"node"`
 		Pool string     `json:"pool"`
-	}](ctx, h)
+	}](ctx, cl)
 	guests := make(map[int]retention.Guest, len(rows))
 	for _, row := range rows {
 		guests[int(row.VMID)] = retention.Guest{Node: row.Node, Pool: row.Pool}
@@ -94,10 +94,10 @@ func (h *Cluster) guestsForJobs(ctx context.Context) (map[int]retention.Guest, e
 //
 // The host shows the defaults for one storage, whose rule hides the node's (pve-manager API2/VZDump.pm#defaults). So the node's
 // rule is only known if some storage has none.
-func (h *Cluster) backupDefaults(ctx context.Context, node string, storages map[string]retention.Settings) retention.Settings {
+func (cl *Cluster) backupDefaults(ctx context.Context, node string, storages map[string]retention.Settings) retention.Settings {
 	read := func(query string) retention.Settings {
 		var values map[string]any
-		if h.ReadNode(ctx, node, "/nodes/"+url.PathEscape(node)+"/vzdump/defaults"+query, &values) != nil {
+		if cl.ReadNode(ctx, node, "/nodes/"+url.PathEscape(node)+"/vzdump/defaults"+query, &values) != nil {
 			return nil
 		}
 		return settingsOf(values)
@@ -121,9 +121,9 @@ func (h *Cluster) backupDefaults(ctx context.Context, node string, storages map[
 }
 
 // settingsByID reads a list of jobs or storages.
-func (h *Cluster) settingsByID(ctx context.Context, path, key string) (map[string]retention.Settings, error) {
+func (cl *Cluster) settingsByID(ctx context.Context, path, key string) (map[string]retention.Settings, error) {
 	var rows []map[string]any
-	if err := h.ReadCluster(ctx, path, &rows); err != nil {
+	if err := cl.ReadCluster(ctx, path, &rows); err != nil {
 		return nil, err
 	}
 	all := make(map[string]retention.Settings, len(rows))
@@ -162,23 +162,23 @@ func asParameter(value any) string {
 }
 
 // HasNoBackups reports whether a storage provably has no backup under any of the VMIDs, on any node.
-func (h *Cluster) HasNoBackups(ctx context.Context, storage string, vmids []int) bool {
-	times, complete := h.BackupTimes(ctx, storage, vmids)
+func (cl *Cluster) HasNoBackups(ctx context.Context, storage string, vmids []int) bool {
+	times, complete := cl.BackupTimes(ctx, storage, vmids)
 	return complete && len(times) == 0
 }
 
 // BackupTimes returns when the backups on a storage were made, on any node, for those VMIDs that have some. It returns false if
 // a backup or its time may be missing.
-func (h *Cluster) BackupTimes(ctx context.Context, storage string, vmids []int) (map[int][]time.Time, bool) {
-	ctx = h.ReadOnce(ctx) // the guests share the storage's list
-	all, err := h.Storages(ctx)
+func (cl *Cluster) BackupTimes(ctx context.Context, storage string, vmids []int) (map[int][]time.Time, bool) {
+	ctx = cl.ReadOnce(ctx) // the guests share the storage's list
+	all, err := cl.Storages(ctx)
 	all = slices.DeleteFunc(all, func(s Storage) bool { return s.Name != storage || !s.has("backup") })
 	if err != nil || len(all) == 0 {
 		return nil, false
 	}
 	times := make(map[int][]time.Time)
 	for _, vmid := range vmids {
-		found, unseen, err := h.BackupsOf(ctx, "", vmid, all)
+		found, unseen, err := cl.BackupsOf(ctx, "", vmid, all)
 		if err != nil || len(unseen) > 0 {
 			return nil, false
 		}

@@ -13,28 +13,28 @@ import (
 // SameMAC returns the interfaces of other guests that have one of a guest's MAC addresses, on any bridge. It leaves out guests in
 // the recycle bin, and those that can't be read. It reads every guest of the cluster, and shares those reads with surveys
 // (host.ShareSurveys).
-func (h *Cluster) SameMAC(ctx context.Context, seen op.Observed) ([]op.Successor, error) {
+func (cl *Cluster) SameMAC(ctx context.Context, seen op.Observed) ([]op.Successor, error) {
 	if len(seen.MACs) == 0 {
 		return nil, nil
 	}
-	return h.findInterfaces(ctx, seen.VMID, func(i op.Interface) bool { return slices.Contains(seen.MACs, i.MAC) })
+	return cl.findInterfaces(ctx, seen.VMID, func(i op.Interface) bool { return slices.Contains(seen.MACs, i.MAC) })
 }
 
 // SameSDNAddress is SameMAC for the interfaces whose IP addresses a destroy of the guest may delete. It reads nothing unless the
 // guest may be on a VNet.
-func (h *Cluster) SameSDNAddress(ctx context.Context, seen op.Observed) ([]op.Successor, error) {
+func (cl *Cluster) SameSDNAddress(ctx context.Context, seen op.Observed) ([]op.Successor, error) {
 	if len(seen.Config.OnVNets) == 0 {
 		return nil, nil
 	}
-	return h.findInterfaces(ctx, seen.VMID, func(i op.Interface) bool { return slices.Contains(seen.Config.OnVNets, i) })
+	return cl.findInterfaces(ctx, seen.VMID, func(i op.Interface) bool { return slices.Contains(seen.Config.OnVNets, i) })
 }
 
-func (h *Cluster) findInterfaces(ctx context.Context, except int, wanted func(op.Interface) bool) ([]op.Successor, error) {
+func (cl *Cluster) findInterfaces(ctx context.Context, except int, wanted func(op.Interface) bool) ([]op.Successor, error) {
 	refers := func(r Reference) bool {
 		i, ok := interfaceIn(r.Value)
 		return ok && r.Guest.Guest.VMID != except && wanted(i)
 	}
-	found, _, err := findReferences(ctx, h, referenceSearch{Refers: refers, interfaces: true, skipUnreadable: true})
+	found, _, err := findReferences(ctx, cl, referenceSearch{Refers: refers, interfaces: true, skipUnreadable: true})
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (h *Cluster) findInterfaces(ctx context.Context, except int, wanted func(op
 	for _, r := range found {
 		i, _ := interfaceIn(r.Value)
 		i.Bridge = api.Clip(i.Bridge)
-		config, err := h.PeekConfig(ctx, op.Target{Node: r.Guest.Node, Guest: &r.Guest.Guest})
+		config, err := cl.PeekConfig(ctx, op.Target{Node: r.Guest.Node, Guest: &r.Guest.Guest})
 		if err != nil {
 			return nil, err
 		}

@@ -47,18 +47,18 @@ func (s *Signer) Hidden() []op.PlanGap {
 
 // claimedVolume falls back on the request's description of a volume that the signer can't list. If it can't, it returns cause.
 // For a backup, only the size comes from the request.
-func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause error) (*op.VolumeSeen, error) {
-	if h.Signer == nil {
+func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, cause error) (*op.VolumeSeen, error) {
+	if cl.Signer == nil {
 		return nil, cause
 	}
-	claimed, ok := h.Signer.Claimed[volid]
+	claimed, ok := cl.Signer.Claimed[volid]
 	storage, name, _ := strings.Cut(volid, ":")
 	isBackup := strings.HasPrefix(name, "backup/")
 	what := "whether " + volid + " is there, and its size"
 	if isBackup {
 		what = "the size of " + volid
 	}
-	if !ok || !h.Signer.tolerates(cause, what) {
+	if !ok || !cl.Signer.tolerates(cause, what) {
 		return nil, cause
 	}
 	if claimed == nil {
@@ -69,7 +69,7 @@ func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause e
 		return v, nil
 	}
 	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner
-	rows, err := h.backupNames(ctx, node, storage, v.VMID)
+	rows, err := cl.backupNames(ctx, node, storage, v.VMID)
 	i := slices.IndexFunc(rows, func(row Volume) bool { return row.VolID == volid && row.CTime != nil })
 	if i < 0 {
 		return nil, err

@@ -22,10 +22,10 @@ type Snapshot struct {
 const currentEntry = "current"
 
 // Snapshots lists a guest's snapshots, and returns the parent of its present state.
-func (h *Cluster) Snapshots(ctx context.Context, node string, g op.Guest) (rows []Snapshot, parent string, err error) {
+func (cl *Cluster) Snapshots(ctx context.Context, node string, g op.Guest) (rows []Snapshot, parent string, err error) {
 	path := api.GuestPath(node, g) + "/snapshot"
 	var all []Snapshot
-	if err := h.ReadNode(ctx, node, path, &all); err != nil {
+	if err := cl.ReadNode(ctx, node, path, &all); err != nil {
 		return nil, "", err
 	}
 	var current bool
@@ -46,8 +46,8 @@ func (h *Cluster) Snapshots(ctx context.Context, node string, g op.Guest) (rows 
 }
 
 // ReadSnapshot finds a snapshot by its name; nil if there is none.
-func (h *Cluster) ReadSnapshot(ctx context.Context, node string, g op.Guest, name string) (*op.SnapshotSeen, error) {
-	rows, parent, err := h.Snapshots(ctx, node, g)
+func (cl *Cluster) ReadSnapshot(ctx context.Context, node string, g op.Guest, name string) (*op.SnapshotSeen, error) {
+	rows, parent, err := cl.Snapshots(ctx, node, g)
 	if err != nil {
 		return nil, err
 	}

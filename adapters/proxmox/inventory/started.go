@@ -14,13 +14,13 @@ import (
 
 // GuestStates returns where each guest is, and whether it is running. A stopped machine that is being backed up runs paused,
 // which doesn't count.
-func (h *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, error) {
+func (cl *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, error) {
 	rows, err := listGuests[struct {
 		VMID   api.Number `json:"vmid"`
 		Node   string     `json:"node"`
 		Status string     `json:"status"` // can be ten seconds old
 		Lock   string     `json:"lock"`
-	}](ctx, h)
+	}](ctx, cl)
 	all := make(map[int]host.ListedGuest)
 	for _, row := range rows {
 		all[int(row.VMID)] = host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup"}
@@ -29,8 +29,8 @@ func (h *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, er
 }
 
 // OfflineNodes returns the members of the cluster that are off.
-func (h *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error) {
-	state, err := h.State(ctx, h.Front)
+func (cl *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error) {
+	state, err := cl.State(ctx, cl.Front)
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
 			offline = append(offline, node)
@@ -47,19 +47,19 @@ func (h *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error
 // seconds before the time counts too, unless it was read before that time.
 //
 // Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
-func (h *Cluster) Started(ctx context.Context, target op.Target, since host.Since) (string, error) {
+func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Since) (string, error) {
 	vmid := target.Guest.VMID
-	at, found, err := h.FindGuest(ctx, vmid)
+	at, found, err := cl.FindGuest(ctx, vmid)
 	if err != nil {
 		return "", err
 	}
 	if found && at.Node == target.Node {
 		// Unless it was migrated in between, no other node matters, not even one that is off.
-		if started, moved, err := h.startedOn(ctx, at.Node, vmid, since); err != nil || started != "" || !moved {
+		if started, moved, err := cl.startedOn(ctx, at.Node, vmid, since); err != nil || started != "" || !moved {
 			return started, err
 		}
 	}
-	state, err := h.State(ctx, h.Front)
+	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return "", err
 	}
@@ -73,7 +73,7 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since host.Sinc
 			off = fmt.Errorf("%w: the guest was migrated, and may have run on %s", host.ErrNodeOff, node)
 			continue // another node may show a start
 		}
-		if started, _, err := h.startedOn(ctx, node, vmid, since); err != nil || started != "" {
+		if started, _, err := cl.startedOn(ctx, node, vmid, since); err != nil || started != "" {
 			return started, err
 		}
 	}
@@ -81,13 +81,13 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since host.Sinc
 }
 
 // StartedOn is Started for one node. Moved reports whether the node has migrated the guest away.
-func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
-	return h.startedOn(ctx, node, vmid, host.Since{At: since})
+func (cl *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
+	return cl.startedOn(ctx, node, vmid, host.Since{At: since})
 }
 
-func (h *Cluster) startedOn(ctx context.Context, node string, vmid int, since host.Since) (started string, moved bool, err error) {
+func (cl *Cluster) startedOn(ctx context.Context, node string, vmid int, since host.Since) (started string, moved bool, err error) {
 	complete := false
-	err = h.followStarts(ctx, node, func(n *nodeStarts) {
+	err = cl.followStarts(ctx, node, func(n *nodeStarts) {
 		if s := n.started[vmid]; since.Includes(s.at, s.onNode) {
 			started = s.upid
 		}

@@ -50,14 +50,14 @@ type start struct {
 // FollowStarts reads the new tasks of all nodes that are on. It returns for each VMID when a task last started or replaced
 // it, at the latest. That is a hint, because tasks can be missing: only Started proves that there was none. With an error it
 // returns what it knows of the other nodes.
-func (h *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) {
-	state, err := h.State(ctx, h.Front)
+func (cl *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) {
+	state, err := cl.State(ctx, cl.Front)
 	failed, all := []error{err}, make(map[int]time.Time)
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
 			continue // it starts nothing, and keeps its list
 		}
-		failed = append(failed, h.followStarts(ctx, node, func(n *nodeStarts) {
+		failed = append(failed, cl.followStarts(ctx, node, func(n *nodeStarts) {
 			for vmid, s := range n.started {
 				all[vmid] = later(all[vmid], s.at)
 			}
@@ -67,15 +67,15 @@ func (h *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) {
 }
 
 // followStarts brings a node's record up to date, and passes it to use. Callers that have waited for one read share the next.
-func (h *Cluster) followStarts(ctx context.Context, node string, use func(*nodeStarts)) error {
+func (cl *Cluster) followStarts(ctx context.Context, node string, use func(*nodeStarts)) error {
 	asked := api.ReadSince(ctx)
-	h.mu.Lock()
-	n := h.starts[node]
+	cl.mu.Lock()
+	n := cl.starts[node]
 	if n == nil {
 		n = &nodeStarts{turn: make(chan struct{}, 1), started: make(map[int]start), moved: make(map[int]time.Time)}
-		h.starts[node] = n
+		cl.starts[node] = n
 	}
-	h.mu.Unlock()
+	cl.mu.Unlock()
 	select {
 	case n.turn <- struct{}{}:
 		defer func() { <-n.turn }()
@@ -83,7 +83,7 @@ func (h *Cluster) followStarts(ctx context.Context, node string, use func(*nodeS
 		return ctx.Err()
 	}
 	if !n.read.After(asked) {
-		if err := h.readStarts(api.ReadAgain(ctx), node, n); err != nil {
+		if err := cl.readStarts(api.ReadAgain(ctx), node, n); err != nil {
 			return err
 		}
 	}
@@ -92,9 +92,9 @@ func (h *Cluster) followStarts(ctx context.Context, node string, use func(*nodeS
 }
 
 // readStarts adds a node's new tasks to its record. An error leaves the record as it was.
-func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) error {
+func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) error {
 	began := time.Now()
-	rows, joins, err := h.tasksAbove(ctx, node, n.last)
+	rows, joins, err := cl.tasksAbove(ctx, node, n.last)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) er
 	// lacks the last task, ends in an error here.
 	var there, here time.Time
 	if !joins || slices.ContainsFunc(rows, startsOrMoves) {
-		if there, err = h.NodeTime(ctx, node); err != nil {
+		if there, err = cl.NodeTime(ctx, node); err != nil {
 			return err
 		}
 		here = time.Now()
@@ -170,7 +170,7 @@ func startsOrMoves(row TaskRow) bool {
 
 // tasksAbove returns a node's running tasks and those that ended after another one, newest first, and whether the list still has
 // that one. Tasks that begin meanwhile move rows to later pages, so a task can come twice.
-func (h *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []TaskRow, found bool, err error) {
+func (cl *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []TaskRow, found bool, err error) {
 	limit := PageRows
 	if last != "" {
 		limit = newRows
@@ -178,7 +178,7 @@ func (h *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []Tas
 	// Pages overlap: a task that has just ended can be listed twice, and later rows move up when that is over.
 	const overlap = 10
 	for from := 0; from < pagesMost*PageRows; from, limit = from+limit-overlap, PageRows {
-		page, err := h.ListTasks(ctx, node, url.Values{"limit": {fmt.Sprint(limit)}, "source": {"all"}, "start": {fmt.Sprint(from)}})
+		page, err := cl.ListTasks(ctx, node, url.Values{"limit": {fmt.Sprint(limit)}, "source": {"all"}, "start": {fmt.Sprint(from)}})
 		if err != nil {
 			return nil, false, err
 		}

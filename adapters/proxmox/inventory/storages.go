@@ -54,8 +54,8 @@ func (s Storage) location() string {
 }
 
 // Locations returns the location of each storage, by name.
-func (h *Cluster) Locations(ctx context.Context) (map[string]string, error) {
-	all, err := h.Storages(ctx)
+func (cl *Cluster) Locations(ctx context.Context) (map[string]string, error) {
+	all, err := cl.Storages(ctx)
 	locations := make(map[string]string, len(all))
 	for _, s := range all {
 		locations[s.Name] = s.location()
@@ -84,16 +84,16 @@ func IsPrivilegeError(err error) bool {
 
 // Storages lists all storages of the cluster. It returns an error unless the token may see all of them, because
 // the host silently leaves out the others.
-func (h *Cluster) Storages(ctx context.Context) ([]Storage, error) {
-	held, err := h.Rights(ctx, "/storage")
+func (cl *Cluster) Storages(ctx context.Context) ([]Storage, error) {
+	held, err := cl.Rights(ctx, "/storage")
 	if err != nil {
 		return nil, err
 	}
 	if !held["Datastore.Audit"] && !held["Datastore.Allocate"] {
-		return nil, lacksPrivilege("token %s does not see all storages, give it Datastore.Audit on /storage, with propagate", h.TokenID)
+		return nil, lacksPrivilege("token %s does not see all storages, give it Datastore.Audit on /storage, with propagate", cl.TokenID)
 	}
 	var rows []Storage
-	if err := h.ReadCluster(ctx, "/storage", &rows); err != nil {
+	if err := cl.ReadCluster(ctx, "/storage", &rows); err != nil {
 		return nil, err
 	}
 	for i := range rows {
@@ -105,8 +105,8 @@ func (h *Cluster) Storages(ctx context.Context) ([]Storage, error) {
 }
 
 // StoragesOn returns the storages on a pool of a node, sorted.
-func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]string, error) {
-	rows, err := h.Storages(ctx)
+func (cl *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]string, error) {
+	rows, err := cl.Storages(ctx)
 	if err != nil {
 		return nil, err
 	}

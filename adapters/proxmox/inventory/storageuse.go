@@ -18,8 +18,8 @@ type StorageUse struct {
 }
 
 // StorageUses returns the available storages of all nodes, with one request.
-func (h *Cluster) StorageUses(ctx context.Context) ([]StorageUse, error) {
+func (cl *Cluster) StorageUses(ctx context.Context) ([]StorageUse, error) {
 	var rows []StorageUse
-	err := h.ReadCluster(ctx, "/cluster/resources?type=storage", &rows)
+	err := cl.ReadCluster(ctx, "/cluster/resources?type=storage", &rows)
 	return slices.DeleteFunc(rows, func(u StorageUse) bool { return u.Status != "available" }), err
 }

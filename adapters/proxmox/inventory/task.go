@@ -25,13 +25,13 @@ const (
 const WarningMark = "WARN: "
 
 // Task implements host.Host. If the log of an ended task can't be read, Log is one line that says so.
-func (h *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
+func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 	u, err := api.ParseUPID(upid)
 	if err != nil {
 		return host.Task{}, fmt.Errorf("ask for a task: %w", err)
 	}
 	base := "/nodes/" + u.Node + "/tasks/" + url.PathEscape(upid)
-	r, err := h.Get(ctx, h.At(u.Node), base+"/status")
+	r, err := cl.Get(ctx, cl.At(u.Node), base+"/status")
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && e.ParamError("upid") == "no such task" {
 		return host.Task{Phase: host.TaskForgotten, Began: u.StartTime()}, nil
 	}
@@ -60,17 +60,17 @@ func (h *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 		Phase:      host.TaskEnded,
 		Began:      u.StartTime(),
 		ExitStatus: api.ClipTo(*status.ExitStatus, 4*tailLineMax),
-		Log:        h.logTail(ctx, u, base, strings.HasPrefix(*status.ExitStatus, "WARNINGS: ")),
+		Log:        cl.logTail(ctx, u, base, strings.HasPrefix(*status.ExitStatus, "WARNINGS: ")),
 	}, nil
 }
 
 // TaskLog returns the log of a task, without its exit status.
-func (h *Cluster) TaskLog(ctx context.Context, upid string) ([]string, error) {
+func (cl *Cluster) TaskLog(ctx context.Context, upid string) ([]string, error) {
 	u, err := api.ParseUPID(upid)
 	if err != nil {
 		return nil, fmt.Errorf("ask for a task's log: %w", err)
 	}
-	lines, _, err := h.logLines(ctx, u, "/nodes/"+u.Node+"/tasks/"+url.PathEscape(upid), 0, warnedLines)
+	lines, _, err := cl.logLines(ctx, u, "/nodes/"+u.Node+"/tasks/"+url.PathEscape(upid), 0, warnedLines)
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "TASK ") || line == "no content" }), err
 }
 
@@ -89,13 +89,13 @@ func HasLog(log []string) bool { return len(log) > 0 && !strings.HasPrefix(log[0
 
 // logTail reads the end of a task's log, and the warnings before it. The log is only for people, so a read error
 // isn't retried.
-func (h *Cluster) logTail(ctx context.Context, u api.UPID, base string, warned bool) []string {
-	lines, total, err := h.logLines(ctx, u, base, 0, tailLines)
+func (cl *Cluster) logTail(ctx context.Context, u api.UPID, base string, warned bool) []string {
+	lines, total, err := cl.logLines(ctx, u, base, 0, tailLines)
 	switch {
 	case err == nil && total > tailLines && warned:
-		lines, _, err = h.logLines(ctx, u, base, max(0, total-warnedLines), warnedLines)
+		lines, _, err = cl.logLines(ctx, u, base, max(0, total-warnedLines), warnedLines)
 	case err == nil && total > tailLines:
-		lines, _, err = h.logLines(ctx, u, base, total-tailLines, tailLines)
+		lines, _, err = cl.logLines(ctx, u, base, total-tailLines, tailLines)
 	}
 	if err != nil {
 		return []string{unreadLog + api.ClipTo(err.Error(), tailLineMax) + ")"}
@@ -109,9 +109,9 @@ func (h *Cluster) logTail(ctx context.Context, u api.UPID, base string, warned b
 }
 
 // logLines reads lines of a task's log, and returns their total number.
-func (h *Cluster) logLines(ctx context.Context, u api.UPID, base string, start, limit int) (lines []string, total int, err error) {
+func (cl *Cluster) logLines(ctx context.Context, u api.UPID, base string, start, limit int) (lines []string, total int, err error) {
 	path := fmt.Sprintf("%s/log?limit=%d&start=%d", base, limit, start)
-	r, err := h.Get(ctx, h.At(u.Node), path)
+	r, err := cl.Get(ctx, cl.At(u.Node), path)
 	if err != nil {
 		return nil, 0, err
 	}

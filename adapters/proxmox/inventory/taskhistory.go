@@ -49,8 +49,8 @@ type TaskRow struct {
 }
 
 // MatchingTasks returns the tasks of a node that match. For reaches, see EachTask.
-func (h *Cluster) MatchingTasks(ctx context.Context, t TaskFilter) (found []string, reaches bool, err error) {
-	reaches, err = h.EachTask(ctx, t.Node, t.From, func(row TaskRow, u api.UPID) {
+func (cl *Cluster) MatchingTasks(ctx context.Context, t TaskFilter) (found []string, reaches bool, err error) {
+	reaches, err = cl.EachTask(ctx, t.Node, t.From, func(row TaskRow, u api.UPID) {
 		if t.Matches(u) && !slices.Contains(found, row.UPID) {
 			found = append(found, row.UPID)
 		}
@@ -62,10 +62,10 @@ func (h *Cluster) MatchingTasks(ctx context.Context, t TaskFilter) (found []stri
 // by the node's clock. Reaches reports whether it found such a task. The archive is sorted by end, so every task
 // that began later comes before it. Tasks that end meanwhile move rows to later pages, so a task can come twice,
 // but none is missed.
-func (h *Cluster) EachTask(ctx context.Context, node string, from int64, do func(TaskRow, api.UPID)) (reaches bool, err error) {
+func (cl *Cluster) EachTask(ctx context.Context, node string, from int64, do func(TaskRow, api.UPID)) (reaches bool, err error) {
 	for page := range pagesMost {
 		query := url.Values{"limit": {fmt.Sprint(PageRows)}, "source": {"all"}, "start": {fmt.Sprint(page * PageRows)}}
-		rows, err := h.ListTasks(ctx, node, query)
+		rows, err := cl.ListTasks(ctx, node, query)
 		if err != nil {
 			return false, err
 		}
@@ -85,10 +85,10 @@ func (h *Cluster) EachTask(ctx context.Context, node string, from int64, do func
 }
 
 // ListTasks returns one page of a node's tasks, newest first.
-func (h *Cluster) ListTasks(ctx context.Context, node string, query url.Values) ([]TaskRow, error) {
+func (cl *Cluster) ListTasks(ctx context.Context, node string, query url.Values) ([]TaskRow, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/tasks?" + query.Encode()
 	var rows []TaskRow
-	if err := h.ReadNode(ctx, node, path, &rows); err != nil {
+	if err := cl.ReadNode(ctx, node, path, &rows); err != nil {
 		return nil, err
 	}
 	return rows, nil
@@ -105,9 +105,9 @@ type LogRow struct {
 
 // Log returns the cluster's log as a node has it, newest first. Its size is limited. Without Sys.Syslog on /,
 // callers only see their own lines.
-func (h *Cluster) Log(ctx context.Context, at api.Endpoint) ([]LogRow, error) {
+func (cl *Cluster) Log(ctx context.Context, at api.Endpoint) ([]LogRow, error) {
 	path := fmt.Sprintf("/cluster/log?max=%d", logRows)
-	r, err := h.logReader(ctx)
+	r, err := cl.logReader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -119,8 +119,8 @@ func (h *Cluster) Log(ctx context.Context, at api.Endpoint) ([]LogRow, error) {
 }
 
 // LoggedTasks returns the tasks that the cluster's log mentions, with repetitions.
-func (h *Cluster) LoggedTasks(ctx context.Context) ([]api.UPID, error) {
-	rows, err := h.Log(ctx, h.Front)
+func (cl *Cluster) LoggedTasks(ctx context.Context) ([]api.UPID, error) {
+	rows, err := cl.Log(ctx, cl.Front)
 	if err != nil {
 		return nil, err
 	}
@@ -151,9 +151,9 @@ const (
 func IsWholeHistory(rows int) bool { return rows < rowsKept }
 
 // TaskHistory finds out how far a node's list of tasks goes back. Now is by the node's clock.
-func (h *Cluster) TaskHistory(ctx context.Context, node string, now time.Time) (TaskHistory, error) {
+func (cl *Cluster) TaskHistory(ctx context.Context, node string, now time.Time) (TaskHistory, error) {
 	var t TaskHistory
-	_, err := h.EachTask(ctx, node, 0, func(row TaskRow, _ api.UPID) {
+	_, err := cl.EachTask(ctx, node, 0, func(row TaskRow, _ api.UPID) {
 		t.Rows++
 		if row.End == nil {
 			return
@@ -175,10 +175,10 @@ func (h *Cluster) TaskHistory(ctx context.Context, node string, now time.Time) (
 // EndedAfter returns the tasks of a node that ended after another one, newest first, and whether the list still has that
 // one. The list has an order of its own, so it doesn't matter if a clock was set. An empty id stands for the beginning of
 // the list.
-func (h *Cluster) EndedAfter(ctx context.Context, node, last string) (rows []TaskRow, found bool, err error) {
+func (cl *Cluster) EndedAfter(ctx context.Context, node, last string) (rows []TaskRow, found bool, err error) {
 	known := make(map[string]bool) // tasks that end meanwhile move others to later pages
 	for start, limit := 0, 50; start < pagesMost*PageRows; start, limit = start+limit, PageRows {
-		page, err := h.ListTasks(ctx, node, url.Values{"limit": {fmt.Sprint(limit)}, "start": {fmt.Sprint(start)}})
+		page, err := cl.ListTasks(ctx, node, url.Values{"limit": {fmt.Sprint(limit)}, "start": {fmt.Sprint(start)}})
 		if err != nil {
 			return nil, false, err
 		}
@@ -199,13 +199,13 @@ func (h *Cluster) EndedAfter(ctx context.Context, node, last string) (rows []Tas
 }
 
 // SeesAllTasks returns an error unless the token may see all tasks. The host silently leaves the others out.
-func (h *Cluster) SeesAllTasks(ctx context.Context) error {
-	byPath, err := h.Typed().Permissions(ctx, "/nodes")
+func (cl *Cluster) SeesAllTasks(ctx context.Context) error {
+	byPath, err := cl.Typed().Permissions(ctx, "/nodes")
 	if err != nil {
 		return err
 	}
 	if propagates, held := byPath["/nodes"]["Sys.Audit"]; !held || !bool(propagates) {
-		return lacksPrivilege("token %s does not see all tasks, give it Sys.Audit on /nodes, with propagate", h.TokenID)
+		return lacksPrivilege("token %s does not see all tasks, give it Sys.Audit on /nodes, with propagate", cl.TokenID)
 	}
 	return nil
 }

@@ -65,16 +65,16 @@ func (c *GuestConfig) BeforeUID() *GuestConfig {
 // The API doesn't return the file, so this writes the file again from its options, without the uid. An equal digest is then the
 // proof, provided that the same text with the uid has the present digest. That fails, and proves nothing, if the API hides a part
 // of the file: pending changes, or a machine's cloud-init state.
-func (h *Cluster) CompareBeforeUID(ctx context.Context, seen *op.Observed, digest string) error {
+func (cl *Cluster) CompareBeforeUID(ctx context.Context, seen *op.Observed, digest string) error {
 	if seen.UID == "" || digest == "" || digest == seen.Digest {
 		return nil
 	}
 	g := op.Guest{Type: seen.Type, VMID: seen.VMID}
-	config, err := h.readConfig(ctx, seen.Node, g, "")
+	config, err := cl.readConfig(ctx, seen.Node, g, "")
 	if err != nil {
 		return err
 	}
-	snapshots, err := h.snapshotSections(ctx, seen.Node, g)
+	snapshots, err := cl.snapshotSections(ctx, seen.Node, g)
 	if err != nil {
 		return err
 	}
@@ -91,8 +91,8 @@ func fileDigest(text string) string {
 }
 
 // snapshotSections returns the end of a guest's file, which has its snapshots in the order of their names.
-func (h *Cluster) snapshotSections(ctx context.Context, node string, g op.Guest) (string, error) {
-	rows, _, err := h.Snapshots(ctx, node, g)
+func (cl *Cluster) snapshotSections(ctx context.Context, node string, g op.Guest) (string, error) {
+	rows, _, err := cl.Snapshots(ctx, node, g)
 	if err != nil {
 		return "", err
 	}
@@ -103,7 +103,7 @@ func (h *Cluster) snapshotSections(ctx context.Context, node string, g op.Guest)
 	slices.Sort(names)
 	var text strings.Builder
 	for _, name := range names {
-		snapshot, err := h.readConfig(ctx, node, g, "?snapshot="+url.QueryEscape(name))
+		snapshot, err := cl.readConfig(ctx, node, g, "?snapshot="+url.QueryEscape(name))
 		if err != nil {
 			return "", err
 		}

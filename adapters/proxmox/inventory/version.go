@@ -8,8 +8,8 @@ import (
 )
 
 // Version asks the front node for its version. It is the cheapest call that needs a valid token.
-func (h *Cluster) Version(ctx context.Context) (*api.Version, error) {
-	v, err := h.Typed().Version(ctx)
+func (cl *Cluster) Version(ctx context.Context) (*api.Version, error) {
+	v, err := cl.Typed().Version(ctx)
 	if err == nil && v.Version == "" {
 		return nil, errors.New("GET /version: the answer holds no version, is this Proxmox VE?")
 	}

@@ -22,13 +22,13 @@ type VolumeCheck struct {
 
 // CheckVolumes looks for volumes of a guest as seen from a node. Volumes are unclear if their storage can't be read, or doesn't
 // list their content type.
-func (h *Cluster) CheckVolumes(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
-	p := h.FindLeftovers(ctx, node, vmid, volids)
+func (cl *Cluster) CheckVolumes(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
+	p := cl.FindLeftovers(ctx, node, vmid, volids)
 	unlisted := p.Missing
 	p.Missing = nil
 	for _, volid := range unlisted {
 		storage, name, _ := strings.Cut(volid, ":")
-		err := h.listsType(ctx, storage, name)
+		err := cl.listsType(ctx, storage, name)
 		if err == nil {
 			p.Missing = append(p.Missing, volid)
 			continue
@@ -43,7 +43,7 @@ func (h *Cluster) CheckVolumes(ctx context.Context, node string, vmid int, volid
 }
 
 // FindLeftovers is CheckVolumes for volumes that should be gone. It doesn't read content types, so Missing proves nothing.
-func (h *Cluster) FindLeftovers(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
+func (cl *Cluster) FindLeftovers(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
 	var p VolumeCheck
 	byStorage := make(map[string][]string)
 	var order []string
@@ -55,17 +55,17 @@ func (h *Cluster) FindLeftovers(ctx context.Context, node string, vmid int, voli
 		byStorage[storage] = append(byStorage[storage], volid)
 	}
 	for _, storage := range order {
-		h.findOnStorage(ctx, node, vmid, storage, byStorage[storage], &p)
+		cl.findOnStorage(ctx, node, vmid, storage, byStorage[storage], &p)
 	}
 	return p
 }
 
-func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, storage string, volids []string, p *VolumeCheck) {
+func (cl *Cluster) findOnStorage(ctx context.Context, node string, vmid int, storage string, volids []string, p *VolumeCheck) {
 	unclear := func(volids []string, why string) {
 		p.Unclear = append(p.Unclear, volids...)
 		p.Reasons = append(p.Reasons, fmt.Sprintf("%s on storage %s of node %s: %s", strings.Join(volids, ", "), storage, node, why))
 	}
-	rows, err := h.VolumesOf(ctx, node, storage, vmid)
+	rows, err := cl.VolumesOf(ctx, node, storage, vmid)
 	if err != nil {
 		if p.Failed == nil && api.Unanswered(err) {
 			p.Failed = err
@@ -88,7 +88,7 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 		return
 	}
 	// The host silently leaves out volumes that the reader may not see.
-	sees, err := h.seesDisks(ctx, storage, vmid)
+	sees, err := cl.seesDisks(ctx, storage, vmid)
 	switch {
 	case err != nil:
 		if p.Failed == nil && api.Unanswered(err) {
@@ -96,7 +96,7 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 		}
 		unclear(absent, "not listed, and the reader's rights could not be read: "+err.Error())
 	case !sees:
-		unclear(absent, "not listed, but it may be hidden: "+h.GrantAdvice(rightsToSeeDisks(storage, vmid)))
+		unclear(absent, "not listed, but it may be hidden: "+cl.GrantAdvice(rightsToSeeDisks(storage, vmid)))
 	default:
 		p.Missing = append(p.Missing, absent...)
 	}
@@ -104,29 +104,29 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 
 // seesDisks reports whether the reader may see the disks of a guest on a storage (pve-storage
 // Storage.pm#check_volume_access).
-func (h *Cluster) seesDisks(ctx context.Context, storage string, vmid int) (bool, error) {
-	onStorage, err := h.ListerRights(ctx, "/storage/"+storage)
+func (cl *Cluster) seesDisks(ctx context.Context, storage string, vmid int) (bool, error) {
+	onStorage, err := cl.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || onStorage["Datastore.Allocate"] {
 		return err == nil, err
 	}
 	if !onStorage["Datastore.Audit"] {
 		return false, nil
 	}
-	onGuest, err := h.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
+	onGuest, err := cl.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
 	return onGuest["VM.Config.Disk"], err
 }
 
 // WouldListDisks returns an error unless a storage lists the disks of a guest, and the reader may see them. The error says
 // what is unknown without them.
-func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, what string) error {
-	sees, err := h.seesDisks(ctx, storage, vmid)
+func (cl *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, what string) error {
+	sees, err := cl.seesDisks(ctx, storage, vmid)
 	switch {
 	case err != nil:
 		return err
 	case !sees:
-		return lacksPrivilege("can't check %s: %s", what, h.GrantAdvice(rightsToSeeDisks(storage, vmid)))
+		return lacksPrivilege("can't check %s: %s", what, cl.GrantAdvice(rightsToSeeDisks(storage, vmid)))
 	}
-	if err := h.listsDisksOf(ctx, storage, vmid); err != nil {
+	if err := cl.listsDisksOf(ctx, storage, vmid); err != nil {
 		return fmt.Errorf("can't check %s: %w", what, err)
 	}
 	return nil

@@ -61,13 +61,13 @@ func VolumePath(node, volid string) string {
 // ListVolumes lists everything on a storage, as a node sees it. On a storage of files the host
 // opens each image, which takes about 100 ms: prefer VolumesOf and VolumesLike. The host
 // silently leaves out what the reader may not see.
-func (h *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Volume, error) {
-	return h.listVolumes(ctx, node, storage, "")
+func (cl *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Volume, error) {
+	return cl.listVolumes(ctx, node, storage, "")
 }
 
 // VolumesOf lists the volumes and backups of one guest.
-func (h *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
-	return h.listVolumes(ctx, node, storage, "?vmid="+api.FormatVMID(vmid))
+func (cl *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+	return cl.listVolumes(ctx, node, storage, "?vmid="+api.FormatVMID(vmid))
 }
 
 // Unfinished reports whether a backup on a backup server is still being written, or was left incomplete. Only its size shows
@@ -77,26 +77,26 @@ func Unfinished(volid string, size int64) bool {
 }
 
 // Backups lists the finished backups of all guests.
-func (h *Cluster) Backups(ctx context.Context, node, storage string) ([]Volume, error) {
-	rows, err := h.listVolumes(ctx, node, storage, "?content=backup")
+func (cl *Cluster) Backups(ctx context.Context, node, storage string) ([]Volume, error) {
+	rows, err := cl.listVolumes(ctx, node, storage, "?content=backup")
 	return slices.DeleteFunc(rows, func(v Volume) bool { return v.Size != nil && Unfinished(v.VolID, int64(*v.Size)) }), err
 }
 
 // VolumesLike lists a volume, if it exists, among as few others as possible.
-func (h *Cluster) VolumesLike(ctx context.Context, node, storage, name string) ([]Volume, error) {
+func (cl *Cluster) VolumesLike(ctx context.Context, node, storage, name string) ([]Volume, error) {
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {
-		return h.listVolumes(ctx, node, storage, "?content="+kind)
+		return cl.listVolumes(ctx, node, storage, "?content="+kind)
 	}
 	if owner := op.ParseVolumeName(name).DiskOwner; owner != 0 {
-		return h.VolumesOf(ctx, node, storage, owner)
+		return cl.VolumesOf(ctx, node, storage, owner)
 	}
-	return h.ListVolumes(ctx, node, storage)
+	return cl.ListVolumes(ctx, node, storage)
 }
 
-func (h *Cluster) listVolumes(ctx context.Context, node, storage, query string) ([]Volume, error) {
+func (cl *Cluster) listVolumes(ctx context.Context, node, storage, query string) ([]Volume, error) {
 	path := contentPath(node, storage) + query
 	var rows []Volume
-	if err := h.readStorage(ctx, node, path, &rows); err != nil {
+	if err := cl.readStorage(ctx, node, path, &rows); err != nil {
 		return nil, err
 	}
 	return rows, nil
@@ -105,9 +105,9 @@ func (h *Cluster) listVolumes(ctx context.Context, node, storage, query string) 
 // ReadVolume finds a volume on its storage; nil if there is none. It returns an error if the reader may not see
 // the volume, or if the storage isn't defined (IsNoStorage), because the volume may still exist. The rows are
 // those of VolumesLike.
-func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.VolumeSeen, []Volume, error) {
+func (cl *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.VolumeSeen, []Volume, error) {
 	storage, name, _ := strings.Cut(volid, ":")
-	rows, err := h.VolumesLike(ctx, node, storage, name)
+	rows, err := cl.VolumesLike(ctx, node, storage, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -134,8 +134,8 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 		}
 		return v, rows, nil
 	}
-	if err := h.WouldList(ctx, node, storage, name); err != nil {
-		v, err := h.claimedVolume(ctx, node, volid, err)
+	if err := cl.WouldList(ctx, node, storage, name); err != nil {
+		v, err := cl.claimedVolume(ctx, node, volid, err)
 		return v, nil, err
 	}
 	return nil, rows, nil
@@ -143,20 +143,20 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 
 // WouldList returns an error unless a storage lists volumes of that type, and the reader may see one of that name. Only then
 // does a missing row mean a missing volume (pve-storage Storage.pm#check_volume_access).
-func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
-	lacks, err := h.missingPrivileges(ctx, storage, name)
+func (cl *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
+	lacks, err := cl.missingPrivileges(ctx, storage, name)
 	switch {
 	case err != nil:
 		return err
 	case lacks != "":
 		return lacksPrivilege("storage %s of node %s does not list %s:%s, but it may be hidden: %s",
-			storage, node, storage, name, h.GrantAdvice(lacks))
+			storage, node, storage, name, cl.GrantAdvice(lacks))
 	}
-	return h.listsType(ctx, storage, name)
+	return cl.listsType(ctx, storage, name)
 }
 
 // missingPrivileges returns the privileges that the reader lacks to see a volume of that name; empty if it has them.
-func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (string, error) {
+func (cl *Cluster) missingPrivileges(ctx context.Context, storage, name string) (string, error) {
 	var owner int
 	var sees bool
 	var err error
@@ -165,14 +165,14 @@ func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (
 	switch {
 	case inFolder && kind == "backup":
 		owner = parsed.BackupOwner
-		if sees, err = h.SeesBackups(ctx, storage, owner); err != nil || sees {
+		if sees, err = cl.SeesBackups(ctx, storage, owner); err != nil || sees {
 			return "", err
 		}
 		if owner != 0 {
 			return rightsToSeeBackups(storage, owner), nil
 		}
 	case inFolder && (kind == "iso" || kind == "vztmpl"):
-		held, err := h.ListerRights(ctx, "/storage/"+storage)
+		held, err := cl.ListerRights(ctx, "/storage/"+storage)
 		seesImages := held["Datastore.Allocate"] || held["Datastore.AllocateSpace"] || held["Datastore.Audit"]
 		if err != nil || seesImages {
 			return "", err
@@ -180,12 +180,12 @@ func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (
 		return fmt.Sprintf("Datastore.Audit on /storage/%s", storage), nil
 	case parsed.DiskOwner != 0:
 		owner = parsed.DiskOwner
-		if sees, err = h.seesDisks(ctx, storage, owner); err != nil || sees {
+		if sees, err = cl.seesDisks(ctx, storage, owner); err != nil || sees {
 			return "", err
 		}
 		return rightsToSeeDisks(storage, owner), nil
 	}
-	held, err := h.ListerRights(ctx, "/storage/"+storage)
+	held, err := cl.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] {
 		return "", err
 	}
@@ -204,15 +204,15 @@ func rightsToSeeBackups(storage string, vmid int) string {
 
 // SeesBackups reports whether the reader may see the backups of a guest on a storage, or backups without an owner
 // if the VMID is 0.
-func (h *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bool, error) {
-	held, err := h.ListerRights(ctx, "/storage/"+storage)
+func (cl *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bool, error) {
+	held, err := cl.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] {
 		return held["Datastore.Allocate"], err
 	}
 	if vmid == 0 || !held["Datastore.AllocateSpace"] {
 		return false, nil
 	}
-	onGuest, err := h.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
+	onGuest, err := cl.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
 	return onGuest["VM.Backup"], err
 }
 

@@ -35,11 +35,13 @@ func (p diskListKey) hasSameDisks(q diskListKey) bool {
 // move to another node without its disks. There, the same volume names mean other volumes or none.
 // Names, sizes and times can't tell two volumes apart, so Disks asks all nodes that don't share the
 // storage. Sizes are those that the volumes must have (GuestConfig.ExpectedSizes).
-func (g *Storages) Disks(ctx context.Context, node string, guest op.Guest, volids []string, sizes map[string]int64) (*op.DisksSeen, error) {
+func (st *Storages) Disks(
+	ctx context.Context, node string, guest op.Guest, volids []string, sizes map[string]int64,
+) (*op.DisksSeen, error) {
 	if len(volids) == 0 {
 		return nil, nil //nolint:nilnil // a guest without disks
 	}
-	l := &diskSearch{Storages: g, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
+	l := &diskSearch{Storages: st, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
 	if err := l.listAll(ctx, volids, true); err != nil {
 		return nil, err
 	}

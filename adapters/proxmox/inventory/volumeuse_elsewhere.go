@@ -11,12 +11,12 @@ import (
 
 // Elsewhere returns volumes that may be v after a move: those of its size that belong to one of the
 // owners. The result is a hint for people, so storages that can't be listed are skipped.
-func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int) []string {
-	if _, err := g.size(ctx, "", ""); err != nil {
+func (st *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int) []string {
+	if _, err := st.size(ctx, "", ""); err != nil {
 		return nil
 	}
-	at := make([]nodeStorage, 0, len(g.sizes))
-	for s := range g.sizes {
+	at := make([]nodeStorage, 0, len(st.sizes))
+	for s := range st.sizes {
 		at = append(at, s)
 	}
 	slices.SortFunc(at, func(a, b nodeStorage) int {
@@ -29,11 +29,11 @@ func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int)
 			continue
 		}
 		for _, owner := range owners {
-			rows, err := g.host.VolumesOf(ctx, s.node, s.storage, owner)
+			rows, err := st.host.VolumesOf(ctx, s.node, s.storage, owner)
 			if err != nil {
 				continue
 			}
-			asked[s.storage] = g.Everywhere(s.storage)
+			asked[s.storage] = st.Everywhere(s.storage)
 			for _, row := range rows {
 				isOwners := row.VMID != nil && int(*row.VMID) == owner
 				if !isOwners || row.Size == nil || row.Content != v.Content {

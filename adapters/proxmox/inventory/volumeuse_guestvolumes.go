@@ -158,9 +158,9 @@ func addNew(list, more []string) []string {
 // don't show the base. The host refuses to destroy a virtual machine with such clones, but removes a
 // container's other volumes first. Containers have linked clones only on ZFS, RBD and by plugins, and for
 // ZFS and RBD the host reads the full list anyway.
-func (g *Storages) mayHaveUnnamedClones(seen op.Observed, volid string) bool {
+func (st *Storages) mayHaveUnnamedClones(seen op.Observed, volid string) bool {
 	storage, _, _ := strings.Cut(volid, ":")
-	switch g.byName(storage).Type {
+	switch st.byName(storage).Type {
 	case "zfspool", "rbd":
 		return seen.Type == op.LXC
 	}

@@ -16,10 +16,10 @@ func (v VolumeOnNode) String() string { return v.VolID + " on node " + v.Node }
 // StillOn returns the guest's volumes that other nodes have after one node should have removed them, such
 // as "local:105/vm-105-disk-0.raw on node pve2", and the offline nodes that may have some. It ignores
 // replicas as long as there is a job, whose next run removes those that the guest lacks.
-func (g *Storages) StillOn(
+func (st *Storages) StillOn(
 	ctx context.Context, node string, guest op.Guest, volids []string,
 ) (found []VolumeOnNode, off []string, err error) {
-	l := &diskSearch{Storages: g, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
+	l := &diskSearch{Storages: st, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
 	if err := l.listAll(ctx, volids, false); err != nil {
 		return nil, nil, err
 	}

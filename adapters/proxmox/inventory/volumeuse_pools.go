@@ -68,12 +68,12 @@ var (
 
 // onPool reports whether a path of a node may lead to a pool. The API shows neither mount points nor the thin pool of a
 // logical volume, so names have to do.
-func (g *Storages) onPool(node string, p op.PoolSeen, place string) bool {
+func (st *Storages) onPool(node string, p op.PoolSeen, place string) bool {
 	if slices.ContainsFunc(p.Members, func(member string) bool { return overlap(devicePath(member), place) }) {
 		return true
 	}
 	remote := false
-	for _, s := range g.rows {
+	for _, s := range st.rows {
 		under := func(folder string) bool { return folder != "" && isUnder(place, path.Clean(folder)) }
 		if slices.Contains(p.Storages, s.Name) && (under(s.folder()) || under(s.Mount)) {
 			return true

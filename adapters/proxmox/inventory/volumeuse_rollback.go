@@ -23,24 +23,24 @@ func (s Storage) RemovesSnapshotsFirst() bool {
 }
 
 // StorageOf returns the storage of a volume. If the cluster doesn't define it, only the name is set.
-func (g *Storages) StorageOf(volid string) Storage {
+func (st *Storages) StorageOf(volid string) Storage {
 	name, _, _ := strings.Cut(volid, ":")
-	return g.byName(name).Storage
+	return st.byName(name).Storage
 }
 
 // rollbackProblems returns why volumes can't be rolled back to a guest's snapshot, or not safely.
-func (g *Storages) rollbackProblems(ctx context.Context, guest op.Guest, seen op.Observed, volids []string) (op.VolumeProblems, error) {
+func (st *Storages) rollbackProblems(ctx context.Context, guest op.Guest, seen op.Observed, volids []string) (op.VolumeProblems, error) {
 	var problems op.VolumeProblems
 	var onZFS []string
 	for _, volid := range volids {
-		s := g.StorageOf(volid)
+		s := st.StorageOf(volid)
 		if s.IsZFS() {
 			onZFS = append(onZFS, volid)
 		}
 		if s.Type != "lvmthin" {
 			continue
 		}
-		why, err := g.whySnapshotMayBeLost(ctx, guest, seen, volid)
+		why, err := st.whySnapshotMayBeLost(ctx, guest, seen, volid)
 		if err != nil {
 			return nil, err
 		}
@@ -48,31 +48,31 @@ func (g *Storages) rollbackProblems(ctx context.Context, guest op.Guest, seen op
 			problems = append(problems, op.VolumeProblem{Volume: volid, Why: why})
 		}
 	}
-	blocked, err := g.blockedByNewerSnapshots(ctx, guest, seen, onZFS)
+	blocked, err := st.blockedByNewerSnapshots(ctx, guest, seen, onZFS)
 	return append(problems, blocked...), err
 }
 
 // whySnapshotMayBeLost returns why a thin volume may lack the snapshot, and what to do; empty if the ledger knows no reason. A
 // rollback removes the volume before it looks for the snapshot (pve-storage LvmThinPlugin.pm#volume_snapshot_rollback).
-func (g *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, seen op.Observed, volid string) (string, error) {
-	if g.host.FailedRemovals == nil {
+func (st *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, seen op.Observed, volid string) (string, error) {
+	if st.host.FailedRemovals == nil {
 		return "", nil
 	}
 	_, name, _ := strings.Cut(volid, ":")
-	failures, err := g.host.FailedRemovals(ctx, op.ParseVolumeName(name).DiskOwner)
+	failures, err := st.host.FailedRemovals(ctx, op.ParseVolumeName(name).DiskOwner)
 	if err != nil {
 		return "", fmt.Errorf("look for failed removals of %s in the ledger: %w", volid, err)
 	}
 	snapshot := seen.Snapshot
 	for _, f := range failures {
-		if snapshot.Time > endOf(f) || !g.concerns(f, seen.Node, volid) {
+		if snapshot.Time > endOf(f) || !st.concerns(f, seen.Node, volid) {
 			continue
 		}
 		tool := map[op.GuestType]string{op.QEMU: "qm", op.LXC: "pct"}[guest.Type]
 		return fmt.Sprintf("operation %s tried to remove it on %s, and may have removed its snapshots. "+
 			"On LVM-thin, a rollback to a missing snapshot deletes the disk. On node %s, run lvs %s/snap_%s_%s. "+
 			"If every disk still has the snapshot, roll back there with %s rollback %d %s",
-			f.Nonce.Short(), text.Minute(f.At), seen.Node, g.StorageOf(volid).VGName, name, snapshot.Name,
+			f.Nonce.Short(), text.Minute(f.At), seen.Node, st.StorageOf(volid).VGName, name, snapshot.Name,
 			tool, guest.VMID, snapshot.Name), nil
 	}
 	return "", nil
@@ -89,33 +89,33 @@ func endOf(f removal.Failure) int64 {
 }
 
 // concerns reports whether a failed removal was about a thin volume of a node, under any storage's name.
-func (g *Storages) concerns(f removal.Failure, node, volid string) bool {
+func (st *Storages) concerns(f removal.Failure, node, volid string) bool {
 	if f.Class == op.VolumeDelete && f.Node != node {
 		return false // another node's volume of that name; a guest, in contrast, may have moved
 	}
 	_, name, _ := strings.Cut(volid, ":")
-	own := storage{g.StorageOf(volid)}
+	own := storage{st.StorageOf(volid)}
 	return slices.ContainsFunc(f.Volumes, func(other string) bool {
-		return strings.HasSuffix(other, ":"+name) && own.names(storage{g.StorageOf(other)})
+		return strings.HasSuffix(other, ":"+name) && own.names(storage{st.StorageOf(other)})
 	})
 }
 
 // blockedByNewerSnapshots returns the ZFS volumes that have a newer snapshot (pve-storage
 // ZFSPoolPlugin.pm#volume_rollback_is_possible). The API doesn't show snapshots that were made outside Proxmox VE.
-func (g *Storages) blockedByNewerSnapshots(
+func (st *Storages) blockedByNewerSnapshots(
 	ctx context.Context, guest op.Guest, seen op.Observed, volids []string,
 ) (op.VolumeProblems, error) {
 	if len(volids) == 0 {
 		return nil, nil
 	}
-	rows, _, err := g.host.Snapshots(ctx, seen.Node, guest)
+	rows, _, err := st.host.Snapshots(ctx, seen.Node, guest)
 	if err != nil {
 		return nil, err
 	}
 	newer := make(map[string][]string) // by volume
-	list := g.host.ListOnce()
+	list := st.host.ListOnce()
 	for _, name := range descendants(rows, seen.Snapshot.Name) {
-		then, err := g.host.ReadConfigOf(ctx, seen.Node, guest, "?snapshot="+url.QueryEscape(name), list)
+		then, err := st.host.ReadConfigOf(ctx, seen.Node, guest, "?snapshot="+url.QueryEscape(name), list)
 		if err != nil {
 			return nil, err
 		}

@@ -12,13 +12,13 @@ import (
 // ObserveRollback adds to seen the other guests that use the disks in a snapshot. The host rolls back all of them,
 // regardless of their owner (pve-guest-common AbstractConfig.pm#snapshot_rollback). It also adds what their storages
 // would refuse or ruin.
-func (g *Storages) ObserveRollback(ctx context.Context, guest op.Guest, seen *op.Observed, volids []string) error {
-	problems, err := g.rollbackProblems(ctx, guest, *seen, volids)
+func (st *Storages) ObserveRollback(ctx context.Context, guest op.Guest, seen *op.Observed, volids []string) error {
+	problems, err := st.rollbackProblems(ctx, guest, *seen, volids)
 	if err != nil {
 		return err
 	}
 	addProblems(seen, problems)
-	uses, skipped, err := g.otherUsers(ctx, seen.Node, guest, volids)
+	uses, skipped, err := st.otherUsers(ctx, seen.Node, guest, volids)
 	if err == nil {
 		addUsers(seen, uses, skipped)
 	}
@@ -27,15 +27,15 @@ func (g *Storages) ObserveRollback(ctx context.Context, guest op.Guest, seen *op
 
 // ObserveSnapshotDelete adds to seen the other guests that would lose something with a snapshot: those that use its
 // memory, or have one of its disks and a snapshot of the same name. A storage only knows a snapshot by that name.
-func (g *Storages) ObserveSnapshotDelete(ctx context.Context, guest op.Guest, seen *op.Observed, volids []string, memory string) error {
-	uses, skipped, err := g.otherUsers(ctx, seen.Node, guest, volids)
+func (st *Storages) ObserveSnapshotDelete(ctx context.Context, guest op.Guest, seen *op.Observed, volids []string, memory string) error {
+	uses, skipped, err := st.otherUsers(ctx, seen.Node, guest, volids)
 	if err != nil {
 		return err
 	}
 	var losing []VolumeUse
 	for _, u := range uses {
 		if memory == "" || u.VolID != memory {
-			same, err := g.host.ReadSnapshot(ctx, u.Guest.Node, u.Guest.Guest, seen.Snapshot.Name)
+			same, err := st.host.ReadSnapshot(ctx, u.Guest.Node, u.Guest.Guest, seen.Snapshot.Name)
 			if err != nil {
 				return err
 			}
@@ -88,7 +88,7 @@ func ObserveForeignMemory(ctx context.Context, h *Cluster, guest op.Guest, seen 
 }
 
 // otherUsers finds the other guests that use volumes, which may be theirs. It also searches the snapshots of such owners.
-func (g *Storages) otherUsers(ctx context.Context, node string, guest op.Guest, volids []string) ([]VolumeUse, SkippedGuests, error) {
+func (st *Storages) otherUsers(ctx context.Context, node string, guest op.Guest, volids []string) ([]VolumeUse, SkippedGuests, error) {
 	q := VolumeQuery{Node: node, VolIDs: volids, Own: &guest, SkipUnreadable: true}
 	for _, volid := range volids {
 		_, name, _ := strings.Cut(volid, ":")
@@ -96,5 +96,5 @@ func (g *Storages) otherUsers(ctx context.Context, node string, guest op.Guest, 
 			q.Owners = append(q.Owners, owner)
 		}
 	}
-	return g.Users(ctx, q)
+	return st.Users(ctx, q)
 }

@@ -47,28 +47,28 @@ func ReadStorages(ctx context.Context, h *Cluster) (*Storages, error) {
 }
 
 // byName returns a storage. If the cluster doesn't define it, only the name is set.
-func (g *Storages) byName(name string) storage {
-	i := slices.IndexFunc(g.rows, func(s storage) bool { return s.Name == name })
+func (st *Storages) byName(name string) storage {
+	i := slices.IndexFunc(st.rows, func(s storage) bool { return s.Name == name })
 	if i < 0 {
 		return storage{Storage{Name: name}}
 	}
-	return g.rows[i]
+	return st.rows[i]
 }
 
 // isDefined reports whether the cluster defines a storage for a node.
-func (g *Storages) isDefined(name, node string) bool {
-	s := g.byName(name)
+func (st *Storages) isDefined(name, node string) bool {
+	s := st.byName(name)
 	return s.Type != "" && s.On(node)
 }
 
 // Everywhere reports whether all nodes have the same volumes on a storage: because it is shared, or
 // because its folder is inside a shared file system.
-func (g *Storages) Everywhere(name string) bool {
-	s := g.byName(name)
+func (st *Storages) Everywhere(name string) bool {
+	s := st.byName(name)
 	if s.Shared {
 		return true
 	}
-	return s.folder() != "" && slices.ContainsFunc(g.rows, func(o storage) bool {
+	return s.folder() != "" && slices.ContainsFunc(st.rows, func(o storage) bool {
 		return bool(o.Shared) && o.folder() != "" && isUnder(s.folder(), o.folder())
 	})
 }
@@ -80,20 +80,20 @@ func (s storage) perhapsShared() bool {
 }
 
 // unusable returns why a node can't remove anything from a storage; empty if it can.
-func (g *Storages) unusable(ctx context.Context, node, storage string) (string, error) {
+func (st *Storages) unusable(ctx context.Context, node, storage string) (string, error) {
 	at := nodeStorage{node, storage}
-	if why, known := g.broken[at]; known {
+	if why, known := st.broken[at]; known {
 		return why, nil
 	}
-	why, err := g.whyUnusable(ctx, at)
+	why, err := st.whyUnusable(ctx, at)
 	if err == nil {
-		g.broken[at] = why
+		st.broken[at] = why
 	}
 	return why, err
 }
 
-func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, error) {
-	s := g.byName(at.storage)
+func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, error) {
+	s := st.byName(at.storage)
 	switch {
 	case s.Type == "":
 		return fmt.Sprintf("storage %s is not defined any more", at.storage), nil
@@ -106,7 +106,7 @@ func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, err
 	var status struct {
 		Active *api.Flag `json:"active"`
 	}
-	if err := g.host.ReadNode(ctx, at.node, path, &status); err != nil {
+	if err := st.host.ReadNode(ctx, at.node, path, &status); err != nil {
 		return "", err
 	}
 	if status.Active == nil {
@@ -120,36 +120,36 @@ func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, err
 
 // size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes
 // report the sizes of all storages every few seconds.
-func (g *Storages) size(ctx context.Context, node, storage string) (int64, error) {
-	if g.sizes == nil {
-		rows, err := g.host.StorageUses(ctx)
+func (st *Storages) size(ctx context.Context, node, storage string) (int64, error) {
+	if st.sizes == nil {
+		rows, err := st.host.StorageUses(ctx)
 		if err != nil {
 			return 0, err
 		}
-		g.sizes = make(map[nodeStorage]int64, len(rows))
+		st.sizes = make(map[nodeStorage]int64, len(rows))
 		for _, row := range rows {
-			g.sizes[nodeStorage{row.Node, row.Storage}] = int64(row.Size)
+			st.sizes[nodeStorage{row.Node, row.Storage}] = int64(row.Size)
 		}
 	}
-	return g.sizes[nodeStorage{node, storage}], nil
+	return st.sizes[nodeStorage{node, storage}], nil
 }
 
 // similarInSize reports whether two storages may be one by their sizes, which can change slightly between two
 // reads if others use the same pool.
-func (g *Storages) similarInSize(ctx context.Context, a, b nodeStorage) (bool, error) {
-	mine, err := g.size(ctx, a.node, a.storage)
+func (st *Storages) similarInSize(ctx context.Context, a, b nodeStorage) (bool, error) {
+	mine, err := st.size(ctx, a.node, a.storage)
 	if err != nil {
 		return false, err
 	}
-	theirs, err := g.size(ctx, b.node, b.storage)
+	theirs, err := st.size(ctx, b.node, b.storage)
 	return mine == 0 || theirs == 0 || max(mine, theirs)-min(mine, theirs) <= max(mine, theirs)/100, err
 }
 
 // related returns the other storages that may have the volumes that a storage has on a node.
-func (g *Storages) related(ctx context.Context, node, storage string) ([]relatedStorage, error) {
-	own := g.byName(storage)
+func (st *Storages) related(ctx context.Context, node, storage string) ([]relatedStorage, error) {
+	own := st.byName(storage)
 	var all []relatedStorage
-	for _, s := range g.rows {
+	for _, s := range st.rows {
 		k := own.relationTo(s)
 		if k == unrelated || s.Name == storage {
 			continue
@@ -157,13 +157,13 @@ func (g *Storages) related(ctx context.Context, node, storage string) ([]related
 		r := relatedStorage{storage: s, relation: k, node: node}
 		if !s.On(node) {
 			// Other nodes only have the same volumes on a shared storage.
-			if !g.Everywhere(own.Name) && !g.Everywhere(s.Name) {
+			if !st.Everywhere(own.Name) && !st.Everywhere(s.Name) {
 				continue
 			}
 			r.node, _, _ = strings.Cut(s.Nodes, ",")
 		}
 		if k == maybeSameBacking {
-			alike, err := g.similarInSize(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
+			alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
 			if err != nil {
 				return nil, err
 			}
@@ -188,12 +188,12 @@ type relatedStorage struct {
 const copyAge = 5 * time.Minute
 
 // isSame reports whether two storages list the same volume under a name.
-func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, other nodeStorage) (bool, error) {
-	mine, err := g.row(ctx, at, name)
+func (st *Storages) isSame(ctx context.Context, at nodeStorage, name string, other nodeStorage) (bool, error) {
+	mine, err := st.row(ctx, at, name)
 	if err != nil {
 		return false, err
 	}
-	theirs, err := g.row(ctx, other, name)
+	theirs, err := st.row(ctx, other, name)
 	switch {
 	case err != nil:
 		return false, err
@@ -211,31 +211,31 @@ func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, othe
 			return false, nil
 		}
 	}
-	moved, err := g.movedBetween(ctx, at, other, op.ParseVolumeName(name).DiskOwner)
+	moved, err := st.movedBetween(ctx, at, other, op.ParseVolumeName(name).DiskOwner)
 	return !moved && err == nil, err
 }
 
 // movedBetween reports whether a recorded move proves that two storages hold different files for a guest.
-func (g *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int) (bool, error) {
+func (st *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int) (bool, error) {
 	node := a.node
 	switch {
-	case g.host.MovedBetween == nil, vmid == 0:
+	case st.host.MovedBetween == nil, vmid == 0:
 		return false, nil
-	case g.Everywhere(a.storage) && g.Everywhere(b.storage):
+	case st.Everywhere(a.storage) && st.Everywhere(b.storage):
 		node = ""
 	case a.node != b.node:
 		return false, nil
 	}
-	return g.host.MovedBetween(ctx, vmid, node, g.byName(a.storage).location(), g.byName(b.storage).location())
+	return st.host.MovedBetween(ctx, vmid, node, st.byName(a.storage).location(), st.byName(b.storage).location())
 }
 
 // row returns a volume as its storage lists it; nil if there is none.
-func (g *Storages) row(ctx context.Context, at nodeStorage, name string) (*Volume, error) {
+func (st *Storages) row(ctx context.Context, at nodeStorage, name string) (*Volume, error) {
 	v := nodeVolume{at.node, at.storage + ":" + name}
-	l, known := g.lists[v]
+	l, known := st.lists[v]
 	if !known {
-		l.rows, l.err = g.host.VolumesLike(ctx, at.node, at.storage, name)
-		g.lists[v] = l
+		l.rows, l.err = st.host.VolumesLike(ctx, at.node, at.storage, name)
+		st.lists[v] = l
 	}
 	if l.err != nil {
 		return nil, l.err
@@ -243,34 +243,34 @@ func (g *Storages) row(ctx context.Context, at nodeStorage, name string) (*Volum
 	if i := slices.IndexFunc(l.rows, func(r Volume) bool { return r.VolID == v.volid }); i >= 0 {
 		return &l.rows[i], nil
 	}
-	return nil, g.host.WouldList(ctx, at.node, at.storage, name)
+	return nil, st.host.WouldList(ctx, at.node, at.storage, name)
 }
 
 // Names returns all storages that have a volume, sorted: its own, those on the same or a nested backing
 // storage, and those that list the same volume. Storages that can't be listed are left out.
-func (g *Storages) Names(ctx context.Context, node, volid string) ([]string, error) {
+func (st *Storages) Names(ctx context.Context, node, volid string) ([]string, error) {
 	storage, name, _ := strings.Cut(volid, ":")
 	all := []string{storage}
-	relatives, err := g.related(ctx, node, storage)
+	relatives, err := st.related(ctx, node, storage)
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range relatives {
 		if r.relation > maybeSameBacking {
-			if g.byName(storage).names(r.storage) {
+			if st.byName(storage).names(r.storage) {
 				all = append(all, r.Name)
 			}
 			continue
 		}
 		// Asking an unavailable storage may take long.
-		size, err := g.size(ctx, r.node, r.Name)
+		size, err := st.size(ctx, r.node, r.Name)
 		if err != nil {
 			return nil, err
 		}
 		if size == 0 {
 			continue
 		}
-		switch same, err := g.isSame(ctx, nodeStorage{node, storage}, name, nodeStorage{r.node, r.Name}); {
+		switch same, err := st.isSame(ctx, nodeStorage{node, storage}, name, nodeStorage{r.node, r.Name}); {
 		case IsPrivilegeError(err):
 			return nil, err
 		case same:

@@ -12,15 +12,15 @@ import (
 // stray returns the unreferenced disks that the host removes with a guest: all disks with its number, on
 // all storages for such disks (qemu-server QemuServer.pm#destroy_vm, pve-container
 // LXC.pm#destroy_lxc_container). Own are those that the guest refers to.
-func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own []string) ([]string, error) {
+func (st *Storages) stray(ctx context.Context, node string, guest op.Guest, own []string) ([]string, error) {
 	var found []string
-	for _, s := range g.rows {
+	for _, s := range st.rows {
 		if bool(s.Disabled) || !s.On(node) || !op.HoldsDisks(s.Content, guest.Type) {
 			continue
 		}
 		// The host looks for them after it has removed the guest's own disks. If it can't list a storage
 		// then, it stops: the disks are gone, but the guest isn't.
-		switch why, err := g.unusable(ctx, node, s.Name); {
+		switch why, err := st.unusable(ctx, node, s.Name); {
 		case err != nil:
 			return nil, err
 		case why != "":
@@ -30,8 +30,8 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 				why)
 		}
 		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)
-		if err := g.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {
-			signer := g.host.Signer
+		if err := st.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {
+			signer := st.host.Signer
 			if signer == nil || signer.Claimed == nil || !signer.tolerates(err, what) {
 				return nil, err
 			}
@@ -42,7 +42,7 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 			}
 			continue
 		}
-		rows, err := g.host.VolumesOf(ctx, node, s.Name, guest.VMID)
+		rows, err := st.host.VolumesOf(ctx, node, s.Name, guest.VMID)
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +51,7 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 			if !disk || row.VMID == nil || int(*row.VMID) != guest.VMID {
 				continue
 			}
-			known, err := g.isOneOf(ctx, node, row.VolID, own)
+			known, err := st.isOneOf(ctx, node, row.VolID, own)
 			if err != nil {
 				return nil, err
 			}
@@ -65,7 +65,7 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 }
 
 // isOneOf reports whether a volume is among others, by any name of its storage.
-func (g *Storages) isOneOf(ctx context.Context, node, volid string, others []string) (bool, error) {
+func (st *Storages) isOneOf(ctx context.Context, node, volid string, others []string) (bool, error) {
 	storage, name, _ := strings.Cut(volid, ":")
 	for _, other := range others {
 		if other == volid {
@@ -74,7 +74,7 @@ func (g *Storages) isOneOf(ctx context.Context, node, volid string, others []str
 		if _, otherName, _ := strings.Cut(other, ":"); otherName != name {
 			continue
 		}
-		names, err := g.Names(ctx, node, other)
+		names, err := st.Names(ctx, node, other)
 		if err != nil || slices.Contains(names, storage) {
 			return err == nil, err
 		}

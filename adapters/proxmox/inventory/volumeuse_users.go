@@ -58,7 +58,7 @@ type VolumeQuery struct {
 
 // Users finds the guests that refer to volumes, by any storage's name or by path. If each node has its own
 // storage of that name, only guests of the same node count.
-func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, SkippedGuests, error) {
+func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, SkippedGuests, error) {
 	if len(q.VolIDs) == 0 {
 		return nil, SkippedGuests{}, nil
 	}
@@ -68,21 +68,21 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 	}
 	for _, volid := range q.VolIDs {
 		storage, _, _ := strings.Cut(volid, ":")
-		spread, err := g.seenElsewhere(ctx, q.Node, storage)
+		spread, err := st.seenElsewhere(ctx, q.Node, storage)
 		if err != nil {
 			return nil, SkippedGuests{}, err
 		}
 		if spread {
 			s.Nodes = nil
 		}
-		s.others = s.others || g.byName(storage).perhapsShared()
+		s.others = s.others || st.byName(storage).perhapsShared()
 	}
-	names := g.namesOf(q.Node, q.VolIDs)
+	names := st.namesOf(q.Node, q.VolIDs)
 	s.Refers = func(r Reference) bool {
 		isOwn := q.Own != nil && r.Guest.Guest == *q.Own
 		return !isOwn && names.mayInclude(r.Value)
 	}
-	found, skipped, err := findReferences(ctx, g.host, s)
+	found, skipped, err := findReferences(ctx, st.host, s)
 	if err != nil {
 		return nil, SkippedGuests{}, err
 	}
@@ -95,8 +95,8 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 
 // LeadsToDisk reports whether a guest on a node would use one of the disks of disksNode if its configuration had a volume id or a
 // path. It judges as [Storages.Users] does. A linked clone doesn't count, because it never writes to its base.
-func (h *Cluster) LeadsToDisk(ctx context.Context, node, spelling, disksNode string, disks []string) (bool, error) {
-	g, err := ReadStorages(ctx, h)
+func (cl *Cluster) LeadsToDisk(ctx context.Context, node, spelling, disksNode string, disks []string) (bool, error) {
+	g, err := ReadStorages(ctx, cl)
 	if err != nil {
 		return false, err
 	}
@@ -112,12 +112,12 @@ type volumeNames struct {
 	byName   map[string][]string // the same, by their names without storage and base
 }
 
-func (g *Storages) namesOf(node string, volids []string) volumeNames {
-	n := volumeNames{storages: g, node: node, paths: make(map[string]string), byName: make(map[string][]string)}
+func (st *Storages) namesOf(node string, volids []string) volumeNames {
+	n := volumeNames{storages: st, node: node, paths: make(map[string]string), byName: make(map[string][]string)}
 	for _, volid := range volids {
 		storage, name, _ := strings.Cut(volid, ":")
 		n.byName[withoutBase(name)] = append(n.byName[withoutBase(name)], volid)
-		for _, p := range g.byName(storage).paths(name) {
+		for _, p := range st.byName(storage).paths(name) {
 			n.paths[p] = volid
 		}
 	}
@@ -174,28 +174,28 @@ func (n volumeNames) uses(ctx context.Context, r Reference) (uses []VolumeUse) {
 
 // seenElsewhere reports whether guests of other nodes can use what a storage holds on a node, because the
 // storage is shared or may be on a shared one. An unavailable server can't have what the node just listed.
-func (g *Storages) seenElsewhere(ctx context.Context, node, storage string) (bool, error) {
-	if g.Everywhere(storage) {
+func (st *Storages) seenElsewhere(ctx context.Context, node, storage string) (bool, error) {
+	if st.Everywhere(storage) {
 		return true, nil
 	}
-	relatives, err := g.related(ctx, node, storage)
+	relatives, err := st.related(ctx, node, storage)
 	return slices.ContainsFunc(relatives, func(r relatedStorage) bool {
-		return g.Everywhere(r.Name) && (r.relation > maybeSameBacking || g.sizes[nodeStorage{r.node, r.Name}] > 0)
+		return st.Everywhere(r.Name) && (r.relation > maybeSameBacking || st.sizes[nodeStorage{r.node, r.Name}] > 0)
 	}), err
 }
 
 // refersToSame reports whether a guest's reference to a volume of the same name means the volume on a node. If
 // that is unclear, it returns true and the reason.
-func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, whyUncertain string) {
+func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, whyUncertain string) {
 	storage, name, _ := strings.Cut(volid, ":")
 	other, _, _ := strings.Cut(r.Value, ":")
-	own, theirs := g.byName(storage), g.byName(other)
+	own, theirs := st.byName(storage), st.byName(other)
 	k := own.relationTo(theirs)
 	at := nodeStorage{r.Guest.Node, other}
-	apart := r.Guest.Node != node && !g.Everywhere(own.Name) && !g.Everywhere(theirs.Name)
+	apart := r.Guest.Node != node && !st.Everywhere(own.Name) && !st.Everywhere(theirs.Name)
 	isSameStorageHere := k == sameBacking && theirs.On(node)
 	if apart && isSameStorageHere && !ownerless.MatchString(name) {
-		if why := g.whyDiskMayBeLeft(ctx, at, r.Value); why != "" {
+		if why := st.whyDiskMayBeLeft(ctx, at, r.Value); why != "" {
 			return true, why
 		}
 	}
@@ -210,14 +210,14 @@ func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid st
 		at.node = node
 	}
 	if k == maybeSameBacking {
-		switch alike, err := g.similarInSize(ctx, nodeStorage{node, storage}, at); {
+		switch alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, at); {
 		case err != nil:
 			return true, err.Error()
 		case !alike:
 			return false, ""
 		}
 	}
-	same, err := g.isSame(ctx, nodeStorage{node, storage}, name, at)
+	same, err := st.isSame(ctx, nodeStorage{node, storage}, name, at)
 	switch {
 	case err != nil:
 		return true, err.Error()
@@ -232,10 +232,10 @@ func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid st
 
 // whyDiskMayBeLeft returns why a guest's disk may be on another node than the guest, whose configuration can move
 // without its disks. Empty if the guest's node has a volume of that name.
-func (g *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, volid string) string {
-	if g.byName(guest.storage).On(guest.node) {
+func (st *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, volid string) string {
+	if st.byName(guest.storage).On(guest.node) {
 		_, name, _ := strings.Cut(volid, ":")
-		switch there, err := g.row(ctx, guest, name); {
+		switch there, err := st.row(ctx, guest, name); {
 		case err != nil:
 			return err.Error()
 		case there != nil:
