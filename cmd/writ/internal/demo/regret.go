@@ -127,7 +127,7 @@ func (r *regret) keepAndRetry(ctx context.Context, w *world) error {
 	}
 	r.retried = got.answer()
 	w.show.answer("DELETE 201 again", r.retried)
-	w.row("under the same standing order: DELETE 201 again", r.retried.word(), w.effectsSince(before))
+	w.row("by the same tool: DELETE 201 again", r.retried.word(), w.effectsSince(before))
 	r.after, err = mustGuest(w, vmid)
 	return err
 }
