@@ -79,7 +79,8 @@ func TestTheRecycleBin(t *testing.T) {
 	}
 	bob.sees("old-shop was kept", "alice kept it")
 	alice.goes("#/ops")
-	alice.sees("old-shop was kept", "Kept", "One guest is in the recycle bin")
+	alice.sees("old-shop was kept", "Kept", "One guest is in the recycle bin", "bob approved “Destroy old-shop”", "bob got a passkey")
+	alice.until("sees the keep once", `() => read().split('old-shop was kept').length === 2`)
 	s.part("with changes by other tools", func(t *testing.T) { s.changesAreShown(t, alice) })
 
 	build := alice.asksWhy(108, "Replaced by build-9")

@@ -88,3 +88,21 @@ func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoveSendsPersonOneNotice(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s := newCISite(t, 1)
+	s.inBubble(t, func(t *testing.T) {
+		var person, program inbox
+		stop := s.notify(notice.Recipient{Name: "alice", Target: &person}, notice.Recipient{Name: "hook", Target: &program, Program: true})
+		sleep(time.Second)
+		tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
+		s.must(tool.remove(t.Context(), firstInBin))
+		sleep(2 * time.Minute)
+		stop()
+		if len(person.titles) != 1 || !strings.HasPrefix(person.titles[0], "Destroy ") || len(program.titles) != 2 {
+			t.Errorf("a person got %q, and a program %q", person.titles, program.titles)
+		}
+	})
+}
