@@ -37,9 +37,10 @@ type Decision struct {
 	By     []string `json:"by,omitempty"`
 	Text   string   `json:"text"`
 	Detail string   `json:"detail,omitempty"`
-	// Nonce and Target are those of the approved request.
+	// Nonce, Target and Reason are those of the approved request. A search for it also finds its approvals.
 	Nonce  op.Nonce  `json:"nonce,omitempty"`
 	Target op.Target `json:"target,omitzero"`
+	Reason string    `json:"reason,omitempty"`
 	// Cursor begins a page with this decision.
 	Cursor Cursor `json:"-"`
 }
@@ -79,6 +80,7 @@ func approvalOf(ctx context.Context, view *projections.Changes, e eventstore.Rec
 	payload, _, err := view.Get(ctx, asked+string(approved.Nonce))
 	if doc, ok := requestedDocument(payload); ok {
 		d.Text, d.Target = fmt.Sprintf("%s approved “%s”", approved.Person, notice.IntentText(doc)), doc.Target
+		d.Reason = doc.Reason
 	}
 	return d, err
 }
@@ -173,10 +175,12 @@ func (d *Decision) matches(q *Query) bool {
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):
 		return false
+	case len(q.Search) >= minIDSearch && strings.HasPrefix(string(d.Nonce), strings.ToLower(q.Search)):
+		return true
 	}
 	texts := append([]string{d.Text, d.Detail}, d.By...)
 	if d.Nonce != "" {
-		texts = append(texts, d.Target.String())
+		texts = append(texts, d.Target.String(), d.Reason)
 	}
 	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(q.Search))
 }

@@ -168,8 +168,8 @@ const rowOf = ({ op, change, gap, decision, destroyed_outside: outside }) =>
   op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : decision ? decisionRow(decision) : outsideRow(outside);
 
 const decisions = {
-  approval: { word: 'Approved', sign: 'done', colour: 'quiet' }, freeze: { word: 'Frozen', sign: 'shield', colour: 'look' },
-  unfreeze: { word: 'Unfrozen', sign: 'shield', colour: 'quiet' }, policy: { word: 'Policy', sign: 'tool', colour: 'quiet' },
+  approval: { word: 'Approved', sign: 'sign', colour: 'quiet' }, freeze: { word: 'Frozen', sign: 'shield', colour: 'look' },
+  unfreeze: { word: 'Unfrozen', sign: 'shield', colour: 'quiet' }, policy: { word: 'Policy', sign: 'key', colour: 'quiet' },
 };
 
 const decisionRow = d => ({

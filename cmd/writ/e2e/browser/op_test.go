@@ -36,7 +36,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 		alice.sees("cache-2 was destroyed")
 		alice.fills("Search", wanted)
 		alice.do("press Enter", pressEnter)
-		alice.sees("One match for “"+wanted+"”", "web-3 was destroyed")
+		alice.sees("Two matches for “"+wanted+"”", "web-3 was destroyed", "dave approved “Destroy web-3”")
 		alice.seesNo("cache-2")
 	}
 	alice.fills("Search", nonce)

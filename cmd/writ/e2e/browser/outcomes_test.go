@@ -53,7 +53,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 		t.Errorf("the chart has %d bars, want one for each outcome", bars)
 	}
 	seen := make(map[string]int)
-	for _, row := range get[[][]string](alice, `[...document.querySelectorAll('tbody tr:not(.day)')].map(r =>
+	for _, row := range get[[][]string](alice, `[...document.querySelectorAll('tbody tr:not(.day):has(a[href^="#/op/"])')].map(r =>
 		[r.querySelector('use').getAttribute('href'), getComputedStyle(r.querySelector('.mark')).backgroundColor, r.querySelector('.state').innerText])`) {
 		for _, mark := range row {
 			seen[mark]++

@@ -92,7 +92,7 @@ func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
 func TestRemoveSendsPersonOneNotice(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	s := newCISite(t, 1)
+	s := newCISite(t, 12)
 	s.inBubble(t, func(t *testing.T) {
 		var person, program inbox
 		stop := s.notify(notice.Recipient{Name: "alice", Target: &person}, notice.Recipient{Name: "hook", Target: &program, Program: true})
