@@ -18,8 +18,20 @@ export function changeText(c) {
   if (c.count) return capital(c.reason);
   if (c.outcome === 'refused' && c.status === 401) return 'A sign-in failed';
   const { what, how } = meaningOf(c);
+  if (c.outcome === 'started') return `Proxmox VE began to ${beganText(what, how)}`; // writ doesn't follow the task
   return { refused: `${what} was not ${how}`, done: `${what} was ${how}`, failed: `${what} could not be ${how}`,
     running: `${what} is being ${how}` }[c.outcome] ?? `${what} may have been ${how}`;
+}
+
+const infinitives = {
+  changed: 'change', started: 'start', stopped: 'stop', restarted: 'restart', suspended: 'suspend', resumed: 'resume', cloned: 'clone',
+  migrated: 'migrate', turned: 'turn', snapshotted: 'snapshot', destroyed: 'destroy', created: 'create', deleted: 'delete', called: 'run',
+};
+
+// beganText turns 'A container' and 'created as 109' into 'create a container as 109'.
+function beganText(what, how) {
+  const [verb, ...rest] = how.split(' ');
+  return [infinitives[verb] ?? verb, what.replace(/^(A|Container|Virtual) /, word => word.toLowerCase()), ...rest].join(' ');
 }
 
 function meaningOf({ method, path, params, name }) {
@@ -59,7 +71,7 @@ export const callText = ({ method, path, params }) => [`${method} ${path}`, ...p
 export function answerText({ outcome, status }) {
   if (outcome === 'refused') return 'Nothing was done.';
   if (outcome === 'failed') return `Proxmox VE answered with error ${status}.${status >= 500 ? ' A part may be in effect.' : ''}`;
-  if (outcome === 'started') return 'Proxmox VE accepted it. Its task can have failed later.';
+  if (outcome === 'started') return 'Proxmox VE runs it as a task. The task’s log there shows how it ended.';
   if (outcome === 'done') return 'Proxmox VE accepted it.';
   return outcome === 'running' ? 'Proxmox VE hasn’t answered yet.' : 'No answer of Proxmox VE is on record.';
 }

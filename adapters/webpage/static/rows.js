@@ -99,8 +99,8 @@ export const unknownRow = o => row({
 });
 
 // unknownText explains in a sentence why the outcome is unknown.
-export const unknownText = o => o.state === 'launching' ? 'Proxmox VE never answered the request.'
-  : 'Proxmox VE accepted the request, but the result is unknown.';
+export const unknownText = o => o.state === 'launching' ? 'Proxmox VE never answered the call.'
+  : 'Proxmox VE accepted the call, but the result is unknown.';
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({

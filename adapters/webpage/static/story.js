@@ -25,7 +25,7 @@ const tellers = {
     text: e.keyless ? `${e.submitted_by} started it. It takes nothing away, so policy ${e.policy_serial} needs no signature.`
       : e.standing ? `${e.submitted_by} started it under the standing order ${e.standing.order.slice(0, 8)}, ` +
         `which ${people(e.signers)} signed.`
-        : `Enough people had signed: ${people(e.signers)}, as ${e.role}. Policy ${e.policy_serial} allows it.`,
+        : `Enough people had approved: ${people(e.signers)}, as ${e.role}. Policy ${e.policy_serial} allows it.`,
   }],
   OpLaunching: e => [
     {

@@ -167,7 +167,7 @@ export function whyText(op, before) {
       const old = before ?? namesIn(op.detail)?.signed;
       return `The request was for ${old && old !== op.name ? old : `an earlier ${op.name || 'machine'}`}, which had this number before.`;
     }
-    return 'It had changed since people signed. Nothing was done.';
+    return 'It had changed since people approved it. Nothing was done.';
   }
   if (op.state !== 'failed') return '';
   const known = obstaclesIn(op.detail).map(o => reasons[o.field]).find(Boolean);

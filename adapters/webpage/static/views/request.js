@@ -115,11 +115,11 @@ export async function show(place, [nonce], context) {
     return request.wait?.state === 'stranded';
   }
 
-  // haveSigned names the people who have signed, the reader first.
-  function haveSigned() {
+  // haveApproved names the people who have approved, the reader first.
+  function haveApproved() {
     if (request.standing) return `It was removed ${underOrderOf(request.standing.signed_by)}, and needs no approval.`;
     const people = request.approvals.map(a => a.person === me ? 'you' : a.person).sort((a, b) => (b === 'you') - (a === 'you'));
-    return `${listText(people).replace('you', 'You')} ${people.length === 1 && people[0] !== 'you' ? 'has' : 'have'} signed.`;
+    return `${listText(people).replace('you', 'You')} ${people.length === 1 && people[0] !== 'you' ? 'has' : 'have'} approved.`;
   }
 
   function asked() {
@@ -134,7 +134,7 @@ export async function show(place, [nonce], context) {
             time(request.ended_at),
             request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
         approved() && [
-          `${haveSigned()} `,
+          `${haveApproved()} `,
           stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
         ],
         request.state !== 'open' ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
@@ -150,7 +150,7 @@ export async function show(place, [nonce], context) {
     const op = opOf(request), running = isRunning(op), unknown = op.indeterminate;
     return {
       headline: newsText(op, unknown),
-      lead: running ? `${haveSigned()} It goes on by itself, so you can close this page.`
+      lead: running ? `${haveApproved()} It goes on, and you can close this page.`
         : unknown ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')]
         : named(whyText(op, request.name), request) || `It was done ${relativeText(Date.parse(op.since))}.`,
       body: [steps(request, op), element('p', { key: 'story' }, element('a', { href: `#/op/${nonce}` }, 'Everything that happened'))],
@@ -179,7 +179,7 @@ export async function show(place, [nonce], context) {
       (request.after ? element('a', { class: `button ${first}`, key: 'both', href: `#/together/${nonce}` },
         'Approve it with the shutdown')
         : element('button', { class: first, type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
-          state.busy || (state.signature ? 'Send the signature again'
+          state.busy || (state.signature ? 'Send the approval again'
             : element('span', {}, named(`Approve: ${lower(orderText(request))}`, request)))));
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {},
@@ -193,11 +193,11 @@ export async function show(place, [nonce], context) {
   async function approve(passkeys) {
     await act('Waiting for your passkey…', async () => {
       state.signature ??= await sign(orders, order.payload, passkeys, context.signal);
-      state.busy = 'Sending your signature…';
+      state.busy = 'Sending your approval…';
       draw();
       request = asSigned(await post(`${path}/signatures`, state.signature), order);
-      state.said = 'Your signature is on record.';
-    }, () => request.approvals.some(a => a.key === state.signature?.key) ? 'Your signature is on record.' : '');
+      state.said = 'Your approval is on record.';
+    }, () => request.approvals.some(a => a.key === state.signature?.key) ? 'Your approval is on record.' : '');
   }
 
   async function decline(reason) {
@@ -280,7 +280,7 @@ function warnings(request, guest, fresh, signed) {
     }),
     obstacles.length > 0 &&
       {
-        more: `If it ${signed ? 'runs' : 'is signed'} before that, ` +
+        more: `If it ${signed ? 'runs' : 'is approved'} before that, ` +
           `nothing ${signed ? 'is done' : 'runs'} and it must be requested again.`,
       },
     usersWarning(request),
@@ -398,7 +398,7 @@ function steps(request, op) {
       at && time(at, 'seconds'));
   return element('section', { key: 'steps' }, element('ol', { class: 'steps' },
     request.standing ? step('signed', 'safe', 'done', `Removed ${underOrderOf(request.standing.signed_by)}`, request.made_at)
-      : step('signed', 'safe', 'done', `Signed by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
+      : step('signed', 'safe', 'done', `Approved by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
     sent && step('same', 'safe', 'done', op.target.guest ? 'Still the same machine' : 'Nothing has changed'),
     running ? step('now', 'yours', 'running',
       op.state === 'started' ? 'Looking at the target again' : 'Proxmox VE is working on it', undefined, true)
@@ -413,7 +413,7 @@ export function standing(request, order, policy, session) {
   if (order.refused) return { why: 'This request can’t be approved.' };
   if (order.signed.standing_order) return { why: 'A standing order covers this, so it takes no approval.' };
   if (order.lacksShutdown) return { why: 'The guest’s shutdown isn’t requested yet.' };
-  if (!session.scopes.includes('submit') || !policy) return { why: 'You can read this, but not sign it: that needs the scope submit.' };
+  if (!session.scopes.includes('submit') || !policy) return { why: 'You can read this, but not approve it: that needs the scope submit.' };
   // On the service's own machine callers aren't told apart. The key shows who has signed.
   const local = session.by === 'local', me = session.person ?? session.name;
   const signed = new Set(request.approvals.map(a => a.person));
@@ -421,10 +421,10 @@ export function standing(request, order, policy, session) {
   const role = policy.roles.find(r => r.name === order.signed.role);
   if (!local && !request.may_sign.includes(me)) {
     if (signed.has(me)) {
-      return { why: `You have signed.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
+      return { why: `You have approved.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
     }
     if (alike(order.signed.requested_by, me) && !role?.requester_counts) return { why: 'You requested this, so others must approve it.' };
-    if (!role?.holders.includes(me)) return { why: `People sign this as ${order.signed.role}, and you don’t hold that role.` };
+    if (!role?.holders.includes(me)) return { why: `People approve this as ${order.signed.role}, and you don’t hold that role.` };
     const none = !policy.keys.some(k => k.person === me && k.counts);
     return { why: none ? 'You have no key yet.' : 'None of your keys counts for this role.', make: none };
   }

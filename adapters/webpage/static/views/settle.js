@@ -120,7 +120,7 @@ export async function show(place, [nonce, handedOn], context) {
     if (item.corrupt || !item.revision) {
       return element('p', { key: 'no' },
         item.corrupt ? `It can’t be settled, because its record is damaged: ${plain(item.corrupt)}`
-          : 'Nothing was sent to Proxmox VE yet. It ends by itself, and there is nothing to settle.');
+          : 'Nothing was sent to Proxmox VE yet. It ends on its own, and there is nothing to settle.');
     }
     if (roles.length === 0) return element('p', { key: 'no' }, 'The policy has no role that settles operations (resolve: true).');
     const others = [...new Set(policy.keys.map(k => k.person))].filter(p => p !== me);

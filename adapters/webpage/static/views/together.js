@@ -77,7 +77,7 @@ export async function show(place, [list], context) {
 
   function draw() {
     const open = undecided();
-    const title = open.length === 0 ? 'Nothing is left to sign here'
+    const title = open.length === 0 ? 'Nothing is left to approve here'
       : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
@@ -132,7 +132,7 @@ export async function show(place, [list], context) {
 
   function decide(open, refused) {
     const each = open.map(({ request, order }) => standing(request, order, policy, session));
-    const stops = refused ? { why: 'These can’t be signed.' } : each.find(s => s.why);
+    const stops = refused ? { why: 'These can’t be approved.' } : each.find(s => s.why);
     // A passkey must count for all of them.
     const passkeys = stops ? []
       : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
@@ -144,7 +144,7 @@ export async function show(place, [list], context) {
         disabled: Boolean(state.busy),
         onclick: () => approve(open, passkeys),
       },
-        state.busy || (state.signature ? 'Send the signature again' : `Approve all ${open.length}`));
+        state.busy || (state.signature ? 'Send the approval again' : `Approve all ${open.length}`));
     const declines = open.every(({ request, order }) =>
       mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
     return element('section', { class: 'act decide', key: 'decide' },
@@ -168,11 +168,11 @@ export async function show(place, [list], context) {
       // guest that is shut down for nothing.
       const first = open.filter(({ order }) => order.signed.after);
       for (const [i, entry] of [...new Set([...first, ...open])].entries()) {
-        state.busy = `Sending your signature: ${i + 1} of ${open.length}…`;
+        state.busy = `Sending your approval: ${i + 1} of ${open.length}…`;
         draw();
         entry.request = await post(`${pathOf(entry.request.nonce)}/signatures`, state.signature);
       }
-      state.said = 'Your signature is on record.';
+      state.said = 'Your approval is on record.';
       state.signature = undefined;
     } catch (problem) {
       if (context.signal.aborted) return;

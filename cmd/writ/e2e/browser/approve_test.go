@@ -103,12 +103,12 @@ func (w *four) twoApprove(t *testing.T) {
 	bob.sees("local-lvm:vm-199-disk-0", "writ requests show")
 	bob.looks("request")
 	bob.clicks("Approve: destroy")
-	bob.sees("Your signature is on record", "You have signed. It needs carol")
+	bob.sees("Your approval is on record", "You have approved. It needs carol")
 
 	carol.open("/" + address)
 	carol.sees("bob, today at", "with a passkey", "1 approval missing: you")
 	carol.clicks("Approve: destroy")
-	carol.sees("long-ago was destroyed", "Signed by bob and carol", "Still the same machine")
+	carol.sees("long-ago was destroyed", "Approved by bob and carol", "Still the same machine")
 	carol.looks("followed")
 	if w.hasGuest(199) {
 		t.Error("the guest is still there")
@@ -144,7 +144,7 @@ func (w *four) severalAtOnce(t *testing.T) {
 			p.looks("together")
 		}
 		p.clicks("Approve all 3")
-		p.sees("Nothing is left to sign here", "Your signature is on record")
+		p.sees("Nothing is left to approve here", "Your approval is on record")
 	}
 	w.carol.goes("#/")
 	w.carol.sees("ci-runner-0 was destroyed", "ci-runner-1 was destroyed", "ci-runner-2 was destroyed") // requests look at all guests
@@ -188,7 +188,7 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 	w.bob.sees("Approve two requests together?", "declined")
 	w.bob.seesNo("batch-1")
 	w.bob.clicks("Approve all 2")
-	w.bob.sees("Nothing is left to sign here", "Your signature is on record")
+	w.bob.sees("Nothing is left to approve here", "Your approval is on record")
 	for i, n := range asked {
 		h, err := request.Load(t.Context(), w.service.Store, op.Nonce(n))
 		w.must(err)
@@ -231,7 +231,7 @@ func (w *four) shutDownFirst(t *testing.T) {
 		p.clicks("Approve it with the shutdown")
 		p.sees("Approve two requests together?", "Destroy virtual machine 160", "Shut down virtual machine 160")
 		p.clicks("Approve all 2")
-		p.sees("Nothing is left to sign here")
+		p.sees("Nothing is left to approve here")
 	}
 	w.carol.open("/" + address)
 	w.carol.sees("old-shop was destroyed")
@@ -291,7 +291,7 @@ func (p *person) approves(address string) {
 	p.t.Helper()
 	p.open("/" + address)
 	p.clicks("Approve: destroy")
-	p.until("has signed", `() => /you (and \w+ )?have signed|signed by \w/.test(read())`)
+	p.until("has signed", `() => /you (and \w+ )?have approved|approved by \w/.test(read())`)
 }
 
 // After an answer that was lost the page looks how the request stands, and hands in the same
@@ -307,7 +307,7 @@ func (w *four) anAnswerIsLost(t *testing.T) {
 		if (options.method === 'POST') throw new TypeError('the answer is lost')
 		return answer`)
 	bob.clicks("Approve: destroy")
-	bob.sees("Your signature is on record")
+	bob.sees("Your approval is on record")
 
 	carol.open("/" + address)
 	carol.sees("Approve: destroy")
@@ -320,7 +320,7 @@ func (w *four) anAnswerIsLost(t *testing.T) {
 		if (options.method === 'POST') window.posts = (window.posts ?? 0) + 1
 		return real(path, options)`)
 	get[bool](carol, `(() => {
-		const button = [...document.querySelectorAll('button')].find(b => b.innerText === 'Send the signature again')
+		const button = [...document.querySelectorAll('button')].find(b => b.innerText === 'Send the approval again')
 		button.click(), button.click()
 		return true
 	})()`)
@@ -355,7 +355,7 @@ func (w *four) itIsWithdrawn(t *testing.T) {
 	for _, p := range []*person{w.carol, bob} {
 		p.approves(address)
 	}
-	bob.sees("web-107 will be destroyed", "You and carol have signed. It runs on "+day)
+	bob.sees("web-107 will be destroyed", "You and carol have approved. It runs on "+day)
 	bob.looks("waits")
 	alice.sees("web-107 will be destroyed")
 	alice.clicks("Decline")

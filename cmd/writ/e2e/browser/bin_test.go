@@ -55,7 +55,7 @@ func TestTheRecycleBin(t *testing.T) {
 	s.frameIsSigned(bob, shop)
 	bob.looks("request")
 	bob.clicks("Approve: destroy old-shop")
-	bob.sees("old-shop is in the recycle bin", "You have signed")
+	bob.sees("old-shop is in the recycle bin", "You have approved")
 	bob.seesNo("approval missing", "Expires")
 	bob.looks("approved")
 	s.agentsGuestStays(bob, 104, "ci-4")
@@ -206,7 +206,7 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 		bob.looks(page)
 	}
 	bob.clicks("Approve all 2")
-	bob.sees("Nothing is left to sign here")
+	bob.sees("Nothing is left to approve here")
 	bob.goes("#/request/" + made.Nonce)
 	bob.sees("db-2 is in the recycle bin")
 }

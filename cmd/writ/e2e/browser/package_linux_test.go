@@ -86,7 +86,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	ben.open("/")
 	ben.clicks("Destroy web-1")
 	ben.clicks("Approve: destroy web-1")
-	ben.sees("web-1 is in the recycle bin", "You have signed")
+	ben.sees("web-1 is in the recycle bin", "You have approved")
 	if m.answers > mostAnswers {
 		t.Errorf("the path took %d answers, want at most %d", m.answers, mostAnswers)
 	}

@@ -68,7 +68,7 @@ func (w *four) noneIsOffered(t *testing.T) {
 	})()`)
 	bob.clicks("Approve: destroy")
 	bob.sees("bob signed without a FIDO PIN")
-	bob.seesNo("Your signature is on record")
+	bob.seesNo("Your approval is on record")
 
 	bob.open("/" + alice.asks("guest-stop", 109, time.Hour))
 	bob.sees("must be made in a terminal", "writ approve ")

@@ -59,7 +59,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	nonce := get[string](bob, `await fetch('/v1/bin').then(a => a.json()).then(b => b.guests.find(g => g.name === 'photos').nonce)`)
 	bob.goes("#/request/" + nonce)
 	bob.sees("photos is in the recycle bin", "It was removed under alice’s standing order, and needs no approval")
-	bob.seesNo("Approve:", "Don’t approve this", "signed.")
+	bob.seesNo("Approve:", "Don’t approve this", "approved.")
 	bob.isOnAPhone()
 	bob.sees("Switched off")
 	bob.needsNoScrolling()

@@ -75,7 +75,7 @@ test('what becomes of an operation', () => {
   // The same name, and another machine.
   assert.equal(whyText({ ...blocked, name: 'web-3', detail: 'expect.smbios_uuid: signed for "a", the host has "b"' }), 'The request was for an earlier web-3, which had this number before.');
   // The same machine, and another name.
-  assert.equal(whyText({ ...blocked, detail: 'expect.name: signed for "a", the host has "b"' }), 'It had changed since people signed. Nothing was done.');
+  assert.equal(whyText({ ...blocked, detail: 'expect.name: signed for "a", the host has "b"' }), 'It had changed since people approved it. Nothing was done.');
 });
 
 test('changes that passed the gateway', () => {
@@ -85,7 +85,9 @@ test('changes that passed the gateway', () => {
       'web-3 was changed', 'memory: 2048 → 4096', 'Proxmox VE accepted it.'],
     [{ method: 'PUT', path: config, outcome: 'failed', status: 500, params: [{ name: 'cipassword' }, { name: 'delete', value: 'net0,net1' }, { name: 'net0', old: 'virtio' }] },
       'Virtual machine 105 could not be changed', 'cipassword: value not recorded, net0: virtio → removed, net1: removed', 'Proxmox VE answered with error 500. A part may be in effect.'],
-    [{ method: 'POST', path: '/nodes/pve1/lxc/200/status/start', outcome: 'started', task: 'UPID:1', params: [] }, 'Container 200 may have been started', '', 'Proxmox VE accepted it. Its task can have failed later.'],
+    [{ method: 'POST', path: '/nodes/pve1/lxc/200/status/start', outcome: 'started', task: 'UPID:1', params: [] }, 'Proxmox VE began to start container 200', '', 'Proxmox VE runs it as a task. The task’s log there shows how it ended.'],
+    [{ method: 'POST', path: '/nodes/pve1/qemu/105/snapshot', name: 'web-3', outcome: 'started', params: [] },
+      'Proxmox VE began to snapshot web-3', '', 'Proxmox VE runs it as a task. The task’s log there shows how it ended.'],
     [{ method: 'POST', path: '/nodes/pve1/qemu', outcome: 'unknown', params: [{ name: 'name', value: 'web-9' }, { name: 'vmid', value: '109' }] },
       'web-9 may have been created as 109', 'name: web-9, vmid: 109', 'No answer of Proxmox VE is on record.'],
     [{ method: 'DELETE', path: '/access/users/eve@pve', outcome: 'running', params: [] }, '/access/users/eve@pve is being deleted', '', 'Proxmox VE hasn’t answered yet.'],
