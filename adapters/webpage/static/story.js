@@ -33,7 +33,7 @@ const tellers = {
       exact: machineText(e.observed),
     },
     {
-      text: 'The request went on record, and then to Proxmox VE, once.',
+      text: 'The call went on record, and then to Proxmox VE, once.',
       exact: `${e.request.method} ${e.request.path}${e.request.query ? `?${e.request.query}` : ''}`,
     },
   ],

@@ -93,7 +93,7 @@ export async function show(place, [nonce], context) {
               !isGone(op) && openInHost(context.session, op.target.guest)),
           op.upid && taskLog()),
         element('section', { key: 'check' }, element('h2', {}, 'Check it yourself'), factList([
-          ['Order', element('code', {}, nonce)],
+          ['ID', element('code', {}, nonce)],
           ['Every event', element('code', {}, `writ ops show ${nonce.slice(0, 8)}`)],
           [blocked ? 'Why blocked' : 'Why allowed', element('code', {}, `writ audit why ${nonce.slice(0, 8)}`)],
         ]))));

@@ -63,7 +63,7 @@ export async function show(place, [nonce, handedOn], context) {
   function known() {
     const lines = [
       guest && sent && element('b', {}, named(presenceText(guest, sent.observed), guest)),
-      sent && ['It began to send the request to ', sent.node, ' ', time(sent.at, 'within'), ', and won’t repeat it.'],
+      sent && ['It began to send the call to ', sent.node, ' ', time(sent.at, 'within'), ', and won’t repeat it.'],
       ...new Set(item.detail?.split('; ').map(fullStop)),
     ].filter(Boolean);
     return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'),
@@ -185,9 +185,9 @@ export async function show(place, [nonce, handedOn], context) {
         said.effect !== 'none' &&
           element('p', {},
             'writ then stops holding back other operations on this target. ' +
-              'A late request of this job could still act on whatever has the target’s number by then.')),
+              'A late request of this operation could still act on whatever has the target’s number by then.')),
       element('div', {}, element('dl', { class: 'fields' },
-        field('Order', [element('code', {}, said.nonce)], true),
+        field('Operation', [element('code', {}, said.nonce)], true),
         field('Attempt', said.attempt),
         field('After event', said.revision),
         field('Signed as', said.role),

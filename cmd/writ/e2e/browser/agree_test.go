@@ -150,7 +150,7 @@ func showTheCallInABatch(p *person) {
 	shown := get[string](p, `await (async () => {
 		const [documents, frame, bytes] = await Promise.all(['document', 'frame', 'bytes'].map(m => import('/assets/order/' + m + '.js')))
 		const signed = documents.readOrder(bytes.fromBase64('`+base64.StdEncoding.EncodeToString(payload)+`'))
-		const order = frame.orderFrame({ signed, sha256: '0'.repeat(64) }, { folded: true, showLosses: true })
+		const order = frame.orderFrame({ signed, sha256: '0'.repeat(64) }, { withDetails: true })
 		order.querySelector(':scope > details').remove()
 		return order.textContent
 	})()`)

@@ -98,7 +98,7 @@ func (w *four) twoApprove(t *testing.T) {
 
 	bob.open("/" + address)
 	bob.sees("Destroy long-ago?", "alice requested it", "There is no backup",
-		"Lost for good", "1 disk with 4 GiB")
+		"Lost for good", "1 disk with 4 GiB", "Switched off")
 	bob.clicks("Show details")
 	bob.sees("local-lvm:vm-199-disk-0", "writ requests show")
 	bob.looks("request")

@@ -21,7 +21,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 	held.Release()
 	alice.sees(
 		"web-3 was destroyed", "alice requested it: OPS-123: <i>retire</i> web-3",
-		"dave approved it", "Enough people had signed: dave, as operator",
+		"dave approved it", "Enough people had approved: dave, as operator",
 		"DELETE /nodes/pve1/qemu/105", "UPID:pve1:", nonce, "writ audit why "+nonce[:8],
 	)
 	alice.clicks("Task log")

@@ -130,7 +130,8 @@ func (w *four) anotherOrderIsShown(t *testing.T) {
 		const order = JSON.parse(text)
 		request.document = btoa(text.replace(order.expect.plan, await plan.planDigest(order, plan.lostItems(request.plan.takes_away))))`)
 	bob.goes(address)
-	bob.clicks("Show details")
+	bob.sees("Replication jobs: local-lvm:vm-107-disk-0") // outside the fold
+	bob.readsFrames()
 	bob.sees("Disks local-lvm:vm-107-disk-0", "Replication jobs local-lvm:vm-107-disk-0")
 	bob.meetsNothing()
 	bob.goes("#/")

@@ -162,7 +162,7 @@ test('every event of an op is told', () => {
   const story = storyOf(known.events.map((type, revision) => ({ type, data, revision, at: '2026-11-23T09:00:00Z' })));
   assert.ok(story.length > known.events.length);
   for (const { text } of story) assert.ok(!/undefined|can’t read|\.\.|null/.test(text), text);
-  assert.equal(story[0].text, 'Enough people had signed: bob and carol, as operator. Policy 7 allows it.');
+  assert.equal(story[0].text, 'Enough people had approved: bob and carol, as operator. Policy 7 allows it.');
   assert.match(storyOf([{ type: 'OpDreamt', revision: 0, data: {} }])[0].text, /OpDreamt/);
   assert.match(storyOf([{ type: 'OpStarted', revision: 0 }])[0].text, /can’t read/);
 });
