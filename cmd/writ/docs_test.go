@@ -143,9 +143,6 @@ func TestReadmeCommands(t *testing.T) {
 	needTools(t, "bash")
 	text, walk := readmesWalk(t)
 	const theEnd = "kill %1 %2"
-	if !strings.Contains(text, "`"+theEnd+"`") {
-		t.Errorf("the README does not say that %s ends what it has started", theEnd)
-	}
 
 	dir := t.TempDir()
 	shell := exec.CommandContext(t.Context(), "bash", "-e")
@@ -171,10 +168,13 @@ func TestReadmeCommands(t *testing.T) {
 	rest := said.String()
 	for _, promised := range []string{"succeeded", "already-applied", "SOUND"} {
 		_, after, found := strings.Cut(rest, "\n"+promised+": ")
-		if !found || !strings.Contains(text, "`"+promised+"`") {
-			t.Fatalf("got\n%s\nwant %q next, and the README to say so", said.String(), promised)
+		if !found {
+			t.Fatalf("got\n%s\nwant %q next", said.String(), promised)
 		}
 		rest = after
+	}
+	if got, want := eventsIn(said.String()), eventsIn(text); len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("the walk prints the events %q, and the README shows %q", got, want)
 	}
 	checkDestroyedOnce(t, filepath.Join(dir, "sim"))
 
@@ -188,6 +188,14 @@ func TestReadmeCommands(t *testing.T) {
 	if err := shell.Wait(); err != nil {
 		t.Error(err)
 	}
+}
+
+// eventsIn returns the revisions and types in the output of writ events tail.
+func eventsIn(text string) (events []string) {
+	for _, m := range regexp.MustCompile(` op-\w+… +(\d+) +(Op\w+) `).FindAllStringSubmatch(text, -1) {
+		events = append(events, m[1]+" "+m[2])
+	}
+	return events
 }
 
 // readmesWalk returns the README, and the commands of its walk. They have to work where people

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,7 +18,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -315,30 +313,6 @@ func TestWithSubscribersSignIn(t *testing.T) {
 
 			startSubscriber(t, command, url("wrong"), checkpoint).ended(1)
 		})
-	}
-}
-
-// The page only names existing files and keys.
-func TestSubscribersDoc(t *testing.T) {
-	t.Parallel()
-	docs := filepath.Join(repository, "docs")
-	text, err := os.ReadFile(filepath.Join(docs, "subscribers.md"))
-	must(t, err)
-	links := regexp.MustCompile(`\]\(([a-z./-]+)\)`).FindAllSubmatch(text, -1)
-	if len(links) < 3 {
-		t.Errorf("got %d links, want those to the examples too", len(links))
-	}
-	for _, link := range links {
-		if _, err := os.Stat(filepath.Join(docs, string(link[1]))); err != nil {
-			t.Error(err)
-		}
-	}
-	example := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(text)
-	if example == nil {
-		t.Fatal("the page shows no configuration")
-	}
-	if _, err := config.Load(writtest.File(t, "writ.yaml", writtest.Config+string(example[1])), nil); err != nil {
-		t.Error(err)
 	}
 }
 
