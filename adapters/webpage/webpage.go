@@ -4,6 +4,10 @@
 // The page is one document: where one is in it stands behind the #, which no server is sent.
 // Everything in static/ is served, index.html at / and all else below /assets/. A page
 // gets no rights here: what it shows and does goes through the service's API.
+//
+// The scripts are plain ES modules without a build step. app.js explains how to make a view, and page.css holds every colour,
+// size and distance. element() inserts every string as text, because names and reasons are untrusted. The scripts in static/order
+// read, explain and encode what people sign, independently of package signedop, and tests compare the two.
 package webpage
 
 import (

@@ -3,6 +3,10 @@
 // A client is a program known by its credential: Terraform, a controller, a script. Its stream records the guests
 // that it created and saw, and what it ordered. This shows which guest it means, and whether a call repeats an
 // earlier one.
+//
+// A standing order can cover the guest under a number if the client made it last. If the client made none there, it can cover the
+// first one that the client read, unless it is limited to the client's own guests. People are asked if the client never read the
+// guest, found the number taken, or changed the identity of a guest that it didn't make. A call for any other guest is refused.
 package client
 
 import (

@@ -2,7 +2,7 @@ package notice
 
 import "time"
 
-// An Event is a record for collectors such as a SIEM. docs/collectors.md describes the members,
+// An Event is a record for collectors such as a SIEM. docs/operations.md describes the members,
 // whose names and meanings never change. A new kind may bring more of them.
 type Event struct {
 	ID   string    `json:"id"` // the same if the event is repeated

@@ -5,6 +5,10 @@
 // in with a link, whichever instances are asked.
 //
 // A person who has a passkey signs a challenge instead, which has its own stream in the same way.
+//
+// A passkey can sign in while the policy accepts it and its person has a token, if it came into the policy after that token was
+// made. So a revoked token also ends the sign-ins of its passkeys, even after a new link. A challenge is only stored once a valid
+// passkey has signed it, so asking for many fills neither the memory nor the ledger.
 package signin
 
 import (

@@ -14,8 +14,19 @@ import (
 	pve "github.com/luthermonson/go-proxmox"
 )
 
-// Typed offers the typed reads of go-proxmox that fit writ. docs/decisions.md explains why the others don't. Each sends one
-// request through Get, and returns the same errors.
+// Typed offers the typed reads of go-proxmox that fit writ. Each sends one request through Get, and returns the same errors.
+//
+// In version 0.12.0, these look suitable, but aren't:
+//   - Guests and other resources: it drops a guest's lock, and one container with cpulimit 0.5 makes the whole list fail.
+//   - A guest's configuration: it drops unknown options, adds a request for the status, and can't ask for current=1.
+//   - Users: one user who is locked out of a second factor makes the whole list fail.
+//   - Tokens: it needs another request for the user, and fails on the quoted numbers that the host sends.
+//   - The access control list: it reads a missing propagate as 0, although the API's default is 1.
+//   - Members of a pool: it requests another path, and decodes the members like resources.
+//   - Quorum: it reads a missing quorate or online as 0, where writ must report an invalid answer.
+//   - The next free VMID: it rejects a number without quotes. It also takes any status 200 to mean that a VMID is free.
+//   - Options of storages: it drops the server, export and pool, which show that two storages hold the same files.
+//   - Setup's changes and logins: it sends JSON instead of the form that setup shows, and drops the flag for a second factor.
 type Typed struct {
 	at  Endpoint
 	get func(ctx context.Context, at Endpoint, path string) (Reply, error)

@@ -73,7 +73,7 @@ func (a *app) backup(ctx context.Context, configPath, to string) (err error) {
 		return err
 	}
 	if c.Store.Remote() {
-		return errors.New("the ledger is in EventStoreDB, which has its own tools for backups: see Back up in docs/operating.md")
+		return errors.New("the ledger is in EventStoreDB, which has its own tools for backups: see Back up in docs/operations.md")
 	}
 	m := archive.Manifest{MadeAt: a.Now().UTC()}
 	m.Machine, _ = os.Hostname() // only shown to people
