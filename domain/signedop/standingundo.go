@@ -58,7 +58,8 @@ func (s StandingOrder) checkUndo() error {
 	}
 	for i, c := range s.Classes {
 		if c != op.GuestDestroy && c != op.GuestStop && c != op.GuestShutdown {
-			return malformed(fmt.Sprintf("classes[%d]", i), "the recycle bin can't undo %s: allow it in another standing order, without undo", c)
+			return malformed(fmt.Sprintf("classes[%d]", i),
+				"the recycle bin can't undo %s: allow it in another standing order, without undo", c)
 		}
 	}
 	if !slices.Contains(s.Classes, op.GuestDestroy) {

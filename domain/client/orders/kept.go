@@ -169,7 +169,8 @@ func whyKept(k *bin.Keep) string {
 	if bin.IsCaller(k.By) {
 		by = " by " + personOf(k.By)
 	}
-	return withReason(fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, text.Minute(k.At)), k.Reason)
+	warning := fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, text.Minute(k.At))
+	return withReason(warning, k.Reason)
 }
 
 // maxKeepReason leaves room in a request's reason for how to lift the keep.

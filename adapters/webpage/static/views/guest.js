@@ -25,7 +25,8 @@ export async function show(place, [number], context) {
   async function look() {
     const [now, { ops: all, caught_up: caughtUp }, { requests: open },
       { guests }] = await Promise.all([
-        describe(get, vmid), get(`/v1/ops?vmid=${vmid}&keeps_once=true&limit=200`), get('/v1/requests?state=open&limit=200'), get('/v1/bin'),
+        describe(get, vmid), get(`/v1/ops?vmid=${vmid}&keeps_once=true&limit=200`),
+        get('/v1/requests?state=open&limit=200'), get('/v1/bin'),
       ]);
     const here = ({ target }) => target.guest?.vmid === vmid;
     const gone = !now && all[0]?.class === 'guest-destroy' && all[0].outcome === 'done' ? all[0] : undefined;

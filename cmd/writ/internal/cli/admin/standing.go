@@ -149,7 +149,7 @@ func warnOfOtherOrders(ctx context.Context, w io.Writer, c *apiclient.Client, vo
 	}
 	list, err := c.Bin(ctx)
 	if err != nil {
-		fmt.Fprintf(w, "\nCan't check whether guests still wait under an earlier order: %v. See writ bin ls\n", err)
+		fmt.Fprintf(w, "\nCan't check whether guests still wait under an earlier standing order: %v. See writ bin ls\n", err)
 		return
 	}
 	guests := make(map[op.Nonce]int) // by order
