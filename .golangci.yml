@@ -251,16 +251,16 @@ linters:
       - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
       # Tests use their own files and random numbers.
-      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|golden)/
+      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|servicetest|sitetest|golden)/
         linters: [gosec]
       # Packages that tests share count as tests.
-      - path: /proxmoxtest/
+      - path: /(proxmoxtest|servicetest|sitetest)/
         linters: [revive]
         text: should have comment or be unexported
       # Everything that a test leaves open ends with it.
-      - path: _test\.go$|/proxmoxtest/
+      - path: _test\.go$|/(proxmoxtest|servicetest|sitetest)/
         linters: [bodyclose, containedctx, contextcheck]
-      - path: _test\.go$|/proxmoxtest/
+      - path: _test\.go$|/(proxmoxtest|servicetest|sitetest)/
         linters: [errcheck]
         text: Close|value is not checked$
       # The program needs its own contexts for work that must outlive a signal.

@@ -1,7 +1,9 @@
-// Package sitetest makes ledgers and simulated clusters for tests of the service.
+// Package sitetest makes ledgers and simulated clusters for tests of the service. It doesn't import the service, so tests
+// inside that package can use it. Package servicetest adds a running service.
 package sitetest
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -72,5 +74,22 @@ func LedgerIsFree(t testing.TB, dir string) {
 	}
 	if err := store.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+func NoError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Stop stops a service.
+func Stop(t *testing.T, s interface{ Stop(context.Context) error }) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	if err := s.Stop(ctx); err != nil {
+		t.Errorf("stop: %v", err)
 	}
 }

@@ -15,6 +15,6 @@ const answerTime = 10 * time.Second
 func (s *Service) Ping(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	_ = s.engine.Leadership()
+	_ = s.Engine.Leadership()
 	_, _ = leader.ReadProvenance(ctx, s.Store)
 }

@@ -1,4 +1,4 @@
-package service
+package service_test
 
 import (
 	"archive/zip"
@@ -8,14 +8,15 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,47 +24,21 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-// hook adds a recipient, and returns a function that waits for a notice with a text and returns all of it.
-func (w *gatewayWorld) hook(n config.Notify) (await func(text string) string) {
-	got := make(chan string, 100)
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		got <- string(body)
-	}))
-	w.t.Cleanup(server.Close)
-	n.Type, n.URLFile, n.SecretFile = "webhook", writtest.File(w.t, "hook",
-		server.URL), writtest.File(w.t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
-	w.conf.Notify = append(w.conf.Notify, n)
-	return func(text string) string {
-		w.t.Helper()
-		for {
-			select {
-			case body := <-got:
-				if strings.Contains(body, text) {
-					return body
-				}
-			case <-time.After(time.Minute):
-				w.t.Fatalf("%s got no notice with %q", n.Name, text)
-			}
-		}
-	}
-}
-
 func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 	t.Parallel()
-	w := newGatewaySite(t)
-	upTo := w.collect()
-	carol := w.hook(config.Notify{Name: "carol", People: []string{"carol"}, Of: []notice.Kind{notice.OpFailed}})
-	mailbox := w.hook(config.Notify{Name: "compliance", Of: []notice.Kind{notice.Seal}})
-	w.start() // the recipients get what happens from here on
-	stopTest(t, w.service)
+	w := servicetest.NewSite(t)
+	upTo := w.Collect()
+	carol := w.Hook(config.Notify{Name: "carol", People: []string{"carol"}, Of: []notice.Kind{notice.OpFailed}})
+	mailbox := w.Hook(config.Notify{Name: "compliance", Of: []notice.Kind{notice.Seal}})
+	w.Start() // the recipients get what happens from here on
+	sitetest.Stop(t, w.Service)
 
 	// The key comes with a restart, and goes with a reload.
-	honest, err := os.ReadFile(w.conf.Policy.Path)
+	honest, err := os.ReadFile(w.Conf.Policy.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := config.ReadPolicy(w.conf.Policy.Path)
+	file, err := config.ReadPolicy(w.Conf.Policy.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,20 +48,20 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 	})}
 	forged, _ := op.Marshal(doc)
 	write := func(policy []byte) {
-		if err := os.WriteFile(w.conf.Policy.Path, policy, 0o600); err != nil {
+		if err := os.WriteFile(w.Conf.Policy.Path, policy, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write(forged)
-	w.service, err = Start(t.Context(),
-		Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Pace: w.pace, SealEvery: 20 * time.Millisecond})
+	w.Service, err = service.Start(t.Context(),
+		service.Options{Config: w.Conf, Log: slog.New(slog.DiscardHandler), Pace: w.Pace, SealEvery: 20 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.gateway = w.service.GatewayURL
-	<-w.service.Ready()
+	w.Gateway = w.Service.GatewayURL
+	<-w.Service.Ready()
 	write(honest)
-	if _, err := w.service.ReloadPolicy(t.Context()); err != nil {
+	if _, err := w.Service.ReloadPolicy(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"bob got a key", "was removed"} {
@@ -98,24 +73,24 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		}
 	}
 
-	w.destroy("105")
+	w.Destroy("105")
 	upTo(op.TypeSucceeded)
 	exported, _ := json.Marshal(upTo(seal.TypeSealed))
 	seals, _, err := seal.Find(strings.NewReader(string(exported) + mailbox("writ-seal")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := audit.Verify(t.Context(), audit.NewStoreReader(w.service.Store), audit.Options{Seals: seals})
+	r, err := audit.Verify(t.Context(), audit.NewStoreReader(w.Service.Store), audit.Options{Seals: seals})
 	if err != nil || !r.Sound || r.Seals == nil || r.Seals.Matched == 0 || r.Seals.Matched > int(r.Counts.Seals) {
 		t.Fatalf("got %v, %+v and findings %+v", err, r.Seals, r.Findings)
 	}
 	var newest seal.Sealed
-	if head, err := w.service.Store.Head(t.Context(), seal.Stream); err != nil ||
+	if head, err := w.Service.Store.Head(t.Context(), seal.Stream); err != nil ||
 		op.Unmarshal(head.Data, &newest) != nil || len(newest.Changes) != 64 {
 		t.Errorf("got %+v, %v; want the digest of the gateway's newest change", newest, err)
 	}
 
-	resp, err := http.Get(w.service.URL + "/v1/audit/period?from=2020-01-01&vmid=105") //nolint:noctx // a test
+	resp, err := http.Get(w.Service.URL + "/v1/audit/period?from=2020-01-01&vmid=105") //nolint:noctx // a test
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,5 +106,14 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		if !bytes.Contains(page, []byte(want)) || len(files.File) != 2 {
 			t.Errorf("the downloaded report lacks %q, or its CSV", want)
 		}
+	}
+}
+
+func TestGuestInRecycleBinIsAnnounced(t *testing.T) {
+	t.Parallel()
+	w := servicetest.NewRecyclingWorld(t)
+	w.Remove(105)
+	if all := w.Service.CurrentNotices(t.Context()); len(all) != 1 || all[0].Kind != notice.GuestRecycled {
+		t.Errorf("people are notified of %+v, want the guest in the recycle bin", all)
 	}
 }

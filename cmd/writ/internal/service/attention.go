@@ -39,7 +39,7 @@ func (l look) sources() []attention.Source {
 	readiness := attention.Readiness{
 		Ledger: s.Store.Health, Host: l.host, Views: s.views.check,
 		Disk: func(context.Context) error { return s.checkDiskSpace() },
-		Mark: func(context.Context) error { return s.engine.MarkUnsaved() },
+		Mark: func(context.Context) error { return s.Engine.MarkUnsaved() },
 	}
 	return append(readiness.Sources(), []attention.Source{
 		{About: "whether operations can start", Read: l.instance},

@@ -55,7 +55,7 @@ func (a *attentionWatch) update(ctx context.Context, now time.Time) {
 	if a.sender != nil {
 		a.sender.ClearUnrecorded(ctx, now)
 	}
-	if a.service.engine.Leadership().Leads {
+	if a.service.Engine.Leadership().Leads {
 		ctx, cancel := context.WithTimeout(ctx, attentionEvery)
 		defer cancel()
 		due = append(due, a.service.feed().Reminders(ctx, now)...) // after an error, the next look finds the rest

@@ -33,7 +33,7 @@ func (l look) host(ctx context.Context) error {
 }
 
 func (l look) instance(context.Context) ([]attention.Entry, error) {
-	e := l.service.engine
+	e := l.service.Engine
 	return attention.OfInstance(attention.Instance{
 		Suspended: e.Suspended(), Ready: route.Ended(e.Ready()), Leader: e.Leadership().Leader,
 	}), nil
@@ -79,12 +79,12 @@ func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	orders, _, err := l.service.standingDesk.List(ctx)
+	orders, _, err := l.service.StandingDesk.List(ctx)
 	return append(attention.OfFreeze(r), attention.OfEndingOrders(orders, l.now)...), err
 }
 
 func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
-	damaged, err := l.service.desk.CountDamaged(ctx)
+	damaged, err := l.service.Desk.CountDamaged(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -92,14 +92,14 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 	if _, err := l.service.policyInForce(ctx); err != nil {
 		return all, nil //nolint:nilerr // look.policy lists that
 	}
-	open, err := l.service.desk.ListOpen(ctx)
+	open, err := l.service.Desk.ListOpen(ctx)
 	return append(all, attention.OfRequests(open, l.now)...), err
 }
 
 func (l look) bin(ctx context.Context) ([]attention.Entry, error) {
-	list := l.service.desk.ListBin
+	list := l.service.Desk.ListBin
 	if l.askHost {
-		list = l.service.desk.UpdateAndListBin
+		list = l.service.Desk.UpdateAndListBin
 	}
 	guests, unreadable, err := list(ctx, request.Caller{Name: "status", ReadsAll: true})
 	return attention.OfBin(guests, unreadable, l.now), err
@@ -107,7 +107,7 @@ func (l look) bin(ctx context.Context) ([]attention.Entry, error) {
 
 func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 	policy, err := l.service.policyInForce(ctx)
-	leads := l.service.engine.Leadership().Leads
+	leads := l.service.Engine.Leadership().Leads
 	switch lacksPolicy := errors.Is(err, engine.ErrNoPolicy) || errors.Is(err, engine.ErrStalePolicy); {
 	case lacksPolicy && !leads:
 		return nil, nil // it loads the policy when it takes over
@@ -191,7 +191,7 @@ func (l look) hostToken(context.Context) ([]attention.Entry, error) {
 	if !due {
 		return nil, nil
 	}
-	return []attention.Entry{attention.OfHostToken(l.service.host.Credential(), expires, l.now)}, nil
+	return []attention.Entry{attention.OfHostToken(l.service.Host.Credential(), expires, l.now)}, nil
 }
 
 func (l look) release(ctx context.Context) ([]attention.Entry, error) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/attention"
@@ -45,13 +46,6 @@ func wantEntries(t *testing.T, got []attention.Entry, texts ...string) {
 		return strings.Contains(e.Text, text) && e.Remedy != ""
 	}) {
 		t.Errorf("got %+v, want %q", got, texts)
-	}
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -84,31 +78,11 @@ func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
 	})
 }
 
-func TestRequestWithCorruptStreamNeedsAttention(t *testing.T) {
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.remove(105)
-	want := func(texts ...string) {
-		got, err := look{service: w.service}.requests(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		wantEntries(t, got, texts...)
-	}
-	want()
-	stream := eventstore.StreamID(request.StreamPrefix + string(w.requests()[0].Nonce))
-	junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "RequestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
-	if _, err := w.service.Store.Append(t.Context(), stream, eventstore.At(0), junk); err != nil {
-		t.Fatal(err)
-	}
-	want("1 request has a damaged record")
-}
-
 func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	point, err := private.PublicKey.Bytes()
-	noError(t, err)
+	sitetest.NoError(t, err)
 	const old, keyType = "https://old.example.org", "sk-ecdsa-sha2-nistp256@openssh.com"
 	blob := ssh.Marshal(struct{ Type, Curve, Point, Host string }{keyType, "nistp256", string(point), "old.example.org"})
 	policy, err := gate.Compile(gate.PolicyDocument{
@@ -121,7 +95,7 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"100"}}}},
 		}},
 	}, 1)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	at := func(page string, others ...string) []attention.Entry {
 		l := look{now: time.Now()}
 		return attention.OfApprovers(policy, attention.Pages{Own: page, Others: others, OfKey: l.passkeyOrigins}, l.now)
@@ -133,9 +107,9 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 
 func TestExpiringCertificateNeedsAttention(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	file := func(kind string, der []byte) string {
 		return writtest.File(t, "tls.pem", string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
 	}
@@ -144,11 +118,11 @@ func TestExpiringCertificateNeedsAttention(t *testing.T) {
 			SerialNumber: big.NewInt(1), NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days),
 		}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-		noError(t, err)
+		sitetest.NoError(t, err)
 		c := &config.Config{TLS: config.TLS{CertFile: file("CERTIFICATE", der), KeyFile: file("PRIVATE KEY", keyDER)}}
 		c.Serve.ProxmoxTLS = c.TLS
 		got, err := look{service: &Service{opts: Options{Config: c}}, now: time.Now()}.ownCertificates(t.Context())
-		noError(t, err)
+		sitetest.NoError(t, err)
 		wantEntries(t, got, want...)
 	}
 }
@@ -156,13 +130,13 @@ func TestExpiringCertificateNeedsAttention(t *testing.T) {
 func answerOf(t *testing.T, s *Service, method, path, body string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+path, strings.NewReader(body))
-	noError(t, err)
+	sitetest.NoError(t, err)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(req)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	return string(text)
 }
 
@@ -170,15 +144,15 @@ func TestRouteAndMetricShowWhatNeedsAttention(t *testing.T) {
 	t.Parallel()
 	c, _ := oneSignerSite(t)
 	s, err := startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
 	<-s.Ready()
 	policy, err := os.ReadFile(c.Policy.Path)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	wantEntries(t, entriesOf(t, s, attention.Policy))
-	noError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
 	wantEntries(t, entriesOf(t, s, attention.Policy), "changes that are not in force")
-	noError(t, os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600))
+	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600))
 	wantEntries(t, entriesOf(t, s, attention.Policy), "policy.yaml:1: version")
 	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
 	for path, wants := range map[string][]string{
@@ -205,8 +179,8 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 	t.Cleanup(topic.Close)
 	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
 	s, err := startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
 	<-s.Ready()
 	next := func(want string) {
 		t.Helper()
@@ -219,18 +193,18 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 			t.Fatalf("no notice %q for a minute", want)
 		}
 	}
-	_, err = s.desk.Make(t.Context(), request.Caller{Name: "agent"}, destroy105())
-	noError(t, err)
+	_, err = s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
+	sitetest.NoError(t, err)
 	next("NO RECYCLE BIN: Destroy web-3?")
 	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
 	s.watch.update(t.Context(), time.Now().Add(40*time.Minute))
 	next("has frozen standing orders")
 	next("Still waiting for approval")
 	s.watch.update(t.Context(), time.Now().Add(41*time.Minute))
-	brief := destroy105()
+	brief := sitetest.Destroy105()
 	brief.ValidFor = 10 * time.Second
-	_, err = s.desk.Make(t.Context(), request.Caller{Name: "other"}, brief)
-	noError(t, err)
+	_, err = s.Desk.Make(t.Context(), request.Caller{Name: "other"}, brief)
+	sitetest.NoError(t, err)
 	next("other says")
 	for text := ""; !strings.Contains(text, "the request expired"); {
 		select {
@@ -246,15 +220,15 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 
 func TestNewReleaseOfHostSuggestsRehearsal(t *testing.T) {
 	t.Parallel()
-	c, _, sim := oneSignerSimulated(t, pvesim.Options{})
+	c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
 	s, err := startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
 	<-s.Ready()
 	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
-	noError(t, sim.Upgrade("9.3"))
+	sitetest.NoError(t, sim.Upgrade("9.3"))
 	wantEntries(t, entriesOf(t, s, attention.Rehearsal), "Proxmox VE is now at 9.3")
 	_, err = s.releases.Rehearse(t.Context(), hostversion.Release{Major: 9, Minor: 3}, "bob")
-	noError(t, err)
+	sitetest.NoError(t, err)
 	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
 }

@@ -36,7 +36,7 @@ func (s *Service) reportTo(w attention.Work) func(error) {
 
 func (l look) backgroundWork(context.Context) (all []attention.Entry, _ error) {
 	s := l.service
-	if s.engine.Leadership().Leads {
+	if s.Engine.Leadership().Leads {
 		all = s.background.failures.Entries()
 	}
 	for _, view := range s.views.byName() {
@@ -45,7 +45,7 @@ func (l look) backgroundWork(context.Context) (all []attention.Entry, _ error) {
 			break
 		}
 	}
-	if s.changes != nil && s.changes.Failing() {
+	if s.Changes != nil && s.Changes.Failing() {
 		all = append(all, attention.Recording.Failed(nil))
 	}
 	if s.tracer != nil && s.tracer.Failing() {

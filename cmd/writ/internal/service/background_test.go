@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/domain/attention"
@@ -136,22 +137,22 @@ func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
 	t.Cleanup(topic.Close)
 	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
 	s, err := startTest(t, c)
-	noError(t, err)
+	sitetest.NoError(t, err)
 	<-s.Ready()
 	wantEntries(t, entriesOf(t, s, attention.Notices))
 	policy, err := os.ReadFile(c.Policy.Path)
-	noError(t, err)
-	noError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+	sitetest.NoError(t, err)
+	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
 	_, err = s.ReloadPolicy(t.Context()) // its notice waits for no batch
-	noError(t, err)
+	sitetest.NoError(t, err)
 	<-tried
 	for len(entriesOf(t, s, attention.Notices)) == 0 && t.Context().Err() == nil {
 		runtime.Gosched() // until the refusal is on record
 	}
-	stopTest(t, s)
+	sitetest.Stop(t, s)
 	s, err = startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
 	wantEntries(t, entriesOf(t, s, attention.Notices), "Notices don't reach team")
 }
 
@@ -159,27 +160,27 @@ func TestFailedRenewalNeedsAttentionUntilSetupChoosesAnotherSource(t *testing.T)
 	t.Parallel()
 	c, _ := oneSignerSite(t)
 	s, err := startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
 	folder := filepath.Dir(c.Source)
 	source := filepath.Join(folder, renewal.SourceName)
-	noError(t, os.WriteFile(source, nil, 0o600))
+	sitetest.NoError(t, os.WriteFile(source, nil, 0o600))
 	wantEntries(t, entriesOf(t, s, attention.Background))
-	noError(t, renewal.Record(c, folder, errors.New("pveproxy-ssl.pem: no such file")))
+	sitetest.NoError(t, renewal.Record(c, folder, errors.New("pveproxy-ssl.pem: no such file")))
 	wantEntries(t, entriesOf(t, s, attention.Background), "can't be renewed: pveproxy-ssl.pem")
 	later := time.Now().Add(time.Minute)
-	noError(t, os.Chtimes(source, later, later))
+	sitetest.NoError(t, os.Chtimes(source, later, later))
 	wantEntries(t, entriesOf(t, s, attention.Background))
 }
 
 func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
 	t.Parallel()
-	c, _, sim := oneSignerSimulated(t, pvesim.Options{})
-	noError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
+	c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
+	sitetest.NoError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
 	s, err := startTest(t, c)
-	noError(t, err)
-	defer stopTest(t, s)
-	for s.engine.Suspended() == nil && t.Context().Err() == nil {
+	sitetest.NoError(t, err)
+	defer sitetest.Stop(t, s)
+	for s.Engine.Suspended() == nil && t.Context().Err() == nil {
 		runtime.Gosched()
 	}
 	s.watch.update(t.Context(), time.Now())
@@ -188,28 +189,14 @@ func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
 	}
 }
 
-func TestOnlyNewestStandingOrderOfClientIsListedAsEnding(t *testing.T) {
-	t.Parallel()
-	w := newUndoWorld(t)
-	for range 2 { // the second renews the first
-		w.allowRemovals("terraform@pve!tf", "1s")
-		orders, _, err := w.service.standingDesk.List(t.Context())
-		noError(t, err)
-		got := entriesOf(t, w.service, attention.OrderEnds)
-		if len(got) != 1 || !strings.HasSuffix(got[0].Remedy, "writ standing renew "+string(orders[0].Nonce[:8])) {
-			t.Errorf("got %+v", got)
-		}
-	}
-}
-
 func TestRequestThatNoOneCanApproveNeedsAttention(t *testing.T) {
 	t.Parallel()
 	s := newLoadSite(t, 3, "")
 	s.inBubble(t, func(t *testing.T) {
 		for i, want := range [][]string{nil, {"Too few people can approve the request of alice"}} {
-			spec := destroy105()
+			spec := sitetest.Destroy105()
 			spec.Intent.Target.Guest.VMID = firstInBin + i
-			_, err := s.service.desk.Make(t.Context(), request.Caller{Name: []string{"agent", "alice"}[i]}, spec)
+			_, err := s.service.Desk.Make(t.Context(), request.Caller{Name: []string{"agent", "alice"}[i]}, spec)
 			s.must(err)
 			got, err := look{service: s.service, now: time.Now()}.requests(t.Context())
 			s.must(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -28,7 +29,7 @@ func (s diskSite) createSuccessor(bridge string) {
 func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 	onDiskSite(t, "the successor comes during the wait", func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
-		r := s.approve(destroy105())
+		r := s.approve(sitetest.Destroy105())
 		s.createSuccessor("vnet1")
 		s.wantOnItsDay(addressAlarm)
 		if got := r.Plan.AddressWarnings(); len(got) > 0 {
@@ -37,7 +38,7 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 		before, err := bin.Load(s.t.Context(), s.service.Store, bin.GuestStream(105))
 		s.must(err)
 
-		again := s.approve(destroy105())
+		again := s.approve(sitetest.Destroy105())
 		if got := again.Plan.AddressWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], addressAlarm) {
 			s.t.Errorf("the second request warns: %q", got)
 		}
@@ -48,10 +49,10 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 	})
 	onDiskSite(t, "approvers see a new successor before they sign", func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
-		r, err := s.service.desk.Make(s.t.Context(), loadCaller, destroy105())
+		r, err := s.service.Desk.Make(s.t.Context(), loadCaller, sitetest.Destroy105())
 		s.must(err)
 		s.createSuccessor("vnet1")
-		if got := s.service.desk.Obstacles(s.t.Context(), r); !got.Has(op.FieldAddress) || !strings.Contains(got.String(), addressAlarm) {
+		if got := s.service.Desk.Obstacles(s.t.Context(), r); !got.Has(op.FieldAddress) || !strings.Contains(got.String(), addressAlarm) {
 			s.t.Errorf("got the obstacles %q", got)
 		}
 	})
@@ -89,11 +90,12 @@ func TestStandingOrderLeavesDestroyOfSuccessorsAddressToPeople(t *testing.T) {
 		for _, vmid := range []int{firstInBin, firstInBin + 1} {
 			s.sim.EditGuest(vmid, map[string]string{"net0": "virtio=" + fixedMAC + ",bridge=vnet1"})
 		}
-		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 		s.must(ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}.remove(t.Context(), firstInBin))
 		s.wantWaiting(1)
 		sleep(ciUndo + time.Minute)
-		if g := loadWait(t, s.service, firstInBin); g.State != bin.StateStranded || !strings.Contains(g.Reason, "has the same MAC address") {
+		if g := sitetest.LoadWait(t, s.service.Store, firstInBin); g.State != bin.StateStranded ||
+			!strings.Contains(g.Reason, "has the same MAC address") {
 			t.Errorf("the guest is %s (%s), want it stranded", g.State, g.Reason)
 		}
 	})

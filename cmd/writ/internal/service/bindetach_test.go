@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
@@ -18,73 +19,16 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// claimed returns a persistent volume of Kubernetes.
-func claimed(name string) pvesim.Volume {
-	return pvesim.Volume{VolID: "local-lvm:vm-9999-pvc-" + name, Node: "pve1", VMID: 9999, Content: "images", Format: "raw", Size: 1 << 30}
-}
-
-func loadWait(t *testing.T, s *Service, vmid int) bin.Guest {
-	t.Helper()
-	g, err := bin.Load(t.Context(), s.Store, bin.GuestStream(vmid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return g
-}
-
-func TestVolumesOfOtherVMIDsLeaveGuestInRecycleBin(t *testing.T) {
-	t.Parallel()
-	const guest = "/nodes/pve1/qemu/105"
-	w := newRecyclingWorld(t)
-	for _, key := range []string{"scsi1", "scsi2", "scsi3", "scsi4"} {
-		if err := w.sim.AddVolume(claimed(key)); err != nil {
-			t.Fatal(err)
-		}
-		w.sim.EditGuest(105, map[string]string{key: claimed(key).VolID + ",backup=0,size=1G", "boot": "order=scsi0;scsi3"})
-	}
-	w.remove(105)
-	driver, before := w.page("csi"), loadWait(t, w.service, 105)
-	for name, a := range map[string]pageAnswer{
-		"its own disk":   driver.call("PUT", guest+"/unlink", "idlist=scsi0"),
-		"both kinds":     driver.call("PUT", guest+"/config", "delete=scsi1,scsi0"),
-		"force":          driver.call("PUT", guest+"/unlink", "idlist=scsi1&force=1"),
-		"another change": driver.call("PUT", guest+"/config", "delete=scsi1&cores=3"),
-		"an old digest":  driver.call("PUT", guest+"/config", "delete=scsi1&digest="+strings.Repeat("0", 40)),
-		"no right":       w.pageWith("ui-user", "PVEVMUser", "/vms/105").call("PUT", guest+"/unlink", "idlist=scsi1"),
-	} {
-		if g := loadWait(t, w.service, 105); a.Success != 0 || w.value(105, "scsi1") == "" || g.Events != before.Events {
-			t.Fatalf("%s: got %+v and %d events, want a refusal that lifts nothing", name, a, g.Events-before.Events)
-		}
-	}
-	now, _ := w.sim.Guest(105)
-	for _, c := range [][4]string{
-		{"scsi1", "PUT", "/config", "delete=scsi1&digest=" + now.Digest},
-		{"scsi2", "PUT", "/unlink", "idlist=scsi2&force=0"},
-		{"scsi3", "POST", "/config", "delete=scsi3,scsi4"},
-	} {
-		if a := driver.call(c[1], guest+c[2], c[3]); a.Success != 1 || w.value(105, c[0]) != "" || w.value(105, "protection") != "1" {
-			t.Fatalf("%v: got %+v, want the drive gone and the guest protected", c, a)
-		}
-	}
-	if err := w.service.desk.Refresh(t.Context(), 105); err != nil {
-		t.Fatal(err)
-	}
-	if g := loadWait(t, w.service, 105); g.State != bin.StateWaiting || !g.Day.Equal(before.Day) {
-		t.Errorf("the guest is %s (%s) until %s, want its wait to go on", g.State, g.Reason, g.Day)
-	}
-	w.wantSound()
-}
-
 func (s diskSite) removeWorker() {
 	s.t.Helper()
-	s.must(s.sim.AddVolume(claimed("a")))
-	s.createVM("scsi0", "local-lvm:1", "scsi1", claimed("a").VolID)
+	s.must(s.sim.AddVolume(sitetest.Claimed("a")))
+	s.createVM("scsi0", "local-lvm:1", "scsi1", sitetest.Claimed("a").VolID)
 	s.remove()
 }
 
 // detach lets writ lift the protection, and runs a function in place of the caller's call.
 func (s diskSite) detach(ctx context.Context, typ op.GuestType, drive string, call func()) (bool, error) {
-	return s.service.desk.Detach(ctx, keeper.Detach{
+	return s.service.Desk.Detach(ctx, keeper.Detach{
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: typ, VMID: 105}}, Drives: []string{drive}, By: "csi",
 		Send: func(string, func(bool)) { call() },
 	})
@@ -116,8 +60,8 @@ func (s diskSite) inject(f cluster.Fault) *cluster.InjectedFault {
 // crashedDetach records that a detach has begun, as a process that then crashes does.
 func (s diskSite) crashedDetach() {
 	s.t.Helper()
-	g := loadWait(s.t, s.service, 105)
-	plan, err := s.service.host.PlanDetach(s.t.Context(), g.Order.Target, []string{"scsi1"})
+	g := sitetest.LoadWait(s.t, s.service.Store, 105)
+	plan, err := s.service.Host.PlanDetach(s.t.Context(), g.Order.Target, []string{"scsi1"})
 	s.must(err)
 	began := g.BeginDetach("csi", plan)
 	began.Header = g.Began.Header
@@ -132,23 +76,23 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 		s.mustDetach(s.unlink)
 		s.wantProtection(true)
 		s.wantOnItsDay("")
-		if !slices.ContainsFunc(s.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == claimed("a").VolID }) {
+		if !slices.ContainsFunc(s.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == sitetest.Claimed("a").VolID }) {
 			s.t.Error("the volume went with the guest")
 		}
 	})
 	onDiskSite(t, "the only drive in the boot order", func(s diskSite) {
-		s.must(s.sim.AddVolume(claimed("a")))
-		s.createVM("scsi0", "local-lvm:1", "scsi1", claimed("a").VolID, "boot", "order=scsi1")
+		s.must(s.sim.AddVolume(sitetest.Claimed("a")))
+		s.createVM("scsi0", "local-lvm:1", "scsi1", sitetest.Claimed("a").VolID, "boot", "order=scsi1")
 		s.remove()
 		s.mustDetach(s.unlink)
 		s.wantOnItsDay("")
 	})
 	onDiskSite(t, "a container", func(s diskSite) {
-		s.must(s.sim.AddVolume(claimed("a")))
+		s.must(s.sim.AddVolume(sitetest.Claimed("a")))
 		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 105, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 		s.must(err)
-		s.sim.EditGuest(105, map[string]string{"mp0": claimed("a").VolID + ",mp=/srv,size=1G"})
-		spec := destroy105()
+		s.sim.EditGuest(105, map[string]string{"mp0": sitetest.Claimed("a").VolID + ",mp=/srv,size=1G"})
+		spec := sitetest.Destroy105()
 		spec.Intent.Target.Guest.Type = op.LXC
 		s.approve(spec)
 		_, err = s.detach(s.t.Context(), op.LXC, "mp0", func() { s.call("PUT", "/nodes/pve1/lxc/105/config", "delete", "mp0") })
@@ -266,7 +210,7 @@ func (s diskSite) loseDestroy() op.Op {
 	s.inject(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: onPVE1})
 	for range 600 {
 		sleep(time.Second)
-		o, err := journal.LoadOp(s.t.Context(), s.service.Store, s.service.Store.LedgerID(), loadWait(s.t, s.service, 105).Request)
+		o, err := journal.LoadOp(s.t.Context(), s.service.Store, s.service.Store.LedgerID(), sitetest.LoadWait(s.t, s.service.Store, 105).Request)
 		s.must(err)
 		if o.FenceStands() {
 			return o
@@ -282,7 +226,7 @@ func TestDetachNeverLiftsFence(t *testing.T) {
 			s.removeWorker()
 			o := s.loseDestroy()
 			if void {
-				s.service.engine.Void(s.t.Context(), o.Nonce, "(gate)", "a test")
+				s.service.Engine.Void(s.t.Context(), o.Nonce, "(gate)", "a test")
 			}
 			sleep(10 * time.Second)
 			sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", func() {})
@@ -300,7 +244,7 @@ func TestLostDestroyOfGuestInRecycleBinIsTriedAgain(t *testing.T) {
 		sleep(10 * time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateDue, "is tried again")
 		s.wantProtection(true)
-		if r, err := s.service.desk.Get(s.t.Context(), loadCaller, o.Nonce); err != nil || r.State != request.StateOpen {
+		if r, err := s.service.Desk.Get(s.t.Context(), loadCaller, o.Nonce); err != nil || r.State != request.StateOpen {
 			s.t.Errorf("the request is %s, %v; want it open", r.State, err)
 		}
 		sleep(15 * time.Minute)

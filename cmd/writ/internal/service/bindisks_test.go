@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -100,21 +101,21 @@ func (s diskSite) setVolume(node, volid string, size, ctime int64) {
 
 func (s diskSite) approve(spec request.Spec) request.Request {
 	s.t.Helper()
-	r, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+	r, err := s.service.Desk.Make(s.t.Context(), loadCaller, spec)
 	s.must(err)
-	return sign(s.t, s.service, faultSigner(), r)
+	return sitetest.Sign(s.t, s.service.Desk, faultSigner(), r)
 }
 
 // remove puts the guest into the recycle bin, and approves its destroy.
 func (s diskSite) remove() {
 	s.t.Helper()
-	s.approve(destroy105())
+	s.approve(sitetest.Destroy105())
 	s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
 	sleep(2 * time.Second)
 }
 
 // check is the guest's daily check.
-func (s diskSite) check() { s.must(s.service.desk.Refresh(s.t.Context(), 105)) }
+func (s diskSite) check() { s.must(s.service.Desk.Refresh(s.t.Context(), 105)) }
 
 // forgetList leaves the guest without a list of its disks, as older versions did.
 func (s diskSite) forgetList() {
@@ -223,7 +224,7 @@ func TestMigrationBeforeLaterDay(t *testing.T) {
 	} {
 		onDiskSite(t, name, func(s diskSite) {
 			s.call("POST", "/nodes/pve1/qemu", append([]string{"vmid", "106"}, drives...)...)
-			spec := destroy105()
+			spec := sitetest.Destroy105()
 			spec.Intent.Target.Guest.VMID, spec.In = 106, diskUndo
 			s.approve(spec)
 			s.call("POST", "/nodes/pve1/qemu/106/migrate", "target", "pve2")
@@ -299,8 +300,8 @@ func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
 	onDiskSite(t, "only purge removes it", func(s diskSite) {
 		s.createVM()
 		s.sim.SetHA(105, "ignored")
-		spec := destroy105()
-		_, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+		spec := sitetest.Destroy105()
+		_, err := s.service.Desk.Make(s.t.Context(), loadCaller, spec)
 		if err == nil || !strings.Contains(err.Error(), "in the state ignored") {
 			s.t.Fatalf("without purge: got %v, want a refusal that names the state", err)
 		}
@@ -324,15 +325,15 @@ func TestMountPointWithoutLimitHasUnknownSize(t *testing.T) {
 	onDiskSite(t, "ZFS", func(s diskSite) {
 		s.call("POST", "/nodes/pve1/lxc", "vmid", "105", "hostname", "files", "ostemplate", "local:vztmpl/x.tar.gz",
 			"rootfs", "local-lvm:1", "mp0", "local-zfs:0,mp=/data")
-		spec := destroy105()
+		spec := sitetest.Destroy105()
 		spec.Intent.Target.Guest.Type = op.LXC
 		s.approve(spec)
-		all, _, err := s.service.desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
+		all, _, err := s.service.Desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
 		s.must(err)
 		if g := all[0]; g.Size != 0 || !g.Unmeasured["local-zfs"] || g.Unmeasured["local-lvm"] {
 			s.t.Errorf("got size %d, unknown on %v, want an unknown size on local-zfs", g.Size, g.Unmeasured)
 		}
-		d, _, err := s.service.host.DescribeGuest(s.t.Context(), 105)
+		d, _, err := s.service.Host.DescribeGuest(s.t.Context(), 105)
 		if err != nil || d.Size != nil {
 			s.t.Errorf("the guest's size: got %v, %v, want none", d.Size, err)
 		}
@@ -405,12 +406,12 @@ func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 				s.createVM()
 			}
 			s.setVolume("pve1", c.volid, gib, 0)
-			r, err := s.service.desk.Make(s.t.Context(), loadCaller, deletionOf(c.volid))
+			r, err := s.service.Desk.Make(s.t.Context(), loadCaller, deletionOf(c.volid))
 			s.must(err)
 			sleep(2 * time.Second)
 			c.change(s)
-			sign(s.t, s.service, faultSigner(), r)
-			a := s.service.engine.Wait(s.t.Context(), r.Nonce)
+			sitetest.Sign(s.t, s.service.Desk, faultSigner(), r)
+			a := s.service.Engine.Wait(s.t.Context(), r.Nonce)
 			if (a.Outcome == job.Succeeded) != (c.refusal == "") || !strings.Contains(a.Detail, c.refusal) {
 				s.t.Errorf("got %v (%s), want the refusal %q", a.Outcome, a.Detail, c.refusal)
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
 )
 
@@ -12,8 +13,8 @@ func TestGuestInHAGoesIntoRecycleBin(t *testing.T) {
 	remove := func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.sim.SetHA(105, "stopped")
-		spec := destroy105()
-		_, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+		spec := sitetest.Destroy105()
+		_, err := s.service.Desk.Make(s.t.Context(), loadCaller, spec)
 		if err == nil || !strings.Contains(err.Error(), "remove it with purge") {
 			s.t.Fatalf("without purge: got %v, want a refusal that names it", err)
 		}

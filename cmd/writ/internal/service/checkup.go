@@ -26,7 +26,7 @@ func (p checkups) start(_ context.Context, w *workers) error {
 
 func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
 	s := p.service
-	c := checkup.Checkup{Conf: s.opts.Config, Host: s.host, Trust: s.trust, Now: clock.System{}.Now}
+	c := checkup.Checkup{Conf: s.opts.Config, Host: s.Host, Trust: s.trust, Now: clock.System{}.Now}
 	if policy, err := s.policyInForce(ctx); err == nil { // otherwise that is an entry itself
 		c.Classes = checkup.ReachOf(policy.Document())
 	}
@@ -34,10 +34,10 @@ func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
 		return r, err
 	}
 	r.Entries = c.Entries
-	if guests, _, _ := s.desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
+	if guests, _, _ := s.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
 		return r, nil
 	}
-	uses, err := s.host.StorageUses(ctx)
+	uses, err := s.Host.StorageUses(ctx)
 	if err != nil {
 		r.Entries = append(r.Entries, attention.MeasuringStorages.Failed(err))
 	}
@@ -64,6 +64,6 @@ func (l look) checkup(ctx context.Context) ([]attention.Entry, error) {
 	if err != nil || !attention.AnyNearlyFull(r.Storages) {
 		return r.Entries, err
 	}
-	guests, _, err := l.service.desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
+	guests, _, err := l.service.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
 	return append(attention.OfStorages(r.Storages, guests), r.Entries...), err
 }

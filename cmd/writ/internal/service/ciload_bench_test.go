@@ -40,7 +40,7 @@ func benchBurst(b *testing.B, removals, guests int) {
 
 		s := newCISite(b, guests)
 		s.start()
-		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 		sleep(2 * time.Second) // until the service's first checks are over
 		s.sim.SetLoad(ciLoad)
 		s.calls()
@@ -145,10 +145,10 @@ func benchReusedVMID(b *testing.B, few, many int) {
 		_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
 		s.must(err)
 		took := sampleOf(b, func() { pages[size].removeAll(b, vmid, 1) })
-		s.must(s.service.desk.Refresh(b.Context(), vmid)) // which waits for the keeper
+		s.must(s.service.Desk.Refresh(b.Context(), vmid)) // which waits for the keeper
 		s.wantWaiting(1)
 		s.sim.DestroyGuest(vmid)
-		s.must(s.service.desk.Refresh(b.Context(), vmid))
+		s.must(s.service.Desk.Refresh(b.Context(), vmid))
 		return took
 	}
 	for b.Loop() {

@@ -163,7 +163,7 @@ var ciLoad = cluster.Load{Request: 8 * time.Millisecond, OneQueue: true}
 // wantWaiting checks that so many guests are in the recycle bin, and that all wait under a standing order.
 func (s ciSite) wantWaiting(guests int) {
 	s.tb.Helper()
-	all, _, err := s.service.desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
+	all, _, err := s.service.Desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
 	s.must(err)
 	for i := range all {
 		if g := &all[i]; g.StandingOrder == "" || g.Wait.State != bin.StateWaiting {
@@ -192,7 +192,7 @@ func removeInSimulatedTime(t *testing.T, removals, guests int) {
 	s := newCISite(t, guests)
 	s.inBubble(t, func(t *testing.T) {
 		s.sim.SetLoad(ciLoad)
-		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 		tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
 		took := tool.removeAll(t, firstInBin, removals)
 		calls, _ := s.calls()

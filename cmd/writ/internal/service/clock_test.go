@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -18,9 +19,9 @@ func TestEngineClockHasMonotonicReading(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	// A test can't set the machine's clock, so it looks at the engine's.
-	got := reflect.ValueOf(s.engine).Elem().FieldByName("cfg").FieldByName("Clock").Elem().Type()
+	got := reflect.ValueOf(s.Engine).Elem().FieldByName("cfg").FieldByName("Clock").Elem().Type()
 	if got != reflect.TypeFor[clock.Monotonic]() {
 		t.Errorf("the engine's clock is %v, want clock.Monotonic", got)
 	}

@@ -69,10 +69,10 @@ func positionOf(c eventstore.Cursor) change.Position {
 
 // changesAtStart returns where the record of changes ended when the service started, once the recorder has found that place.
 func (c collectors) changesAtStart(ctx context.Context) (eventstore.Cursor, error) {
-	if _, err := c.service.changes.List(ctx, change.Query{Limit: 1}); err != nil {
+	if _, err := c.service.Changes.List(ctx, change.Query{Limit: 1}); err != nil {
 		return eventstore.Cursor{}, err
 	}
-	start := c.service.changes.Start()
+	start := c.service.Changes.Start()
 	if start == 0 {
 		return eventstore.Cursor{}, errors.New("changes can't be recorded yet")
 	}
@@ -83,7 +83,7 @@ func (c collectors) changesAtStart(ctx context.Context) (eventstore.Cursor, erro
 func (c collectors) followChanges(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
 	s := c.service
 	return func(yield func(notice.Happened, error) bool) {
-		for l, err := range s.changes.Follow(ctx, positionOf(after)) {
+		for l, err := range s.Changes.Follow(ctx, positionOf(after)) {
 			h := notice.Happened{At: cursorOf(l.Next), CaughtUp: l.CaughtUp}
 			if err == nil {
 				h.Event = feed.OfChange(l.Entry, s.opts.Config.Agent, s.opts.Config.Instance)
@@ -107,7 +107,7 @@ func (c collectors) send(ctx context.Context, to notice.Collector, leads bool, o
 		// After a start, this instance may be about to lead. Its changes must not overtake older operations.
 		begin = begin.Add(s.opts.Config.Store.LeaderLease() + time.Minute)
 	}
-	if s.changes != nil {
+	if s.Changes != nil {
 		f.Sources = append(f.Sources, c.changesFor(to.Name, begin))
 	}
 	if len(f.Sources) > 0 {
@@ -126,5 +126,5 @@ func (c collectors) ledgerFor(name string) notice.Source {
 
 // feed returns the source of notices and of the collectors' events.
 func (s *Service) feed() feed.Ledger {
-	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.desk, StandingOrders: s.standingOrders}
+	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.Desk, StandingOrders: s.standingOrders}
 }

@@ -66,7 +66,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	}
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
 	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
-	s.host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
+	s.Host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
 		return status.New(s.views.statuses).FailedRemovals(ctx, s.Store, vmid)
 	}
 	store := s.metrics.Store(s.features)
@@ -75,18 +75,18 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		store, tracer = s.tracer.Store(store), s.tracer
 	}
 	var err error
-	s.engine, err = engine.New(ctx, engine.Config{
-		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
-		Executors:         s.metrics.Executors(s.host.Executors()),
+	s.Engine, err = engine.New(ctx, engine.Config{
+		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.Host),
+		Executors:         s.metrics.Executors(s.Host.Executors()),
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
 		Pending:           recoveryqueue.InFlight(s.Store, s.views.inFlight),
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
-		ReadOwner:         keeper.OwnerOn(s.host),
-		Started:           s.host.Started,
-		FindBackup:        s.host.FindBackup,
+		ReadOwner:         keeper.OwnerOn(s.Host),
+		Started:           s.Host.Started,
+		FindBackup:        s.Host.FindBackup,
 		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})
@@ -97,7 +97,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	// say that they are listening. A standby starts anyway, and logs why it isn't the leader.
 	waiting, cancel := context.WithTimeout(ctx, leadershipTimeout)
 	defer cancel()
-	if err := s.engine.AwaitLeadership(waiting); err != nil {
+	if err := s.Engine.AwaitLeadership(waiting); err != nil {
 		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
 	}
 	return nil
@@ -106,10 +106,10 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 // drain launches nothing more, and lets running operations finish.
 func (p enginePart) drain() func(context.Context) error {
 	return func(ctx context.Context) error {
-		if p.service.engine == nil {
+		if p.service.Engine == nil {
 			return nil
 		}
-		return p.service.engine.Stop(ctx)
+		return p.service.Engine.Stop(ctx)
 	}
 }
 

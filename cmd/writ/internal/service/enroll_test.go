@@ -1,13 +1,14 @@
-package service
+package service_test
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -16,19 +17,19 @@ import (
 // The first run of the new recipients ends before their sender has started, as after a crash.
 func TestNewRecipientsGetTheFirstOrderAndChange(t *testing.T) {
 	t.Parallel()
-	w := newGatewayWorld(t)
-	w.destroy("911")
-	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/100/config", "memory=1024")
-	stopTest(t, w.service)
+	w := servicetest.NewWorld(t)
+	w.Destroy("911")
+	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/100/config", "memory=1024")
+	sitetest.Stop(t, w.Service)
 
-	upTo := w.collect()
-	carol := w.hook(config.Notify{Name: "carol", Of: []notice.Kind{notice.OpSucceeded}})
-	w.startWithoutNotices()
-	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/100/config", "memory=2048")
-	w.destroy("105")
-	stopTest(t, w.service)
+	upTo := w.Collect()
+	carol := w.Hook(config.Notify{Name: "carol", Of: []notice.Kind{notice.OpSucceeded}})
+	startWithoutNotices(w)
+	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/100/config", "memory=2048")
+	w.Destroy("105")
+	sitetest.Stop(t, w.Service)
 
-	w.start()
+	w.Start()
 	all := upTo(op.TypeSucceeded)
 	if first := all[0]; !strings.Contains(first.Message, "memory=2048") {
 		t.Errorf("the collector first got %+v, want the first change after it was added", first)
@@ -42,23 +43,22 @@ func TestNewRecipientsGetTheFirstOrderAndChange(t *testing.T) {
 }
 
 // startWithoutNotices starts a service that accepts orders and changes, but sends nothing.
-func (w *gatewayWorld) startWithoutNotices() {
-	w.t.Helper()
-	s := newService(Options{Config: w.conf, Log: slog.New(slog.DiscardHandler)})
-	parts := slices.DeleteFunc(s.parts(), func(p part) bool { return p == &s.notifier })
-	noError(w.t, s.started.start(w.t.Context(), parts...))
-	w.service, w.gateway = s, s.GatewayURL
+func startWithoutNotices(w *servicetest.World) {
+	w.T.Helper()
+	s, err := service.StartWithoutNotifier(w.T.Context(), service.Options{Config: w.Conf, Log: slog.New(slog.DiscardHandler)})
+	sitetest.NoError(w.T, err)
+	w.Service, w.Gateway = s, s.GatewayURL
 	<-s.Ready()
 }
 
 // That happens if the collector's position can't be saved at the start.
 func TestCollectorEnrolledLateGetsChangesSinceTheStart(t *testing.T) {
 	t.Parallel()
-	w := newGatewayWorld(t)
-	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048")
-	source := collectors{w.service}.changesFor("late", time.Time{})
+	w := servicetest.NewWorld(t)
+	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048")
+	source := w.Service.ChangesFor("late")
 	after, err := source.Enroll(t.Context())
-	noError(t, err)
+	sitetest.NoError(t, err)
 	for h, err := range source.Follow(t.Context(), after) {
 		if err != nil || h.CaughtUp {
 			t.Fatalf("the change is missing; error: %v", err)
@@ -71,12 +71,11 @@ func TestCollectorEnrolledLateGetsChangesSinceTheStart(t *testing.T) {
 
 func TestDamagedProgressDoesNotPreventLeading(t *testing.T) {
 	t.Parallel()
-	w := newGatewayWorld(t)
+	w := servicetest.NewWorld(t)
 	junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: notice.TypeRead, Data: []byte(`{"after":"junk"}`)}
-	_, err := w.service.Store.Append(t.Context(), notice.StreamPrefix+"lake", eventstore.NoStream(), junk)
-	noError(t, err)
-	conf := *w.conf
+	_, err := w.Service.Store.Append(t.Context(), notice.StreamPrefix+"lake", eventstore.NoStream(), junk)
+	sitetest.NoError(t, err)
+	conf := *w.Conf
 	conf.Notify = []config.Notify{{Name: "lake"}}
-	next := &Service{opts: Options{Config: &conf}, Store: w.service.Store}
-	noError(t, collectors{next}.enrollInLedger(t.Context()))
+	sitetest.NoError(t, service.EnrollInLedger(t.Context(), &conf, w.Service.Store))
 }

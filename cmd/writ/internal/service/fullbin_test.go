@@ -134,9 +134,9 @@ func (s *binSite) startInBubble() {
 	settings, _ := pvehost.Settings(s.conf)
 	settings.Dial = s.server.Dial
 	var err error
-	v.host, err = pvehost.New(settings, log)
+	v.Host, err = pvehost.New(settings, log)
 	s.must(err)
-	s.tb.Cleanup(func() { s.must(v.Stop(canceledContext())); v.host.Close() })
+	s.tb.Cleanup(func() { s.must(v.Stop(canceledContext())); v.Host.Close() })
 	v.provenance, err = leader.ReadProvenance(s.tb.Context(), v.Store)
 	s.must(err)
 	s.must(v.started.start(s.tb.Context(), viewsInMemory{&v.views}, enginePart{v}, requestsPart{v}, standingPart{v}, outsideWatch{v}))
@@ -165,13 +165,13 @@ func (closedOnly) start(context.Context, *workers) error { return nil }
 // fill lets a tool remove all guests, and approves that. Some are then changed. Those with a short wait are held back:
 // a third each by a missing backup, by a lock, and by a replication job, which only a survey of the cluster finds.
 func (s *binSite) fill() {
-	ctx, desk := s.tb.Context(), s.service.desk
+	ctx, desk := s.tb.Context(), s.service.Desk
 	made, errs := make([]request.Request, allGuests), make([]error, allGuests)
 	var makers sync.WaitGroup // which share their surveys of the cluster
 	for first := range 10 {
 		makers.Go(func() {
 			for i := first; i < allGuests; i += 10 {
-				a := destroy105()
+				a := sitetest.Destroy105()
 				a.Intent.Target.Guest.VMID = firstInBin + i
 				made[i], errs[i] = desk.Make(ctx, request.Caller{Name: "writ@pve!writ", HostUser: "writ@pve", Tool: true}, a)
 			}
@@ -188,7 +188,7 @@ func (s *binSite) fill() {
 		case i/3 == 2:
 			s.sim.AddReplication(vmid, fmt.Sprint("pve", 2-i%2))
 		}
-		sign(s.tb, s.service, faultSigner(), made[i])
+		sitetest.Sign(s.tb, s.service.Desk, faultSigner(), made[i])
 		if i >= overdue && i < overdue+stranded {
 			s.sim.EditGuest(vmid, map[string]string{"name": "renamed"})
 			s.must(desk.Refresh(ctx, vmid))
@@ -199,7 +199,7 @@ func (s *binSite) fill() {
 // wantFull checks the states of the guests in the recycle bin.
 func (s *binSite) wantFull() {
 	s.tb.Helper()
-	all, _, err := s.service.desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
+	all, _, err := s.service.Desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
 	s.must(err)
 	got, why := make(map[bin.State]int), make(map[op.Guest]string)
 	for i := range all {

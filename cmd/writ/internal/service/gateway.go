@@ -103,7 +103,7 @@ func (g *gatewayServer) recordChanges() {
 	s := g.service
 	c := s.opts.Config
 	folder, reserve := c.Serve.ProxmoxChanges, c.Limits.DiskReserve
-	s.changes = changefiles.Open(folder, changefiles.Options{
+	s.Changes = changefiles.Open(folder, changefiles.Options{
 		Instance: c.Instance,
 		Keep:     time.Duration(c.Serve.ProxmoxChangesKeep),
 		Required: c.Serve.ProxmoxChangesRequired,
@@ -153,7 +153,7 @@ func (g *gatewayServer) close() error {
 	}
 	g.orders.Stop()
 	g.taskWatcher.Stop()
-	return g.service.changes.Close()
+	return g.service.Changes.Close()
 }
 
 // A clientsFile follows the file of the gateway's clients. It checks the file for every call, so that a client has its name,

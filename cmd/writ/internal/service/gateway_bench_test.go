@@ -28,17 +28,17 @@ type gatewayBench struct {
 	host, plain, writ string
 	sim               *pvesim.Sim
 	service           *Service
-	calls             *hostCalls
+	calls             *sitetest.HostCalls
 }
 
 const benchSecret = "aaaaaaaa-1111-4111-8111-111111111111"
 
 func newGatewayBench(b *testing.B, nodes ...string) *gatewayBench {
 	b.Helper()
-	calls := new(hostCalls)
+	calls := new(sitetest.HostCalls)
 	var note func(pvesim.Request)
 	if len(nodes) > 0 { // the reads of a single node are too fast to be noted
-		note = calls.note
+		note = calls.Note
 	}
 	sim, err := pvesim.New(pvesim.Options{Nodes: nodes, OnRequest: note})
 	if err != nil {

@@ -10,28 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
-
-// askGateway sends a request with an API token.
-func askGateway(t *testing.T, method, address, secret string) (status string) {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, address, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Authorization", "PVEAPIToken="+secret)
-	resp, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-		t.Fatal(err)
-	}
-	return resp.Status
-}
 
 // readerToken returns the service's own API token.
 func readerToken(c *config.Config) string {
@@ -48,7 +30,7 @@ func TestGatewayEvictsSlowUnauthenticatedClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	var open []net.Conn
 	defer func() {
 		for _, conn := range open {
@@ -82,7 +64,7 @@ func TestGatewayEvictsSlowUnauthenticatedClients(t *testing.T) {
 	for i := range 5 * maxGatewayConnections {
 		connect([]string{"", "GET /api2", "POST /api2/json/nodes/pve1/qemu HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n"}[i%3])
 	}
-	if status := askGateway(t, "GET", s.GatewayURL+"/api2/json/version", readerToken(c)); status != "200 OK" {
+	if status := sitetest.AskGateway(t, "GET", s.GatewayURL+"/api2/json/version", readerToken(c)); status != "200 OK" {
 		t.Errorf("a new connection: %s", status)
 	}
 	_, _ = io.WriteString(known, ask)
@@ -97,14 +79,14 @@ func TestGatewayReloadsClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	id, secret, _ := strings.Cut(readerToken(c), "=")
 	made, own := config.NewGatewayToken("reader", id, secret, time.Now())
 	if err := c.ChangeGatewayClients(func(f *config.GatewayClients) error { f.Clients = append(f.Clients, made); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(20 * time.Second); ; {
-		status := askGateway(t, "GET", s.GatewayURL+"/api2/json/version", id+"="+own)
+		status := sitetest.AskGateway(t, "GET", s.GatewayURL+"/api2/json/version", id+"="+own)
 		if status == "200 OK" {
 			break
 		}
@@ -116,7 +98,7 @@ func TestGatewayReloadsClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status := askGateway(t, "GET", direct, id+"="+own); status != "401 Authentication failed!" {
+	if status := sitetest.AskGateway(t, "GET", direct, id+"="+own); status != "401 Authentication failed!" {
 		t.Errorf("the host accepts the gateway's token: %s", status)
 	}
 }

@@ -21,9 +21,9 @@ import (
 func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	s := g.service
 	store := s.metrics.Store(s.Store)
-	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
+	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	book.Patience = s.opts.Patience
-	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.Monotonic{}, s.opts.Log)
+	taskWatcher := client.NewTaskWatcher(ctx, book, s.Host, clock.Monotonic{}, s.opts.Log)
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
 		all := guests.NewBin(s.views.guests, store, clock.System{}.Now)
@@ -32,20 +32,20 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book:            book,
 		Store:           store,
-		Engine:          s.engine,
-		Host:            s.host,
-		Requests:        s.desk,
-		Standing:        s.standingDesk,
+		Engine:          s.Engine,
+		Host:            s.Host,
+		Requests:        s.Desk,
+		Standing:        s.StandingDesk,
 		Clock:           clock.System{},
 		Random:          newClaim,
-		Calls:           s.host,
+		Calls:           s.Host,
 		Recycled:        recycled,
 		PeekGuest:       g.peekGuest,
 		UPID:            gateway.TaskOf,
 		Link:            g.whereToApprove,
 		WithoutApproval: g.withoutApproval,
 		Patience:        s.opts.Patience,
-		Nonces:          s.desk.Nonces,
+		Nonces:          s.Desk.Nonces,
 		Log:             s.opts.Log,
 	})
 	g.taskWatcher, g.orders = taskWatcher, desk
@@ -63,35 +63,35 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	return gateway.New(gateway.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
 		Harmless: &orders.ConditionChecker{
-			Host:        s.host,
+			Host:        s.Host,
 			Book:        book,
 			Orders:      desk,
-			Protects:    s.engine.Protects,
-			CheckFences: s.desk.CheckFences,
+			Protects:    s.Engine.Protects,
+			CheckFences: s.Desk.CheckFences,
 			InBin:       inBin,
 		},
-		Engine:            s.engine,
-		ArchiveStorages:   s.host.ArchiveStorages,
-		FindGuest:         s.host.FindGuest,
-		RunningContainers: s.host.RunningContainers,
+		Engine:            s.Engine,
+		ArchiveStorages:   s.Host.ArchiveStorages,
+		FindGuest:         s.Host.FindGuest,
+		RunningContainers: s.Host.RunningContainers,
 		HadOp:             status.New(s.views.statuses).HadGuest,
 		Waiting:           waiting,
 		Recycled:          lastRecycled,
 		Patience:          s.opts.Patience,
-		Record:            s.changes,
+		Record:            s.Changes,
 		Log:               s.opts.Log,
 		Now:               clock.System{}.Now,
 
-		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
+		Backups: s.Host, BulkGuests: s.Host.BulkGuests, Users: s.Host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policyInForce, OwnPorts: g.ownPorts,
 		VMIDs:     g.vmids,
-		PeekGuest: g.peekGuest, Detach: s.desk.Detach, LeadsToDisk: s.host.LeadsToDisk,
+		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
 }
 
 // vmids returns the VMIDs of all guests.
 func (g *gatewayServer) vmids(ctx context.Context) (map[int]bool, error) {
-	all, err := g.service.host.AllGuests(ctx)
+	all, err := g.service.Host.AllGuests(ctx)
 	exists := make(map[int]bool, len(all))
 	for _, at := range all {
 		exists[at.Guest.VMID] = true
@@ -103,7 +103,7 @@ func (g *gatewayServer) vmids(ctx context.Context) (map[int]bool, error) {
 func (g *gatewayServer) waitingOn(ctx context.Context, vmid int) (texts []string, _ error) {
 	q := request.Query{State: request.StateOpen, Limit: request.MaxPage}
 	for {
-		page, err := g.service.desk.List(ctx, request.Caller{Name: "gateway", ReadsAll: true}, q)
+		page, err := g.service.Desk.List(ctx, request.Caller{Name: "gateway", ReadsAll: true}, q)
 		if err != nil {
 			return texts, err
 		}
@@ -133,22 +133,22 @@ func (g *gatewayServer) whereToApprove(n op.Nonce) string {
 func (g *gatewayServer) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
 	s := g.service
 	peek := func(ctx context.Context, target op.Target) (op.Facts, error) {
-		c, err := s.host.PeekConfig(ctx, target)
+		c, err := s.Host.PeekConfig(ctx, target)
 		return op.Facts{Found: c.Seen.Found, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}, err
 	}
-	return orders.FactReader{Peek: peek, PoolOf: s.host.PoolOf, All: s.host.Facts}.Passes(ctx, g.lastPolicy(ctx), s.identity().Site, in)
+	return orders.FactReader{Peek: peek, PoolOf: s.Host.PoolOf, All: s.Host.Facts}.Passes(ctx, g.lastPolicy(ctx), s.identity().Site, in)
 }
 
 // peekGuest reads a guest's identity, without its status.
 func (g *gatewayServer) peekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
-	c, err := g.service.host.PeekConfig(ctx, target)
+	c, err := g.service.Host.PeekConfig(ctx, target)
 	return c.Seen, err
 }
 
 // lastPolicy returns the policy in force, or the last one that this instance saw in force; nil if it has seen none.
 func (g *gatewayServer) lastPolicy(ctx context.Context) *gate.Policy {
 	s := g.service
-	if s.engine.Leadership().Suspended == nil { // an old copy of the ledger doesn't show what is in force
+	if s.Engine.Leadership().Suspended == nil { // an old copy of the ledger doesn't show what is in force
 		s.policies.Refresh(ctx)
 	}
 	return s.policies.LastSeen()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
 // stop returns how long the host takes to start a task after a click on Stop.
@@ -27,8 +29,8 @@ func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration
 		b.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var a pageAnswer
-	if err := json.NewDecoder(resp.Body).Decode(&a); err != nil || !isHostsTask(a.text()) {
+	var a sitetest.PageAnswer
+	if err := json.NewDecoder(resp.Body).Decode(&a); err != nil || !sitetest.IsHostsTask(a.Text()) {
 		b.Fatalf("got %+v and %v, want the host's task", a, err)
 	}
 	return time.Since(began)
@@ -37,7 +39,7 @@ func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration
 // BenchmarkStop clicks Stop while a storage and another node hang, at the gateway and at the host in turn.
 func BenchmarkStop(b *testing.B) {
 	g := newGatewayBench(b, "pve1", "pve2")
-	policy := "version: 1\npeople: {}\nroles: {}\nwithout_approval: " + setupsPowerRule + "\n"
+	policy := "version: 1\npeople: {}\nroles: {}\nwithout_approval: " + sitetest.SetupsPowerRule + "\n"
 	if err := os.WriteFile(g.service.opts.Config.Policy.Path, []byte(policy), 0o600); err != nil {
 		b.Fatal(err)
 	}
@@ -48,14 +50,14 @@ func BenchmarkStop(b *testing.B) {
 	g.sim.AddUser("ui-alice@pve", "correct horse")
 	g.sim.Grant("/", "ui-alice@pve", "Administrator", true)
 	ticket, csrf := g.sim.Ticket("ui-alice@pve")
-	hangStorageAndNode(b, g.sim)
+	sitetest.HangStorageAndNode(b, g.sim)
 	var direct, through []time.Duration
 	var reads []int
 	for b.Loop() {
 		direct = append(direct, g.stop(b, g.host, ticket, csrf))
-		g.calls.take()
+		g.calls.Take()
 		through = append(through, g.stop(b, g.writ, ticket, csrf))
-		reads = append(reads, readsBeforeStop(g.calls.take()))
+		reads = append(reads, sitetest.ReadsBeforeStop(g.calls.Take()))
 	}
 	slices.Sort(direct)
 	slices.Sort(through)
@@ -65,7 +67,7 @@ func BenchmarkStop(b *testing.B) {
 	b.ReportMetric(float64(through[middle].Microseconds()), "gateway-µs")
 	b.ReportMetric(float64(slices.Max(through).Microseconds()), "slowest-gateway-µs")
 	b.ReportMetric(float64(reads[middle]), "reads")
-	if added := through[middle] - direct[middle]; added > 200*time.Millisecond || reads[middle] > mostReadsBeforeStop {
-		b.Errorf("the gateway adds %s and %d reads, want at most 0.2 s and %d", added, reads[middle], mostReadsBeforeStop)
+	if added := through[middle] - direct[middle]; added > 200*time.Millisecond || reads[middle] > sitetest.MostReadsBeforeStop {
+		b.Errorf("the gateway adds %s and %d reads, want at most 0.2 s and %d", added, reads[middle], sitetest.MostReadsBeforeStop)
 	}
 }

@@ -22,25 +22,25 @@ func (p hostPart) start(context.Context, *workers) error {
 	}
 	s.trust = hosttrust.ForService(s.opts.Config, s.opts.Log)
 	var err error
-	if s.host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
+	if s.Host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
 		return err
 	}
-	s.opts.Log.Info("requests to the host are sent", "credentials", string(s.host.Mode()), "as", p.sender())
+	s.opts.Log.Info("requests to the host are sent", "credentials", string(s.Host.Mode()), "as", p.sender())
 	return nil
 }
 
 // sender returns the user or token that destructive requests are sent as.
 func (p hostPart) sender() string {
 	s := p.service
-	if s.host.Mode() == access.ModeAttempt {
+	if s.Host.Mode() == access.ModeAttempt {
 		return s.opts.Config.Host.Proxmox.User
 	}
-	return s.host.Credential()
+	return s.Host.Credential()
 }
 
 func (p hostPart) close() error {
-	if p.service.host != nil {
-		p.service.host.Close()
+	if p.service.Host != nil {
+		p.service.Host.Close()
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (h *hostHealth) recall(context.Context) error {
 }
 
 func (h *hostHealth) check(ctx context.Context) error {
-	_, err := h.service.host.Version(ctx)
+	_, err := h.service.Host.Version(ctx)
 	h.note(ctx, err)
 	return err
 }

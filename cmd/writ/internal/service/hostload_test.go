@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/request"
@@ -75,9 +76,9 @@ func (s loadSite) calls() (all, surveying int) {
 func (s loadSite) request(targets int) (made []request.Request) {
 	s.tb.Helper()
 	for i := range targets {
-		a := destroy105()
+		a := sitetest.Destroy105()
 		a.Intent.Target.Guest.VMID = firstInBin + i
-		r, err := s.service.desk.Make(s.tb.Context(), loadCaller, a)
+		r, err := s.service.Desk.Make(s.tb.Context(), loadCaller, a)
 		s.must(err)
 		made = append(made, r)
 	}
@@ -89,7 +90,7 @@ func (s loadSite) review(requests []request.Request) request.Signature {
 	s.tb.Helper()
 	var writs [][]byte
 	for _, r := range requests {
-		if found := s.service.desk.Obstacles(s.tb.Context(), r); len(found) > 0 {
+		if found := s.service.Desk.Obstacles(s.tb.Context(), r); len(found) > 0 {
 			s.tb.Fatalf("%s: %q", r.Plan.Target, found)
 		}
 		raw, err := signedop.Assemble(r.Document)
@@ -111,16 +112,16 @@ func (s loadSite) review(requests []request.Request) request.Signature {
 func (s loadSite) approve(sig request.Signature, requests ...request.Request) {
 	s.tb.Helper()
 	for _, r := range requests {
-		_, err := s.service.desk.Approve(s.tb.Context(), request.Caller{Name: "alice"}, r.Nonce, sig)
+		_, err := s.service.Desk.Approve(s.tb.Context(), request.Caller{Name: "alice"}, r.Nonce, sig)
 		s.must(err)
 	}
 }
 
 func (s loadSite) wait(r request.Request) job.Answer {
-	a := s.service.engine.Wait(s.tb.Context(), r.Nonce)
+	a := s.service.Engine.Wait(s.tb.Context(), r.Nonce)
 	for i := 0; a.Outcome == job.Unknown && i < 600; i++ {
 		sleep(time.Second) // its guest is in the recycle bin
-		a = s.service.engine.Wait(s.tb.Context(), r.Nonce)
+		a = s.service.Engine.Wait(s.tb.Context(), r.Nonce)
 	}
 	return a
 }
@@ -175,7 +176,7 @@ func (s loadSite) click(gateway http.Handler, vmid int) (first, all int) {
 		return r.Plan.Target.Guest.VMID == vmid && (r.SetAside == "" || (r.Wait != nil && r.Wait.State == bin.StateWaiting))
 	}
 	for range 600 {
-		page, err := s.service.desk.List(ctx, request.Caller{Name: "test", ReadsAll: true},
+		page, err := s.service.Desk.List(ctx, request.Caller{Name: "test", ReadsAll: true},
 			request.Query{State: request.StateOpen, Limit: request.MaxPage})
 		if s.must(err); slices.ContainsFunc(page.Requests, ready) {
 			rest, _ := s.calls()
@@ -238,7 +239,7 @@ func TestSharedSurveysFindAttachedDisk(t *testing.T) {
 			s.approve(s.review([]request.Request{first, second}), first)
 			s.wait(first)
 			s.attach(second)
-			sign(s.tb, s.service, faultSigner(), second)
+			sitetest.Sign(s.tb, s.service.Desk, faultSigner(), second)
 		},
 		"15 s before its turn in a batch": func(s loadSite, first, second, third request.Request) {
 			sig := s.review([]request.Request{first, second})
@@ -269,12 +270,12 @@ func TestApproversSeeDetachedDiskAtOnceAndAttachedDiskWithinAMinute(t *testing.T
 		r := s.request(1)[0]
 		s.attach(r)
 		sleep(time.Minute)
-		if found := s.service.desk.Obstacles(t.Context(), r).Strings(); len(found) != 1 || !strings.Contains(found[0], "qemu/100 scsi5") {
+		if found := s.service.Desk.Obstacles(t.Context(), r).Strings(); len(found) != 1 || !strings.Contains(found[0], "qemu/100 scsi5") {
 			t.Errorf("attached: got %q", found)
 		}
 		s.sim.EditGuest(100, map[string]string{"scsi5": "none"})
 		sleep(5 * time.Second) // the desk pauses between looks
-		if found := s.service.desk.Obstacles(t.Context(), r); len(found) > 0 {
+		if found := s.service.Desk.Obstacles(t.Context(), r); len(found) > 0 {
 			t.Errorf("detached: got %q", found)
 		}
 	})
@@ -288,7 +289,7 @@ func TestReviewShowsChangesToTarget(t *testing.T) {
 		s.review(made)
 		s.sim.EditGuest(firstInBin+1, map[string]string{"protection": "1"})
 		sleep(2 * time.Second) // the desk pauses between looks
-		if found := s.service.desk.Obstacles(t.Context(), made[1]); !strings.Contains(fmt.Sprint(found), "protected") {
+		if found := s.service.Desk.Obstacles(t.Context(), made[1]); !strings.Contains(fmt.Sprint(found), "protected") {
 			t.Errorf("got %q", found)
 		}
 	})

@@ -44,11 +44,11 @@ func (t *hostToken) start(_ context.Context, w *workers) error {
 func (t *hostToken) check(ctx context.Context) {
 	s := t.service
 	// The check of readiness reports a host that doesn't answer, and doctor a token that can't see itself.
-	if term, err := s.host.Access.TokenTerm(ctx); err == nil {
+	if term, err := s.Host.Access.TokenTerm(ctx); err == nil {
 		t.term.Store(&term)
 	}
 	if expires, due := t.dueAt(clock.System{}.Now()); due {
-		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(),
+		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.Host.Credential(),
 			"expires", expires)
 	}
 }

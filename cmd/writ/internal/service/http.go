@@ -131,11 +131,11 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	s := h.service
 	c := s.opts.Config
 	changes := ops.Changes(changefiles.At(c.Serve.ProxmoxChanges)) // from times when the gateway was on
-	if s.changes != nil {
-		changes = s.changes
+	if s.Changes != nil {
+		changes = s.Changes
 	}
 	return httpapi.Config{
-		Engine: keepingEngine{s.engine, s.desk, s.views.opsInFlight},
+		Engine: keepingEngine{s.Engine, s.Desk, s.views.opsInFlight},
 		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
@@ -144,20 +144,20 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		},
 		Ops: ops.Config{
 			Status: status.New(s.views.statuses), Applied: appliedkeys.New(s.views.appliedKeys),
-			Changes: changes, RecordsChanges: s.changes != nil,
-			Plan: s.host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.host.TaskLog, Warnings: h.requesterWarnings,
-			ReadGuest: s.host.ReadGuest,
+			Changes: changes, RecordsChanges: s.Changes != nil,
+			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
+			ReadGuest: s.Host.ReadGuest,
 		},
 		Record: record.Config{
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
-			Rebuild:        func(view string) { s.views.byName()[view].Rebuild() },
+			Rebuild:        func(view string) { s.View(view).Rebuild() },
 			Backup: func(ctx context.Context, name string) (record.BackupMade, error) {
 				made, err := ledger.Backup(ctx, s.Store, c.Store.Backups, name)
 				return made, ExplainReadOnly(err)
 			},
 		},
-		Requests: s.desk, Releases: &s.releases, StandingOrders: s.standingDesk,
+		Requests: s.Desk, Releases: &s.releases, StandingOrders: s.StandingDesk,
 		Settlements: settlement.NewBook(settlement.Config{
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),
@@ -169,7 +169,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
 			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
-			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
+			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.Engine.MarkUnsaved()) }, Public: true},
 			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policyInForce(ctx); return err }},
 			{Name: "views", Test: s.views.check},
 			{Name: "host", Test: s.hostHealth.check, Recall: s.hostHealth.recall},
@@ -179,7 +179,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 
 // guests lists the guests that people can choose.
 func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
-	found, err := h.service.host.NamedGuests(ctx)
+	found, err := h.service.Host.NamedGuests(ctx)
 	all := make([]ops.Guest, 0, len(found))
 	for _, g := range found {
 		shown := ops.Guest{
@@ -200,7 +200,7 @@ func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
 
 // describeGuest describes one of them, or returns nil if there is none with the number.
 func (h *httpServer) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail, error) {
-	d, found, err := h.service.host.DescribeGuest(ctx, vmid)
+	d, found, err := h.service.Host.DescribeGuest(ctx, vmid)
 	if err != nil || !found {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 		return err
 	}
 	s.Store = store
-	s.host.MovedBetween = func(ctx context.Context, vmid int, node, a, b string) (bool, error) {
+	s.Host.MovedBetween = func(ctx context.Context, vmid int, node, a, b string) (bool, error) {
 		return client.MovedBetween(ctx, store, clock.System{}, vmid, node, a, b)
 	}
 	if store.Embedded != nil {

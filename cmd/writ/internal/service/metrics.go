@@ -30,15 +30,15 @@ func (m metricSources) register() {
 		views[name] = v.Lag
 	}
 	s.metrics.Watch(metrics.Sources{
-		Engine: s.engine, Queue: s.views.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
+		Engine: s.Engine, Queue: s.views.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
 		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attentionWithoutHost,
-		OpenRequests: s.desk.ListOpen, Bin: m.bin, Certificates: m.certificates,
+		OpenRequests: s.Desk.ListOpen, Bin: m.bin, Certificates: m.certificates,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
 }
 
 func (m metricSources) bin(ctx context.Context) ([]request.Recycled, error) {
-	guests, _, err := m.service.desk.ListBin(ctx, request.Caller{Name: "metrics", ReadsAll: true})
+	guests, _, err := m.service.Desk.ListBin(ctx, request.Caller{Name: "metrics", ReadsAll: true})
 	return guests, err
 }
 

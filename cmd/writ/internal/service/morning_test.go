@@ -51,7 +51,7 @@ func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
 	s := newCISite(t, guests+1)
 	s.inBubble(t, func(t *testing.T) {
 		ctx := t.Context()
-		s.allowRemovals(s.service.standingDesk, s.service.Audience, ciClient, time.Now())
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 		var person, successes, program inbox
 		stop := s.notify(
 			notice.Recipient{Name: "alice", Target: &person},
@@ -69,7 +69,7 @@ func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
 			sleep(5 * time.Second)
 		}
 		s.wantWaiting(guests)
-		open, err := s.service.desk.List(ctx, request.Caller{Name: "test", ReadsAll: true}, request.Query{State: request.StateOpen})
+		open, err := s.service.Desk.List(ctx, request.Caller{Name: "test", ReadsAll: true}, request.Query{State: request.StateOpen})
 		s.must(err)
 		for _, r := range open.Requests {
 			if r.Missing != "" || len(r.MaySign) > 0 { // writ status and the page count those

@@ -28,7 +28,7 @@ func (c *nodeCertificates) start(_ context.Context, w *workers) error {
 
 // look sends no request. The service's trust notes the result of each handshake.
 func (c *nodeCertificates) look(ctx context.Context) {
-	for _, conn := range c.service.host.CheckConnections(ctx) {
+	for _, conn := range c.service.Host.CheckConnections(ctx) {
 		name := "host" // at host.proxmox.url
 		if conn.For != "" {
 			name = "node " + conn.For

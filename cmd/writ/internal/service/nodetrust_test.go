@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -23,7 +24,7 @@ func TestUntrustedIdleNodeGetsNotice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	s.nodeCertificates.look(t.Context())
 	s.watch.update(t.Context(), clock.System{}.Now())
 	if got := fmt.Sprint(s.watch.notices()); !strings.Contains(got, "certificate of node pve2") || !strings.Contains(got, "writ trust") {

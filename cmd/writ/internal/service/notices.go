@@ -70,11 +70,11 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 // change. It returns once ctx has ended. During a takeover, two instances may believe that they lead.
 func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, leads bool)) {
 	for ctx.Err() == nil {
-		leads := s.engine.Leadership().Leads
+		leads := s.Engine.Leadership().Leads
 		term, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		running.Go(func() { run(term, leads) })
-		for s.engine.Leadership().Leads == leads && (clock.System{}).Wait(ctx, leadershipCheck) == nil {
+		for s.Engine.Leadership().Leads == leads && (clock.System{}).Wait(ctx, leadershipCheck) == nil {
 		}
 		end()
 		running.Wait()
@@ -86,13 +86,13 @@ func (n *notifier) current(ctx context.Context) []notice.Notice {
 	s := n.service
 	now := clock.System{}.Now()
 	all := s.watch.notices()
-	if err := s.engine.Suspended(); err != nil && !leader.IsExpected(err) {
+	if err := s.Engine.Suspended(); err != nil && !leader.IsExpected(err) {
 		all = append(all, notice.OfSuspension(err, now))
 	}
 	for _, r := range n.recycled(ctx, now) {
 		all = append(all, notice.OfRecycled(r, now)...)
 	}
-	for _, a := range s.engine.Unresolved() {
+	for _, a := range s.Engine.Unresolved() {
 		// Recovery settles most of them within minutes.
 		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > recoveryqueue.UsualRecovery {
 			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, n.resolvers(ctx)))
@@ -106,7 +106,7 @@ func (n *notifier) recycled(ctx context.Context, now time.Time) []request.Recycl
 	n.bin.mu.Lock()
 	defer n.bin.mu.Unlock()
 	if now.Sub(n.bin.at).Abs() >= time.Minute {
-		if all, _, err := n.service.desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
+		if all, _, err := n.service.Desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
 			n.bin.at, n.bin.guests = now, all
 		}
 	}

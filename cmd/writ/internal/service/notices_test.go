@@ -13,6 +13,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/writ-pve/writ/adapters/webpage"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -83,7 +84,7 @@ func TestServiceSendsNotices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	next := func() message {
 		t.Helper()
 		select {
@@ -94,7 +95,7 @@ func TestServiceSendsNotices(t *testing.T) {
 			return message{}
 		}
 	}
-	r, err := s.desk.Make(t.Context(), request.Caller{Name: "agent"}, destroy105())
+	r, err := s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +110,7 @@ func TestServiceSendsNotices(t *testing.T) {
 	if want := "https://writ.example.org/#/request/" + string(r.Nonce); m.link != want {
 		t.Errorf("link %s, want %s", m.link, want)
 	}
-	approve(t, s, bob, r)
+	sitetest.Approve(t, s.Desk, bob, r)
 	ends := map[string]string{}
 	for range 2 {
 		m := next()

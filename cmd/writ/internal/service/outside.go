@@ -28,9 +28,9 @@ func (o outsideWatch) start(_ context.Context, w *workers) error {
 				return
 			}
 			who := s.identity()
-			who.Epoch = s.engine.Leadership().Epoch
+			who.Epoch = s.Engine.Leadership().Epoch
 			outside.New(outside.Config{
-				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: o.startedByOp,
+				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.Host, Ordered: o.startedByOp,
 				Expected: s.opts.Config.Host.Proxmox.NoAlarmFor, Log: s.plainLog, Report: s.reportTo(attention.WatchingHost),
 			}).Run(ctx)
 		})

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
 
@@ -67,7 +68,7 @@ func TestPartsDrainThenEndTheirWorkThenClose(t *testing.T) {
 		var d diary
 		var q sequence
 		starting, started := context.WithCancel(t.Context())
-		noError(t, q.start(starting,
+		sitetest.NoError(t, q.start(starting,
 			fakePart{name: "ledger", diary: &d, work: func(ctx context.Context) {
 				<-ctx.Done()
 				d.add("canceled")
@@ -82,8 +83,8 @@ func TestPartsDrainThenEndTheirWorkThenClose(t *testing.T) {
 		))
 		started() // must not end the workers
 		synctest.Wait()
-		noError(t, q.stop(t.Context()))
-		noError(t, q.stop(t.Context()))
+		sitetest.NoError(t, q.stop(t.Context()))
+		sitetest.NoError(t, q.stop(t.Context()))
 		d.want(t, "start ledger", "start server", "drain server", "drain ledger", "drained",
 			"canceled", "ended", "close server", "close ledger")
 	})
@@ -95,7 +96,7 @@ func TestPartsThatWaitForEachOtherStop(t *testing.T) {
 		var d diary
 		var q sequence
 		drained, unlocked := make(chan struct{}), make(chan struct{})
-		noError(t, q.start(t.Context(), fakePart{
+		sitetest.NoError(t, q.start(t.Context(), fakePart{
 			diary: &d,
 			wait:  func(context.Context) error { close(drained); return nil },
 			work:  func(ctx context.Context) { <-ctx.Done(); close(unlocked) },
@@ -104,7 +105,7 @@ func TestPartsThatWaitForEachOtherStop(t *testing.T) {
 			wait:  func(context.Context) error { <-drained; return nil },
 			work:  func(context.Context) { <-unlocked },
 		}))
-		noError(t, q.stop(t.Context()))
+		sitetest.NoError(t, q.stop(t.Context()))
 	})
 }
 
@@ -132,5 +133,5 @@ func TestEveryPartStopsWithoutHavingStarted(t *testing.T) {
 	for _, p := range s.parts() {
 		s.started = append(s.started, startedPart{p, &workers{cancel: func() {}}})
 	}
-	noError(t, s.Stop(canceledContext()))
+	sitetest.NoError(t, s.Stop(canceledContext()))
 }

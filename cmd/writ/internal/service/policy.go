@@ -21,7 +21,7 @@ func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 // ReloadPolicyFile is ReloadPolicy for a file whose bytes have this digest. Only callers who can read the file know it,
 // and editing the file changes it.
 func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
-	if lead := s.engine.Leadership(); !lead.Leads {
+	if lead := s.Engine.Leadership(); !lead.Leads {
 		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.DescribeLeader())
 	}
 	return policyFile{s}.enforcePolicy(ctx, source)

@@ -151,7 +151,7 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	p.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: gate.On{VMIDs: []string{"100-199"}}}}
 	_, err = w.book.Enforce(w.t.Context(), p, op.Digest{})
 	w.must(err)
-	s := &Service{host: host, views: views{announcedAttempts: announced}, opts: Options{Log: log}}
+	s := &Service{Host: host, views: views{announcedAttempts: announced}, opts: Options{Log: log}}
 	s.userConfig.service = s
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),

@@ -44,14 +44,14 @@ func (r *releases) start(_ context.Context, w *workers) error {
 // check records the host's release if it is new. It ignores errors: the next check tries again, and /readyz reports a host or
 // a ledger that fails.
 func (r *releases) check(ctx context.Context) {
-	e := r.service.engine
+	e := r.service.Engine
 	mayBeOldCopy := !route.Ended(e.Ready()) || e.Suspended() != nil
 	if mayBeOldCopy || !e.Leadership().Leads {
 		return
 	}
 	brief, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
-	v, err := r.service.host.Version(brief)
+	v, err := r.service.Host.Version(brief)
 	r.service.hostHealth.note(brief, err)
 	if err != nil {
 		return

@@ -25,10 +25,10 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	limits := s.opts.Config.Limits
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
-	s.desk, err = request.NewDesk(request.Config{
+	s.Desk, err = request.NewDesk(request.Config{
 		Witness:  rollbackChecks{s}.markOnHost,
-		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.engine, Host: s.host,
-		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.host,
+		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.Engine, Host: s.Host,
+		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.Host,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
@@ -41,7 +41,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		return err
 	}
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
-		err := s.desk.Reconcile(ctx)
+		err := s.Desk.Reconcile(ctx)
 		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
 			s.opts.Log.Warn("can't update a request, retrying", "err", err)
 		}

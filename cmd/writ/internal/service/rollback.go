@@ -27,8 +27,8 @@ func (r rollbackChecks) detection() leader.Detection {
 	s := r.service
 	c := s.opts.Config
 	return leader.Detection{
-		HighWater: highwater.At(c.Store.HighWater), Foreign: r.foreignAttempts, HostTime: s.host.Time,
-		Register: s.host.Register(), Announced: r.announcedAt,
+		HighWater: highwater.At(c.Store.HighWater), Foreign: r.foreignAttempts, HostTime: s.Host.Time,
+		Register: s.Host.Register(), Announced: r.announcedAt,
 		HostFull: func(ctx context.Context) error { return s.userConfig.watch(ctx, s.views.attempts.Lag().Applied) },
 		Shared:   s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
 		Checked: s.reportTo(attention.ComparingHost), Swept: s.reportTo(attention.SweepingTokens),
@@ -40,7 +40,7 @@ func (r rollbackChecks) detection() leader.Detection {
 // an up-to-date view contains it.
 func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	s := r.service
-	at, err := s.host.ForeignAttempts(ctx, func(c string) bool { _, accepted := s.provenance.Accepted[c]; return accepted })
+	at, err := s.Host.ForeignAttempts(ctx, func(c string) bool { _, accepted := s.provenance.Accepted[c]; return accepted })
 	if err == nil && len(at) > 0 {
 		at, err = leader.Unwitnessed(ctx, s.Store, at)
 	}
@@ -74,7 +74,7 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 // markOnHost leaves an entry on the host for an event that took an order back, so that a ledger without it launches nothing.
 func (r rollbackChecks) markOnHost(ctx context.Context, stream string, revision uint64) error {
 	s := r.service
-	register := s.host.Entries()
+	register := s.Host.Entries()
 	if register == nil {
 		return nil
 	}

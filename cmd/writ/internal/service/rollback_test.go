@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
 func TestFullDiskStopsNewOps(t *testing.T) {
@@ -18,7 +19,7 @@ func TestFullDiskStopsNewOps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	checks := func() map[string]string {
 		resp, err := http.Get(s.URL + "/readyz")
 		if err != nil {

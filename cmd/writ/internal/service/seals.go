@@ -21,11 +21,11 @@ func (p sealsPart) start(_ context.Context, w *workers) error {
 			return sealview.Current(ctx, s.views.seal, s.Store.LedgerID())
 		},
 		Changes:   func() string { return "" },
-		Suspended: s.engine.Suspended, Every: cmp.Or(s.opts.SealEvery, seal.Every), Clock: clock.System{}, Log: s.opts.Log,
+		Suspended: s.Engine.Suspended, Every: cmp.Or(s.opts.SealEvery, seal.Every), Clock: clock.System{}, Log: s.opts.Log,
 		Report: s.reportTo(attention.Sealing),
 	}
-	if s.changes != nil {
-		sealer.Changes = s.changes.Newest
+	if s.Changes != nil {
+		sealer.Changes = s.Changes.Newest
 	}
 	w.run(func(ctx context.Context) {
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {

@@ -52,25 +52,27 @@ type Service struct {
 	// Failed receives the error of a part that has stopped. Stop must still be called.
 	Failed <-chan error
 
+	// Parts create these for later ones. Tests of other packages use them to act as people do.
+	Host         *proxmox.Host
+	Engine       *engine.Engine
+	Desk         *request.Desk         // for requests
+	StandingDesk *standing.Desk        // for standing orders
+	Changes      *changefiles.Recorder // nil without the gateway
+
 	opts     Options
 	plainLog *slog.Logger // for alarms that have an event of their own
 	metrics  *metrics.Metrics
 	failed   chan error
 	started  sequence
 
-	// What parts create for later ones.
+	// What else parts create for later ones.
 	tracer         *tracing.Tracer // nil unless ops are traced
-	host           *proxmox.Host
 	trust          *hosttrust.Trust
 	provenance     leader.Provenance
 	features       eventstore.Store // the ledger, for what older versions may not be able to read
 	policies       *engine.PolicyBook
 	pastPolicies   *engine.PolicyHistory
 	standingOrders *standing.Book
-	engine         *engine.Engine
-	desk           *request.Desk
-	standingDesk   *standing.Desk
-	changes        *changefiles.Recorder // nil without the gateway
 	api            *httpapi.API
 
 	// Parts and state that other parts read.
@@ -151,7 +153,7 @@ func Start(ctx context.Context, o Options) (*Service, error) {
 
 // Ready is closed once recovery knows everything that was in flight at the start. Until then
 // nothing new is launched.
-func (s *Service) Ready() <-chan struct{} { return s.engine.Ready() }
+func (s *Service) Ready() <-chan struct{} { return s.Engine.Ready() }
 
 func (s *Service) reportFailure(err error) {
 	select {

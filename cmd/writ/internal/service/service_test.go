@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"encoding/json"
 	"log/slog"
 	"net"
@@ -38,15 +37,6 @@ func startTest(t *testing.T, c *config.Config) (*Service, error) {
 	return Start(t.Context(), Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: "test"})
 }
 
-func stopTest(t *testing.T, s *Service) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := s.Stop(ctx); err != nil {
-		t.Errorf("stop: %v", err)
-	}
-}
-
 func TestFailedStartReleasesEverything(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
@@ -71,7 +61,7 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 		breakConfig(&bad)
 		if s, err := startTest(t, &bad); err == nil {
 			t.Errorf("%s: the service started", name)
-			stopTest(t, s)
+			sitetest.Stop(t, s)
 		}
 		sitetest.LedgerIsFree(t, good.Store.Embedded.Path)
 	}
@@ -79,7 +69,7 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 	if err != nil {
 		t.Fatalf("with the right configuration: %v", err)
 	}
-	stopTest(t, s)
+	sitetest.Stop(t, s)
 	sitetest.LedgerIsFree(t, good.Store.Embedded.Path)
 }
 
@@ -90,7 +80,7 @@ func TestFailedReloadKeepsPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	if err := os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -135,13 +125,13 @@ func TestServiceRecoversOpsAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	select {
-	case <-s.engine.Ready():
+	case <-s.Engine.Ready():
 	case <-time.After(time.Minute):
 		t.Fatal("recovery has not finished")
 	}
-	a := s.engine.Wait(t.Context(), claimed.Op.Nonce)
+	a := s.Engine.Wait(t.Context(), claimed.Op.Nonce)
 	if a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
 		t.Errorf("claimed op: got %+v, want it interrupted without effect", a)
 	}
@@ -163,7 +153,7 @@ func TestServiceRecoversOpsAtStart(t *testing.T) {
 	if it := list.Ops[0]; it.Nonce != string(corrupt.Op.Nonce) || it.Corrupt == "" || it.Revision != nil {
 		t.Errorf("recovery: got %+v, want only the corrupt op, without a revision", it)
 	}
-	if left := s.engine.Unresolved(); len(left) != 1 || left[0].Nonce != corrupt.Op.Nonce || left[0].Outcome != job.Corrupt {
+	if left := s.Engine.Unresolved(); len(left) != 1 || left[0].Nonce != corrupt.Op.Nonce || left[0].Outcome != job.Corrupt {
 		t.Errorf("in flight: got %+v, want only the corrupt op", left)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
@@ -77,12 +78,12 @@ func TestSignInEndsWithItsToken(t *testing.T) {
 	secret := open("alice")
 	alice, mallory := &browser{t: t, page: c.Serve.URL}, &browser{t: t, page: c.Serve.URL}
 	alice.want(s, "POST", "/v1/session", secret, 200, `"person":"alice"`)
-	stopTest(t, s)
+	sitetest.Stop(t, s)
 
 	if s, err = startTest(t, c); err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	alice.want(s, "GET", "/v1/policy", "", 200, `"serial":`)
 	mallory.want(s, "POST", "/v1/session", secret, 410, "link-used")
 	mallory.want(s, "GET", "/v1/policy", "", 401, "unauthorized")

@@ -13,7 +13,7 @@ import (
 
 // policyInForce returns the policy that the leader enforces. Only the engine may use s.policies.Current, which fails at a standby.
 func (s *Service) policyInForce(ctx context.Context) (*gate.Policy, error) {
-	lead := s.engine.Leadership()
+	lead := s.Engine.Leadership()
 	if lead.Leads || lead.Suspended != nil { // an old copy of the ledger doesn't show what is in force
 		return s.policies.Current(ctx)
 	}

@@ -13,9 +13,9 @@ type standingPart struct{ service *Service }
 func (p standingPart) start(context.Context, *workers) error {
 	s := p.service
 	var err error
-	s.standingDesk, err = standing.NewDesk(standing.Config{
+	s.StandingDesk, err = standing.NewDesk(standing.Config{
 		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},
-		Engine: s.engine, Host: s.host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace,
+		Engine: s.Engine, Host: s.Host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace,
 	})
 	return err
 }

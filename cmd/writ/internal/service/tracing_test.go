@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
@@ -169,7 +170,7 @@ var secretForm = regexp.MustCompile(`"(?:value|ticket|CSRFPreventionToken)":"([^
 func newTracedSite(t *testing.T, environ ...string) *tracedSite {
 	t.Helper()
 	s := &tracedSite{}
-	s.conf, s.bob, s.sim = oneSignerSimulated(t, pvesim.Options{}, append(environ,
+	s.conf, s.bob, s.sim = sitetest.OneSignerSimulated(t, pvesim.Options{}, append(environ,
 		"WRIT_HOST_PROXMOX_USER=launch@pve", "WRIT_HOST_PROXMOX_PASSWORD_FILE="+writtest.File(t, "password", "correct horse\n"))...)
 	s.sim.AddUser("launch@pve", "correct horse")
 	s.sim.AddRole("WritAttempt", "VM.Allocate")
@@ -198,7 +199,7 @@ func newTracedSite(t *testing.T, environ ...string) *tracedSite {
 // order signs a writ to destroy guest 105.
 func (s *tracedSite) order(t *testing.T, service *Service) (signedop.Document, []byte) {
 	t.Helper()
-	r, err := service.desk.Make(t.Context(), request.Caller{Name: "agent"}, destroy105())
+	r, err := service.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +262,7 @@ func TestTraceOfOp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	doc, writ := site.order(t, s)
 	if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
 		t.Fatalf("got %s", a)
@@ -316,7 +317,7 @@ func TestNoTracesWithoutEndpoint(t *testing.T) {
 	}
 	stacks := make([]byte, 8<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	stopTest(t, s)
+	sitetest.Stop(t, s)
 	if i := bytes.Index(stacks, []byte("go.opentelemetry.io/otel")); i >= 0 {
 		t.Errorf("OpenTelemetry is running: %.400s", stacks[i:])
 	}
@@ -342,7 +343,7 @@ func TestRejectedTracesAreCounted(t *testing.T) {
 	if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
 		t.Errorf("got %s", a)
 	}
-	stopTest(t, s) // sends the last traces
+	sitetest.Stop(t, s) // sends the last traces
 	figures := httptest.NewRecorder()
 	s.metrics.Handler().ServeHTTP(figures, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
 	if !regexp.MustCompile(`(?m)^writ_trace_spans_dropped_total [1-9]`).Match(figures.Body.Bytes()) {
@@ -363,7 +364,7 @@ func TestTraceOfRefusal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	d, _ := site.order(t, s)
 	d.Role = "role-without-holders"
 	writ, err := signedop.Seal(d, site.bob)
@@ -406,7 +407,7 @@ func TestTraceOfRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	all, root := c.trace("recovery")
 	of := attributesOf(root)
 	if of["writ.nonce"] != claimed.Op.Nonce.Short() || of["writ.op_id"] == "" ||

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -55,14 +56,14 @@ func (s *binSite) addOldGuest(kind pvesim.Kind, vmid int) {
 
 // orderDestroy requests and approves a destroy.
 func (s *binSite) orderDestroy(kind pvesim.Kind, vmid int) request.Request {
-	spec := destroy105()
+	spec := sitetest.Destroy105()
 	spec.Intent.Target.Guest = &op.Guest{Type: op.GuestType(kind), VMID: vmid}
 	if vmid == plainVMID {
 		spec.In = shortWait
 	}
-	r, err := s.service.desk.Make(s.tb.Context(), request.Caller{Name: "bob"}, spec)
+	r, err := s.service.Desk.Make(s.tb.Context(), request.Caller{Name: "bob"}, spec)
 	s.must(err)
-	return sign(s.tb, s.service, faultSigner(), r)
+	return sitetest.Sign(s.tb, s.service.Desk, faultSigner(), r)
 }
 
 // backUp makes a backup, whose lock is a write to the guest's configuration.
@@ -74,7 +75,7 @@ func (s *binSite) backUp(vmid int) {
 // afterItsDay lets the wait end, and returns the request and whether its VMID is still in use.
 func (s *binSite) afterItsDay(r request.Request, vmid int) (now request.Request, there bool) {
 	sleep(3 * shortWait)
-	now, err := s.service.desk.Get(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true}, r.Nonce)
+	now, err := s.service.Desk.Get(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true}, r.Nonce)
 	s.must(err)
 	_, there = s.sim.Guest(vmid)
 	return now, there

@@ -48,11 +48,11 @@ func (r *userConfig) watch(ctx context.Context, ops eventstore.Cursor) error {
 // answer, it uses the last known size.
 func (r *userConfig) check(ctx context.Context) error {
 	s := r.service
-	if s.host.Mode() != access.ModeAttempt {
+	if s.Host.Mode() != access.ModeAttempt {
 		return nil // nothing is added to that file
 	}
 	now := clock.System{}.Now()
-	u, err := s.host.Access.UserConfig(ctx)
+	u, err := s.Host.Access.UserConfig(ctx)
 	s.reportTo(attention.MeasuringUsers)(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,7 +26,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		w.must(err)
 		defer host.Close()
 		var log bytes.Buffer
-		s := &Service{host: host, opts: Options{Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		s := &Service{Host: host, opts: Options{Log: slog.New(slog.NewTextHandler(&log, nil))}}
 		s.userConfig.service = s
 
 		if _, _, _, known := s.userConfig.lastSize(); known {
@@ -88,7 +88,7 @@ func TestIdleServiceChecksUserConfigLessOften(t *testing.T) {
 		host, err := proxmox.New(w.conf, nil)
 		w.must(err)
 		defer host.Close()
-		s := &Service{host: host, opts: Options{Log: slog.New(slog.DiscardHandler)}}
+		s := &Service{Host: host, opts: Options{Log: slog.New(slog.DiscardHandler)}}
 		s.userConfig.service = s
 		const room, full = 1_000_000, 200_000
 		for i, step := range []struct {

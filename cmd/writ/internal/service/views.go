@@ -165,3 +165,6 @@ func viewReady(v *projections.Runner) error {
 func (v *views) check(context.Context) error {
 	return errors.Join(viewReady(v.appliedKeys), viewReady(v.attempts), viewReady(v.inFlight))
 }
+
+// View returns the view with one of [ViewNames].
+func (s *Service) View(name string) *projections.Runner { return s.views.byName()[name] }

@@ -3,6 +3,8 @@ package service
 import (
 	"net/http"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
 func TestWebPageCanBeTurnedOff(t *testing.T) {
@@ -16,7 +18,7 @@ func TestWebPageCanBeTurnedOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stopTest(t, s)
+	defer sitetest.Stop(t, s)
 	for path, want := range map[string]int{"/": http.StatusNotFound, "/assets/app.js": http.StatusNotFound, "/healthz": http.StatusOK} {
 		resp, err := http.Get(s.URL + path)
 		if err != nil {

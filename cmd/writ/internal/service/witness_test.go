@@ -34,7 +34,7 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 		}
 		ledgerWith := func(events ...string) *Service {
 			s := &Service{
-				host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
+				Host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
 				views: views{announcedAttempts: attempts.New(viewtest.NewMemory())},
 			}
 			for event := range slices.Chunk(events, 2) {

@@ -1,0 +1,252 @@
+package gateway
+
+import (
+	"fmt"
+	"go/scanner"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/internal/golden"
+)
+
+// A refusal is a case in which the gateway does less than the host. The manual's list is generated from these.
+type refusal struct {
+	call, why, instead string
+
+	// says matches the gateway's answer, if it refuses the call.
+	says string
+	// differs matches each difference, if the gateway accepts the call.
+	differs string
+	// states are the only states of the guest in which this may happen; nil for all.
+	states []string
+	// example is a refused call as "METHOD path form", if neither a play nor the table of verdicts has one. Guest 105 is in the
+	// recycle bin.
+	example string
+}
+
+const atTheHost = "Do it at the host"
+
+var refusals = []refusal{
+	// Calls that become ops.
+	{
+		call: "Destroying, restoring, rolling back or reassigning what another guest uses, too",
+		why:  "The other guest would lose data", instead: "Detach the disk from one of the guests first",
+		says:   `other guests use disks|is in use (as|by) \w+/301|belongs to guest 301`,
+		states: []string{"with another guest's disk", "whose disks another guest has"},
+	},
+	{
+		call: "Deleting an attached disk, also with `force`; wiping a pool that is in use or has a storage",
+		why:  "A guest or storage would break", instead: "Detach the disk, and then remove it. Remove the storage first, or with the pool",
+		says: `it is in use by \w+/300 scsi|storages are defined on it|force: it destroys the disk`,
+	},
+	{
+		call: "Deleting a protected guest's unused disk through its storage",
+		why:  "The protection covers that disk", instead: "Remove the protection first",
+		says: `unused disk of guest 300, which is protected`, states: []string{"protected"},
+	},
+	{
+		call: "Removing an unused disk", why: "`writ` deletes the disk, but leaves its entry",
+		instead: "Remove the entry again, which passes",
+		differs: `^left guest 300 unused0=`,
+	},
+	{
+		call: "Calls for a locked guest or its disks; `skiplock`", why: "A task is working on it",
+		instead: "Wait for the task. If it has died, unlock the guest on its node",
+		says:    `locked \(backup\)|skiplock: a locked guest`, states: []string{"locked"},
+	},
+	{
+		call: "Deleting a template's snapshot", why: "The host fails, and leaves the template locked", instead: "Make a full clone",
+		says: `the guest is a template; its snapshots`, states: []string{"template"},
+	},
+	{
+		call: "A rollback or restore while HA's state is `started`", why: "HA may start the guest half-way",
+		instead: "Stop the guest first",
+		says:    `managed by HA, which may start it`, states: []string{"started by HA"},
+	},
+	{
+		call: "A stop, shutdown or reboot that needs approval, of a guest that HA manages; " +
+			"HA's `relocate`, and states that stop such a guest",
+		why: "HA acts later and as root, so `writ` can't prove the result",
+		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first. " +
+			"Use Migrate instead of `relocate`",
+		says: `managed by HA; take it out|stops the guest: (take it out of HA|migrate it)`, states: []string{"started by HA"},
+	},
+	{
+		call: "Removing a running container with `force`, if it has to wait in the recycle bin or is an HA resource",
+		why:  "It must be stopped to wait, and the host doesn't wait for HA", instead: "Stop it first",
+		says: `recycle bin: status: the guest is running|force doesn't stop a container`, states: []string{"running", "started by HA"},
+	},
+	{
+		call: "Destroying unreferenced disks on a storage that the guest doesn't use", why: "They may be an earlier guest's",
+		instead: "Delete them separately, or untick the option",
+		says:    `are on storages where it has no others`, states: []string{"with a stray disk elsewhere"},
+	},
+	{
+		call: "A restore over a guest that overrides disks, makes a container privileged, is live, adds it to HA, or has " +
+			"[other settings](classes.md#restore-overwrite) than the page offers",
+		why: "Approvers couldn't see what happens", instead: "Restore to a free VMID, or change the setting afterwards",
+		says: `leave it out, or restore to a free VMID`,
+	},
+	{
+		call: "`keepActive`; a shutdown or reboot with `timeout=0`", why: "The op has no such option", instead: "Leave it out, or use Stop",
+		says: `keepActive: writ doesn't support|timeout: got 0 seconds`,
+	},
+	{
+		call: "Removing a protection or an unused disk, or reassigning a disk, together with another change; `unlink` of an unused disk",
+		why:  "People approve one change at a time", instead: "Send that change alone, to the guest's configuration",
+		says: `in a call that changes nothing else|send only delete=unused0|can't approve it together with this change`,
+	},
+	{
+		call: "A call that needs approval and has a value that may be secret, such as a storage's password",
+		why:  "Signers and the ledger would see it", instead: "Send the secret in a call of its own", says: `its value may be secret`,
+	},
+	{
+		call: "A backup in stop mode of a running guest",
+		why:  "Its op always compresses with zstd, prunes nothing, and has no other options", instead: "Shut the guest down first",
+		says: `can only have the default options`, differs: `^(also made|lacks) .*backup/vzdump-\w+-300-\(\)|^left .*backup/vzdump-`,
+	},
+	{
+		call: "A backup with `stop=1`; creating a job in stop mode, switching a job to it, or adding guests to such a job",
+		why:  "It cancels other backups, or stops guests", instead: "Use the mode `snapshot`, or do it at the host",
+		says: `it cancels running backups|mode=stop stops the guest`,
+	},
+
+	// Calls that no op can replace.
+	{
+		call: "Unknown, incomplete or ambiguous calls; a job for a missing storage; `execute`", why: "`writ` can't tell what they do",
+		instead: "Send each call separately, or do it at the host",
+		says:    `doesn't know this call|it runs other calls|\w: missing|it has to be|exclude: if it is empty|storage '\w+' is missing`,
+	},
+	{
+		call: "A tool's [shell on a node](#shells-on-nodes); QEMU monitor commands except `info` and `help`; `mtunnel`",
+		why:  "They can do anything", instead: atTheHost, says: `only info and help|goes through a tunnel`,
+	},
+	{
+		call: "`remote_migrate` with `delete` or `restart`; moving another guest's disk with \"Delete source\"",
+		why:  "It destroys or stops the source", instead: "Leave the option out, and remove the source afterwards",
+		says: `The source then stays|leave it out, and the source stays|restart: it stops the guest`,
+	},
+	{
+		call: "Bulk Suspend of machines whose stop needs approval; a shutdown through the guest agent; HA's `migrate` of a container " +
+			"whose restart needs approval",
+		why: "It stops guests without approval", instead: "Use the guest's own Hibernate, Shutdown or Migrate",
+		says: `use the guest's Shutdown button|use its own Pause or Hibernate|use the container's Migrate button`,
+	},
+	{
+		call: "`force` on a creation without an archive; deleting `vmstate`; a `rootfs` that exists; " +
+			"copying a volume; `base` for a new storage",
+		why: "It overwrites a guest or volume, or loses a guest's memory", instead: "Use a free VMID or a new volume, or resume the guest",
+		says: `force: without an archive|memory would be lost|would be overwritten|(could|would) overwrite`,
+	},
+	{
+		call: "Replacing a storage's `encryption-key`", why: "Older backups become unreadable", instead: atTheHost,
+		says: `without the present key`,
+	},
+	{
+		call: "Formatting disks; removing or stopping parts of Ceph; stopping a node's services; joining a cluster or removing a node",
+		why:  "Data or guests are lost, or become unavailable", instead: atTheHost,
+		says: `it formats disks|data could be lost|may depend on the service|configurations could be lost`,
+	},
+	{
+		call: "Wiping a LUN of a SAN, by a name under `/dev/disk` or `/dev/mapper`", why: "`writ` can't see whether other hosts use it",
+		instead: atTheHost, says: `whether other hosts use this LUN`, example: "PUT /nodes/pve1/disks/wipedisk disk=/dev/mapper/lun",
+	},
+	{
+		call: "Setting `remove_job=full` on a replication job", why: "It deletes the copies on the other node",
+		instead: "Remove the job, which people can approve", says: `remove_job: it deletes the copies`,
+	},
+	{
+		call: "Stopping a task that destroys something, or a live restore", why: "It would be left half done",
+		instead: "Wait for its end. You can stop another restore to a free VMID if this instance has forwarded it since its last start",
+		says:    `would be left half done`,
+	},
+	{
+		call: "Cloning a guest in the recycle bin, or taking its disks or backups; a Bulk Start of only such guests",
+		why:  "The guest must stay as it is", instead: "Keep the guest first",
+		says: `recycle bin.*keep it first`, example: "POST /nodes/pve1/qemu/105/clone newid=400",
+	},
+}
+
+// explains reports whether the row is the reason why the gateway did less in a play.
+func (r refusal) explains(p play) bool {
+	if r.states != nil && !slices.Contains(r.states, p.state.name) {
+		return false
+	}
+	if !p.gateway.acted() {
+		return r.matches(p.gateway.said)
+	}
+	isOther := func(difference string) bool { return !regexp.MustCompile(r.differs).MatchString(difference) }
+	return r.differs != "" && !slices.ContainsFunc(p.differences(), isOther)
+}
+
+func (r refusal) matches(answer string) bool {
+	return r.says != "" && regexp.MustCompile(r.says).MatchString(answer)
+}
+
+// refusedVerdicts returns the reasons in the gateway's table of verdicts.
+func refusedVerdicts(t *testing.T) (all []string) {
+	t.Helper()
+	for _, line := range linesOf(t, verdictsFile) {
+		if _, why, refused := strings.Cut(line, "refused: "); refused {
+			all = append(all, why)
+		}
+	}
+	return all
+}
+
+func (r refusal) isInVerdicts(t *testing.T) bool {
+	t.Helper()
+	return slices.ContainsFunc(refusedVerdicts(t), r.matches)
+}
+
+func TestManualListsEveryRefusal(t *testing.T) {
+	t.Parallel()
+	for _, why := range refusedVerdicts(t) {
+		if !slices.ContainsFunc(refusals, func(r refusal) bool { return r.matches(why) }) {
+			t.Errorf("no row of refusals explains %q", why)
+		}
+	}
+	w := newRecyclingWorld(t)
+	w.Remove(105)
+	alice := w.page("alice")
+	var table strings.Builder
+	table.WriteString("| call | why | what works |\n| --- | --- | --- |\n")
+	for _, r := range refusals {
+		fmt.Fprintf(&table, "| %s | %s | %s |\n", r.call, r.why, r.instead)
+		if call := strings.Fields(r.example); len(call) > 0 {
+			if a := alice.call(call[0], call[1], call[2]); a.Success != 0 || !r.matches(a.Message) {
+				t.Errorf("%s: got %s", r.example, a.Body)
+			}
+		}
+	}
+	golden.CompareSection(t, "../../../../docs/gateway.md", "refusals", table.String())
+}
+
+// People and tools at the gateway use Proxmox VE's page and API, where such a flag doesn't exist.
+func TestGatewayAdvisesNoFlagOfOwnCommands(t *testing.T) {
+	t.Parallel()
+	for _, folder := range []string{"adapters/gateway", "adapters/gateway/call", "domain/client/orders", "domain/host"} {
+		files, _ := filepath.Glob("../../../../" + folder + "/*.go")
+		if len(files) == 0 {
+			t.Errorf("%s has no files", folder)
+		}
+		for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var s scanner.Scanner
+			s.Init(token.NewFileSet().AddFile(file, -1, len(source)), source, nil, 0)
+			for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
+				if kind == token.STRING && ownFlag.MatchString(text) {
+					t.Errorf("%s has %s", file, text)
+				}
+			}
+		}
+	}
+}

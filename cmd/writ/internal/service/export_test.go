@@ -1,0 +1,61 @@
+package service
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// This file is for the tests that use package servicetest. That imports this package, so they are in package service_test.
+
+func StartWithoutNotifier(ctx context.Context, o Options) (*Service, error) {
+	s := newService(o)
+	return s, s.started.start(ctx, slices.DeleteFunc(s.parts(), func(p part) bool { return p == &s.notifier })...)
+}
+
+func EnrollInLedger(ctx context.Context, c *config.Config, store *ledger.Ledger) error {
+	return collectors{&Service{opts: Options{Config: c}, Store: store}}.enrollInLedger(ctx)
+}
+
+func (s *Service) API() *httpapi.API                     { return s.api }
+func (s *Service) Log() *slog.Logger                     { return s.opts.Log }
+func (s *Service) HostIsChecked() bool                   { return s.hostHealth.fresh.Load() }
+func (s *Service) RefreshHostHealth(ctx context.Context) { s.hostHealth.refresh(ctx) }
+func (s *Service) CheckHostToken(ctx context.Context)    { s.hostToken.check(ctx) }
+func (s *Service) KnowsOfRemoval(person string) bool {
+	return s.pastPolicies.Removed(person, time.Time{})
+}
+
+func (s *Service) CurrentNotices(ctx context.Context) []notice.Notice { return s.notifier.current(ctx) }
+
+func (s *Service) EnforcedPolicy(ctx context.Context) (*gate.Policy, error) {
+	return s.policies.Current(ctx)
+}
+
+func (s *Service) ChangesFor(collector string) notice.Source {
+	return collectors{s}.changesFor(collector, time.Time{})
+}
+
+func (s *Service) AttentionToRequests(ctx context.Context) ([]attention.Entry, error) {
+	return look{service: s}.requests(ctx)
+}
+
+func (s *Service) AttentionToHostToken(ctx context.Context, now time.Time) ([]attention.Entry, error) {
+	return look{service: s, now: now}.hostToken(ctx)
+}
+
+// Helpers of both test packages.
+var (
+	AnswerOf    = answerOf
+	EntriesOf   = entriesOf
+	Scrape      = scrape
+	WantEntries = wantEntries
+)
