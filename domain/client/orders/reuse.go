@@ -83,7 +83,11 @@ func (d *Desk) otherUse(
 			}
 		}
 		if at := earlier.endedAt; last == nil || at.After(last.until) { // there can be a thousand older ones
-			ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still", guest.VMID, d.ago(at))
+			did := "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still"
+			if takes == class.TakesGuestByRestore {
+				did = "restored a backup over number %d, or wanted to, %s ago, and may mean the guest from before"
+			}
+			ended(at, did, guest.VMID, d.ago(at))
 		}
 	}
 	if !known {
