@@ -90,7 +90,30 @@ func (h History) Outdated(file PolicyDocument, instance string, now time.Time) s
 	if undoes(file.SameAs) {
 		return "is a version that was replaced"
 	}
+	if base, found := h.olderBaseOf(file); found && undoes(base.SameAs) {
+		return "is an edit of a version that was replaced"
+	}
 	return ""
+}
+
+// olderBaseOf returns the earlier policy from which a file was probably edited, unless that is the newest one. A file doesn't name
+// its base, so the policy with the fewest differences counts. In a tie, the newest one only counts if the file doesn't weaken it.
+func (h History) olderBaseOf(file PolicyDocument) (base PolicyDocument, found bool) {
+	if len(h) == 0 || file.SameAs(h[len(h)-1].Policy) {
+		return base, false
+	}
+	newest := h[len(h)-1].Policy
+	changes := Changes(newest, file)
+	fewest := len(changes)
+	if slices.ContainsFunc(changes, func(c Change) bool { return c.Weaker }) {
+		fewest++
+	}
+	for _, l := range slices.Backward(h) {
+		if n := len(Changes(l.Policy, file)); n < fewest && !l.Policy.SameAs(newest) {
+			base, found, fewest = l.Policy, true, n
+		}
+	}
+	return base, found
 }
 
 // Removals has the people who were removed from the policy, by their names in lower case.

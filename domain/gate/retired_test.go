@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 var firstPolicyAt = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -55,6 +56,34 @@ func TestOutdatedFindsChangesOfOtherInstances(t *testing.T) {
 	} {
 		if got := c.history.Outdated(policyWith(c.file), "me", firstPolicyAt.AddDate(1, 0, 0)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOutdatedFindsEditOfReplacedVersion(t *testing.T) {
+	policy := func(keys string, quorum int, vmids, undo string) gate.PolicyDocument {
+		doc := policyWith(keys)
+		rule := gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{vmids}}, Undo: undo}
+		doc.Roles = map[string]gate.Role{"operator": {Holders: []string{"al"}, Quorum: quorum, Allow: []gate.Rule{rule}}}
+		return doc
+	}
+	const stale = "is an edit of a version that was replaced"
+	first := policy("al:a", 1, "100-199", "")
+	for name, c := range map[string]struct {
+		newest, file gate.PolicyDocument
+		by, want     string
+	}{
+		"loses a quorum":         {policy("al:a", 2, "100-199", ""), policy("al:a cy:c", 1, "100-199", ""), "other", stale},
+		"loses a person":         {policy("al:a ben:b", 1, "100-199", ""), policy("al:a cy:c", 1, "100-199", ""), "other", stale},
+		"loses the recycle bin":  {policy("al:a", 1, "100-199", "14d"), policy("al:a", 1, "100-299", ""), "other", stale},
+		"keeps the change":       {policy("al:a", 2, "100-199", ""), policy("al:a", 2, "100-299", ""), "other", ""},
+		"goes beyond the change": {policy("al:a", 2, "100-199", ""), policy("al:a", 3, "100-199", ""), "other", ""},
+		"follows no change":      {first, policy("al:a", 1, "100-299", ""), "other", ""},
+		"undoes its own change":  {policy("al:a", 2, "100-199", ""), policy("al:a cy:c", 1, "100-199", ""), "me", ""},
+	} {
+		history := gate.History{{Instance: "me", Policy: first}, {Instance: c.by, Policy: c.newest}}
+		if got := history.Outdated(c.file, "me", firstPolicyAt); got != c.want {
+			t.Errorf("a file that %s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
