@@ -13,6 +13,7 @@ import (
 	"net/http"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
@@ -40,15 +41,26 @@ type Change struct {
 // Open begins a change of a configuration's policy, whether or not its service is running.
 func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) {
 	inForce, service, unknown := readInForce(ctx, conf, o.Service)
-	c, err := Against(conf.Policy.Path, inForce, o)
+	c, err := open(conf.Policy.Path, inForce, unknown, o)
 	if err != nil {
 		return nil, err
 	}
-	c.service, c.unknown, c.shared = service, unknown, conf.Store.Remote()
-	if unknown != nil {
-		// Missing evidence doesn't prove that the file is in force.
-		c.isDraft = o.LoadDraft != Yes && !c.Document().IsTemplate()
+	c.service, c.shared = service, conf.Store.Remote()
+	return c, nil
+}
+
+// open is Against for a caller that may have failed to read the policy in force.
+func open(path string, inForce *gate.Policy, unknown error, o Options) (*Change, error) {
+	c, err := Against(path, inForce, o)
+	switch {
+	case unknown == nil:
+		return c, err
+	case err != nil:
+		// A kept version is no way out: it may be older than the policy in force, and bring back a key.
+		return nil, fmt.Errorf("%w\nCorrect the file, or let writ read the policy in force, and run this command again: %w", err, unknown)
 	}
+	// Missing evidence doesn't prove that the file is in force.
+	c.unknown, c.isDraft = unknown, o.LoadDraft != Yes && !c.Document().IsTemplate()
 	return c, nil
 }
 
@@ -129,7 +141,7 @@ func (c *Change) Write() error {
 	if now, _ := files.Read(c.Path, files.MaxYAMLBytes); !bytes.Equal(now, c.onDisk) {
 		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", c.Path)
 	}
-	if err := c.noteAgreed(); err != nil {
+	if err := errors.Join(c.noteAgreed(), c.noteRetired(clock.System{}.Now())); err != nil {
 		return err
 	}
 	if err := c.moveAside(); err != nil {
@@ -154,6 +166,7 @@ func (c *Change) Apply(ctx context.Context) (serial uint64, err error) {
 	if serial, err = c.reload(ctx); err != nil {
 		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", c.Path, err)
 	}
+	forgetRetired(c.Path)
 	return serial, nil
 }
 

@@ -42,9 +42,12 @@ func (c *Change) errDraft() error {
 		"To move them to another file, add --%[2]s no", c.Path, loadDraftFlag)
 }
 
-// replaceFile builds the change on the policy in force.
+// replaceFile builds the change on the policy in force, and on the retirements that wait for it.
 func (c *Change) replaceFile(path string) error {
 	text, err := TextOf(path, c.inForce.Document())
+	if err == nil {
+		text, err = withRetirements(path, text)
+	}
 	c.Draft, c.replaces = yamledit.New(path, text), true
 	if c.onDisk != nil {
 		c.aside = path + ".draft"
