@@ -49,10 +49,14 @@ func (c *Checkup) ServiceUser(ctx context.Context) bool {
 func (c *Checkup) Roles(have map[string][]string) {
 	const check = "attempt roles"
 	want := c.Host.Access.AttemptRoles(c.Classes)
-	var wrong []string
+	needs := access.Needs(access.ModeAttempt, c.Classes)
+	var wrong, optional []string
 	for _, role := range slices.Sorted(maps.Keys(want)) {
 		held, there := have[role]
+		isRequired := slices.ContainsFunc(needs, func(x access.Need) bool { return x.Launch && x.Must && x.Privilege == want[role] })
 		switch {
+		case !there && !isRequired:
+			optional = append(optional, fmt.Sprintf("role %s is missing, so operations that need %s are refused", role, want[role]))
 		case !there:
 			wrong = append(wrong, fmt.Sprintf("role %s is missing", role))
 		case len(held) != 1 || held[0] != want[role]:
@@ -61,7 +65,9 @@ func (c *Checkup) Roles(have map[string][]string) {
 	}
 	switch {
 	case len(wrong) > 0:
-		c.failAccess(check, "run the commands below", "%s", strings.Join(wrong, "\n"))
+		c.failAccess(check, "run the commands below", "%s", strings.Join(append(wrong, optional...), "\n"))
+	case len(optional) > 0:
+		c.add(Warn, check, "run the commands below", "%s", strings.Join(optional, "\n"))
 	case len(want) > 0:
 		c.ok(check, "%s, each with its one privilege", strings.Join(slices.Sorted(maps.Keys(want)), ", "))
 	}

@@ -1,0 +1,29 @@
+package checkup
+
+import (
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A host that an earlier version has set up lacks the roles for a restore's overrides, and everything else works there.
+func TestMissingRoleOnlyFailsIfItsClassCannotRun(t *testing.T) {
+	host := proxmoxtest.NewClassRig(t, true).Host
+	classes := map[op.Class]access.Reach{op.RestoreOverwrite: {Guests: true}}
+	for missing, want := range map[string]State{"VM.Config.CPU": Warn, "VM.Allocate": Fail} {
+		have := make(map[string][]string)
+		for role, privilege := range host.Access.AttemptRoles(classes) {
+			if privilege != missing {
+				have[role] = []string{privilege}
+			}
+		}
+		var found []Finding
+		c := Checkup{Host: host, Classes: classes, Report: func(f Finding) { found = append(found, f) }}
+		c.Roles(have)
+		if len(found) != 1 || found[0].State != want || (len(c.Entries) > 0) != (want == Fail) {
+			t.Errorf("without %s: got %+v and the entries %+v, want %s", missing, found, c.Entries, want)
+		}
+	}
+}
