@@ -182,12 +182,19 @@ func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
 		return // already reported
 	}
 	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
-		dr.diagnosis.add(Warn, policyCheck,
-			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same",
-			"%s differs from the file", which)
+		dr.diagnosis.add(Warn, policyCheck, reloadAdvice(dr.conf.Store.Remote()), "%s differs from the file", which)
 		return
 	}
 	dr.diagnosis.ok(policyCheck, "%s as in the file", which)
+}
+
+// reloadAdvice says what to do about a file that isn't in force. With a shared ledger, the file may be the older of the two, and a
+// reload would bring back the people whom another instance has removed.
+func reloadAdvice(shared bool) string {
+	if shared {
+		return "follow writ status: if another instance has changed the policy, a reload here would undo that"
+	}
+	return "put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same"
 }
 
 // checkFeatures reports whether older versions can read the ledger.
