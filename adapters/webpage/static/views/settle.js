@@ -16,10 +16,10 @@ import { capital, fullStop, listText, named, plain, questionText, targetText } f
 
 // What people can say, with the short form for the button.
 const claims = {
-  none: ['failed', 'Nothing was changed, and the job can do nothing more', 'nothing was changed'],
+  none: ['failed', 'Nothing was changed, and the operation can do nothing more', 'nothing was changed'],
   done: ['succeeded', 'It was done completely', 'it was done'],
   partial: ['failed', 'It was done in part', 'it was done in part'],
-  unknown: ['failed', 'Nobody can tell any more what was done', 'nobody can tell'],
+  unknown: ['failed', 'No one can tell any more what was done', 'no one can tell'],
 };
 
 const validFor = 3600; // seconds

@@ -34,19 +34,19 @@ func (w *four) twoSettle(address string) {
 		t.Errorf("the most urgent does not come first, or the least urgent last: %q", titles)
 	}
 	bob.open("/" + strings.Replace(address, "request", "settle", 1))
-	bob.sees("destroyed?", "What writ knows", "It began to send the request to pve1",
+	bob.sees("destroyed?", "What writ knows", "It began to send the call to pve1",
 		"Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	if first := get[string](bob, `document.querySelector('main section h2').innerText`); first != "What writ knows" {
 		t.Errorf("the page leads with %q", first)
 	}
 	bob.looks("claims")
-	bob.clicks("Nobody can tell any more")
+	bob.clicks("No one can tell any more")
 	bob.fills("How do you know?", "INC-7: the node burned down")
 	bob.fills("Who asked you", "carol")
 	bob.clicks("Read what you would sign")
-	bob.sees("What you sign", "Nobody can tell any more", "This writ never runs again", "INC-7: the node burned down")
+	bob.sees("What you sign", "No one can tell any more", "This writ never runs again", "INC-7: the node burned down")
 	bob.looks("settle")
-	bob.clicks("Sign: nobody can tell")
+	bob.clicks("Sign: no one can tell")
 	bob.sees("Your signature is on record. carol can sign next.")
 	envelope, err := base64.StdEncoding.DecodeString(get[string](bob,
 		`fetch('/v1/recovery').then(a => a.json()).then(r => r.ops[0].resolutions[0].envelope)`))
@@ -81,7 +81,7 @@ func (w *four) twoSettle(address string) {
 	}
 	carol.sees("INC-7: the node burned down")
 	carol.meetsNothing()
-	carol.clicks("Sign: nobody can tell")
+	carol.clicks("Sign: no one can tell")
 	carol.sees("It is settled", "INC-7: the node burned down")
 
 	var signed struct {
