@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ciRun runs .ci/run with a fake go, which prints its arguments, and fails if they contain one of the words in failing.
 func ciRun(t *testing.T, failing []string, args ...string) (output string, exitCode int) {
 	t.Helper()
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("bash is not installed")
-	}
+	slowtest.Program(t, "bash")
 	dir := t.TempDir()
 	fake := "#!/bin/sh\necho \"go $*\"\n"
 	for _, word := range failing {

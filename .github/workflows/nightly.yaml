@@ -12,7 +12,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [outage idle parity, simulation, models, kills, planted, race-all, dockerfile reproducible, damage, vulnerabilities]
+        steps: [outage idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
+          vulnerabilities]
     runs-on: ubuntu-24.04
     container: golang:1.26.8-bookworm
     timeout-minutes: 180

@@ -71,6 +71,7 @@ func TestEveryClassHasAScript(t *testing.T) {
 func TestClassScript(t *testing.T) {
 	t.Parallel()
 	slowtest.OnlyInCI(t)
+	must(t, requireTools("jq"))
 	testscript.Run(t, testscript.Params{
 		Dir:                 filepath.Join("testdata", "classes"),
 		Setup:               briefCommandsBy(t, ""),

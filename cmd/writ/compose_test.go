@@ -175,7 +175,7 @@ func TestComposeRestartsServices(t *testing.T) {
 	}
 }
 
-// Compose only finds a dependency if a profile of the service selects it, too.
+// Compose only finds a dependency if a profile of the service selects it, too. .ci/compose-profiles asks Compose itself.
 func TestComposeProfilesAreComplete(t *testing.T) {
 	t.Parallel()
 	c, _ := readCompose(t)
@@ -189,23 +189,6 @@ func TestComposeProfilesAreComplete(t *testing.T) {
 					t.Errorf("%s: with the profile %s there is no service %s", name, profile, other)
 				}
 			}
-		}
-	}
-	compose, err := exec.LookPath("docker-compose")
-	if err != nil {
-		t.Skip("docker-compose is not installed, which could check the same")
-	}
-	for args, want := range map[string]string{
-		"config --services":                "eventstore eventstore-owner writ",
-		"--profile demo config --services": "demo", "--profile home config --services": "writ-home",
-		"config --quiet init": "", "config --quiet init-cluster": "", "config --quiet writ-cluster": "", "config --quiet setup": "",
-		"--env-file /dev/null config --quiet writ": "", // with a .env that selects nothing
-	} {
-		cmd := exec.Command(compose, strings.Fields(args)...)
-		cmd.Dir = repository
-		out, err := cmd.CombinedOutput()
-		if got := strings.Join(slices.Sorted(slices.Values(strings.Fields(string(out)))), " "); err != nil || got != want {
-			t.Errorf("docker-compose %s: got %q, %v, want %q", args, got, err, want)
 		}
 	}
 }

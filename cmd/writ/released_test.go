@@ -356,6 +356,7 @@ const (
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	slowtest.OnlyInCI(t)
+	must(t, requireTools("ssh-keygen"))
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
 	} {

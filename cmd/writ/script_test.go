@@ -280,6 +280,7 @@ func findScripts(t *testing.T, dir string, patterns []string) (scripts []string)
 
 func runServiceScripts(t *testing.T, patterns ...string) {
 	t.Helper()
+	must(t, requireTools("ssh-keygen", "tar", "curl"))
 	testscript.Run(t, testscript.Params{
 		Files:               findScripts(t, "service", patterns),
 		Setup:               briefCommandsBy(t, os.Getenv(plainVariable)),

@@ -219,9 +219,13 @@ until [ -s "$here/out" ]; do kill -0 $! && sleep 0.1 || exit 1; done
 // newMachine also removes some more paths in the end.
 func newMachine(t *testing.T, more ...string) *machine {
 	t.Helper()
-	debs, _ := filepath.Glob(filepath.Join(os.Getenv("WRIT_TEST_PACKAGES"), "writ_*_amd64.deb"))
-	if len(debs) != 1 {
+	dir := os.Getenv("WRIT_TEST_PACKAGES")
+	if dir == "" {
 		t.Skip("installs the package on this machine: see .ci/try-package")
+	}
+	debs, err := filepath.Glob(filepath.Join(dir, "writ_*_amd64.deb"))
+	if err != nil || len(debs) != 1 {
+		t.Fatalf("packages in %s: %v, %v, want one", dir, debs, err)
 	}
 	chromium(t)
 	m := &machine{t: t, deb: debs[0]}

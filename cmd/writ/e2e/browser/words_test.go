@@ -41,7 +41,9 @@ func TestWhatThePageSays(t *testing.T) {
 	must(os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type": "module"}`), 0o600))
 	must(os.WriteFile(filepath.Join(dir, "known.json"), known, 0o600))
 	tests, err := filepath.Glob(filepath.Join(dir, "tests", "*.test.js"))
-	must(err)
+	if err != nil || len(tests) == 0 { // Node.js succeeds without tests
+		t.Fatalf("testdata has no tests: %v", err)
+	}
 	run := exec.CommandContext(t.Context(), node, append([]string{"--test"}, tests...)...)
 	run.Dir = dir
 	run.Env = append(os.Environ(), "TZ=Europe/Vienna")

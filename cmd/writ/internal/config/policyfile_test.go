@@ -19,12 +19,12 @@ func FuzzParsePolicy(f *testing.F) {
 	f.Add([]byte("roles: {a: {allow: [{on: {vmids: 100}}]}}"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var p PolicyFile
-		y, err := files.ParseYAML("f", data, &p.Document)
+		y, err := files.ParseYAML("policy.yaml", data, &p.Document)
 		if err == nil {
-			p.Path, p.yaml = "f", y
+			p.Path, p.yaml = "policy.yaml", y
 			_, err = p.Compile(1)
 		}
-		if err != nil && !strings.HasPrefix(err.Error(), "f") {
+		if err != nil && !strings.HasPrefix(err.Error(), "policy.yaml") {
 			t.Errorf("error %q, want it to begin with the file", err)
 		}
 	})
