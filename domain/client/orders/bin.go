@@ -92,7 +92,23 @@ func (d *Desk) binRefusal(ctx context.Context, w opCall) error {
 		return unavailable("%s is in the recycle bin, and its state can't be read at the moment; nothing was done", g.Name())
 	}
 	return refused("%s is in the recycle bin, since %s removed it on %s. It is %s. See %s; %s",
-		g.Name(), personOf(g.RemovedBy), text.Minute(g.MarkedAt), stateOf(r, w.by), d.cfg.Link(r.Nonce), HowToKeep)
+		g.Name(), personOf(g.RemovedBy), text.Minute(g.MarkedAt), stateOf(r, w.by), d.whereToSee(r), HowToKeep)
+}
+
+// whereToSee returns the page or command that shows a request. A request under a standing order needs no approval.
+func (d *Desk) whereToSee(r request.Request) string {
+	if r.StandingOrder == "" {
+		return d.cfg.Link(r.Nonce)
+	}
+	return d.pageOr(r.Nonce, "writ requests show "+r.Nonce.Short())
+}
+
+// pageOr returns the address of a request's page, or a command if there is no web page.
+func (d *Desk) pageOr(n op.Nonce, command string) string {
+	if d.cfg.Page == nil {
+		return command
+	}
+	return cmp.Or(d.cfg.Page(n), command)
 }
 
 // Keep keeps a guest in the recycle bin for a person who did something in the host's page, such as "clicked Start". If the guest is

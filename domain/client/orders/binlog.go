@@ -51,6 +51,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 				return nil, err
 			}
 			lines = append(lines, approvalLines(newer)...)
+			lines = append(lines, logLine{head.At, "a newer request replaces this one: " + d.whereToSee(newer)})
 		}
 		if line := d.describe(e, reader); line != "" {
 			lines = append(lines, logLine{head.At, line})
@@ -66,7 +67,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	if r.StandingOrder != "" {
 		log = []string{
 			fmt.Sprintf("the guest is in the recycle bin, and will be destroyed on %s, %s. You can keep it until then: %s",
-				text.Minute(day), r.UnderStandingOrder(), d.cfg.Link(r.Nonce)),
+				text.Minute(day), r.UnderStandingOrder(), d.pageOr(r.Nonce, fmt.Sprintf("writ keep %d", r.Plan.Target.Owner()))),
 			"this needs no approval; " + HowToKeep,
 		}
 	} else if !r.KeptAt.IsZero() {
@@ -130,8 +131,6 @@ func (d *Desk) describe(e bin.Event, reader Reader) string {
 		return withReason(text, obstacle)
 	}
 	switch e := e.(type) {
-	case *bin.Replaced:
-		return "a newer request replaces this one: " + d.cfg.Link(e.Request)
 	case *bin.Began:
 		return "the guest now waits until " + text.Minute(e.Day)
 	case *bin.DayMoved:

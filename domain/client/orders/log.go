@@ -25,6 +25,8 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 		return nil, err
 	case t.recycled:
 		return d.recycledLog(ctx, r, reader)
+	case r.StandingOrder != "":
+		log = append(log, "the guest goes into the recycle bin "+r.UnderStandingOrder()+". See "+d.whereToSee(r))
 	default:
 		// Some tools show no line but the first.
 		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+text.Time(r.ExpiresAt))

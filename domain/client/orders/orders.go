@@ -102,8 +102,10 @@ type Config struct {
 	Random func() op.Claim
 	// UPID names a task as the host would, so that nothing else has that name.
 	UPID func(by Caller, in op.Intent, at time.Time, unique [8]byte) string
-	// Link says where people look at a request: an address, or a command.
+	// Link says where people approve a request: an address, or a command.
 	Link func(n op.Nonce) string
+	// Page returns the address of a request's page; nil or "" if there is no web page.
+	Page func(n op.Nonce) string
 	Log  *slog.Logger
 	// Patience replaces the few seconds that a call waits for the ledger or for its op, unless it is zero.
 	Patience time.Duration

@@ -35,6 +35,7 @@ type service struct {
 	t        *testing.T
 	orders   *orders.Desk
 	requests *request.Desk
+	page     string // the address of every request's page
 }
 
 func newService(t *testing.T) *service {
@@ -68,6 +69,7 @@ func (s *service) start() {
 		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
 			return fmt.Sprintf("UPID:%x", unique)
 		},
+		Page: func(op.Nonce) string { return s.page },
 		Link: func(n op.Nonce) string { return n.Short() }, Log: slog.New(slog.DiscardHandler),
 	})
 	s.t.Cleanup(s.orders.Stop)

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -43,6 +44,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		PeekGuest:       g.peekGuest,
 		UPID:            gateway.TaskOf,
 		Link:            g.whereToApprove,
+		Page:            g.pageOf,
 		WithoutApproval: g.withoutApproval,
 		Patience:        s.opts.Patience,
 		Nonces:          s.Desk.Nonces,
@@ -123,10 +125,15 @@ func (g *gatewayServer) waitingOn(ctx context.Context, vmid int) (texts []string
 
 // whereToApprove returns the page or command for approving a request.
 func (g *gatewayServer) whereToApprove(n op.Nonce) string {
+	return cmp.Or(g.pageOf(n), "writ approve "+n.Short())
+}
+
+// pageOf returns the address of a request's page; "" if there is no web page.
+func (g *gatewayServer) pageOf(n op.Nonce) string {
 	if at := g.service.opts.Config.Serve; at.Web && at.URL != "" {
 		return strings.TrimSuffix(at.URL, "/") + "/#/request/" + string(n)
 	}
-	return "writ approve " + n.Short()
+	return ""
 }
 
 // withoutApproval reports whether the policy lets a call pass the gateway.
