@@ -126,7 +126,8 @@ export async function show(place, [list], context) {
       warningNote(request, [
         ...(request.obstacles ?? []).map(o => obstacleOf(o, request)), usersWarning(request), ...earlierDecisions(request),
         interruptionOf(request),
-        ...request.plan.unknown.filter(gap => !isAboutBackups(gap)).map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` })),
+        ...request.plan.unknown.filter(gap => !isAboutBackups(gap))
+          .map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` })),
       ]));
   }
 
