@@ -22,7 +22,8 @@ func (s lonelySite) pastes(snippet string) string {
 	s.t.Helper()
 	const sudo = `sudo() { "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
 	cmd := exec.CommandContext(s.t.Context(), "bash", "-ec", sudo+snippet)
-	screen, code := runAtTerminal(s.t, cmd, []question{reply("Change it?", "y"), reply("Add your signature?", "y"), reply("User name at", "")})
+	questions := []question{reply("Change it?", "y"), reply("Add your signature?", "y"), reply("User name at", "")}
+	screen, code := runAtTerminal(s.t, cmd, questions)
 	if code != 0 {
 		s.t.Fatalf("%s\nexit code %d:\n%s", snippet, code, screen)
 	}
@@ -73,7 +74,8 @@ func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 			said += s.pastes(here.Replace(snippet[2]))
 		}
 	}
-	if !regexp.MustCompile(`(?s)esdb://reader:.*OpSucceeded.*caught up.*"attention".*"name":"writ-first-order".*SOUND: `).MatchString(said) {
+	const results = `(?s)esdb://reader:.*OpSucceeded.*caught up.*"attention".*"name":"writ-first-order".*\nSOUND: `
+	if !regexp.MustCompile(results).MatchString(said) {
 		t.Errorf("got\n%s", said)
 	}
 	if text := <-mail; !strings.Contains(text, "RCPT TO:<auditor@example.org>") {

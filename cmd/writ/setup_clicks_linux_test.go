@@ -83,7 +83,8 @@ func (s lonelySite) clicksRemove(vmid string) {
 	}
 	api := s.conf.Host.Proxmox.WebURL + "/api2/json"
 	browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := browser.PostForm(api+"/access/ticket", url.Values{"username": {"root@pam"}, "password": {stockPassword}}) //nolint:noctx // a test
+	login := url.Values{"username": {"root@pam"}, "password": {stockPassword}}
+	resp, err := browser.PostForm(api+"/access/ticket", login) //nolint:noctx // a test
 	must(s.t, err)
 	must(s.t, json.NewDecoder(resp.Body).Decode(&session))
 	must(s.t, resp.Body.Close())
@@ -236,7 +237,8 @@ func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 
 	screen := s.asks("invite ben", reply("Must a second person", "yes"), reply("Void the standing order for clicks [yes]", ""),
 		reply("May ben approve", ""), reply("Number on the page", "later"))
-	if s.wantOrders("14d active", "14d expired"); !strings.Contains(screen, "--void-clicks yes") || !strings.Contains(screen, "/terminal\n") {
+	s.wantOrders("14d active", "14d expired")
+	if !strings.Contains(screen, "--void-clicks yes") || !strings.Contains(screen, "/terminal\n") {
 		t.Errorf("got\n%s", screen)
 	}
 	if _, said := s.invite("ben --second-person yes"); !strings.Contains(said, "add --void-clicks yes") {

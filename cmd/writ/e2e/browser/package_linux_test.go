@@ -52,7 +52,8 @@ func TestFromPackageToPhone(t *testing.T) {
 	setup.answers("Go on?", "y")
 	alice := setup.enrols()
 	last := regexp.MustCompile(`\nOpen (https://` + nodeName +
-		`:8007) and click Remove on the test guest, (\d+)\.\n.*writ keep \d+\n\nTo get notices.*\n\n.*--notices ntfy\n$`).FindStringSubmatch(setup.ends())
+		`:8007) and click Remove on the test guest, (\d+)\.\n` +
+		`.*writ keep \d+\n\nTo get notices.*\n\n.*--notices ntfy\n$`).FindStringSubmatch(setup.ends())
 	if last == nil || !strings.Contains(setup.screen, "The page answers at "+alice.site) {
 		t.Fatalf("setup didn't check the page, or doesn't end with one thing to do:\n%s", setup.screen)
 	}

@@ -60,7 +60,8 @@ func Logins(orders []ClickOrder) string {
 func Void(ctx context.Context, service *apiclient.Client, orders []ClickOrder, reason string) (err error) {
 	for i := range orders {
 		n := string(orders[i].Nonce)
-		voided, failed := apiclient.Post[requests.StandingOrder](ctx, service, "/v1/standing/"+n+"/void", map[string]string{"reason": reason}, "")
+		body := map[string]string{"reason": reason}
+		voided, failed := apiclient.Post[requests.StandingOrder](ctx, service, "/v1/standing/"+n+"/void", body, "")
 		if voided != nil {
 			continue
 		}

@@ -138,7 +138,8 @@ func (r *restoration) checkPageAddress(ctx context.Context) {
 			holders = append(holders, name)
 		}
 	}
-	r.result.Page = "The page's address is " + page + ". Make that name lead to this machine, or choose\nanother address with " + setup + "."
+	r.result.Page = "The page's address is " + page +
+		". Make that name lead to this machine, or choose\nanother address with " + setup + "."
 	if len(holders) > 0 {
 		r.result.Page += fmt.Sprintf("\nThe passkeys of %s only work at the present address. After a change,\n"+
 			"each of them needs a new one: writ invite NAME", strings.Join(holders, ", "))

@@ -66,7 +66,8 @@ func TestRestoreNamesPasskeysOfPresentAddress(t *testing.T) {
 	key := ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob)
 	r := &restoration{f: restoreFlags{config: filepath.Join(t.TempDir(), "writ.yaml")}, conf: new(config.Config)}
 	r.conf.Serve.URL, r.conf.Serve.Web = "https://writ.example.org", true
-	r.conf.Policy.Path = writtest.File(t, "policy.yaml", "version: 1\npeople: {ben: {keys: [{key: "+key+", format: webauthn}]}}\nroles: {}\n")
+	r.conf.Policy.Path = writtest.File(t, "policy.yaml",
+		"version: 1\npeople: {ben: {keys: [{key: "+key+", format: webauthn}]}}\nroles: {}\n")
 	if r.checkPageAddress(t.Context()); !strings.Contains(r.result.Page, "The passkeys of ben only work at the present") {
 		t.Errorf("got %q", r.result.Page)
 	}

@@ -426,7 +426,7 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 	}
 	defer stop()
 	page := g.conf.Serve.LinkedPage()
-	if g.service != nil && page != "" {
+	if g.service != nil && page != "" && (g.route != nil || g.needsPasskey) { // only a route says which certificate to expect
 		if err := g.checkPage(ctx); err != nil {
 			g.warn("the page doesn't answer at %s: %v\n"+
 				"Check that the name leads to this machine, and that firewall and proxy let it through", page, err)
@@ -486,7 +486,8 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n"+
 			"  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
 	}
-	if !g.brief || !g.portsOpen {
+	opensPorts := !g.f.amends || g.route != nil || g.f.gatewayPort != 0
+	if opensPorts && (!g.brief || !g.portsOpen) {
 		printFirewall(w, g.conf)
 	}
 	if r.InForce != nil || r.File != "" {
@@ -506,7 +507,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		} else if g.key != "" {
 			fmt.Fprintf(w, "Then approve it here: writ approve %d%s\n", r.Guest, g.keyFlag())
 		}
-	case r.Gateway != "" && changed && (!g.f.amends || g.route != nil || g.f.gatewayPort != 0):
+	case r.Gateway != "" && changed && opensPorts:
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
 	case r.Guest != 0:
 		fmt.Fprintf(w, firstGuestText, r.Guest)

@@ -193,7 +193,9 @@ func (p policyDraft) gaps() []gap {
 				continue
 			}
 		}
-		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && everyday.OnText(o.rule.On) == everyday.OnText(g.rule.On) })
+		i := slices.IndexFunc(gaps, func(o gap) bool {
+			return o.role == g.role && everyday.OnText(o.rule.On) == everyday.OnText(g.rule.On)
+		})
 		if i < 0 {
 			i = len(gaps)
 			gaps = append(gaps, g)

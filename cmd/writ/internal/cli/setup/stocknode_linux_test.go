@@ -43,7 +43,8 @@ func playStockNode(t *testing.T) (host string) {
 	machine.NodeFolder, machine.NodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
 	t.Setenv("HOME", root)
 	t.Setenv("SUDO_USER", "root")
-	for _, path := range []string{filepath.Join(root, "pve", "nodes", "pve1"), filepath.Dir(machine.NodeKeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
+	nodes := filepath.Join(root, "pve", "nodes")
+	for _, path := range []string{filepath.Join(nodes, "pve1"), filepath.Join(nodes, "pve2"), filepath.Dir(machine.NodeKeyFile)} {
 		must(t, os.MkdirAll(path, 0o700))
 	}
 	must(t, os.Symlink("nodes/pve1", machine.NodeFolder))
@@ -163,6 +164,18 @@ func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
 	}
 }
 
+// Without systemd, a signature is what makes setup start the service.
+func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	playStockNode(t)
+	s := newSite(t)
+	pressEnter(t, s.asOnNode())
+	code, said := writtest.Run(t, Commands, "setup", "--config", s.path("writ.yaml"), "--yes", "--empty-bin", "yes")
+	if code != 0 || !strings.Contains(said, "is in force") || strings.Contains(said, "Warning:") || strings.Contains(said, "firewall") {
+		t.Errorf("exit code %d:\n%s", code, said)
+	}
+}
+
 func TestPressingEnterOnStockNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
@@ -181,7 +194,8 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	if len(summary) < 10 || len(summary) > 24 || slices.ContainsFunc(summary, tooWide) {
 		t.Errorf("the summary doesn't fit one screen:\n%s", screen)
 	}
-	if !regexp.MustCompile(`writ setup --notices ntfy.*\n$`).MatchString(screen) || regexp.MustCompile(`pveum|IN ACCEPT`).MatchString(screen) {
+	endsWithNotices := regexp.MustCompile(`writ setup --notices ntfy.*\n$`).MatchString(screen)
+	if !endsWithNotices || regexp.MustCompile(`pveum|IN ACCEPT`).MatchString(screen) {
 		t.Errorf("want notices in the last line, and no details:\n%s", screen)
 	}
 	for _, want := range []string{"phones can't approve", "Without a passphrase", "for root@pam is in force", "All is set up."} {

@@ -27,7 +27,7 @@ func TestUndoKeepsWhatAnOperationNeeds(t *testing.T) {
 	fenced.Launching()
 	fenced.Fenced()
 	fenced.Failed(op.KindNotExecuted, op.EffectNone)
-	if code, said := writtest.Run(t, withNeighbours, "setup", "--undo", "--config", path); code == 0 || !strings.Contains(said, "stop it first") {
+	if code, said := writtest.Run(t, Commands, "setup", "--undo", "--config", path); code == 0 || !strings.Contains(said, "stop it first") {
 		t.Errorf("while a service holds the ledger: exit code %d\n%s", code, said)
 	}
 	if err := store.Close(); err != nil {
