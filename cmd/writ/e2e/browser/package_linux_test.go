@@ -94,6 +94,9 @@ func TestFromPackageToPhone(t *testing.T) {
 	t.Logf("%d answers\n%s\n%s", m.answers, setup.screen, invite.screen)
 
 	m.staysAsItIs()
+	for _, p := range []*person{alice, ben} { // the service will be restarted
+		p.do("put the phone away", chromedp.Navigate("about:blank"))
+	}
 	m.servesEvents()
 	m.renewsCertificate()
 	m.followsCustomCertificate()

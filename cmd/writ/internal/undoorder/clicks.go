@@ -75,4 +75,4 @@ func Void(ctx context.Context, service *apiclient.Client, orders []ClickOrder, r
 }
 
 // StrandsText says what voiding does to guests.
-const StrandsText = "Guests that wait under it stay in the recycle bin, until you keep them or request them again."
+const StrandsText = "Guests that wait under it stay in the recycle bin, until you keep them or\nrequest them again."

@@ -17,8 +17,8 @@ func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew 
 		return nil, err
 	}
 	if given == "" {
-		e.Say("A standing order destroys the guests that %s removes. It doesn't count while a\n"+
-			"second person must approve. Unless you void it, it counts again if you go back to one person.\n%s",
+		e.Say("A standing order destroys the guests that %s removes. It doesn't count\n"+
+			"while a second person must approve. Unless you void it, it counts again if you\ngo back to one person.\n%s",
 			undoorder.Logins(orders), undoorder.StrandsText)
 		if !e.CanAsk() {
 			e.Say("To void it, add --void-clicks yes.")
