@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -126,13 +127,18 @@ func (g *guide) hasSSHKey() bool {
 
 // command returns a setup command for this configuration.
 func (g *guide) command(flags string) string {
-	switch g.f.config {
-	case config.PackagedPath:
-		return "sudo writ setup " + flags
-	case config.DefaultPath():
-		return "writ setup " + flags
+	if g.f.config != config.DefaultPath() {
+		flags += " --config " + files.ShellQuote(g.f.config)
 	}
-	return "writ setup " + flags + " --config " + files.ShellQuote(g.f.config)
+	return g.program() + " setup " + flags
+}
+
+// program returns how the user runs writ. A stock node has no sudo.
+func (g *guide) program() string {
+	if g.f.config == config.PackagedPath && os.Getenv("SUDO_USER") != "" {
+		return "sudo writ"
+	}
+	return "writ"
 }
 
 func (g *guide) showClicks() {

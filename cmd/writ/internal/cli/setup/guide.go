@@ -503,9 +503,9 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	case r.Gateway != "" && r.Guest != 0:
 		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
 		if r.InForce != nil {
-			fmt.Fprintf(w, "It then waits in the recycle bin. To undo that: writ keep %d\n", r.Guest)
+			fmt.Fprintf(w, "It then waits in the recycle bin. To undo that: %s keep %d\n", g.program(), r.Guest)
 		} else if g.key != "" {
-			fmt.Fprintf(w, "Then approve it here: writ approve %d%s\n", r.Guest, g.keyFlag())
+			fmt.Fprintf(w, "Then approve it here: %s approve %d%s\n", g.program(), r.Guest, g.keyFlag())
 		}
 	case r.Gateway != "" && changed && opensPorts:
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
