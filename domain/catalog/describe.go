@@ -100,7 +100,7 @@ func refusalsCounted(e *op.RefusalsCounted) string {
 	for _, n := range e.ByReason {
 		total += n
 	}
-	return text.Count(int(total), "more refusal", "more refusals")
+	return text.Count(total, "more refusal", "more refusals")
 }
 
 func requestMade(e *request.Made) string {

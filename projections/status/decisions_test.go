@@ -40,7 +40,7 @@ func TestDecisionsListApprovalsFreezesAndNewPeople(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := newSite(t)
-	hour := func(n time.Duration) time.Time { return viewtest.Start.Add(n * time.Hour) }
+	hour := func(n int) time.Time { return viewtest.Start.Add(time.Duration(n) * time.Hour) }
 	policy := func(at time.Time, people map[string]gate.Person) gate.Loaded {
 		return gate.Loaded{At: at, SourceSHA256: op.DigestOf(nil), Policy: gate.PolicyDocument{People: people}}
 	}

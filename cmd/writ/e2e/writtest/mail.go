@@ -29,7 +29,7 @@ func MailServer(t testing.TB) (address string, mail <-chan string) {
 }
 
 func receiveMail(c *textproto.Conn, got chan<- string) {
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	envelope := ""
 	for reply := "220 ready"; c.PrintfLine("%s", reply) == nil; {
 		line, err := c.ReadLine()
