@@ -248,3 +248,17 @@ func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 	s.invite("carol --void-clicks yes")
 	s.wantOrders("14d void", "14d void")
 }
+
+func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
+	s := newLonelySite(t, "--empty-bin", "yes")
+	s.clicksRemove("100")
+	t.Setenv("WRIT_SERVE_URL", teamPage)
+	if said := s.do("invite ben --second-person no", 0); strings.Contains(said, "will end") || strings.Contains(said, "stranded") {
+		t.Errorf("one more person ends nothing:\n%s", said)
+	}
+	said := s.do("invite ben --second-person yes", 0, "These standing orders will end", "signed by alice",
+		"its standing order ends. The guest will be stranded", "role owner can no longer be met")
+	if strings.Contains(said, "role operator can no longer be met") {
+		t.Errorf("ben will approve as operator:\n%s", said)
+	}
+}

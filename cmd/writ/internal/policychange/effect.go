@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -75,25 +76,41 @@ func (c *Change) Effect(ctx context.Context, now time.Time) Effect {
 	if c.shared {
 		e.notes = append(e.notes, "If other instances share the ledger, copy "+c.Path+" to them afterwards.")
 	}
-	policy, invalid := gate.Compile(after, c.inForce.Serial()+1)
-	if invalid != nil || isFirst { // a first policy may still lack its passkey
+	enrolled, joined := withoutInvited(after)
+	policy, invalid := gate.Compile(enrolled, c.inForce.Serial()+1)
+	if invalid != nil || isFirst { // Write rejects an invalid policy
 		return e
 	}
-	e.Unmet = newlyUnmet(before, policy, now)
+	e.Unmet = newlyUnmet(before, policy, joined, now)
 	if c.inForce != nil || c.unknown != nil {
 		e.unread = c.findAffected(ctx, &e, before, policy, now)
 	}
 	return e
 }
 
-func newlyUnmet(before gate.PolicyDocument, after *gate.Policy, now time.Time) (texts []string) {
+// withoutInvited leaves out the holders who have no key yet, so that the policy compiles. They can't have signed anything, so
+// the same requests and standing orders end without them. It also returns the roles that they join.
+func withoutInvited(doc gate.PolicyDocument) (_ gate.PolicyDocument, joined []string) {
+	doc.Roles = maps.Clone(doc.Roles)
+	for name, role := range doc.Roles {
+		enrolled := slices.DeleteFunc(slices.Clone(role.Holders), func(h string) bool { return len(doc.People[h].Keys) == 0 })
+		if len(enrolled) < len(role.Holders) {
+			role.Holders = enrolled
+			doc.Roles[name], joined = role, append(joined, name)
+		}
+	}
+	return doc, joined
+}
+
+// newlyUnmet skips the roles that an invited person joins, because after lacks that person.
+func newlyUnmet(before gate.PolicyDocument, after *gate.Policy, joined []string, now time.Time) (texts []string) {
 	var known []gate.UnmetRole
 	if policy, err := gate.Compile(before, 1); err == nil {
 		known = policy.UnmetRoles(now)
 	}
 	for _, u := range after.UnmetRoles(now) {
 		switch {
-		case slices.ContainsFunc(known, func(k gate.UnmetRole) bool { return k.Text == u.Text }):
+		case slices.Contains(joined, u.Role), slices.ContainsFunc(known, func(k gate.UnmetRole) bool { return k.Text == u.Text }):
 		case len(u.Requesters) == 0:
 			texts = append(texts, u.Text+", so it can no longer be met")
 		default:
