@@ -376,3 +376,20 @@ func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 		m.do("invite "+strings.Fields(flags)[0], 2, "a program's token")
 	}
 }
+
+// The manual's examples for curl export both variables.
+func TestCommandsWorkWithExportedURLAndToken(t *testing.T) {
+	m := newTeam(t)
+	at := setupFolder(t)
+	m.do("token create reader --scope read --out "+at("reader"), 0)
+	t.Setenv(config.URLVariable, m.service.URL)
+	m.do("ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
+	t.Setenv(config.TokenVariable, read(t, at("reader")))
+	m.do("ops ls", 0)
+	m.do("doctor", 0)
+	m.do("backup "+at("backup.tar.gz"), 0)
+	m.do("audit verify", 1, "reader lacks the scope backup", "writ token create")
+	m.do("token create auditor --scope backup --out "+at("auditor"), 0)
+	t.Setenv(config.TokenVariable, read(t, at("auditor")))
+	m.do("audit verify", 0, "SOUND")
+}

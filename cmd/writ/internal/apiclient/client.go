@@ -38,11 +38,12 @@ const MaxReplyBytes = 16 << 20
 // Flags name the service and the caller's credentials.
 type Flags struct {
 	namesSudoer bool // see NamingSudoer
+	anonymous   bool // see WithoutToken
 
 	URL, tokenFile, caFile string // an empty URL means the service of the configuration
 	certFile, keyFile      string
 	person                 string // --as
-	token                  string // of writ login
+	token                  string // of writ login, or $WRIT_TOKEN
 
 	urlFlag *pflag.Flag
 	local   *config.Config // nil means the default configuration, if there is one
@@ -70,8 +71,17 @@ func (f *Flags) registerCredentials(cmd *cobra.Command) {
 
 // WithoutToken returns the flags for an anonymous client.
 func (f Flags) WithoutToken() Flags {
-	f.tokenFile = ""
+	f.tokenFile, f.anonymous = "", true
 	return f
+}
+
+// useExportedToken takes $WRIT_TOKEN if the caller has no other credentials. That token only goes to $WRIT_URL.
+func (f *Flags) useExportedToken() {
+	hasOthers := f.token != "" || f.tokenFile != "" || f.certFile != ""
+	isExported := strings.EqualFold(strings.TrimRight(f.URL, "/"), strings.TrimRight(os.Getenv(config.URLVariable), "/"))
+	if isExported && !hasOthers && !f.anonymous {
+		f.token = strings.TrimSpace(os.Getenv(config.TokenVariable))
+	}
 }
 
 // locate decides which service is meant, and reports whether that is the one of f.local.
@@ -85,6 +95,7 @@ func (f *Flags) locate() (local bool, err error) {
 	if named {
 		l, _ := readLogin() // a damaged login doesn't matter to other services
 		f.useLogin(l)
+		f.useExportedToken()
 		return false, nil
 	}
 	if f.local == nil {
@@ -300,7 +311,8 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 		case resp.StatusCode == http.StatusUnauthorized && c.token == nil:
 			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere run writ login URL, " +
 				"or name the file that holds your token with --token-file or $" + config.TokenFileVariable +
-				". The service's administrator creates one: writ token create"
+				". $" + config.TokenVariable + " only goes to the service of $" + config.URLVariable +
+				". The service's administrator creates a token: writ token create"
 		case r.Problem.Reason == "scope-missing":
 			r.Problem.Detail += ". The service's administrator creates a token that has it: writ token create NAME --scope"
 		}

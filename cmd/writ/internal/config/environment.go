@@ -29,7 +29,7 @@ const (
 	PathVariable      = EnvPrefix + "CONFIG"     // where the configuration is
 	URLVariable       = EnvPrefix + "URL"        // where the service is
 	TokenFileVariable = EnvPrefix + "TOKEN_FILE" // the bearer token to show it
-	TokenVariable     = EnvPrefix + "TOKEN"      // only for curl, in the manual's examples
+	TokenVariable     = EnvPrefix + "TOKEN"      // the token itself, for the service of URLVariable
 	CIVariable        = EnvPrefix + "CI"         // has no effect; released versions tolerate it
 	TestPrefix        = EnvPrefix + "TEST_"      // what only tests read
 )
