@@ -57,7 +57,7 @@ func TestWithSubscribersFollowRequest(t *testing.T) {
 
 	want := make(map[string][]string)
 	for nonce, types := range map[string]string{
-		kept:      "ClientOrdered WaitDrafted RequestMade WaitBegan RequestApproved OpVoided GuestKept MarksRemoved RequestWithdrawn",
+		kept:      "ClientOrdered StandingUsed WaitDrafted RequestMade WaitBegan OpVoided GuestKept MarksRemoved RequestWithdrawn",
 		destroyed: "RequestMade RequestApproved Released OpLaunching OpVolumesSeen OpSucceeded Destroyed ResolutionSigned",
 	} {
 		var found []string

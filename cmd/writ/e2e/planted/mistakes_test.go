@@ -277,7 +277,7 @@ var mistakes = []mistake{
 	{
 		is:   "disk of a waiting guest can be attached to another guest",
 		cost: "that guest overwrites it",
-		in:   "gateway.refuseAttachment", change: alwaysFalse("waiting"),
+		in:   "gateway.refuseAttachment", change: alwaysFalse("refuseDiskOf"),
 		test: "TestGatewayRefusesToAttachDiskOfWaitingGuest",
 	},
 	{
