@@ -129,7 +129,8 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 						_ = w.desk.Reconcile(t.Context())
 					}
 				}()
-				for w.op(r.Nonce).State != op.StateStarted {
+				// Both goroutines wake at the same instant. The other one must be idle, or its reads would count too.
+				for synctest.Wait(); w.op(r.Nonce).State != op.StateStarted; synctest.Wait() {
 					time.Sleep(time.Minute)
 				}
 				reads := 0
