@@ -229,6 +229,7 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.asksWhy(106, "OPS-127: cache moved")
 	alice.goes("#/bin")
 	alice.sees("Space that it holds", "local-lvm", "8 GiB")
+	alice.seesNoDayIfOutcomeIsUnknown()
 	alice.clicks("Destroy now")
 	alice.sees("no role may destroy it at once", "operator-now:")
 	alice.looks("refused")
@@ -251,6 +252,28 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	if s.hasGuest(105) || !s.hasGuest(106) {
 		t.Error("another guest was destroyed")
 	}
+}
+
+// seesNoDayIfOutcomeIsUnknown shows the recycle bin as if both guests were being destroyed, one with an unknown outcome.
+func (p *person) seesNoDayIfOutcomeIsUnknown() {
+	p.t.Helper()
+	p.meets(`const answer = await real(path, options)
+		if (path !== '/v1/bin') return answer
+		const bin = await answer.json()
+		for (const g of bin.guests) Object.assign(g, {wait: {...g.wait, state: 'destroying'}, outcome_unknown: g.name === 'old-shop'})
+		return new Response(JSON.stringify(bin))`)
+	redraw := func() {
+		p.goes("#/ops")
+		p.until("leaves the recycle bin", `() => !read().includes(flat('Space that it holds'))`)
+		p.goes("#/bin")
+	}
+	redraw()
+	p.until("sees which outcome is unknown", `() => [...document.querySelectorAll('[data-label=Destroyed]')]
+		.map(day => day.parentNode.querySelector('.what').textContent + ': ' + day.textContent).sort().join() ===
+		'cache-2: Now,old-shop: Unknown'`)
+	p.meetsNothing()
+	redraw()
+	p.sees("Destroy now")
 }
 
 func TestRequestingAStrandedGuestAgain(t *testing.T) {
