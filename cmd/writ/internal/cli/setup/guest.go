@@ -33,7 +33,8 @@ func findFirstGuest(ctx context.Context, host *setupSession) (vmid int, node str
 		return 0, "", err
 	}
 	for _, g := range guests {
-		if g.Name == "" { // the list shows new guests before their names
+		// The list shows new guests before their names. One that it saw during its creation has the host's default name.
+		if g.Name == "" || g.Name == "VM "+strconv.Itoa(g.VMID) {
 			_ = host.Do(ctx, http.MethodGet, "/nodes/"+g.Node+"/"+g.ID+"/config", nil, &g) // an unreachable guest is another one
 		}
 		if g.Name == firstGuest {
