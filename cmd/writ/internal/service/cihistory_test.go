@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -219,9 +220,12 @@ func TestEarlierStaysAddNoReads(t *testing.T) {
 		h.finish(made)
 		reads[stays][2] = store.events.Swap(0)
 	}
+	// The engine's own checks run in real time, and add reads to any stay that is slow. So this takes the least of several.
+	least := func(stays, step int) int64 {
+		return slices.MinFunc(reads[stays-few+1:stays+1], func(a, b [3]int64) int { return cmp.Compare(a[step], b[step]) })[step]
+	}
 	for i, what := range []string{"a removal", "the list", "the destroy"} {
-		// The engine's own checks run in real time, and add a few reads.
-		if before, after := reads[few][i], reads[many][i]; after > before+(many-few)/2 {
+		if before, after := least(few, i), least(many, i); after > before+(many-few)/2 {
 			t.Errorf("%s reads %d events after %d stays, and %d after %d", what, after, many, before, few)
 		}
 	}
