@@ -18,7 +18,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -54,6 +57,67 @@ func TestWorkThatKeepsFailingIsListedUntilItSucceeds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// onFaultyLedger runs a test on a site in simulated time, whose ledger fails as the test says.
+func onFaultyLedger(t *testing.T, test func(*testing.T, loadSite, *storetest.Faulty)) {
+	t.Helper()
+	var store *storetest.Faulty
+	s := newLoadSite(t, 2, "")
+	s.wrap = func(sound eventstore.Store) eventstore.Store {
+		store = storetest.NewFaulty(sound)
+		return store
+	}
+	s.inBubble(t, func(t *testing.T) {
+		s.startChecks()
+		test(t, s, store)
+	})
+}
+
+func TestFailingSealIsListedUntilItSucceeds(t *testing.T) {
+	t.Parallel()
+	onFaultyLedger(t, func(t *testing.T, s loadSite, store *storetest.Faulty) {
+		store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
+				if c.Stream == seal.Stream {
+					return storetest.Lost
+				}
+				return 0
+			}
+		})
+		s.must(s.service.started.start(t.Context(), sealsPart{s.service}))
+		sleep(10 * time.Minute)
+		wantEntries(t, s.unasked(), "can't seal its record")
+		store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
+		sleep(2 * time.Minute)
+		wantEntries(t, s.unasked())
+	})
+}
+
+func TestFailingViewsAreListedOnceUntilTheyCatchUp(t *testing.T) {
+	t.Parallel()
+	onFaultyLedger(t, func(t *testing.T, s loadSite, store *storetest.Faulty) {
+		listed := func() []attention.Entry {
+			sleep(2 * time.Minute)
+			all, err := look{service: s.service}.backgroundWork(t.Context())
+			s.must(err)
+			return slices.DeleteFunc(all, func(e attention.Entry) bool { return e.Subject != attention.UpdatingLists.What })
+		}
+		wantEntries(t, listed())
+		store.Change(func(f *storetest.Faulty) {
+			f.OnRead = func(c storetest.ReadCall) (int, error) {
+				if c.Method == "Subscribe" {
+					return 0, errors.New("input/output error")
+				}
+				return 0, nil
+			}
+		})
+		store.Cut() // ends the running subscriptions
+		store.Heal()
+		wantEntries(t, listed(), "input/output error")
+		store.Change(func(f *storetest.Faulty) { f.OnRead = nil })
+		wantEntries(t, listed())
+	})
 }
 
 func TestLostQuorumIsFoundUnaskedAndListedAlone(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -55,6 +56,7 @@ type binSite struct {
 	nodes   []string
 	guests  int
 	pace    pvesim.Pace
+	wrap    func(eventstore.Store) eventstore.Store // the ledger of startInBubble; optional
 
 	mu       sync.Mutex
 	requests map[string]int // by path, without numbers
@@ -131,6 +133,9 @@ func (s *binSite) startInBubble() {
 	log := slog.New(slog.DiscardHandler)
 	v := newService(Options{Config: s.conf, Log: log, Version: "test"})
 	v.Store = &ledger.Ledger{Store: storetest.NewMemory(faultLedger), StoreName: "memory"}
+	if s.wrap != nil {
+		v.Store.Store = s.wrap(v.Store.Store)
+	}
 	settings, _ := pvehost.Settings(s.conf)
 	settings.Dial = s.server.Dial
 	var err error
