@@ -1,6 +1,7 @@
 package pvesim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -12,8 +13,25 @@ const (
 	bootTime     = 30 * time.Second
 )
 
+// A NodeCommand is a shell that a node has opened, or a reboot or shutdown that it has accepted.
+type NodeCommand struct {
+	Path, Auth string
+	Params     map[string]string
+}
+
+// NodeCommands returns the commands so far, oldest first.
+func (s *Sim) NodeCommands() (all []NodeCommand) {
+	s.clock.Do(func() { all = slices.Clone(s.commands) })
+	return all
+}
+
+func (c *call) recordCommand() {
+	c.s.commands = append(c.s.commands, NodeCommand{Path: c.Path, Auth: c.Auth, Params: c.Params})
+}
+
 // commandNode is POST /nodes/{node}/status. It answers at once, without a task. (pve-manager: PVE::API2::Nodes#node_cmd)
 func commandNode(c *call) {
+	c.recordCommand()
 	s, n := c.s, c.Node
 	reboot := c.Params["command"] == "reboot"
 	s.clock.After(commandDelay, func() {

@@ -37,6 +37,7 @@ func openShell(c *call, name string) {
 		return
 	}
 	c.ReportAdmission()
+	c.recordCommand()
 	secret := fmt.Sprintf("%x", c.s.cluster.Random.Key())
 	if name == "spiceshell" {
 		c.s.tasks.Spawn(c.Node, "spiceshell", "", c.Auth, cluster.EndStage())

@@ -47,6 +47,8 @@ type Sim struct {
 	backups  *guest.Backups
 	servers  map[*cluster.Node][]*nodeListener
 
+	cephPools map[string]map[string]string // settings by pool
+	commands  []NodeCommand
 	heldLocks []func() // taken through /sim/locks, by id - 1; nil once released
 }
 
@@ -76,7 +78,7 @@ func New(o Options) (*Sim, error) {
 	if cl.Version, err = cluster.ParseRelease(o.Release); err != nil {
 		return nil, fmt.Errorf("simulated cluster: %w", err)
 	}
-	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*nodeListener{}}
+	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*nodeListener{}, cephPools: map[string]map[string]string{}}
 	s.api = cluster.NewService(cl, key, o.AuthDelay, o.OnAdmit)
 	s.api.OnRequest = o.OnRequest
 	s.tasks = cluster.NewTasks(cl)
@@ -85,7 +87,7 @@ func New(o Options) (*Sim, error) {
 	s.backups = guest.NewBackups(cl, s.api, s.tasks, s.storages, s.guests)
 	users := newAccessCalls(cl, s.api)
 	s.api.Add(s.methods(), s.datacenterMethods(), s.pageMethods(), s.shellMethods(), firewallMethods(), users.Methods(),
-		s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods())
+		s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods(), s.poolMethods(), s.cephMethods())
 	s.storages.AddStorage(Storage{
 		ID: "local", Type: "dir", Path: "/var/lib/vz",
 		Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",

@@ -25,6 +25,7 @@ type Guests struct {
 	HA           map[int]string            // VMID -> requested state
 	haLagging    map[int]string            // the manager's state of a resource, until it acts on a new request
 	haOptions    map[int]map[string]string // other options of the resource
+	haLeft       map[int]string            // the node that a resource has left for a maintenance
 	jobs         []*replicationJob
 	backupJobs   []backupJob
 	stats        map[int]*statusRecord
@@ -34,7 +35,7 @@ type Guests struct {
 func New(cl *cluster.Cluster, service *cluster.Service, tasks *cluster.Tasks, storages *storage.Storages) *Guests {
 	s := &Guests{
 		cluster: cl, api: service, tasks: tasks, storages: storages,
-		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{},
+		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{}, haLeft: map[int]string{},
 		haLagging: map[int]string{}, haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
 	}
 	cl.FindGuest, cl.ListGuests = s.findGuest, s.listGuests

@@ -135,6 +135,7 @@ func (s *Guests) DropHA(vmid int) {
 	delete(s.HA, vmid)
 	delete(s.haLagging, vmid)
 	delete(s.haOptions, vmid)
+	delete(s.haLeft, vmid)
 }
 
 // haMethods returns the methods below /cluster/ha.

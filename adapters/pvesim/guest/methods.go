@@ -10,7 +10,7 @@ import (
 // Methods returns the API methods of this package.
 func (s *Guests) Methods() []cluster.Method {
 	return slices.Concat(s.haMethods(), s.migrationMethods(), s.restartMigrationMethods(), s.guestMethods(cluster.QEMU),
-		s.guestMethods(cluster.LXC), s.jobMethods())
+		s.guestMethods(cluster.LXC), s.jobMethods(), s.maintenanceMethods())
 }
 
 func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {

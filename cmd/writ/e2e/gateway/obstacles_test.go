@@ -114,12 +114,6 @@ func TestRefusalForUnlistedStorageNamesSetup(t *testing.T) {
 	}
 }
 
-// addCephPool makes the simulator, which has no Ceph, answer for a pool with three copies.
-func (w *gatewayWorld) addCephPool() {
-	w.answerAlways("GET", cephPool+"/status", `{"size":3,"min_size":2,"crush_rule":"replicated_rule"}`)
-	w.answerAlways("PUT", cephPool, "null")
-}
-
 const cephPool = "/nodes/pve1/ceph/pool/rbd"
 
 // answerAlways makes the simulator accept a call that it doesn't know.
@@ -132,7 +126,7 @@ func (w *gatewayWorld) answerAlways(method, path, data string) {
 func TestFewerCopiesOfCephPoolCanBeApproved(t *testing.T) {
 	t.Parallel()
 	w := newCallSite(t)
-	w.addCephPool()
+	w.Sim.AddCephPool("rbd")
 	w.Start()
 	alice := w.page("alice")
 	const form = "name=rbd&size=2&min_size=2&pg_autoscale_mode=on&crush_rule=replicated_rule&pg_num=128"

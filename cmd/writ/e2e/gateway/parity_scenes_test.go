@@ -26,14 +26,19 @@ type opCall struct {
 	// with are values for the placeholders of the path, besides those of stage.fill.
 	with map[string]string
 	// on are the types of guests whose states matter. Without any, the call is played once with a virtual machine.
-	on     []pvesim.Kind
-	runs   bool // the guest is running, unless its state says otherwise
-	byRoot bool
-	setup  func(*stage)
+	on        []pvesim.Kind
+	runs      bool   // the guest is running, unless its state says otherwise
+	by        string // the person who sends it; empty for a tool
+	inBrowser bool
+	setup     func(*stage)
 	// stopsLater: the guest stops some time after the answer, without a task.
 	stopsLater bool
 	// twin: it shares its code with another call, so only a long run varies its guest.
 	twin bool
+	// asks: it must wait for approval in some play, because a call that only passes proves nothing.
+	asks bool
+	// adds are parameters that the gateway adds to its op.
+	adds string
 }
 
 var (
@@ -72,7 +77,7 @@ func opCalls() []opCall {
 		{row: "DELETE /nodes/{node}/disks/lvm/{name}", with: named("name", "vg1"), setup: addPools},
 		{row: "DELETE /nodes/{node}/disks/lvmthin/{name}", with: named("name", "data"), form: "volume-group=vg2", setup: addPools},
 		{row: "DELETE /nodes/{node}/disks/directory/{name}", with: named("name", "big"), setup: addPools},
-		{row: "PUT /nodes/{node}/disks/wipedisk", form: "disk=/dev/sdg", byRoot: true, setup: addPools},
+		{row: "PUT /nodes/{node}/disks/wipedisk", form: "disk=/dev/sdg", by: cluster.RootUser, setup: addPools},
 
 		{row: "POST /cluster/backup", form: "id=second&schedule=22:00&vmid=300&storage=local&" + tighter},
 		{row: "PUT /cluster/backup/{id}", with: named("id", "nightly"), form: tighter},
@@ -99,18 +104,35 @@ func opCalls() []opCall {
 			opCall{row: "POST " + guest + "/status/reboot", on: on, runs: true},
 		)
 	}
-	return all
+	return slices.Concat(callsThatAsk(), all) // first, as a reboot takes seconds
 }
 
-// notPlayed are the calls that become ops and can't be compared, with the reason.
-var notPlayed = map[string]string{
-	"POST /nodes/{node}/termproxy":       "a shell leaves nothing to compare",
-	"POST /nodes/{node}/vncshell":        "as above",
-	"POST /nodes/{node}/spiceshell":      "as above",
-	"PUT /pools":                         "the simulator can't change pools",
-	"PUT /pools/{poolid}":                "as above",
-	"PUT /nodes/{node}/ceph/pool/{name}": "the simulator has no Ceph",
-	"PUT /nodes/{node}/maintenance":      "the simulator's HA moves no guests for a maintenance",
+// callsThatAsk returns calls that pass, or are refused, unless the cluster is set up for them.
+func callsThatAsk() []opCall {
+	const maintenance, ceph = "PUT /nodes/{node}/maintenance", "PUT /nodes/{node}/ceph/pool/{name}"
+	rbd, root := map[string]string{"name": "rbd"}, cluster.RootUser
+	all := []opCall{
+		{row: "POST /nodes/{node}/termproxy", form: "cmd=upgrade", by: root, inBrowser: true},
+		{row: "POST /nodes/{node}/vncshell", form: "cmd=login", by: root, inBrowser: true},
+		{row: "POST /nodes/{node}/spiceshell", by: root, inBrowser: true},
+		{row: ceph, with: rbd, form: "size=2", setup: func(s *stage) { s.Sim.AddCephPool("rbd") }},
+		{row: maintenance, form: "maintenance-mode=enable", on: containers, runs: true, setup: addToHA},
+		{row: maintenance, form: "maintenance-mode=disable", on: containers, runs: true, setup: beginMaintenance, twin: true},
+		{row: "PUT /pools", form: "poolid=shop&vms=300", setup: addPoolWithJob},
+		{row: "PUT /pools/{poolid}", with: map[string]string{"poolid": "shop"}, form: "vms=300&allow-move=1", setup: joinOtherPool},
+		{
+			row: "POST /nodes/{node}/status", with: map[string]string{"node": "pve2"}, form: "command=reboot",
+			runs: true, setup: moveAway, stopsLater: true,
+		},
+		{
+			row: "POST /nodes/{node}/vzdump", form: "vmid=300&storage=local&remove=1", adds: "lockwait=0",
+			by: backupUser, setup: fillRetention,
+		},
+	}
+	for i := range all {
+		all[i].asks = true
+	}
+	return all
 }
 
 // A guestState is how the guest of a call differs from a plain one.
@@ -230,7 +252,7 @@ func (s scene) newStage(t *testing.T) *stage {
 	st := &stage{gatewayWorld: newCallSite(t, "pve1", "pve2"), scene: s, approved: map[op.Nonce]bool{}}
 	st.editPolicy(strings.NewReplacer(
 		", undo: 14d", map[bool]string{false: ", undo: 1s"}[s.state.noUndo],
-		"allow: [", "allow: [{classes: [storage-wipe], on: {storages: [tank, used, vms, vg1, vg2, data, big, sdg]}}, ",
+		"allow: [", shellRole+"{classes: [storage-wipe], on: {storages: [tank, used, vms, vg1, vg2, data, big, sdg]}}, ",
 	).Replace)
 	st.Sim.AddUser(cluster.RootUser, "root's password")
 	st.Conf.Host.Proxmox.WipePasswordFile = writtest.File(t, "root", "root's password\n")
@@ -331,4 +353,38 @@ func addPools(s *stage) {
 	}
 	s.addDisk("vms:vm-300-disk-0")
 	s.attach(300, "vms:vm-300-disk-0")
+}
+
+func addToHA(s *stage) {
+	if g, _ := s.Sim.Guest(300); g.HA == "" {
+		s.Sim.SetHA(300, map[bool]string{false: "stopped", true: "started"}[g.Running])
+	}
+}
+
+func beginMaintenance(s *stage) {
+	addToHA(s)
+	s.Call(s.Host, "PUT", "/nodes/pve1/maintenance", "maintenance-mode=enable")
+}
+
+// addPoolWithJob adds the pool "shop", whose backup job would prune the guest's backups.
+func addPoolWithJob(s *stage) {
+	s.Sim.AddPool("shop", "")
+	s.addJob("shop", "pool=shop&prune-backups=keep-last%3D1")
+}
+
+func joinOtherPool(s *stage) {
+	addPoolWithJob(s)
+	s.Sim.AddPool("other", "")
+	s.Sim.SetPool(300, "other")
+}
+
+// backupUser may back up guests, but not choose a retention.
+const backupUser = "dave@pve"
+
+// fillRetention leaves no room for another backup of the guest.
+func fillRetention(s *stage) {
+	s.Sim.EditStorage("local", func(local *pvesim.Storage) { local.PruneBackups = "keep-last=2" })
+	s.Sim.AddUser(backupUser, "dave's password")
+	s.Sim.Grant("/vms", backupUser, "PVEVMAdmin", true)
+	s.Sim.Grant("/storage", backupUser, "PVEDatastoreUser", true)
 }

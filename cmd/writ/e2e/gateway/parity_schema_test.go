@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ var samples = map[string]string{
 	"prune-backups": "keep-last=1", "mailto": "ops@example.org", "schedule": "23:00", "content": "backup", "format": "raw",
 	"scsi[n]": "local-lvm:1", "rootfs": "local-lvm:1", "mp[n]": "local-lvm:1,mp=/data", "unused[n]": "local-lvm:vm-300-disk-8",
 	"target-storage": "local", "lock": "backup", "delete": "onboot", "revert": "onboot", "notification-mode": "auto",
+	"application": "rbd", "pg_autoscale_mode": "on", "target_size": "1G", "min_size": "1", "cmd": "upgrade", "width": "800", "height": "600",
 }
 
 // values returns what the parameter is played with, the most telling value first.
@@ -111,6 +113,17 @@ func TestPlayedParamsAreThoseOfTheSchemas(t *testing.T) {
 	golden.Compare(t, schemaFile, strings.Join(lines, "\n")+"\n")
 }
 
+// plays reports whether the call has the path and the required parameters of a host-call.
+func (p opCall) plays(c class.Call) bool {
+	form, _ := url.ParseQuery(p.form + "&" + p.adds)
+	for name, value := range c.Must {
+		if !form.Has(name) || (value != "" && form.Get(name) != value) {
+			return false
+		}
+	}
+	return p.row == c.Method+" "+strings.Replace(c.Path, "/pools/{id}", "/pools/{poolid}", 1)
+}
+
 func TestEveryCallThatBecomesAnOpIsPlayed(t *testing.T) {
 	t.Parallel()
 	var rows []string
@@ -122,12 +135,14 @@ func TestEveryCallThatBecomesAnOpIsPlayed(t *testing.T) {
 			rows = append(rows, row)
 		}
 	}
-	for _, c := range class.Calls() { // the verdicts on some of these depend on the host
-		rows = append(rows, c.Method+" "+strings.Replace(c.Path, "/pools/{id}", "/pools/{poolid}", 1))
-	}
 	schema, played := readSchema(t), opCalls()
+	for _, c := range class.Calls() { // the verdicts on some of these depend on the host, and some share a row
+		if !slices.ContainsFunc(played, func(p opCall) bool { return p.plays(c) }) {
+			t.Errorf("%s %s with %v becomes an op: add it to opCalls", c.Method, c.Path, c.Must)
+		}
+	}
 	for _, row := range rows {
-		if notPlayed[row] == "" && !slices.ContainsFunc(played, func(c opCall) bool { return c.row == row }) {
+		if !slices.ContainsFunc(played, func(c opCall) bool { return c.row == row }) {
 			t.Errorf("%s becomes an op: add it to opCalls", row)
 		}
 	}

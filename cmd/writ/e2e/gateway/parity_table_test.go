@@ -115,6 +115,16 @@ var refusals = []refusal{
 		why:  "It cancels other backups, or stops guests", instead: "Use the mode `snapshot`, or do it at the host",
 		says: `it cancels running backups|mode=stop stops the guest`,
 	},
+	{
+		call: "A backup that needs pruning to fit, in stop mode or with `all` or `exclude`",
+		why:  "It runs without pruning, so the host refuses it", instead: "Back up one guest in the mode `snapshot`, or delete a backup first",
+		says: `--remove 0 .*There is a max backup limit`,
+	},
+	{
+		call: "A node's shell with `cmd-opts`; `width` and `height` of an approved shell, and its SPICE `proxy`",
+		why:  "Arguments may be secret. The host's defaults replace the others", instead: "Type the command in the shell",
+		says: `doesn't record a command's arguments`, differs: `^left command 0 (width|height|proxy)=`,
+	},
 
 	// Calls that no op can replace.
 	{

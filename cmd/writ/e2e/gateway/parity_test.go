@@ -66,7 +66,7 @@ func (c *tally) update(change func()) {
 func (s scene) playAll(t *testing.T, forms []string, total *tally) {
 	t.Helper()
 	var direct, guarded *stage
-	acted := false
+	acted, asked := false, false
 	for _, form := range forms {
 		if direct == nil {
 			direct = s.newStage(t)
@@ -82,6 +82,7 @@ func (s scene) playAll(t *testing.T, forms []string, total *tally) {
 		}
 		p := play{scene: s, form: form, host: direct.play(direct.Host, form), gateway: guarded.play(guarded.Gateway, form)}
 		p.judge(t, total)
+		asked = asked || len(guarded.approved) > 0
 		if p.host.acted() {
 			direct, acted = nil, true
 		}
@@ -92,6 +93,9 @@ func (s scene) playAll(t *testing.T, forms []string, total *tally) {
 	}
 	if !acted && s.state.name == plain {
 		t.Error("the host never acted, so this call proves nothing")
+	}
+	if !asked && s.call.asks && s.state.name == plain {
+		t.Error("the call never became an op, so it proves nothing")
 	}
 	total.update(func() { total.scenes++ })
 }
@@ -195,6 +199,12 @@ func (s *stage) play(at, form string) outcome {
 	}
 	after := s.facts()
 	o.took, o.made = setOf(s.before.without(after)), setOf(after.without(s.before))
+	for i, c := range s.Sim.NodeCommands() { // a shell or a reboot can take anything
+		o.took.add("command %d %s by %s", i, c.Path, c.Auth)
+		for name, value := range c.Params {
+			o.took.add("command %d %s=%s", i, name, value)
+		}
+	}
 	for _, e := range s.Sim.EffectsAfter(s.effects) {
 		kind := e.Kind
 		switch kind { //nolint:exhaustive // the others are compared as they are
@@ -215,7 +225,7 @@ func (s *stage) play(at, form string) outcome {
 	return o
 }
 
-// sendCall sends the scene's call as a tool, or as root@pam.
+// sendCall sends the scene's call as a tool, or as its person.
 func (s *stage) sendCall(at, form string) sitetest.Answer {
 	s.T.Helper()
 	method, path, _ := strings.Cut(s.scene.call.row, " ")
@@ -228,12 +238,15 @@ func (s *stage) request(at, method, path string) sitetest.Answer {
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	if s.scene.call.byRoot {
-		ticket, csrf := s.Sim.Ticket(cluster.RootUser)
+	if s.scene.call.by != "" {
+		ticket, csrf := s.Sim.Ticket(s.scene.call.by)
 		r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(ticket))
 		r.Header.Set("CSRFPreventionToken", csrf)
 	} else {
 		r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=secret")
+	}
+	if s.scene.call.inBrowser {
+		r.Header.Set("Sec-Fetch-Site", "same-origin")
 	}
 	return s.Send(r)
 }
@@ -345,6 +358,14 @@ func (s *stage) facts() facts {
 	}
 	for _, d := range s.Sim.Disks() {
 		f.add("disk %+v", d)
+	}
+	for key, value := range s.Sim.CephPool("rbd") {
+		f.add("Ceph pool %s=%s", key, value)
+	}
+	for line := range strings.Lines(s.Sim.UserConfig()) {
+		if strings.HasPrefix(line, "pool:") {
+			f.add("%s", line)
+		}
 	}
 	s.addSettings(f)
 	return f

@@ -93,7 +93,7 @@ func newMaintenance(t *testing.T) *maintenance {
 	}
 	w.Sim.SetPassword("root@pam", "for wipes")
 	w.Conf.Host.Proxmox.WipePasswordFile = writtest.File(t, "root-password", "for wipes\n")
-	w.addCephPool()
+	w.Sim.AddCephPool("rbd")
 	w.answerAlways("POST", "/nodes/pve1/suspendall", "null")
 	w.Start()
 	w.Conf.Listen = "0.0.0.0:7420" // only the firewall's check reads it now

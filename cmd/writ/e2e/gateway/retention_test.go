@@ -71,14 +71,12 @@ func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
 	w := newBackupSite(t)
 	w.Sim.AddPool("shop", "")
 	w.addJob("nightly", "pool=shop&"+keepThree)
-	// The simulator can't change pools.
-	w.fault(cluster.Fault{
-		Kind: cluster.FaultAnswer, Method: "PUT", Path: "/pools", Status: 200, Body: `{"data":null,"success":1}`, Times: -1,
-	})
+	w.Sim.AddPool("other", "")
 	w.Start()
 	alice := w.page("alice")
 	alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
 	alice.do("PUT", "/pools", "poolid=other&vms=105")
+	alice.do("PUT", "/pools", "poolid=other&vms=105&delete=1")
 
 	r := alice.asks("PUT", "/pools", "poolid=shop&vms=105")
 	w.Sign(r)
