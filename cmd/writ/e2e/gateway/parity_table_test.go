@@ -116,14 +116,15 @@ var refusals = []refusal{
 		says: `it cancels running backups|mode=stop stops the guest`,
 	},
 	{
-		call: "A backup that needs pruning to fit, in stop mode or with `all` or `exclude`",
+		call: "A backup that needs pruning to fit, in stop mode or of several guests",
 		why:  "It runs without pruning, so the host refuses it", instead: "Back up one guest in the mode `snapshot`, or delete a backup first",
 		says: `--remove 0 .*There is a max backup limit`,
 	},
 	{
-		call: "A node's shell with `cmd-opts`; `width` and `height` of an approved shell, and its SPICE `proxy`",
-		why:  "Arguments may be secret. The host's defaults replace the others", instead: "Type the command in the shell",
-		says: `doesn't record a command's arguments`, differs: `^left command 0 (width|height|proxy)=`,
+		call:    "`cmd-opts` for a shell on a node; the size of an approved shell; the page's SPICE `proxy`",
+		why:     "Arguments may be secret, the size may change before the approval, and only nodes serve SPICE",
+		instead: "Type the command in the shell, which opens at the default size and through a node",
+		says:    `doesn't record a command's arguments`, differs: `^left command 0 (width|height|proxy)=`,
 	},
 
 	// Calls that no op can replace.
