@@ -24,7 +24,8 @@ func (s *Sim) shellMethods() []cluster.Method {
 	return []cluster.Method{
 		method("termproxy", nil),
 		method("vncshell", map[string]cluster.Param{
-			"websocket": cluster.BooleanParam, "width": cluster.PositiveParam, "height": cluster.PositiveParam,
+			"websocket": cluster.BooleanParam,
+			"width":     {Kind: "integer", Min: new(16), Max: new(4096)}, "height": {Kind: "integer", Min: new(16), Max: new(2160)},
 		}),
 		method("spiceshell", map[string]cluster.Param{"proxy": cluster.StringParam}),
 	}

@@ -54,6 +54,9 @@ var (
 		{"POST", "/nodes/{node}/vzdump"}: {
 			checks: map[string]valueCheck{"notification-mode": oneOf("auto", "legacy-sendmail", "notification-system")},
 		},
+		{"POST", "/nodes/{node}/vncshell"}: {
+			checks: map[string]valueCheck{"width": between(16, 4096), "height": between(16, 2160)},
+		},
 		{"POST", "/nodes/{node}/qemu/{vmid}/config"}:                   {checks: map[string]valueCheck{"background_delay": waitsForTask}},
 		{"DELETE", "/nodes/{node}/storage/{storage}/content/{volume}"}: {checks: map[string]valueCheck{"delay": waitsForTask}},
 	}

@@ -15,6 +15,8 @@ func TestOrderIsRefusedIfTheHostWouldRefuseADroppedParameter(t *testing.T) {
 		"POST /cluster/bulk-action/guest/shutdown?vms=100&max-workers=0":               "max-workers",
 		"POST /nodes/pve1/vzdump?vmid=100&storage=local&mode=stop&notification-mode=x": "notification-mode",
 		"POST /nodes/pve1/qemu/100/config?delete=unused0&background_delay=31":          "background_delay",
+		"POST /nodes/pve1/vncshell?width=wide":                                         "width",
+		"POST /nodes/pve1/vncshell?height=2161":                                        "height",
 		"DELETE /nodes/pve1/storage/local/content/local:iso/a.iso?delay=0":             "delay",
 	} {
 		method, target, _ := strings.Cut(request, " ")
