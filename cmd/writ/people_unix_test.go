@@ -357,6 +357,19 @@ func TestPeopleChangesFailUnlessInForce(t *testing.T) {
 	m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
 }
 
+func TestInviteAddsPersonWithOnlySSHKey(t *testing.T) {
+	m := newTeam(t)
+	const invite = "invite ben --no-passkey --second-person yes"
+	m.do(invite, 2, "writ people add-key ben")
+	key, _ := newKeyPair(t)
+	m.do("people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
+	m.do(invite+" --retire-old yes", 2, "can't be combined")
+	m.do(invite, 0, "ben can now approve as operator")
+	if role := m.inForce().Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
+		t.Errorf("got %+v", role)
+	}
+}
+
 func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 	m := newTeam(t)
 	_, said := m.invite("ben --second-person yes")

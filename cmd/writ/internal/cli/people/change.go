@@ -231,7 +231,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 			person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
 	}
 	if len(rolesOf(c.policy.Document(), person)) == 0 {
-		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s", person)
+		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s --no-passkey", person)
 	}
 	c.result.Added = key.Fingerprint
 	c.done = fmt.Sprintf("%s can now sign with the SSH key %s.", person, shortKey(key.Fingerprint))

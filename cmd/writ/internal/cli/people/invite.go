@@ -31,7 +31,8 @@ import (
 type inviteFlags struct {
 	config, role, number, secondPerson, approveShell, destroyNow, retireOld, voidClicks string
 
-	policy policychange.Options
+	noPasskey bool
+	policy    policychange.Options
 }
 
 // An inviteResult is the output of invite.
@@ -57,6 +58,8 @@ second person for that, the command asks whether this person may approve it.
 A person who already holds a role only gets another passkey, such as for a new phone. The command
 then offers to retire their old passkeys.
 
+With --no-passkey, the person approves with the SSH key from writ people add-key, and gets no link.
+
 Use the person's user name in Proxmox VE, without the realm: writ recognises their own clicks by
 it. Hear the number from them face to face or on the phone, because the maker of the passkey can
 approve in their name.
@@ -78,6 +81,7 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl.StringVar(&f.destroyNow, "destroy-now", "",
 		"whether the person joins the role "+everyday.OwnerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
+	fl.BoolVar(&f.noPasskey, "no-passkey", false, "change the policy now, for a person who approves with an SSH key")
 	return cmd
 }
 
@@ -89,6 +93,9 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	f.policy.Retires = retires.Set(f.retireOld) == nil && retires == policychange.Yes
 	e, err := a.openEnrolment(ctx, f, person)
 	if err != nil {
+		return err
+	}
+	if err := e.checkNoPasskey(f); err != nil {
 		return err
 	}
 	role, err := e.addHolder(f.role)
@@ -115,7 +122,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		f.voidClicks = "yes"
 	}
 	joined := role != "" || owner
-	retired, err := e.askRetireOld(ctx, f.retireOld, !joined)
+	retired, err := e.askRetireOld(ctx, f.retireOld, !joined && !f.noPasskey)
 	if err != nil {
 		return err
 	}
@@ -139,7 +146,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	switch {
 	case f.number != "":
 		err = e.confirm(ctx, f.number)
-	case goesAlone, joined && e.hasPasskey():
+	case goesAlone, f.noPasskey, joined && e.hasPasskey():
 		_, err = e.policy.Apply(ctx)
 	case a.CanAsk():
 		err = e.await(ctx)
@@ -210,6 +217,20 @@ func (e enrolment) checkCaller() error {
 			return console.Usagef("%[1]s is the name of a program's token: choose another name, or run writ token revoke %[1]s. "+
 				"If %[1]s uses that token in person, first run writ token create %[1]s --web", t.Name)
 		}
+	}
+	return nil
+}
+
+// checkNoPasskey validates --no-passkey. A holder without a valid key would block every request that needs a second person.
+func (e enrolment) checkNoPasskey(f inviteFlags) error {
+	canSign := func(k listedKey) bool { return k.Format == signedop.SSH.String() && k.isValid(e.Now()) }
+	switch {
+	case !f.noPasskey:
+		return nil
+	case f.number != "" || f.retireOld != "":
+		return console.Usagef("--no-passkey can't be combined with --number or --retire-old")
+	case !slices.ContainsFunc(e.policy.keysOf(e.person), canSign):
+		return console.Usagef("--no-passkey: %[1]s has no valid SSH key: first run writ people add-key %[1]s FILE", e.person)
 	}
 	return nil
 }
