@@ -130,7 +130,8 @@ func TestSetupWithoutSystemd(t *testing.T) {
 func (m *machine) staysAsItIs() {
 	files := func() string {
 		all := m.run("cat", "/etc/writ/writ.yaml", "/etc/writ/policy.yaml", "/etc/writ/host-trust.yaml", filepath.Join(m.dir, "calls"))
-		return strings.ReplaceAll(all, "enable --now writ-trust.timer\n", "") // that changes nothing if it is enabled
+		// These calls change nothing if the timers are enabled.
+		return strings.NewReplacer("enable --now writ-trust.timer\n", "", "enable --now writ-certificate.timer\n", "").Replace(all)
 	}
 	before := files()
 	again := m.atTerminal("writ", "setup")

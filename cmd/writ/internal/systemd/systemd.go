@@ -54,6 +54,15 @@ func EnableTrustTimer(ctx context.Context, configPath string) error {
 	return Control(ctx, "enable", "--now", trustUnit)
 }
 
+// EnableRenewalTimer renews the service's copy of its certificate from now on, if the file that names its source exists.
+// Removing the package disables the timer, and keeps that file.
+func EnableRenewalTimer(ctx context.Context, configPath, source string) error {
+	if files.Missing(source) || !Runs(ctx, configPath) {
+		return nil
+	}
+	return Control(ctx, "enable", "--now", RenewalUnit)
+}
+
 // StartCommands returns the commands that start the service of a configuration, for people to run.
 func StartCommands(configPath string) []string {
 	if configPath == config.PackagedPath {

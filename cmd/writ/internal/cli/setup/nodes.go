@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 )
 
 // setupNodes records the nodes' addresses, and which certificates they may show.
@@ -25,7 +28,10 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 	if err := a.addNodes(ctx, path, p, host); err != nil {
 		return err
 	}
-	return a.recordTrust(ctx, path, host)
+	if err := a.recordTrust(ctx, path, host); err != nil {
+		return err
+	}
+	return systemd.EnableRenewalTimer(ctx, path, filepath.Join(filepath.Dir(path), pagecert.SourceName))
 }
 
 // addNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
