@@ -41,7 +41,7 @@ func affectedRequests(
 			if strands {
 				stranded = append(stranded, *r)
 			}
-			effects = slices.Concat(effect, lostApprovals(was, after, r, now))
+			effects = slices.Concat(effect, lostApprovals(was, after, r, now), easedApprovals(was, is, r))
 		}
 		if len(effects) > 0 {
 			lines = append(lines, fmt.Sprintf("%.8s  %s of %s: %s",
@@ -75,6 +75,22 @@ func lostApprovals(was gate.Role, after gate.PolicyDocument, r *requests.OpReque
 	}
 	if is.Quorum > was.Quorum {
 		effects = append(effects, fmt.Sprintf("it needs %s instead of %d", console.Count(is.Quorum, "approval", "approvals"), was.Quorum))
+	}
+	return effects
+}
+
+// easedApprovals warns that a weaker role may let a request run without another signature. The service only lists the
+// signatures that count now, so an earlier one of the requester can't be seen.
+func easedApprovals(was, is gate.Role, r *requests.OpRequest) (effects []string) {
+	if r.Missing == "" {
+		return nil
+	}
+	isRequester := func(holder string) bool { return strings.EqualFold(holder, r.RequestedBy) }
+	if is.RequesterCounts && !was.RequesterCounts && slices.ContainsFunc(is.Holders, isRequester) {
+		effects = append(effects, fmt.Sprintf("if %s has approved it before, that counts again, and it may run", r.RequestedBy))
+	}
+	if is.Quorum < was.Quorum && len(r.Approvals) >= is.Quorum {
+		effects = append(effects, "it then has enough approvals, and will run")
 	}
 	return effects
 }

@@ -83,3 +83,24 @@ func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 		}
 	}
 }
+
+func TestWeakerRoleNamesRequestsThatMayRun(t *testing.T) {
+	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
+	policy := func(quorum int, requesterCounts bool) gate.PolicyDocument {
+		rule := gate.Rule{Classes: []op.Class{op.GuestDestroy}, Undo: "14d"}
+		role := gate.Role{Holders: []string{"alice", "ben"}, Quorum: quorum, RequesterCounts: requesterCounts, Allow: []gate.Rule{rule}}
+		return gate.PolicyDocument{
+			People: map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: "key"}}}}, Roles: map[string]gate.Role{"operator": role},
+		}
+	}
+	for want, before := range map[string]gate.PolicyDocument{
+		"if alice has approved it before": policy(1, false), "it then has enough approvals": policy(2, true),
+	} {
+		r := approvedByRequester(now)
+		r.Missing = "1 approval"
+		if lines, _ := affectedRequests(before, policy(1, true), []requests.OpRequest{r}, nil, now); len(lines) != 1 ||
+			!strings.Contains(lines[0], want) {
+			t.Errorf("got %q, want %q", lines, want)
+		}
+	}
+}
