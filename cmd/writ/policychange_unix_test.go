@@ -169,6 +169,7 @@ func TestRemovingLastColleagueOffersWorkingAlone(t *testing.T) {
 
 	m.invite("ben --second-person yes")
 	m.do("people remove ben --yes", 0)
+	m.do("status", 1, "Too few people can approve")
 	m.do("invite alice --second-person no", 0, "alice can now approve")
 	m.wantAlone()
 }

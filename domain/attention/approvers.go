@@ -18,8 +18,8 @@ type Pages struct {
 }
 
 // OfApprovers lists the people whose passkeys don't work on the page, and the roles that can't be met without those keys.
-// It also lists a policy that lets no one approve.
-func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) {
+// It also lists a policy that lets no one approve. anyRemoved means that an earlier policy had a person who is gone.
+func OfApprovers(policy *gate.Policy, pages Pages, anyRemoved bool, now time.Time) (all []Entry) {
 	doc := policy.Document()
 	if !slices.ContainsFunc(slices.Collect(maps.Values(doc.Roles)), func(r gate.Role) bool { return len(r.Allow) > 0 }) {
 		all = append(all, Entry{
@@ -63,7 +63,8 @@ func OfApprovers(policy *gate.Policy, pages Pages, now time.Time) (all []Entry) 
 		// A role whose holders can't approve their own requests is fine if only programs make requests. It is a dead end if
 		// the last colleague has left.
 		if len(unmet.Requesters) > 0 {
-			if !unmet.Everyone || !anyHasLeft(doc) {
+			lostColleague := anyRemoved || anyHasLeft(doc)
+			if !unmet.Everyone || !lostColleague {
 				continue
 			}
 			e.Remedy = inviteRemedy(unmet.Requesters[0])

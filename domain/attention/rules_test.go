@@ -54,7 +54,7 @@ func TestEmptyPolicyNeedsAttention(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantEntries(t, OfApprovers(policy, Pages{}, now), "No one can approve")
+	wantEntries(t, OfApprovers(policy, Pages{}, false, now), "No one can approve")
 }
 
 func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
@@ -85,7 +85,7 @@ func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantEntries(t, OfApprovers(policy, Pages{OfKey: func(gate.Key) []string { return nil }}, now), c.want...)
+			wantEntries(t, OfApprovers(policy, Pages{OfKey: func(gate.Key) []string { return nil }}, false, now), c.want...)
 		})
 	}
 }

@@ -77,6 +77,12 @@ func (h *PolicyHistory) Removed(person string, made time.Time) bool {
 	return removals != nil && removals.End(person, made)
 }
 
+// AnyRemoved reports whether a person was ever removed from the policy, as of the last Read.
+func (h *PolicyHistory) AnyRemoved() bool {
+	removals := h.removals.Load()
+	return removals != nil && len(*removals) > 0
+}
+
 // Adopt puts the newest policy on record in force at this instance. It records nothing, so it can't undo a change.
 func (b *PolicyBook) Adopt(ctx context.Context, check func(gate.PolicyDocument) error) (*gate.Policy, error) {
 	b.enforcing.Lock()

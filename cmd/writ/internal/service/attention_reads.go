@@ -118,7 +118,8 @@ func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 	}
 	serve := l.service.opts.Config.Serve
 	pages := attention.Pages{Own: serve.LinkedPage(), Others: serve.AllowOrigins, OfKey: l.passkeyOrigins}
-	return append(attention.OfPolicyFile(l.policyFile(ctx), policy, leads), attention.OfApprovers(policy, pages, l.now)...), nil
+	approvers := attention.OfApprovers(policy, pages, l.service.pastPolicies.AnyRemoved(), l.now)
+	return append(attention.OfPolicyFile(l.policyFile(ctx), policy, leads), approvers...), nil
 }
 
 func (l look) policyFile(ctx context.Context) attention.PolicyFile {

@@ -98,7 +98,7 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 	sitetest.NoError(t, err)
 	at := func(page string, others ...string) []attention.Entry {
 		l := look{now: time.Now()}
-		return attention.OfApprovers(policy, attention.Pages{Own: page, Others: others, OfKey: l.passkeyOrigins}, l.now)
+		return attention.OfApprovers(policy, attention.Pages{Own: page, Others: others, OfKey: l.passkeyOrigins}, false, l.now)
 	}
 	wantEntries(t, at(old))
 	wantEntries(t, at("https://new.example.org", old))
