@@ -43,9 +43,10 @@ func TestTakeoverKeepsChangeOfAnotherInstance(t *testing.T) {
 		return s
 	}
 
-	a, b := start(&first), start(&second)
+	a := start(&first)
 	w.Service = a
 	wantBen(a, true)
+	b := start(&second) // only now, or it could win the election
 	write(&first, without)
 	_, err := a.ReloadPolicy(t.Context())
 	sitetest.NoError(t, err)
