@@ -127,7 +127,7 @@ type ConfigSeen struct {
 	OnVNets []Interface
 	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
 	ProtectionOff bool
-	// ShutdownTimeout is how many seconds a Bulk Shutdown gives the guest; nil if the guest leaves that to the call.
+	// ShutdownTimeout is the guest's own timeout for a Bulk Shutdown, in seconds; nil if the call's timeout applies.
 	ShutdownTimeout *int
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// NotRestored says what becomes of a volume that the restored backup lacks.
+// NotRestored describes how a restore affects a volume that its backup lacks.
 type NotRestored struct {
 	Drive string `json:"drive"`          // such as mp0
 	Path  string `json:"path,omitempty"` // of a mount point

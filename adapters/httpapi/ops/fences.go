@@ -77,7 +77,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 	return guests, nil
 }
 
-// nextInBin says what becomes of a guest in the recycle bin after the fence of its destroy.
+// nextInBin describes the next step for a guest in the recycle bin whose destroy was fenced.
 func (a *recoveryAPI) nextInBin(ctx context.Context, o *op.Op) (string, error) {
 	g, err := bin.Load(ctx, a.Ledger, bin.StreamOf(o.Started.Target))
 	switch isOrder := g.Request == o.Nonce; {

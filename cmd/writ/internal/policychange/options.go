@@ -11,7 +11,7 @@ import (
 
 // Options say how to begin a change, and how to show it.
 type Options struct {
-	// LoadDraft says what becomes of edits in the file that aren't in force: Yes loads them too, and No moves them to another file.
+	// LoadDraft decides about edits in the file that aren't in force: Yes loads them too, and No moves them to another file.
 	LoadDraft Answer
 	// Diff also shows the changed lines of the file.
 	Diff bool
