@@ -148,7 +148,14 @@ func New(cfg Config) (*API, error) {
 		cfg: cfg, mux: mux, slots: make(chan struct{}, cfg.MaxConcurrent),
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
+	orders, hasOrders := cfg.Requests.(requests.Orders)
+	if hasOrders {
+		cfg.Ops.Orders = orders
+	}
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
+	if hasOrders {
+		requests.RegisterOrders(a.Routes, orders, cfg.Ops.Status)
+	}
 	a.recovery, a.lastRecovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {

@@ -77,7 +77,7 @@ type section struct {
 
 var sections = []section{
 	{"ops", "Submit, plan and inspect operations.", []string{"/v1/ops", "/v1/applied", "/v1/activity", "/v1/plan", "/v1/guests"}},
-	{"requests", "Operations that wait for approval.", []string{"/v1/requests", "/v1/bin"}},
+	{"requests", "Operations that wait for approval.", []string{"/v1/orders", "/v1/requests", "/v1/bin"}},
 	{"standing orders", "Signed permissions for programs.", []string{"/v1/standing", "/v1/freeze"}},
 	{"recovery", "Operations in flight, and those that people must settle.", []string{"/v1/recovery"}},
 	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store"}},

@@ -2,9 +2,12 @@ package gate
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 var timeForm = regexp.MustCompile(
@@ -22,4 +25,16 @@ func ParseTime(typed string) (t time.Time, ok bool) {
 	offset := cmp.Or(m[4], "+00") + ":" + cmp.Or(m[5], "00")
 	t, err := time.Parse(time.RFC3339, m[1]+"T"+clock+offset)
 	return t.UTC(), err == nil
+}
+
+// ParseTimeOrAge is ParseTime for the filters of lists, which also take a duration before now.
+func ParseTimeOrAge(typed string, now time.Time) (time.Time, error) {
+	if ago, err := text.ParseDuration(typed); err == nil && ago >= 0 {
+		return now.Add(-ago).UTC(), nil
+	}
+	at, ok := ParseTime(typed)
+	if !ok {
+		return at, errors.New("not a time such as 2026-11-23 or 2026-11-23T09:00:00Z, nor a span such as 24h or 7d")
+	}
+	return at, nil
 }

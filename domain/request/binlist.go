@@ -114,7 +114,7 @@ func (d *Desk) listBin(
 			continue
 		}
 		r := Recycled{
-			Request: d.showWith(ctx, h, g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
+			Request: d.showWith(ctx, h, &g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
 			RemovedBy: g.RemovedBy,
 		}
 		r.Node, r.Why = r.Wait.Node, r.Wait.Why

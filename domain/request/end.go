@@ -23,8 +23,7 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 		return nil
 	}
 	head := d.header(h, h.Made.Nonce, epoch)
-	triedAgain := interrupted(o) || (h.inBin() && bin.WasFencedOff(o))
-	if triedAgain && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
+	if h.retries(o) && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil
 	}
 	voided := o.State == op.StateVoided
@@ -56,6 +55,9 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 func interrupted(o *op.Op) bool {
 	return o.State == op.StateFailedClean && o.Failed.Kind == op.KindInterrupted
 }
+
+// retries reports whether the service tries a request's failed op again, while its document is valid.
+func (h History) retries(o *op.Op) bool { return interrupted(o) || (h.inBin() && bin.WasFencedOff(o)) }
 
 // mayBeInterrupted reports whether an op can still turn out not to have started.
 func mayBeInterrupted(o *op.Op) bool {

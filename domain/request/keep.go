@@ -169,7 +169,7 @@ func (d *Desk) showKept(ctx context.Context, h History) (Request, error) {
 	}
 	g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	if err == nil {
-		r.Wait = d.keeper.WaitOf(ctx, g)
+		d.addWait(ctx, &r, g)
 	}
 	return r, err
 }

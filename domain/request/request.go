@@ -142,6 +142,9 @@ type Approval struct {
 
 // A Request is a request's present state.
 type Request struct {
+	// Status is that of the whole order; nil while one of its streams can't be read.
+	Status *Status
+
 	Nonce       op.Nonce
 	State       State
 	RequestedBy string // see [Caller.Requester]

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -17,6 +19,34 @@ type Query struct {
 	State State  // empty: of every state
 	After string // Next of the previous page; empty: the first page
 	Limit int    // 0: 50; 200 at most
+
+	Status      string    // a phase, an outcome, or the state of the request's Wait
+	Guest       string    // a name or a VMID
+	ID          string    // the beginning of the nonce
+	From, Until time.Time // when the request was made; Until is exclusive
+}
+
+// GuestNames returns the VMID and the name of a request's guest, in lower case.
+func (h History) GuestNames() (names []string) {
+	if vmid := h.Order.Target.Owner(); vmid != 0 {
+		names = append(names, strconv.Itoa(vmid))
+	}
+	if name := h.Order.Expect.Name; name != "" {
+		names = append(names, strings.ToLower(name))
+	}
+	return names
+}
+
+// selects checks the filters that need only the request's own stream.
+func (q Query) selects(h History) bool {
+	onGuest := q.Guest == "" || slices.Contains(h.GuestNames(), strings.ToLower(q.Guest))
+	inPeriod := !h.Made.At.Before(q.From) && (q.Until.IsZero() || h.Made.At.Before(q.Until))
+	return onGuest && inPeriod && strings.HasPrefix(string(h.Made.Nonce), q.ID)
+}
+
+func (q Query) matchesState(r Request) bool {
+	hasStatus := q.Status == "" || (r.Status != nil && r.Status.Is(q.Status)) || (r.Wait != nil && string(r.Wait.State) == q.Status)
+	return hasStatus && (q.State == "" || r.State == q.State)
 }
 
 // Default and maximum number of requests on a page.
@@ -73,11 +103,11 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 			continue // see CountDamaged
 		case err != nil:
 			return Page{}, unavailable("the requests can't be read: %v", err)
-		case h.State == "" || !by.mayRead(h):
+		case h.State == "" || !by.mayRead(h) || !q.selects(h):
 			continue // the list lags behind the ledger
 		}
 		// The list lags behind the op, too.
-		if r := d.show(ctx, h); q.State == "" || r.State == q.State {
+		if r := d.show(ctx, h); q.matchesState(r) {
 			page.Requests = append(page.Requests, r)
 		}
 	}
@@ -133,25 +163,80 @@ func (d *Desk) reload(ctx context.Context, n op.Nonce) (Request, error) {
 }
 
 // show returns a request without its signatures.
-func (d *Desk) show(ctx context.Context, h History) Request {
-	var g bin.Guest
-	// Without its guest's record, people can still read the request.
-	owner := h.Order.Target.Owner()
-	if h.hasWait() {
-		g, _ = d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
-	} else if owner != 0 && h.State == StateOpen {
-		g, _ = d.keeper.Load(ctx, bin.GuestStream(owner))
+func (d *Desk) show(ctx context.Context, h History) Request { return d.showWith(ctx, h, nil) }
+
+// showWith is show for a caller that may have read the stream of the request's guest.
+func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Request {
+	d.cacheIfMissing(h)
+	in, unread := d.loader().loadFor(ctx, h.Made.Nonce, h, guest) // without the other streams, people can still read the request
+	p, noPolicy := d.policy(ctx)
+	now := d.cfg.Clock.Now()
+	if h.State == StateOpen {
+		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
+		end := d.endFor(h, 0, &in.Op)
+		if end == nil && unread == nil && h.inBin() && !now.Before(h.Order.ExpiresAt) {
+			end = &Expired{Header: d.header(h, h.Made.Nonce, 0)}
+		}
+		h = h.withEnd(end)
 	}
-	return d.showWith(ctx, h, g)
+	r := Request{
+		Nonce: h.Made.Nonce, State: h.State,
+		RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
+		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce,
+		NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt,
+		Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
+		StandingOrder: h.Order.StandingOrder, StandingSigners: in.Standing.SignedBy,
+	}
+	if unread == nil {
+		r.Status = new(d.statusOf(in, p, now))
+	}
+	if in.Stay.SetAside != nil {
+		r.Since = in.Stay.SetAside.At
+	}
+	if h.End != nil {
+		r.EndedAt = HeaderOf(h.End).At
+	}
+	var count gate.Approvals
+	switch {
+	case h.isStanding():
+		count.Enough = true
+	case noPolicy != nil || in.Writ == nil:
+		count.Missing = "unknown at the moment: " + cmp.Or(noPolicy, unread).Error()
+	default:
+		count = gate.CountApprovals(cmp.Or(r.EndedAt, now), p, in.Writ)
+	}
+	r.addApprovals(h, count)
+	r.RunsAt = in.recordedDay(r.Missing == "", now)
+	d.addOwner(ctx, &r, h, in.Guest)
+	if h.End == nil {
+		r.ExpiresAt, r.Why = in.deadline(), r.whyOpen(&in, d.problemOf(r.Nonce), now)
+	} else {
+		r.addEnd(h.End, count.Enough)
+	}
+	if g := in.Guest; g.Request == r.Nonce {
+		d.addWait(ctx, &r, g)
+		r.Replaces, r.NoBackup = g.Replaces(), d.keeper.LacksBackup(g)
+		if r.State == StateOpen || g.State != bin.StateGone {
+			r.Why = cmp.Or(r.Wait.Why, r.Why)
+		}
+	}
+	return r
 }
 
-// showWith is show for a caller that has read the stream of the request's guest.
-func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
-	r := d.showRequest(ctx, h)
-	r.RunsAt = r.NotBefore
-	owner := g
-	if h.hasWait() && h.Order.Target.Guest == nil && r.State == StateOpen {
-		owner, _ = d.keeper.Load(ctx, bin.GuestStream(h.Order.Target.Owner()))
+// addWait adds the wait of the request's guest. People who keep the guest learn what it may have lost.
+func (d *Desk) addWait(ctx context.Context, r *Request, g bin.Guest) {
+	r.Wait = d.keeper.WaitOf(ctx, g)
+	if kept := g.State == bin.StateKept || g.State == bin.StateLeaving; kept && r.Status != nil && r.Status.Damage != nil {
+		r.Wait.Why += "; " + r.Status.Damage.String()
+		r.Wait.Remark = strings.TrimPrefix(r.Wait.Remark+"; "+r.Status.Damage.String(), "; ")
+	}
+}
+
+// addOwner adds what other requests have done to the guest that is the target, or owns it. Target is the target's own stream.
+func (d *Desk) addOwner(ctx context.Context, r *Request, h History, target bin.Guest) {
+	owner, vmid := target, h.Order.Target.Owner()
+	if vmid != 0 && owner.Stream != bin.GuestStream(vmid) && r.State == StateOpen {
+		owner, _ = d.keeper.Load(ctx, bin.GuestStream(vmid))
 	}
 	r.GuestInBin = mayBeMarked(owner) && owner.State != bin.StateLeaving && owner.Request != r.Nonce
 	r.GuestWaits = r.State == StateOpen && !r.GuestInBin && h.takesFromWaiting(owner)
@@ -161,35 +246,6 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	if r.GuestInBin {
 		r.Plan.Obstacles = KeepFirst(r.Plan.Obstacles, h.Order.Target)
 	}
-	if g.Request != r.Nonce {
-		awaitsFirstApproval := h.inBin() && !r.AtOnce && h.lacksApproval()
-		if r.State == StateOpen && awaitsFirstApproval {
-			if ends := r.MadeAt.Add(firstApprovalTimeout); ends.Before(r.ExpiresAt) {
-				r.ExpiresAt = ends
-			}
-			if r.Why == "" && !r.GuestInBin {
-				r.Why = untilApproved
-			}
-		}
-		return r
-	}
-	r.Wait = d.keeper.WaitOf(ctx, g)
-	r.Replaces = g.Replaces()
-	r.RunsAt = g.Day
-	if r.Missing != "" {
-		// The days count from the marks, which can be on record long before the guest's stream has them.
-		g.MarkedAt = cmp.Or(g.MarkedAt, r.Since)
-		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
-	}
-	r.NoBackup = d.keeper.LacksBackup(g)
-	approved := r.State == StateOpen && r.Missing == ""
-	switch {
-	case r.Wait.Why != "" && (r.State == StateOpen || g.State != bin.StateGone):
-		r.Why = r.Wait.Why
-	case approved && r.Why == "" && g.State == bin.StateWaiting:
-		r.Why = r.runsOnItsDay()
-	}
-	return r
 }
 
 // takesFromWaiting reports whether a request would take data from a guest that waits for the day of another request.
@@ -200,88 +256,57 @@ func (h History) takesFromWaiting(g bin.Guest) bool {
 	return waitsForAnother && sameGuest && bin.CanBeHeld(h.Order.Intent())
 }
 
-// showRequest returns what a request's own stream and its op say.
-func (d *Desk) showRequest(ctx context.Context, h History) Request {
-	d.cacheIfMissing(h)
-	why := d.problemOf(h.Made.Nonce)
-	if h.State == StateOpen && (h.inBin() || len(h.Approvals) > 0) {
-		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
-		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
-			if interrupted(&o) && why == "" {
-				why = "The op could not start yet and is tried again: " + o.Failed.Cause()
-				if !h.isStanding() {
-					why = "enough people have signed. " + why
-				}
-			}
-			end := d.endFor(h, 0, &o)
-			if end == nil && h.inBin() && !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
-				end = &Expired{Header: d.header(h, h.Made.Nonce, 0)}
-			}
-			h = h.withEnd(end)
-		}
-	}
-	r := Request{
-		Nonce: h.Made.Nonce, State: h.State,
-		RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
-		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce,
-		NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt,
-		Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
-	}
-	if h.inBin() {
-		// Without that record, people can still read the request.
-		if stay, err := d.keeper.LoadStay(ctx, h.Order); err == nil && stay.SetAside != nil {
-			r.Since = stay.SetAside.At
-		}
-	}
-	at := d.cfg.Clock.Now()
-	if h.End != nil {
-		at = HeaderOf(h.End).At
-		r.EndedAt = at
-	}
-	if h.isStanding() {
-		if h.End == nil {
-			r.Why = why
-		}
-		d.showStanding(ctx, h, &r)
-		return r
-	}
-	var count gate.Approvals
-	p, err := d.policy(ctx)
-	if err == nil {
-		count, err = h.count(at, p)
-	}
-	if err != nil {
-		count = gate.Approvals{Missing: "unknown at the moment: " + err.Error()}
-	}
+func (r *Request) addApprovals(h History, count gate.Approvals) {
 	r.Needed = count.Needed
+	if h.End == nil {
+		r.Missing, r.MaySign = count.Missing, count.MaySign
+	}
 	for i, a := range h.Approvals {
 		// After the end, all signatures are shown that counted then.
-		if h.End != nil || err != nil || count.Signatures[i].Fault == "" {
+		if h.End != nil || count.Signatures == nil || count.Signatures[i].Fault == "" {
 			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.SubmittedBy})
 		}
 	}
-	switch e := h.End.(type) {
-	case nil:
-		r.Missing = count.Missing
-		r.MaySign = count.MaySign
-		r.Why = why
-		if count.Enough && why == "" && at.Before(r.NotBefore) {
-			r.Why = r.runsOnItsDay()
-		}
-		if count.Enough && h.Order.Class.About().SubmittedByCaller {
-			r.Why = awaitsCall(h)
-		}
-	case *Submitted:
-		r.Why = "enough people have signed: its op is on record"
-	case *Withdrawn:
-		r.EndedBy, r.Why = e.By, e.Reason
-	case *Expired:
-		r.Why = "its document expired before enough people had signed"
-		if count.Enough {
-			r.Why = "enough people had signed, but its document expired before it could run"
-		}
+}
+
+// whyOpen returns the Why of an open request. Problem is why the leader could not submit it.
+func (r *Request) whyOpen(in *Streams, problem string, now time.Time) string {
+	const retried = "The op could not start yet and is tried again: "
+	approved, s := r.Missing == "", cmp.Or(r.Status, new(Status))
+	switch {
+	case s.WaitsFor == NeedCall && !s.Blocked:
+		return awaitsCall(in.Request)
+	case problem != "":
+		return problem
+	case s.Blocked, approved && s.WaitsFor == NeedApproval:
+		return s.Why
+	case interrupted(&in.Op) && r.StandingOrder != "":
+		return retried + in.Op.Failed.Cause()
+	case interrupted(&in.Op):
+		return "enough people have signed. " + retried + in.Op.Failed.Cause()
+	case approved && (now.Before(r.NotBefore) || s.Guest == bin.StateWaiting):
+		return r.runsOnItsDay()
+	case in.awaitsFirstApproval() && !r.GuestInBin:
+		return untilApproved
 	}
-	return r
+	return ""
+}
+
+func (r *Request) addEnd(end Event, approved bool) {
+	switch withdrawn, _ := end.(*Withdrawn); {
+	case withdrawn != nil:
+		r.EndedBy, r.Why = withdrawn.By, withdrawn.Reason
+	case r.State == StateSubmitted && r.StandingOrder != "":
+		r.Why = "its op is on record, " + r.UnderStandingOrder()
+	case r.State == StateSubmitted:
+		r.Why = "enough people have signed: its op is on record"
+	case r.StandingOrder != "":
+		r.Why = "its document expired before it could run"
+	case approved:
+		r.Why = "enough people had signed, but its document expired before it could run"
+	default:
+		r.Why = "its document expired before enough people had signed"
+	}
 }
 
 // count counts the recorded signatures, followed by more.

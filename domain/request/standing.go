@@ -106,24 +106,6 @@ func (d *Desk) wakeVoided(ctx context.Context) {
 	}
 }
 
-// showStanding adds the standing order to a request, in place of its approvals.
-func (d *Desk) showStanding(ctx context.Context, h History, r *Request) {
-	record, _ := d.standingRecord(ctx, h.Order.StandingOrder) // without the names, people can still read the request
-	r.StandingOrder, r.StandingSigners = h.Order.StandingOrder, record.SignedBy
-	switch e := h.End.(type) {
-	case nil:
-		if r.Why == "" && d.cfg.Clock.Now().Before(r.NotBefore) {
-			r.Why = r.runsOnItsDay()
-		}
-	case *Submitted:
-		r.Why = "its op is on record, " + r.UnderStandingOrder()
-	case *Withdrawn:
-		r.EndedBy, r.Why = e.By, e.Reason
-	case *Expired:
-		r.Why = "its document expired before it could run"
-	}
-}
-
 // UnderStandingOrder returns words such as "under alice's standing order"; empty if the request is not under one.
 func (r Request) UnderStandingOrder() string {
 	if r.StandingOrder == "" {

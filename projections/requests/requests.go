@@ -11,8 +11,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -25,7 +27,7 @@ type row struct {
 	Next  uint64        `json:"next"` // revision of the next event
 	// At is its position in all lists, which never changes.
 	At sortKey `json:"at"`
-	// Callers are the people in whose lists it is: the caller, and the one named as requester.
+	// Callers are the people in whose lists it is: the caller, and the one named as requester. Its guest has lists, too.
 	Callers []string `json:"callers,omitempty"`
 	// Corrupt: writ can't have written the stream. The row no longer changes.
 	Corrupt bool `json:"corrupt,omitzero"`
@@ -77,6 +79,9 @@ func listOf(s request.State) string {
 // maxCaller is the longest name that has a list.
 const maxCaller = 255
 
+// guestMark turns the name or VMID of a guest into a name that no caller has.
+const guestMark = "\n"
+
 func keyOf(caller, list string) string {
 	return lists + string([]byte{byte(len(caller))}) + caller + list
 }
@@ -120,7 +125,12 @@ func (r *row) follow(e eventstore.Recorded, n op.Nonce) error {
 	switch ev.(type) {
 	case *request.Made:
 		r.State, r.At = request.StateOpen, sortKeyOf(made.At, e.Position)
-		for _, name := range []string{made.AskedBy, made.RequestedBy} {
+		names := []string{made.AskedBy, made.RequestedBy}
+		h, _ := request.History{}.Apply(made) // an invalid document names no guest
+		for _, guest := range h.GuestNames() {
+			names = append(names, guestMark+guest)
+		}
+		for _, name := range names {
 			if name != "" && len(name) <= maxCaller && !slices.Contains(r.Callers, name) {
 				r.Callers = append(r.Callers, name)
 			}
@@ -142,11 +152,11 @@ type View struct{}
 func (View) Name() string { return "requests" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 1 }
+func (View) Format() int { return 2 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix}}
+	return eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix, client.StreamPrefix}}
 }
 
 // Apply implements [projections.Projection]. A request whose first event can't be decoded is in
@@ -154,6 +164,7 @@ func (View) Filter() eventstore.Filter {
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	n, ok := request.NonceOfStream(string(e.Stream))
 	if !ok {
+		indexCall(view, e.Recorded)
 		return nil
 	}
 	var r row
@@ -212,6 +223,14 @@ func (l *List) List(ctx context.Context, of string, q request.Query, newest even
 		if err != nil {
 			return nil, "", &request.UnavailableError{Why: fmt.Sprintf("the list of requests is behind: %v", err)}
 		}
+	}
+	if q.ID != "" {
+		page, err = l.WithPrefix(ctx, q.ID)
+		slices.Sort(page)
+		return slices.Compact(page), "", err
+	}
+	if of == "" && q.Guest != "" {
+		of = guestMark + strings.ToLower(q.Guest)
 	}
 	err = l.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		page, next, err = pageOf(ctx, view, of, q)

@@ -35,6 +35,11 @@ type Query struct {
 	Signer string // a person's name in the policy
 	OpID   string // of any of the op's attempts
 
+	Name string // of the guest, regardless of case
+	ID   string // the beginning of the nonce
+	// Selects is a further filter, for what the view doesn't know. It is asked last. Optional.
+	Selects func(*Op) bool
+
 	Outcomes []Outcome // any of these
 	Person   string    // signed, requested or withdrew the op
 	Identity string    // of the guest; see IdentityOf
@@ -132,6 +137,22 @@ func (o *Ops) HadGuest(ctx context.Context, vmid int) (had bool, err error) {
 		return nil
 	})
 	return had, err
+}
+
+// WithPrefix returns the nonces that begin with some digits.
+func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, err error) {
+	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+		for e, err := range view.Scan(ctx, byNonce+prefix) {
+			if err != nil {
+				return err
+			}
+			if n, ok := op.NonceIn(e.Key, byNonce); ok {
+				all = append(all, n)
+			}
+		}
+		return nil
+	})
+	return all, err
 }
 
 // List returns a page of matching ops.
@@ -255,12 +276,15 @@ func (q *Query) matchesButPerson(o *Op) bool {
 		len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, o.Outcome),
 		q.Class != "" && o.Class != q.Class,
 		q.VMID != 0 && !onGuest,
+		q.Name != "" && !strings.EqualFold(o.Name, q.Name),
+		!strings.HasPrefix(string(o.Nonce), q.ID),
+		q.Search != "" && !o.contains(strings.ToLower(q.Search)),
 		q.Identity != "" && o.Identity != q.Identity,
 		q.Node != "" && o.Node != q.Node && o.Target.Node != q.Node,
 		q.Signer != "" && !slices.Contains(o.Signers, q.Signer):
 		return false
 	}
-	return q.Search == "" || o.contains(strings.ToLower(q.Search))
+	return q.Selects == nil || q.Selects(o)
 }
 
 // people returns who signed, requested or withdrew the op.

@@ -110,7 +110,7 @@ func (a *api) registerActivity() {
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
 		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, " +
 			"the attempts that it refused, and what was destroyed outside writ. Items must match all filters. " +
-			"Changes have no state, class, identity, signer or attempt, so these filters exclude them.",
+			"Changes have no state, class, identity, signer, id or attempt, so these filters exclude them, as does a guest's name.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
 	}, route.ScopeRead), a.listActivity)
@@ -144,7 +144,7 @@ const beginning = "0_0_0_0"
 var errActivityCursor = errors.New("the cursor doesn't belong to this list: start again with the first page")
 
 func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOutput, error) {
-	q, p := withPeriod(a.query(&in.Filter))
+	q, p := withPeriod(a.query(ctx, &in.Filter))
 	if p != nil {
 		return nil, p
 	}
@@ -161,7 +161,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
 	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
-	filtersByWrit := q.Class != "" || q.Identity != "" || q.Signer != ""
+	filtersByWrit := q.Class != "" || q.Identity != "" || q.Signer != "" || q.Name != "" || q.ID != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
 	withDecisions := in.Decisions && in.Kind == "" && len(q.Outcomes) == 0
 	excluded := []bool{in.Kind == "change", onlyOps, onlyOps, onlyOps || !withDecisions} // in the order of lists
@@ -226,9 +226,9 @@ func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p a
 		return p, err
 	}
 	page, err := a.Status.List(ctx, q)
-	for i := range page.Ops {
+	for i, item := range a.itemsOf(ctx, page.Ops) {
 		o := &page.Ops[i]
-		p.items = append(p.items, datedItem{ActivityItem{Op: new(itemOf(o))}, o.Began, o.Cursor.String()})
+		p.items = append(p.items, datedItem{ActivityItem{Op: &item}, o.Began, o.Cursor.String()})
 	}
 	if page.Next != nil {
 		p.next, p.rest = page.Next.String(), page.Next.Began()

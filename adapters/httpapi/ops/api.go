@@ -3,11 +3,13 @@ package ops
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // An Engine runs ops.
@@ -17,10 +19,17 @@ type Engine interface {
 	Unresolved() []job.Answer
 }
 
+// Orders reports the status of the order to which an op belongs. *request.Desk implements it.
+type Orders interface {
+	Status(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
+}
+
 // Config holds the data sources of the routes. Every field is optional.
 type Config struct {
 	// Status lists ops; nil disables the list.
 	Status Status
+	// Orders adds the status of its order to an op.
+	Orders Orders
 	// Changes lists the changes that passed the gateway; nil disables the list.
 	Changes Changes
 	// RecordsChanges is false if the gateway is off.
@@ -61,6 +70,8 @@ type api struct {
 // Register adds the routes.
 func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a := &api{Routes: routes, Config: cfg, Engine: engine, plans: make(chan struct{}, maxPlans)}
+	// Both types have the same JSON and the same name, so the status of an order shares the schema.
+	a.API.OpenAPI().Components.Schemas.RegisterTypeAlias(reflect.TypeFor[op.Target](), reflect.TypeFor[Target]())
 	a.registerSubmit()
 	a.registerOps()
 	a.registerTaskLog()

@@ -35,7 +35,7 @@ func (a *api) registerCounts() {
 		OperationID: "count-ops", Path: "/v1/ops/counts", Summary: "Count operations by day, class and outcome",
 		Description: "Accepts the same filters as GET /v1/ops.",
 	}, OpCounts{}, "The counts.", nil, route.ScopeRead), func(ctx context.Context, in *countsInput) (*countsOutput, error) {
-		q, p := withPeriod(a.query(&in.Filter))
+		q, p := withPeriod(a.query(ctx, &in.Filter))
 		if p != nil {
 			return nil, p
 		}

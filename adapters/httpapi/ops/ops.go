@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -44,6 +45,8 @@ type Op struct {
 	Corrupt     string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 	Events      []Event   `json:"events" doc:"What happened, in order." nullable:"false"`
 	Omitted     int       `json:"events_omitted,omitzero" doc:"How many older events are not shown."`
+
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
 }
 
 // A Target is what an op acts on.
@@ -127,7 +130,8 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	body := Op{Events: []Event{}}
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "no op with this nonce is on record: it was never claimed")
+			return nil, route.NewProblem(http.StatusNotFound, route.NotFound,
+				"no op with this nonce is on record: it was never claimed. /v1/orders/NONCE also shows orders that are still waiting")
 		}
 		if corrupt := route.Corruption(err); corrupt != "" {
 			body.Corrupt = cmp.Or(body.Corrupt, corrupt)
@@ -149,6 +153,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		body.Events = append(body.Events, eventOf(rec))
 	}
 	body.describe(&o)
+	body.Status, _ = a.statusOf(ctx, n) // people need the events most when a stream is damaged
 	return &opOutput{Body: body}, nil
 }
 

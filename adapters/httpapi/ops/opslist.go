@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -44,18 +46,20 @@ const (
 type Filter struct {
 	route.Query
 
-	State    []string `query:"state" nullable:"false" maxItems:"16" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged."`
+	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
 	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
+	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that had this name or VMID at the time."`
+	ID       string   `query:"id" maxLength:"128" doc:"Only operations whose nonce begins with these 8 or more digits."`
 	Identity string   `query:"identity" maxLength:"64" doc:"Only operations on the guest with this identity, as returned by GET /v1/guests/{vmid} and by this list. Guests without an identity never match."`
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
 	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
 	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program signed, requested or withdrew."`
 	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
-	From     string   `query:"from" format:"date-time" maxLength:"40" doc:"Only operations that began at or after this time."`
-	Until    string   `query:"until" format:"date-time" maxLength:"40" doc:"Only operations that began before this time."`
+	From     string   `query:"from" maxLength:"40" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
+	Until    string   `query:"until" maxLength:"40" doc:"Only operations that began before this time."`
 
 	KeepsOnce bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
 }
@@ -105,6 +109,8 @@ type OpItem struct {
 	StandingOrder string    `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered the operation. signers then lists the people who signed that standing order."`
 	Corrupt       string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 	Values        []string  `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
+
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order, if the operation was voided or failed without an effect."`
 }
 
 type opListOutput struct{ Body OpList }
@@ -126,7 +132,7 @@ func (a *api) registerOpsList() {
 }
 
 func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) {
-	q, p := a.opsQuery(in)
+	q, p := a.opsQuery(ctx, in)
 	if p != nil {
 		return nil, p
 	}
@@ -143,10 +149,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)
 	}
-	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: make([]OpItem, 0, len(page.Ops))}}
-	for i := range page.Ops {
-		out.Body.Ops = append(out.Body.Ops, itemOf(&page.Ops[i]))
-	}
+	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
 	if page.Next != nil {
 		out.Body.Next = a.pagePrefix() + page.Next.String()
 	}
@@ -166,9 +169,9 @@ func classNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (a *api) query(in *Filter) (status.Query, *route.Problem) {
+func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Problem) {
 	q := status.Query{
-		States: statesOf(in.State), Class: op.Class(in.Class), VMID: in.VMID, Identity: strings.ToLower(strings.TrimSpace(in.Identity)),
+		Class: op.Class(in.Class), VMID: in.VMID, Identity: strings.ToLower(strings.TrimSpace(in.Identity)),
 		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
 		// Recorded names have no surrounding spaces, but pasted names often do.
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
@@ -185,20 +188,16 @@ func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 	if q.Class != "" && !q.Class.Known() {
 		return q, route.InvalidField("query.class", fmt.Errorf("unknown class %q; the classes are %s", in.Class, classNames()))
 	}
-	for _, t := range []struct {
-		name, text string
-		to         *time.Time
-	}{{"from", in.From, &q.From}, {"until", in.Until, &q.Until}} {
-		if t.text == "" {
-			continue
-		}
-		at, err := time.Parse(time.RFC3339Nano, t.text)
-		if err != nil {
-			return q, route.InvalidField("query."+t.name, errors.New("not an RFC 3339 time, such as 2026-11-23T09:00:00Z"))
-		}
-		*t.to = at
+	a.filterByState(ctx, &q, in.State)
+	q.Name = strings.TrimSpace(in.Guest)
+	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
+		q.VMID, q.Name = vmid, ""
 	}
-	return q, nil
+	var p *route.Problem
+	if q.ID, p = route.ParseID("query.id", in.ID); p == nil {
+		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)
+	}
+	return q, p
 }
 
 // withPeriod rejects a query in which until isn't later than from. GET /v1/ops doesn't use it, because released versions return
@@ -210,8 +209,8 @@ func withPeriod(q status.Query, p *route.Problem) (status.Query, *route.Problem)
 	return q, p
 }
 
-func (a *api) opsQuery(in *opsInput) (status.Query, *route.Problem) {
-	q, p := a.query(&in.Filter)
+func (a *api) opsQuery(ctx context.Context, in *opsInput) (status.Query, *route.Problem) {
+	q, p := a.query(ctx, &in.Filter)
 	q.Limit = in.Limit
 	if p != nil || in.Cursor == "" {
 		return q, p

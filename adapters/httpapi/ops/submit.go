@@ -114,7 +114,7 @@ func (a *api) registerSubmit() {
 }
 
 func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error) {
-	wait, err := parseWait(in.Wait)
+	wait, err := ParseWait(in.Wait)
 	if err != nil {
 		return nil, route.InvalidField("query.wait", err)
 	}
@@ -164,7 +164,8 @@ func (a *api) await(ctx context.Context, n op.Nonce, wait time.Duration) job.Ans
 	return a.Engine.Wait(ctx, n)
 }
 
-func parseWait(s string) (time.Duration, error) {
+// ParseWait reads how long a call may wait.
+func ParseWait(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}

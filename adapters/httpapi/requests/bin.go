@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
@@ -85,6 +87,8 @@ type RecycledGuest struct {
 	OutcomeUnknown bool `json:"outcome_unknown,omitzero" doc:"Its destroy was sent, and the host's answers don't prove what became of it."`
 
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
+
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
 }
 
 // A RecycledList is the content of the recycle bin.
@@ -98,12 +102,24 @@ type RecycledList struct {
 
 type recycledOutput struct{ Body RecycledList }
 
-func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error) {
+type binInput struct {
+	route.Query
+	State string `query:"state" enum:"entering,waiting,due,destroying,stranded,leaving" doc:"Only guests with this wait.state."`
+	Guest string `query:"guest" maxLength:"254" doc:"Only the guests with this name or VMID."`
+}
+
+func (in *binInput) excludes(r request.Recycled) bool {
+	otherGuest := in.Guest != "" && !strings.EqualFold(in.Guest, r.Name) && in.Guest != strconv.Itoa(r.Guest.VMID)
+	return otherGuest || (in.State != "" && in.State != string(r.Wait.State))
+}
+
+func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error) {
 	caller := requester(ctx)
 	all, unreadable, err := a.desk.UpdateAndListBin(ctx, caller)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
+	all = slices.DeleteFunc(all, in.excludes)
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all)), Partial: !caller.ReadsAll}}
 	out.Body.Unreadable = unreadable
 	held, unmeasured := make(map[string]int64), make(map[string]bool)
@@ -115,8 +131,8 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes, r.Unmeasured), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
-			RemovedBy: r.RemovedBy,
-			Standing:  standingOf(&r.Request),
+			RemovedBy: r.RemovedBy, Status: r.Status,
+			Standing: standingOf(&r.Request),
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()

@@ -75,6 +75,8 @@ type OpRequest struct {
 	Why     string    `json:"why,omitempty" doc:"Why the request has ended, or why an open request hasn't run yet."`
 
 	Op *RequestedOp `json:"op,omitempty" doc:"The state of the operation, once the request is submitted. Omitted in lists."`
+
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
 }
 
 // An Approval describes a valid signature, without its bytes.
@@ -107,7 +109,7 @@ func requestItem(r *request.Request) OpRequest {
 		DocumentSHA256: op.DigestOf(r.Document).String(),
 		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing,
 		MaySign: append([]string{}, r.MaySign...),
-		EndedBy: r.EndedBy, Why: r.Why,
+		EndedBy: r.EndedBy, Why: r.Why, Status: r.Status,
 		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(), Standing: standingOf(r),
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -59,7 +60,11 @@ type askedTarget struct {
 type requestsInput struct {
 	route.Query
 
-	State  string `query:"state" enum:"open,submitted,withdrawn,expired" doc:"Only requests in this state."`
+	State  string `query:"state" enum:"open,submitted,withdrawn,expired,waiting,running,stranded,ended,succeeded,failed,kept,declined,replaced,refused,vanished,canceled,entering,due,destroying,leaving,gone" doc:"Only requests with this state, status.phase, status.outcome or wait.state."`
+	Guest  string `query:"guest" maxLength:"254" doc:"Only requests for the guest with this name or VMID."`
+	ID     string `query:"id" maxLength:"128" doc:"Only requests whose nonce begins with these 8 or more digits."`
+	From   string `query:"from" maxLength:"40" doc:"Only requests made at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
+	Until  string `query:"until" maxLength:"40" doc:"Only requests made before this time."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"200" default:"50" doc:"The maximum number of requests to return."`
 	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
 }
@@ -298,7 +303,18 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 }
 
 func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsListOutput, error) {
-	page, err := a.desk.List(ctx, requester(ctx), request.Query{State: request.State(in.State), After: in.Cursor, Limit: in.Limit})
+	q := request.Query{State: request.State(in.State), Guest: strings.TrimSpace(in.Guest), After: in.Cursor, Limit: in.Limit}
+	if !slices.Contains(request.States(), q.State) {
+		q.State, q.Status = "", in.State
+	}
+	var p *route.Problem
+	if q.ID, p = route.ParseID("query.id", in.ID); p == nil {
+		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)
+	}
+	if p != nil {
+		return nil, p
+	}
+	page, err := a.desk.List(ctx, requester(ctx), q)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}

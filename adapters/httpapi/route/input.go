@@ -10,12 +10,15 @@ import (
 	"mime"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -55,6 +58,34 @@ func ParseNonce(s string) (op.Nonce, *Problem) {
 		return "", InvalidField("path.nonce", err)
 	}
 	return n, nil
+}
+
+var idForm = regexp.MustCompile(`^([0-9a-f]{8,})[….]*$`)
+
+// ParseID reads the beginning of a nonce, as lists show it. An empty id stays empty.
+func ParseID(location, s string) (string, *Problem) {
+	if m := idForm.FindStringSubmatch(s); m != nil {
+		return m[1], nil
+	} else if s != "" {
+		return "", InvalidField(location, errors.New("not an id: give the first 8 or more digits of a nonce, in lower case"))
+	}
+	return "", nil
+}
+
+// ParsePeriod reads the filters from and until, which may be empty.
+func (a *Routes) ParsePeriod(fromText, untilText string) (from, until time.Time, p *Problem) {
+	parse := func(location, typed string) time.Time {
+		if typed == "" {
+			return time.Time{}
+		}
+		at, err := gate.ParseTimeOrAge(typed, a.Now())
+		if err != nil && p == nil {
+			p = InvalidField(location, err)
+		}
+		return at
+	}
+	from, until = parse("query.from", fromText), parse("query.until", untilText)
+	return from, until, p
 }
 
 // ParseEnvelope decodes an envelope. It accepts only one encoding, so the record holds exactly what was sent.

@@ -1,0 +1,133 @@
+package request
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Phase says how far an order has come.
+type Phase string
+
+// The phases.
+const (
+	PhasePreparing Phase = "preparing" // the gateway has recorded the call, and is reading its target
+	PhaseWaiting   Phase = "waiting"
+	PhaseRunning   Phase = "running"
+	PhaseStranded  Phase = "stranded" // it can't run, and its guest stays until people keep it or request it again
+	PhaseEnded     Phase = "ended"
+)
+
+// A Need is what an order waits for.
+type Need string
+
+// The needs.
+const (
+	NeedApproval   Need = "approval"
+	NeedCall       Need = "call"     // its caller must repeat it at the gateway
+	NeedShutdown   Need = "shutdown" // of its guest
+	NeedEntry      Need = "entry"    // its guest's days haven't begun
+	NeedDay        Need = "day"
+	NeedUnfreeze   Need = "unfreeze"
+	NeedLaunch     Need = "launch" // the service submits it as soon as the target allows
+	NeedRetry      Need = "retry"  // the same, after an attempt that couldn't start
+	NeedSettlement Need = "settlement"
+)
+
+// An Outcome says how an order has ended.
+type Outcome string
+
+// The outcomes.
+const (
+	OutcomeSucceeded Outcome = "succeeded"
+	OutcomeFailed    Outcome = "failed"
+	OutcomeKept      Outcome = "kept"
+	OutcomeDeclined  Outcome = "declined" // by a caller, before any guest waited for it
+	OutcomeReplaced  Outcome = "replaced"
+	OutcomeExpired   Outcome = "expired"
+	OutcomeRefused   Outcome = "refused"  // by the gate or the gateway
+	OutcomeVanished  Outcome = "vanished" // something else has destroyed its guest
+	OutcomeCanceled  Outcome = "canceled" // by the service, for another reason
+)
+
+// StatusWords returns all phases and outcomes.
+func StatusWords() []string {
+	return []string{
+		string(PhasePreparing), string(PhaseWaiting), string(PhaseRunning), string(PhaseStranded), string(PhaseEnded),
+		string(OutcomeSucceeded), string(OutcomeFailed), string(OutcomeKept), string(OutcomeDeclined), string(OutcomeReplaced),
+		string(OutcomeExpired), string(OutcomeRefused), string(OutcomeVanished), string(OutcomeCanceled),
+	}
+}
+
+// A Status says where an order is. An order is everything under one nonce: a call at the gateway, a request, the wait of its guest,
+// and an op. [StatusOf] computes the status for all readers. Its JSON is published, in the HTTP API and in webhooks.
+type Status struct {
+	Nonce       op.Nonce  `json:"nonce"`
+	Class       op.Class  `json:"class,omitempty"`
+	Target      op.Target `json:"target,omitzero" doc:"Omitted for a writ that was voided before the service saw it."`
+	Name        string    `json:"name,omitempty" doc:"The guest's name."`
+	RequestedBy string    `json:"requested_by,omitempty"`
+	OrderedAt   time.Time `json:"ordered_at,omitzero"`
+
+	Phase     Phase     `json:"phase" enum:"preparing,waiting,running,stranded,ended" doc:"stranded: the order can't run, and its guest stays until people keep it or request it again."`
+	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,launch,retry,settlement" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown."`
+	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts and the host allows it."`
+	RunsAt    time.Time `json:"runs_at,omitzero" doc:"The earliest time at which a waiting order runs. While approvals are missing, it assumes that they are given now."`
+	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires."`
+	Blocked   bool      `json:"blocked,omitzero" doc:"The waiting order can't run under the policy in force, even with approvals: see why."`
+
+	Role          string   `json:"role,omitempty"`
+	ApprovedBy    []string `json:"approved_by,omitempty" nullable:"false" doc:"The people whose signatures count. With standing_order, they signed that."`
+	Needed        int      `json:"needed,omitzero" doc:"How many people must approve a waiting order."`
+	StandingOrder op.Nonce `json:"standing_order,omitempty"`
+
+	Outcome    Outcome   `json:"outcome,omitempty" enum:"succeeded,failed,kept,declined,replaced,expired,refused,vanished,canceled" doc:"How the order ended. vanished: something else destroyed its guest. canceled: the service ended it for another reason. Callers can repeat an order that failed without an effect, or that the gateway refused."`
+	EndedAt    time.Time `json:"ended_at,omitzero"`
+	EndedBy    string    `json:"ended_by,omitempty" doc:"The caller that declined the order, or kept its guest."`
+	ReplacedBy op.Nonce  `json:"replaced_by,omitempty" doc:"The guest's next order."`
+	Effect     op.Effect `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What a failed order did to the host."`
+	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
+	Why        string    `json:"why,omitempty" doc:"Why the order has ended or hasn't run, for people."`
+
+	Guest      bin.State `json:"guest,omitempty" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"The state of the wait to which the order belongs, even under a newer order."`
+	RecycledAt time.Time `json:"recycled_at,omitzero" doc:"When the guest entered the recycle bin."`
+	KeptBy     string    `json:"kept_by,omitempty" doc:"The caller whose keep ended that wait."`
+	Damage     *Damage   `json:"damage,omitempty" doc:"Set if a destroy of the guest was half done, by this order or another of its wait."`
+}
+
+// Word returns the status in one word: its outcome, or else its phase.
+func (s Status) Word() string { return cmp.Or(string(s.Outcome), string(s.Phase)) }
+
+// Is reports whether a word is the phase or the outcome.
+func (s Status) Is(word string) bool { return word == string(s.Phase) || word == s.Word() }
+
+// IsOver reports whether the order has ended, or is stranded.
+func (s Status) IsOver() bool { return s.Phase == PhaseEnded || s.Phase == PhaseStranded }
+
+// Version returns a text that changes with the status. It ignores a RunsAt that only follows the clock.
+func (s Status) Version() string {
+	if s.WaitsFor == NeedApproval || s.Guest == bin.StateEntering {
+		s.RunsAt = time.Time{}
+	}
+	data, _ := op.Marshal(s) // its members were decoded from JSON
+	return op.DigestOf(data).String()[:16]
+}
+
+// Damage is what a guest may have lost to a destroy that was half done.
+type Damage struct {
+	Disks     []string `json:"disks" nullable:"false" doc:"The disks that the guest had, and may have lost."`
+	Snapshots []string `json:"snapshots" nullable:"false" doc:"The same for its snapshots. Proxmox VE may still list them."`
+	Finding   string   `json:"finding" doc:"What the service found after the destroy, for people."`
+}
+
+// String warns the people who keep the guest.
+func (d Damage) String() string {
+	lost := "its disks (" + strings.Join(d.Disks, ", ") + ")"
+	if len(d.Snapshots) > 0 {
+		lost += " and snapshots (" + strings.Join(d.Snapshots, ", ") + ")"
+	}
+	return "its destroy was half done, so it may have lost some of " + lost + ": " + d.Finding
+}

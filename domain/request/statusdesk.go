@@ -1,0 +1,103 @@
+package request
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An Index finds orders that no stream is named after. A Lister may implement it.
+type Index interface {
+	// WithPrefix returns the nonces of the requests and gateway calls that begin with some digits.
+	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
+	// Call returns the gateway call with a nonce; nil if there is none.
+	Call(ctx context.Context, n op.Nonce) (*client.Order, error)
+}
+
+func (d *Desk) loader() Loader {
+	return Loader{Store: d.cfg.Store, StandingOrders: d.cfg.StandingOrders, Frozen: d.cfg.Frozen}
+}
+
+// Status returns the status of an order that the caller may see, with or without a request.
+func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error) {
+	in, err := d.loader().Load(ctx, n)
+	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && !in.Exists() {
+		in.Call, err = index.Call(ctx, n)
+	}
+	switch visible := by.ReadsAll || (in.Request.State != "" && by.owns(in.Request)); {
+	case isCorrupt(err):
+		return Status{}, err
+	case err != nil:
+		return Status{}, unavailable("the order can't be read: %s", journal.Redacted(n, err))
+	case !in.Exists() || !visible:
+		return Status{}, ErrNotFound
+	}
+	var p *gate.Policy
+	if in.Request.State == StateOpen {
+		if p, err = d.policy(ctx); err != nil {
+			return Status{}, err
+		}
+	}
+	return d.statusOf(in, p, d.cfg.Clock.Now()), nil
+}
+
+// statusOf is StatusOf with the findings of recovery.
+func (d *Desk) statusOf(in Streams, p *gate.Policy, now time.Time) Status {
+	if recovery, ok := d.cfg.Engine.(interface{ Unresolved() []job.Answer }); ok && in.Op.State.InFlight() {
+		in.Undecided = slices.ContainsFunc(recovery.Unresolved(), func(a job.Answer) bool {
+			return a.Nonce == in.Op.Nonce && a.Outcome == job.Indeterminate
+		})
+	}
+	return StatusOf(in, p, now)
+}
+
+// WithPrefix is Index.WithPrefix. The caller may not be allowed to see the orders.
+func (d *Desk) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
+	if index, ok := d.cfg.Requests.(Index); ok {
+		return index.WithPrefix(ctx, prefix)
+	}
+	return nil, nil
+}
+
+// A StatusChange is what another policy would do to a waiting order.
+type StatusChange struct {
+	Before    Status `json:"before"`
+	After     Status `json:"after"`
+	Unchecked bool   `json:"unchecked,omitzero" doc:"The target couldn't be read, so the role may no longer cover it."`
+}
+
+// Preview returns the status of each waiting order under the policy in force, and under another. It records nothing.
+func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusChange, _ error) {
+	p, err := d.policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	nonces, err := d.cfg.Requests.Open(ctx)
+	if err != nil {
+		return nil, unavailable("the open requests can't be listed: %v", err)
+	}
+	look, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), shortHostTimeout)
+	defer cancel()
+	now := d.cfg.Clock.Now()
+	for _, n := range nonces {
+		in, err := d.loader().Load(ctx, n)
+		switch {
+		case isCorrupt(err):
+			continue // see CountDamaged
+		case err != nil:
+			return nil, unavailable("the requests can't be read: %s", journal.Redacted(n, err))
+		case StatusOf(in, nil, now).Phase != PhaseWaiting:
+			continue
+		case !in.Facts.Found:
+			in.Facts, err = d.cfg.Host.Facts(look, in.Request.Order.Target)
+		}
+		all = append(all, StatusChange{Before: StatusOf(in, p, now), After: StatusOf(in, other, now), Unchecked: err != nil})
+	}
+	return all, nil
+}

@@ -1,0 +1,123 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// Streams are the folded streams that describe one order. A stream that doesn't exist has its zero value.
+type Streams struct {
+	Call    *client.Order // at the gateway; it only matters until there is a request or an op
+	Request History
+	Writ    *signedop.Unverified // of the request, with its signatures
+	Op      op.Op
+
+	Guest  bin.Guest // the target's stream as it is now, if the request makes it wait
+	Wait   bin.Guest // the same stream as of the wait to which the order belongs: see bin.Guest.WaitOf
+	Others []op.Op   // of that wait's other orders
+	Stay   bin.Stay
+	Facts  op.Facts // about the target, if they are on record
+
+	Standing       gate.StandingRecord
+	Frozen         bool
+	AwaitsShutdown bool
+	// Undecided: recovery can't prove what became of the op. Only a running service knows that.
+	Undecided bool
+}
+
+// Exists reports whether anything about the order is on record.
+func (in *Streams) Exists() bool {
+	return in.Request.State != "" || in.Op.State != op.Absent || in.Call != nil
+}
+
+// A Loader reads the streams of orders. It needs no host and no leader. Readers that pass no policy to [StatusOf] only need Store.
+type Loader struct {
+	Store          journal.Ledger
+	StandingOrders engine.StandingOrders
+	Frozen         func(ctx context.Context) error // see Config
+}
+
+// Load reads the streams of an order, which need not exist. It leaves Call to callers that know the order's client.
+func (l Loader) Load(ctx context.Context, n op.Nonce) (Streams, error) {
+	h, err := Load(ctx, l.Store, n)
+	if err != nil {
+		return Streams{}, err
+	}
+	return l.loadFor(ctx, n, h, nil)
+}
+
+// loadFor is Load for a caller that has read the request, and perhaps its guest. With an error, it returns the streams that it could
+// read.
+func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.Guest) (Streams, error) {
+	in := Streams{Request: h}
+	var errs []error
+	loadOp := func(n op.Nonce) op.Op {
+		o, err := journal.LoadOp(ctx, l.Store, l.Store.LedgerID(), n)
+		if err != nil {
+			errs = append(errs, err)
+			return op.New(string(l.Store.LedgerID()), n)
+		}
+		return o
+	}
+	if h.State != "" {
+		errs = append(errs, in.loadWait(ctx, l.Store, guest), in.parseWrit())
+	}
+	// The request's end and the guest's follow the op's, so the op is read last. Otherwise a guest that it has just destroyed would
+	// seem to have vanished.
+	in.Op = loadOp(n)
+	for _, other := range append(slices.Clip(in.Wait.Replaced), in.Wait.Request) {
+		if other != n && other != "" {
+			in.Others = append(in.Others, loadOp(other))
+		}
+	}
+	if h.isStanding() && l.StandingOrders != nil {
+		record, err := l.StandingOrders.Record(ctx, h.Order.StandingOrder)
+		in.Standing, errs = record, append(errs, err)
+	}
+	if h.State == StateOpen {
+		in.AwaitsShutdown = h.Order.After != "" && !job.Stopped(new(loadOp(h.Order.After)), h.Order.Target.Guest)
+		in.Frozen = h.inBin() && l.Frozen != nil && l.Frozen(ctx) != nil
+	}
+	return in, errors.Join(errs...)
+}
+
+func (in *Streams) parseWrit() error {
+	raw, err := in.Request.Envelope()
+	if err == nil {
+		in.Writ, err = signedop.Parse(raw)
+	}
+	return err
+}
+
+func (in *Streams) loadWait(ctx context.Context, from journal.Ledger, guest *bin.Guest) error {
+	h := in.Request
+	if !h.hasWait() {
+		return nil
+	}
+	var stayErr, err error
+	if guest != nil {
+		in.Guest = *guest
+	} else {
+		in.Guest, err = bin.Load(ctx, from, bin.StreamOf(h.Order.Target))
+	}
+	if h.inBin() {
+		in.Stay, stayErr = bin.LoadStay(ctx, from, h.Order.SetAside)
+	}
+	if err == nil {
+		in.Wait, err = in.Guest.WaitOf(ctx, from, h.Made.Nonce, h.Made.At)
+	}
+	if in.Wait.Began != nil {
+		in.Facts = in.Wait.Began.Facts
+	}
+	return errors.Join(err, stayErr)
+}

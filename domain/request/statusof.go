@@ -1,0 +1,251 @@
+package request
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// StatusOf returns the status of an order. It is pure, and testdata/statuses.txt has examples.
+//
+// Only the streams end an order, so the phase and the outcome need neither the policy nor the time. Without a policy, the status
+// predicts nothing.
+func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
+	s := in.subject()
+	in.addWait(&s)
+	switch o := &in.Op; {
+	case o.State.InFlight():
+		s.Phase = PhaseRunning
+		if in.Undecided {
+			s.WaitsFor = NeedSettlement
+		}
+	case o.State == op.StateSucceeded:
+		s.end(OutcomeSucceeded, o.Succeeded.At, "")
+		s.LeftBehind = o.Succeeded.Residue
+	case in.hasFailed():
+		s.end(OutcomeFailed, o.Failed.At, o.Failed.Message)
+		s.Effect = o.Failed.Effect
+	case in.endByWait(&s), in.endByRecord(&s):
+	case in.Request.State == "":
+		s.Phase = PhasePreparing
+	default:
+		s.Phase, s.ExpiresAt = PhaseWaiting, in.deadline()
+		if p != nil {
+			in.predict(&s, p, now)
+		}
+	}
+	return s
+}
+
+func (s *Status) end(how Outcome, at time.Time, why string) {
+	s.Phase, s.Outcome, s.EndedAt, s.Why = PhaseEnded, how, at, why
+}
+
+// subject returns what was ordered, and on whose authority. The op's record counts most: another writ can use a request's nonce.
+func (in *Streams) subject() Status {
+	s := Status{Nonce: in.Op.Nonce}
+	if c := in.Call; c != nil && in.Request.State == "" && in.Op.State == op.Absent {
+		s.Class, s.Target, s.RequestedBy, s.OrderedAt = c.Intent.Class, c.Intent.Target, c.Client, c.At
+		if c.Guest != nil {
+			s.Name = c.Guest.Name
+		}
+	}
+	if h := in.Request; h.State != "" {
+		s.Class, s.Target, s.Name = h.Order.Class, h.Order.Target, h.Order.Expect.Name
+		s.RequestedBy, s.OrderedAt = h.Made.RequestedBy, h.Made.At
+		s.Role, s.StandingOrder, s.ApprovedBy = h.Order.Role, h.Order.StandingOrder, slices.Clone(in.Standing.SignedBy)
+		for _, a := range h.Approvals {
+			s.addApprover(a.Person)
+		}
+	}
+	e := in.Op.Started
+	if e == nil {
+		return s
+	}
+	s.Class, s.Target, s.Name = e.Class, e.Target, cmp.Or(e.Facts.Name, s.Name)
+	s.OrderedAt, s.Role, s.ApprovedBy = cmp.Or(s.OrderedAt, e.At), e.Role, nil
+	for _, signer := range e.Signers {
+		s.addApprover(signer.Person)
+	}
+	if e.Standing != nil {
+		s.StandingOrder = e.Standing.Order
+	}
+	if in.Request.State == "" {
+		s.RequestedBy = callerOrNone(e.SubmittedBy)
+		if u, err := signedop.Parse(e.Envelope); err == nil { // benign ops have none
+			s.RequestedBy = u.UnverifiedDocument().RequestedBy
+		}
+	}
+	return s
+}
+
+func (s *Status) addApprover(person string) {
+	if !slices.Contains(s.ApprovedBy, person) {
+		s.ApprovedBy = append(s.ApprovedBy, person)
+	}
+}
+
+// callerOrNone returns a recorded name, unless it is one of the service's own.
+func callerOrNone(name string) string {
+	if !bin.IsCaller(name) {
+		return ""
+	}
+	return name
+}
+
+// addWait adds what has become of the order's guest.
+func (in *Streams) addWait(s *Status) {
+	g := in.Wait
+	// The guest's stream hides it from its tool, and records the marks a moment after the stay does.
+	entering := in.Guest.Order.SetAside == in.Request.Order.SetAside && in.Guest.State == bin.StateEntering && !in.Guest.Removed()
+	if in.Stay.SetAside != nil && !entering {
+		s.RecycledAt = in.Stay.SetAside.At
+	}
+	s.Guest = g.State
+	if g.Left != nil {
+		s.Guest = bin.StateKept // even if it has vanished since
+	}
+	if s.Guest == bin.StateKept || s.Guest == bin.StateLeaving {
+		s.KeptBy = callerOrNone(in.keep().By)
+	}
+	if i := slices.Index(g.Replaced, s.Nonce); i >= 0 {
+		s.ReplacedBy = append(slices.Clip(g.Replaced), g.Request)[i+1]
+	}
+	if s.Guest != bin.StateGone {
+		s.Damage = in.damage()
+	}
+}
+
+// keep returns the keep that has ended the order's wait. The guest's state only has its newest repetition.
+func (in *Streams) keep() bin.Keep {
+	for _, o := range append([]op.Op{in.Op}, in.Others...) {
+		if o.Nonce == in.Wait.Request && bin.Keeps(&o) {
+			return bin.Keep{By: o.Voided.VoidedBy, At: o.Voided.At, Reason: o.Voided.Reason}
+		}
+	}
+	return in.Wait.Keeps[len(in.Wait.Keeps)-1]
+}
+
+// damage sums up the half-done destroys of the order's wait; nil if there were none.
+func (in *Streams) damage() *Damage {
+	var d Damage
+	var findings []string
+	for _, o := range append([]op.Op{in.Op}, in.Others...) {
+		if o.State == op.StateFailed && o.Launching != nil && o.Started.Class == op.GuestDestroy {
+			d.Disks, findings = append(d.Disks, o.Launching.Observed.Volumes...), append(findings, o.Failed.Message)
+		}
+	}
+	if len(findings) == 0 {
+		return nil
+	}
+	slices.Sort(d.Disks)
+	d.Disks, d.Finding = slices.Compact(d.Disks), strings.Join(findings, "; ")
+	if made := in.Request.Made; made != nil {
+		for _, item := range made.Plan.TakesAway {
+			if item.Kind == op.PlanSnapshot {
+				d.Snapshots = append(d.Snapshots, item.Name)
+			}
+		}
+	}
+	return &d
+}
+
+// hasFailed reports whether the op has failed, and the service doesn't try it again.
+func (in *Streams) hasFailed() bool {
+	o, h := &in.Op, in.Request
+	if o.State != op.StateFailedClean {
+		return o.State == op.StateFailed
+	}
+	return h.State != StateOpen || !h.retries(o) || o.Payload != h.Made.DocumentSHA256
+}
+
+// endByWait ends or strands an order as its guest's stream demands, and reports whether it did.
+func (in *Streams) endByWait(s *Status) bool {
+	g, void := in.Wait, cmp.Or(in.Op.Voided, new(op.Voided))
+	at := cmp.Or(void.At, g.At)
+	byPerson := in.Op.Voided != nil && bin.IsCaller(void.VoidedBy)
+	// A keep begins with the void of the guest's order. The service also voids the order of a guest that has vanished.
+	beingKept := bin.Keeps(&in.Op) && (g.State.Active() || byPerson)
+	switch {
+	case s.ReplacedBy != "" || void.VoidedBy == bin.ByNewer:
+		s.end(OutcomeReplaced, at, "a newer request replaces it")
+	case g.Request == "":
+		return false
+	case s.Guest == bin.StateKept || s.Guest == bin.StateLeaving || beingKept:
+		k := in.keep()
+		s.end(OutcomeKept, k.At, k.Reason)
+		s.EndedBy = callerOrNone(k.By)
+	case g.State == bin.StateGone:
+		s.end(OutcomeVanished, g.At, g.Name()+" was destroyed outside writ, or by another operation")
+	case g.State == bin.StateStranded:
+		s.Phase, s.Why = PhaseStranded, g.Reason
+	case in.Op.Voided != nil || in.Request.End != nil: // the guest's stream is about to say so
+		s.Phase, s.Why = PhaseStranded, cmp.Or(void.Reason, "its request has expired")
+	default:
+		return false
+	}
+	return true
+}
+
+// endByRecord ends an order for which no guest has waited, and reports whether it did.
+func (in *Streams) endByRecord(s *Status) bool {
+	h, void := in.Request, in.Op.Voided
+	switch withdrawn, _ := h.End.(*Withdrawn); {
+	case h.State == StateExpired:
+		s.end(OutcomeExpired, h.Order.ExpiresAt, "its request has expired")
+	case void != nil:
+		s.end(in.outcomeOf(void), void.At, void.Reason)
+		s.EndedBy = callerOrNone(void.VoidedBy)
+	case withdrawn != nil: // a restore can lose the void
+		s.end(OutcomeCanceled, withdrawn.At, withdrawn.Reason)
+	case h.State != "" || in.Call == nil:
+		return false
+	case in.Call.Needless:
+		s.end(OutcomeSucceeded, in.Call.At, "nothing had to be done")
+	case in.Call.Refused != nil:
+		s.end(OutcomeRefused, in.Call.Refused.At, in.Call.Refused.Why)
+	default:
+		return false
+	}
+	return true
+}
+
+func (in *Streams) outcomeOf(void *op.Voided) Outcome {
+	h, marks := in.Request, in.Stay.SetAside
+	// Older versions marked and kept guests without a stream of the guest.
+	markedGuest := marks != nil && !h.Order.AtOnce && !marks.At.Before(h.Made.At) && marks.At.Before(void.At)
+	lapsed := h.State != "" && void.VoidedBy == bin.ByBin && !void.At.Before(in.deadline())
+	tooLate := h.State != "" && !void.At.Before(h.Order.ExpiresAt)
+	switch {
+	case markedGuest && bin.Keeps(&in.Op) && in.Guest.Order.SetAside != h.Order.SetAside:
+		return OutcomeKept
+	case lapsed || tooLate:
+		return OutcomeExpired
+	case bin.IsCaller(void.VoidedBy):
+		return OutcomeDeclined
+	case void.VoidedBy == byGate:
+		return OutcomeRefused
+	}
+	return OutcomeCanceled
+}
+
+// awaitsFirstApproval reports whether the request only puts its guest into the recycle bin once a person has approved it.
+func (in *Streams) awaitsFirstApproval() bool {
+	h := in.Request
+	return h.inBin() && !h.Order.AtOnce && h.lacksApproval() && in.Guest.Request != h.Made.Nonce
+}
+
+// deadline returns when the request ends unless it has run.
+func (in *Streams) deadline() time.Time {
+	h := in.Request
+	if ends := h.Made.At.Add(firstApprovalTimeout); in.awaitsFirstApproval() && ends.Before(h.Order.ExpiresAt) {
+		return ends
+	}
+	return h.Order.ExpiresAt
+}

@@ -1,0 +1,104 @@
+package request
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// predict adds what a waiting order needs, and whether and when it runs if no one acts.
+func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
+	h, g := in.Request, in.Wait
+	approved := h.isStanding() || in.countApprovals(s, p, now)
+	s.RunsAt = in.dayUnder(p, approved, now)
+	if approved && !h.isStanding() && s.RunsAt.After(now) {
+		approved = in.countApprovals(s, p, s.RunsAt) // a key can expire before the day
+	}
+	frozen := in.Frozen && h.inBin() && !h.Order.AtOnce
+	switch {
+	case !approved:
+		s.WaitsFor = NeedApproval
+	case h.Order.Class.About().SubmittedByCaller:
+		s.WaitsFor = NeedCall
+	case in.AwaitsShutdown || (g.State == bin.StateEntering && g.Order.Running):
+		s.WaitsFor = NeedShutdown
+	case frozen:
+		s.WaitsFor = NeedUnfreeze
+	case h.hasWait() && (g.Request == "" || g.State == bin.StateEntering):
+		s.WaitsFor, s.WillRun = NeedEntry, true
+	case now.Before(s.RunsAt):
+		s.WaitsFor, s.WillRun = NeedDay, true
+	case in.Op.Failed != nil:
+		s.WaitsFor, s.WillRun = NeedRetry, true
+	default:
+		s.WaitsFor, s.WillRun = NeedLaunch, true
+	}
+	if s.WillRun && in.Op.Failed != nil {
+		s.Why = "it could not start yet, and is tried again: " + in.Op.Failed.Cause()
+	}
+	if err := in.foresee(p, s.RunsAt, now); err != nil {
+		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
+	}
+}
+
+// countApprovals adds the approvals that count at a time, and reports whether they are enough.
+func (in *Streams) countApprovals(s *Status, p *gate.Policy, at time.Time) bool {
+	count := gate.CountApprovals(at, p, in.Writ)
+	s.ApprovedBy, s.Needed, s.Why = nil, count.Needed, count.Missing
+	for _, sig := range count.Signatures {
+		if sig.Fault == "" {
+			s.addApprover(sig.Person)
+		}
+	}
+	return count.Enough
+}
+
+// recordedDay returns when the order runs at the earliest, by the terms on record.
+func (in *Streams) recordedDay(approved bool, now time.Time) time.Time {
+	g := in.Guest
+	switch {
+	case g.Request != in.Op.Nonce:
+		return in.Request.Order.NotBefore
+	case approved:
+		return g.Day
+	case in.Stay.SetAside != nil: // the days count from the marks, which can be on record long before the guest's stream has them
+		g.MarkedAt = cmp.Or(g.MarkedAt, in.Stay.SetAside.At)
+	}
+	return g.DayIfApproved(now)
+}
+
+// dayUnder is recordedDay under a policy, which may demand a longer time in the recycle bin.
+func (in *Streams) dayUnder(p *gate.Policy, approved bool, now time.Time) time.Time {
+	day, since := in.recordedDay(approved, now), now
+	if in.Wait.Began != nil {
+		since = in.Wait.Began.Since
+	} else if in.Stay.SetAside != nil {
+		since = in.Stay.SetAside.At
+	}
+	undo := keeper.TermsOf(p, in.Request.Order, in.Facts, 0).Undo()
+	if full := since.Add(undo); in.Facts.Found && undo > 0 && full.After(day) {
+		day = full.Add(time.Second - 1).Truncate(time.Second)
+	}
+	return day.UTC()
+}
+
+// foresee returns why the order can't run on its day, whoever approves it.
+func (in *Streams) foresee(p *gate.Policy, day, now time.Time) error {
+	switch doc := in.Request.Order; {
+	case !now.Before(doc.ExpiresAt):
+		return errors.New("its request has expired")
+	case !day.Before(doc.ExpiresAt):
+		return fmt.Errorf("its request expires at %s, before its day", doc.ExpiresAt.UTC().Format(time.RFC3339))
+	case day.Before(now):
+		day = now
+	}
+	if no := gate.Foresee(day, p, in.Writ, in.Standing, in.Facts); no.Reason != "" {
+		return fmt.Errorf("the gate will refuse it: %s", no.Detail)
+	}
+	return nil
+}
