@@ -22,7 +22,7 @@ type PolicyFile struct {
 	Path     string
 	Document gate.PolicyDocument
 	Rejected error // why it can't be put in force
-	// Outdated says why the file would undo another instance's change, as gate.History.Outdated does. No start loads it then.
+	// Outdated says why the file would undo a change, as a gate.OutdatedError does. No start loads it then.
 	Outdated string
 }
 
@@ -32,8 +32,9 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 		problem, _, _ := strings.Cut(strings.TrimSpace(file.Rejected.Error()), "\n")
 		return []Entry{{
 			Kind: Policy, Subject: "rejected", Edition: fmt.Sprint(inForce.Serial(), " ", problem),
-			Text:   "The policy file is rejected, so the earlier policy stays in force: " + problem,
-			Remedy: fmt.Sprintf("Correct it until writ policy check %s passes, and %s", file.Path, reloadRemedy),
+			Text: "The policy file is rejected, so the earlier policy stays in force: " + problem,
+			Remedy: fmt.Sprintf("The service can't restart with an invalid file. Correct it until writ policy check %s passes, and %s",
+				file.Path, reloadRemedy),
 		}}
 	}
 	if file.Document.SameAs(inForce.Document()) {
@@ -43,7 +44,7 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 		return []Entry{{
 			Kind: Policy, Subject: "outdated",
 			Text: "This instance goes on under the ledger's policy, because its policy file " + file.Outdated,
-			Remedy: "Don't reload it. Copy the current file to " + file.Path +
+			Remedy: "Only reload it if you mean that. Otherwise copy the current file to " + file.Path +
 				", or write the policy in force there: sudo writ setup --load-draft no",
 		}}
 	}

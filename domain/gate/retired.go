@@ -65,35 +65,67 @@ func (d PolicyDocument) hasKey(fingerprint string, now time.Time) bool {
 type History []Loaded
 
 // Outdated returns why a policy file would undo the change of another instance than the given one. The result completes "The file
-// ...", and is empty if it wouldn't. An instance's own changes don't count, so a lone one can go back to an earlier file.
+// ...", and is empty if it wouldn't. [History.CheckFile] also covers an instance's own changes.
 func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
-	// undoes reports whether a statement was true of an earlier policy, and another instance has recorded one since.
-	undoes := func(isTrue func(PolicyDocument) bool) bool {
-		for i, l := range slices.Backward(h) {
-			if isTrue(l.Policy) {
-				return slices.ContainsFunc(h[i+1:], func(later Loaded) bool { return later.Instance != instance })
-			}
-		}
-		return false
+	byAnother := func(_ PolicyDocument, later Loaded) bool { return later.Instance != instance }
+	if err := h.checkFile(file, now, byAnother); err != nil {
+		return err.Why
 	}
+	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, byAnother) {
+		return "is an edit of a version that was replaced"
+	}
+	return ""
+}
+
+// An OutdatedError means that a policy file would undo a change.
+type OutdatedError struct {
+	Why string // completes "The file ..."
+}
+
+func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
+
+// CheckFile returns an *OutdatedError if a policy file would bring back a person, a key, or a version that a stricter one has
+// replaced. Such a file may come from a backup, so only a reload shows that people mean it.
+func (h History) CheckFile(file PolicyDocument, now time.Time) error {
+	// Going back to a stricter version takes no veto back. Neither does a new installation, which begins with the template.
+	stricter := func(earlier PolicyDocument, later Loaded) bool {
+		onlyWeaker := every(Changes(earlier, later.Policy), func(c Change) bool { return c.Weaker }) &&
+			!slices.ContainsFunc(Changes(later.Policy, earlier), func(c Change) bool { return c.Weaker })
+		return !earlier.IsTemplate() && !later.Policy.IsTemplate() && !onlyWeaker && later.Policy.MayBeStricterThan(earlier)
+	}
+	if err := h.checkFile(file, now, stricter); err != nil {
+		return err
+	}
+	return nil
+}
+
+// wasReplaced reports whether a statement was true of an earlier policy, and a policy that counts has been recorded since.
+func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(earlier PolicyDocument, later Loaded) bool) bool {
+	for i, l := range slices.Backward(h) {
+		if isTrue(l.Policy) {
+			return slices.ContainsFunc(h[i+1:], func(later Loaded) bool { return counts(l.Policy, later) })
+		}
+	}
+	return false
+}
+
+func (h History) checkFile(file PolicyDocument, now time.Time, counts func(PolicyDocument, Loaded) bool) *OutdatedError {
+	undoes := func(isTrue func(PolicyDocument) bool) bool { return h.wasReplaced(isTrue, counts) }
 	for _, name := range slices.Sorted(maps.Keys(file.People)) {
 		if file.HasPerson(name, now) && undoes(func(d PolicyDocument) bool { return d.HasPerson(name, now) }) {
-			return "would bring back " + name + ", who was removed"
+			return &OutdatedError{"would bring back " + name + ", who was removed"}
 		}
 		for _, k := range file.People[name].Keys {
 			fingerprint := k.Fingerprint()
 			if !k.HasEnded(now) && undoes(func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) }) {
-				return "would bring back a retired " + k.noun() + " of " + name
+				return &OutdatedError{"would bring back a retired " + k.noun() + " of " + name}
 			}
 		}
 	}
 	if undoes(file.SameAs) {
-		return "is a version that was replaced"
+		return &OutdatedError{"is a version that was replaced"}
 	}
-	if base, found := h.olderBaseOf(file); found && undoes(base.SameAs) {
-		return "is an edit of a version that was replaced"
-	}
-	return ""
+	return nil
 }
 
 // olderBaseOf returns the earlier policy from which a file was probably edited, unless that is the newest one. A file doesn't name

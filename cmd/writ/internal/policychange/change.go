@@ -71,7 +71,7 @@ func Against(path string, inForce *gate.Policy, o Options) (c *Change, err error
 		return nil, err
 	}
 	file, broken := config.ReadPolicy(path)
-	differs := inForce != nil && (broken != nil || !(file.Document.SameAs(inForce.Document()) || c.wasAgreed(file)))
+	differs := inForce != nil && (broken != nil || !(file.Document.SameAs(inForce.Document()) || WasAgreed(file, inForce.Serial())))
 	if differs && (o.LoadDraft == No || (o.Retires && o.LoadDraft != Yes)) {
 		return c, c.replaceFile(path)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -109,14 +110,15 @@ func hasKey(doc gate.PolicyDocument, person, fingerprint string, now time.Time) 
 
 func agreedPath(policy string) string { return filepath.Join(config.PolicyVersions(policy), ".agreed") }
 
-func (c *Change) agreedText(doc gate.PolicyDocument) string {
+func agreedText(serial uint64, doc gate.PolicyDocument) string {
 	digest, _ := doc.Digest() // a parsed policy can be encoded
-	return fmt.Sprintln(c.inForce.Serial(), digest)
+	return fmt.Sprintln(serial, digest)
 }
 
-func (c *Change) wasAgreed(file *config.PolicyFile) bool {
+// WasAgreed reports whether a command wrote the file while the policy with a serial was in force.
+func WasAgreed(file *config.PolicyFile, serial uint64) bool {
 	note, _ := files.Read(agreedPath(file.Path), 1024) // without a note, the file is a draft
-	return slices.Contains(slices.Collect(strings.Lines(string(note))), c.agreedText(file.Document))
+	return slices.Contains(slices.Collect(strings.Lines(string(note))), agreedText(serial, file.Document))
 }
 
 // noteAgreed runs before the file is written. The note also names the file that is there, in case of a crash in between.
@@ -128,5 +130,14 @@ func (c *Change) noteAgreed() error {
 		return err
 	}
 	base, _ := config.ParsePolicy(c.Path, []byte(c.Before)) // Against has parsed it
-	return files.Replace(agreedPath(c.Path), []byte(c.agreedText(base.Document)+c.agreedText(c.Document())))
+	serial := c.inForce.Serial()
+	if err := files.Replace(agreedPath(c.Path), []byte(agreedText(serial, base.Document)+agreedText(serial, c.Document()))); err != nil {
+		return err
+	}
+	// The service's user reads the note at its start. If it can't, it only refuses more files, and writ status says so.
+	if folder := files.Stat(config.PolicyVersions(c.Path)); folder != nil {
+		_ = os.Chmod(config.PolicyVersions(c.Path), folder.Mode()|0o011)
+	}
+	_ = os.Chmod(agreedPath(c.Path), 0o644) //nolint:gosec // it only has digests
+	return nil
 }

@@ -124,16 +124,15 @@ func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 
 func (l look) policyFile(ctx context.Context) attention.PolicyFile {
 	path := l.service.opts.Config.Policy.Path
-	file, err := config.ReadPolicy(path)
-	if err == nil {
-		_, err = file.Compile(1)
+	history, _ := l.service.pastPolicies.Read(ctx) // the entry then only says that the file differs
+	file, err := policyFile{l.service}.readForTakeover(history)
+	if outdated, ok := errors.AsType[*gate.OutdatedError](err); ok {
+		return attention.PolicyFile{Path: path, Document: file.Document, Outdated: outdated.Why}
 	}
 	if err != nil {
 		return attention.PolicyFile{Path: path, Rejected: err}
 	}
-	checks := policyFile{l.service}
-	outdated, _ := checks.whyOutdated(ctx, file.Document) // the entry then only says that the file differs
-	return attention.PolicyFile{Path: path, Document: file.Document, Rejected: checks.checkUndoIsSafe(file.Document), Outdated: outdated}
+	return attention.PolicyFile{Path: path, Document: file.Document}
 }
 
 func (l look) passkeyOrigins(k gate.Key) []string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -42,38 +43,49 @@ func (f policyFile) enforcePolicy(ctx context.Context, source op.Digest) (*gate.
 	return f.enforceFile(ctx, file)
 }
 
-// enforceAtTakeover puts the file in force, unless that would undo another instance's change. Only an explicit reload does that.
+// enforceAtTakeover puts the file in force, unless it is invalid or would undo a change. The instance then goes on under the
+// ledger's policy, so that people can still keep guests.
 func (f policyFile) enforceAtTakeover(ctx context.Context) error {
 	s := f.service
-	file, err := config.ReadPolicy(s.opts.Config.Policy.Path)
-	if err != nil {
-		return fmt.Errorf("policy: %w", err)
-	}
-	outdated, err := f.whyOutdated(ctx, file.Document)
+	history, err := s.pastPolicies.Read(ctx)
 	if err != nil {
 		return err
 	}
-	if outdated == "" {
+	file, unfit := f.readForTakeover(history)
+	if unfit == nil {
 		_, err = f.enforceFile(ctx, file)
 		return err
 	}
 	policy, err := s.policies.Adopt(ctx, f.checkUndoIsSafe)
 	if err != nil {
-		return err
+		return errors.Join(unfit, err)
 	}
-	s.opts.Log.Warn("going on under the ledger's policy, because the policy file "+outdated, "file", file.Path, "serial", policy.Serial())
+	s.opts.Log.Warn("going on under the ledger's policy, because "+unfit.Error(), "file", s.opts.Config.Policy.Path, "serial", policy.Serial())
 	return nil
 }
 
-// whyOutdated returns why a file would undo another instance's change, or "". An embedded ledger has only one instance, even if
-// that has got another name.
-func (f policyFile) whyOutdated(ctx context.Context, file gate.PolicyDocument) (string, error) {
-	c := f.service.opts.Config
-	if !c.Store.Remote() {
-		return "", nil
+// readForTakeover reads the file, and returns why no start or takeover may load it. With a *gate.OutdatedError, it also returns
+// the file.
+func (f policyFile) readForTakeover(history gate.History) (*config.PolicyFile, error) {
+	c, now := f.service.opts.Config, clock.System{}.Now()
+	file, err := config.ReadPolicy(c.Policy.Path)
+	if err == nil {
+		_, err = file.Compile(1)
 	}
-	history, err := f.service.pastPolicies.Read(ctx)
-	return history.Outdated(file, c.Instance, clock.System{}.Now()), err
+	if err == nil {
+		err = f.checkUndoIsSafe(file.Document)
+	}
+	if err != nil || len(history) == 0 {
+		return file, err
+	}
+	// An embedded ledger has only one instance, even if that has got another name.
+	if why := history.Outdated(file.Document, c.Instance, now); why != "" && c.Store.Remote() {
+		return file, &gate.OutdatedError{Why: why}
+	}
+	if policychange.WasAgreed(file, history[len(history)-1].Serial) {
+		return file, nil
+	}
+	return file, history.CheckFile(file.Document, now)
 }
 
 func (f policyFile) enforceFile(ctx context.Context, file *config.PolicyFile) (*gate.Policy, error) {

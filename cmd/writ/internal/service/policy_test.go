@@ -67,7 +67,18 @@ func TestTakeoverKeepsChangeOfAnotherInstance(t *testing.T) {
 
 	write(&second, without+"clock_skew: 20s\n")
 	b = start(&second)
-	defer sitetest.Stop(t, b)
 	wantBen(b, false) // a new file is loaded at the start
 	service.WantEntries(t, service.EntriesOf(t, b, attention.Policy))
+	sitetest.Stop(t, b)
+
+	write(&second, withBen+"clock_skew: 10s\n")
+	b = start(&second)
+	wantBen(b, false) // although this instance has removed him itself
+
+	a = start(&first)
+	defer sitetest.Stop(t, a)
+	write(&first, "benign: [")
+	sitetest.Stop(t, b)
+	wantBen(a, false)
+	service.WantEntries(t, service.EntriesOf(t, a, attention.Policy), "is rejected")
 }
