@@ -64,6 +64,19 @@ func OfInstance(i Instance) []Entry {
 	}}
 }
 
+// OfMissingTrace is the entry of a veto that only the ledger knows. The cause may be nil.
+func OfMissingTrace(cause error) Entry {
+	e := Entry{
+		Kind: Background, Subject: "trace", Notify: IfLasting,
+		Text:   "A keep, void, freeze or policy change is in force, but has no trace on Proxmox VE yet",
+		Remedy: "writ keeps trying. Until it succeeds, don't restore or roll back writ's machine, because that would undo the decision",
+	}
+	if cause != nil {
+		e.Text += ": " + brief(cause.Error())
+	}
+	return e
+}
+
 // OfRelease suggests a rehearsal until one has passed on the host's new release.
 func OfRelease(h hostversion.History) []Entry {
 	if !h.RehearsalDue() {

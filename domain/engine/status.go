@@ -44,6 +44,11 @@ func (e *Engine) Ready() <-chan struct{} { return e.elector.Ready() }
 // Suspended returns the gravest reason why launching is stopped, or nil.
 func (e *Engine) Suspended() error { return e.suspension.Suspended() }
 
+// LeadsNewestCopy reports whether this instance leads, and neither its mark nor the host shows a newer copy of the ledger.
+func (e *Engine) LeadsNewestCopy() bool {
+	return e.elector.ReadyTerm() != nil && !e.suspension.MayBeOldCopy()
+}
+
 // CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
 func (e *Engine) CheckClock(ctx context.Context) error {
 	if err := e.detector.CheckClock(ctx); err != nil {

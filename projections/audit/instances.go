@@ -31,7 +31,10 @@ func (a *auditor) instancesOnRecord() instanceSet {
 			all[name] = true
 		}
 	}
-	delete(all, "")
+	// Two commands take over under their own names. They have no gateway.
+	for _, name := range []string{"", "accept-rollback", "store-copy"} {
+		delete(all, name)
+	}
 	return all
 }
 

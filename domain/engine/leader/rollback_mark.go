@@ -172,7 +172,7 @@ func (d *Detector) SaveMark() {
 	d.mu.Unlock()
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
-	mayBeOldCopy := !compared || d.cfg.Suspension.Any(OldLedger, OtherCopy, Usurped, MaybeOtherCopy, HostNotAsked)
+	mayBeOldCopy := !compared || d.cfg.Suspension.MayBeOldCopy()
 	upToDate := m.Position == saved.Position && saved.Ledger != ""
 	nothingToSave := m.Ledger == "" || upToDate
 	if d.cfg.HighWater == nil || mayBeOldCopy || nothingToSave {

@@ -1,99 +1,164 @@
 package leader
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
-// An event that cancels an order launches nothing, so it leaves no trace on the host. A ledger restored from an earlier backup
-// would lack the event, and carry out the order. So the event gets its own entry on the host. The entry's name contains the
-// event's stream, its revision and a digest of its content.
-var entryForm = regexp.MustCompile(`!k-(.+)-r(\d+)-([0-9a-f]{16})$`)
+// maxKeepTraces limits the traces of keeps to about a tenth of the host's file of users. The oldest go first.
+const maxKeepTraces = 500
 
-func digestOf(e eventstore.Recorded) string {
-	sum := sha256.Sum256(append([]byte(e.Type+"\x00"), e.Data...))
-	return fmt.Sprintf("%x", sum[:8])
-}
+var errNotWritten = errors.New("only a leader that has checked its ledger can write the trace")
 
-// Witness makes sure that the host has an entry for an event, or for a later one, and removes the entries that are then
-// redundant. It is idempotent, and calls may be concurrent or out of order. Pass Provenance.Accepted as accepted.
+// Witness makes sure that the host has a trace of an event, and removes the traces that are then redundant. It is idempotent, and
+// calls may be concurrent or out of order. Pass Provenance.Accepted as accepted.
 func Witness(
 	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
 	stream string, revision uint64,
 ) error {
-	e, found, err := eventAt(ctx, store, stream, revision)
+	trace, err := traceAt(ctx, store, stream, revision)
 	if err != nil {
 		return err
 	}
-	if !found {
-		return fmt.Errorf("stream %s has no event at revision %d", stream, revision)
+	return newRegister(store, register, accepted).ensure(ctx, []Trace{trace}, true)
+}
+
+// A register reads and writes the host's traces. It is not safe for concurrent use.
+type register struct {
+	store    eventstore.Reader
+	entries  host.Entries
+	accepted map[string]eventstore.Position
+	recorded map[string]eventstore.Position // by credential; an event never moves
+}
+
+func newRegister(store eventstore.Reader, entries host.Entries, accepted map[string]eventstore.Position) register {
+	return register{store, entries, accepted, make(map[string]eventstore.Position)}
+}
+
+// list returns the host's traces that the ledger has recorded or accepted. The others are never removed: they reveal another copy.
+func (r register) list(ctx context.Context) (known []Trace, _ error) {
+	all, err := r.entries.Entries(ctx)
+	if err != nil {
+		return nil, err
 	}
-	known, newest, err := knownEntries(ctx, store, register, accepted)
-	if err == nil && (newest == nil || *newest < e.Position) {
-		if err = register.Enter(ctx, fmt.Sprintf("k-%s-r%d-%s", stream, revision, digestOf(e))); err == nil {
-			known, newest, err = knownEntries(ctx, store, register, accepted)
+	for _, credential := range all {
+		at, found := r.recorded[credential]
+		if !found {
+			if at, found, err = entryPosition(ctx, r.store, credential); err != nil {
+				return nil, err
+			}
 		}
+		trace, _ := ParseTrace(credential)
+		if found {
+			trace.position, r.recorded[credential] = at, at
+		} else if trace.position, trace.lost = r.accepted[credential]; !trace.lost {
+			continue
+		}
+		known = append(known, trace)
 	}
-	if err != nil || newest == nil {
+	return known, nil
+}
+
+// ensure writes those of some traces that the host needs and lacks, and removes the traces that it no longer needs.
+func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) error {
+	onHost, err := r.list(ctx)
+	if err != nil {
 		return err
 	}
-	// A ledger that has the newest entry's event has all earlier ones. An entry is only removed after a later one was seen on
-	// the host, so the newest always stays. Entries that this ledger doesn't know stay too: they reveal another copy.
-	for _, credential := range slices.Sorted(maps.Keys(known)) {
-		if known[credential] < *newest {
-			err = errors.Join(err, register.Forget(ctx, credential))
+	needed, err := r.needed(ctx, slices.Concat(onHost, traces))
+	if err != nil {
+		return err
+	}
+	redundant := make(map[string]string)
+	for _, trace := range onHost {
+		redundant[trace.name()] = trace.credential
+	}
+	// The oldest comes first, because the search after a crash begins at the newest trace on the host.
+	for _, name := range slices.Backward(needed) {
+		if _, written := redundant[name]; written {
+			delete(redundant, name)
+			continue
+		}
+		if !mayWrite {
+			return errNotWritten
+		}
+		// If the ledger has moved, the trace would halt the service of the new store.
+		if err := journal.ConfirmOpen(ctx, r.store); err != nil {
+			return err
+		}
+		if err := r.entries.Enter(ctx, name); err != nil {
+			return err
+		}
+	}
+	// A trace is only removed after the host has confirmed the one that replaces it.
+	for _, credential := range slices.Sorted(maps.Values(redundant)) {
+		if mayWrite {
+			err = errors.Join(err, r.entries.Forget(ctx, credential))
 		}
 	}
 	return err
 }
 
-// knownEntries maps each of the host's entries to the position at which the ledger recorded or accepted it. newest is the
-// highest position among the recorded ones, or nil if there are none.
-func knownEntries(
-	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
-) (known map[string]eventstore.Position, newest *eventstore.Position, err error) {
-	all, err := register.Entries(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	known = make(map[string]eventstore.Position)
-	for _, credential := range all {
-		at, found, err := entryPosition(ctx, store, credential)
+// needed returns the names of the traces that the host must have, the newest first. Those are the newest lasting trace of each
+// subject, and the newest of all: a ledger that has its event has all earlier ones.
+func (r register) needed(ctx context.Context, traces []Trace) (names []string, _ error) {
+	traces = slices.DeleteFunc(traces, func(t Trace) bool { return t.onlyTidies })
+	// The trace of a policy is written after those of its keys.
+	slices.SortStableFunc(traces, func(a, b Trace) int { return cmp.Or(cmp.Compare(b.position, a.position), cmp.Compare(a.Key, b.Key)) })
+	newest, subjects, keeps := newestRecorded(traces), make(map[string]bool), 0
+	for _, t := range traces {
+		ended, err := t.hasEnded(ctx, r.store)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		if found && (newest == nil || at > *newest) {
-			newest = &at
+		if ended && t.lost { // people have only accepted it under its present name
+			continue
 		}
-		if !found {
-			at, found = accepted[credential]
+		t.Lasting = t.Lasting && !ended // under its other name, a restore doesn't repeat it
+		lasts := t.Lasting && !subjects[t.Stream+t.Key]
+		if lasts {
+			subjects[t.Stream+t.Key] = true
 		}
-		if found {
-			known[credential] = at
+		if lasts && bin.IsStream(t.Stream) {
+			keeps++
+			lasts = keeps <= maxKeepTraces
+		}
+		if (lasts || t.position >= newest) && !slices.Contains(names, t.name()) {
+			names = append(names, t.name())
 		}
 	}
-	return known, newest, nil
+	return names, nil
+}
+
+// newestRecorded returns the position of the newest veto among some traces that the ledger has, or 0. The traces of keys don't
+// count, because one policy can need several.
+func newestRecorded(traces []Trace) (newest eventstore.Position) {
+	for _, t := range traces {
+		if !t.lost && t.Key == "" {
+			newest = max(newest, t.position)
+		}
+	}
+	return newest
 }
 
 // entryPosition returns the position of the event that an entry on the host stands for. It returns false if the ledger lacks that
 // exact event, or if the credential isn't an entry.
 func entryPosition(ctx context.Context, store eventstore.Reader, credential string) (eventstore.Position, bool, error) {
-	m := entryForm.FindStringSubmatch(credential)
-	if m == nil {
+	trace, ok := ParseTrace(credential)
+	if !ok {
 		return 0, false, nil
 	}
-	revision, _ := strconv.ParseUint(m[2], 10, 63) // on overflow this is the maximum, which no stream reaches
-	e, found, err := eventAt(ctx, store, m[1], revision)
-	return e.Position, found && digestOf(e) == m[3], err
+	e, found, err := eventAt(ctx, store, trace.Stream, trace.revision)
+	return e.Position, found && digestOf(e) == trace.digest, err
 }
 
 func eventAt(ctx context.Context, store eventstore.Reader, stream string, revision uint64) (eventstore.Recorded, bool, error) {

@@ -128,6 +128,11 @@ func (s *Suspension) Any(causes ...Cause) bool {
 	return false
 }
 
+// MayBeOldCopy reports whether a newer copy of the ledger may exist.
+func (s *Suspension) MayBeOldCopy() bool {
+	return s.Any(OldLedger, OtherCopy, Usurped, MaybeOtherCopy, HostNotAsked)
+}
+
 // changed is closed when the next reason comes up. Call it before you check for one.
 func (s *Suspension) changed() <-chan struct{} {
 	s.mu.Lock()

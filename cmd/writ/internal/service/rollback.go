@@ -71,16 +71,6 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	}
 }
 
-// markOnHost leaves an entry on the host for an event that took an order back, so that a ledger without it launches nothing.
-func (r rollbackChecks) markOnHost(ctx context.Context, stream string, revision uint64) error {
-	s := r.service
-	register := s.Host.Entries()
-	if register == nil {
-		return nil
-	}
-	return leader.Witness(ctx, s.Store, register, s.provenance.Accepted, stream, revision)
-}
-
 // announcedAt returns where the ledger has announced a credential, according to the view. Attempts
 // that people accepted with an old copy of the ledger count as announced at that time.
 func (r rollbackChecks) announcedAt(ctx context.Context, credential string) (leader.Announcement, bool, error) {

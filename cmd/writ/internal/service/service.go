@@ -85,6 +85,7 @@ type Service struct {
 	nodeCertificates nodeCertificates
 	releases         releases
 	userConfig       userConfig
+	vetoes           vetoes
 	background       background
 	alarms           *alarms
 }
@@ -100,6 +101,7 @@ func (s *Service) parts() []part {
 
 		// Operations, and the two ways to approve them.
 		enginePart{s},   // runs and recovers operations while this instance leads
+		&s.vetoes,       // leaves a trace on the host when people take a permission back
 		requestsPart{s}, // requests, and the recycle bin
 		standingPart{s}, // standing orders
 
@@ -127,7 +129,7 @@ func newService(o Options) *Service {
 	s := &Service{opts: o, plainLog: o.Log, failed: make(chan error, 4), metrics: metrics.New(o.Version, clock.System{}.Now)}
 	s.Failed = s.failed
 	s.views.service, s.gateway.service, s.notifier.service, s.watch.service, s.userConfig.service = s, s, s, s, s
-	s.hostHealth.service, s.hostToken.service, s.nodeCertificates.service, s.releases.service = s, s, s, s
+	s.hostHealth.service, s.hostToken.service, s.nodeCertificates.service, s.releases.service, s.vetoes.service = s, s, s, s, s
 	s.background.began = clock.System{}.Now()
 	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
 	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})

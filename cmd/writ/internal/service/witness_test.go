@@ -1,80 +1,193 @@
 package service
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/attempts"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-func TestOlderLedgerNoticesKeep(t *testing.T) {
-	t.Parallel()
+// A ledgerCopy is one of several copies of a ledger that share a host.
+type ledgerCopy struct {
+	*Service
+
+	w *faultWorld
+}
+
+type rawEvent struct{ stream, typ, data string }
+
+// withCopies runs a test that makes copies of a ledger.
+func withCopies(t *testing.T, test func(t *testing.T, copyWith func(...rawEvent) ledgerCopy)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		const first, second = "guest-105", "guest-106-0123456789abcdef"
+		clocktest.Pass(27 * 365 * 24 * time.Hour) // the adapter rejects a host whose clock is in the year 2000
 		w := &faultWorld{t: t, store: storetest.NewMemory(faultLedger)}
 		w.startCluster(pvesim.QEMU)
 		host, err := proxmox.New(w.conf, nil)
 		w.must(err)
 		t.Cleanup(host.Close)
-		// Each event is the first of its stream.
-		record := func(s *Service, stream, data string) {
-			_, err := s.Store.Append(t.Context(), eventstore.StreamID(stream), eventstore.NoStream(), eventstore.Proposed{
-				ID: eventstore.EventID{byte(len(stream))}, Type: "GuestKept", Data: []byte(data),
-			})
-			w.must(err)
-		}
-		ledgerWith := func(events ...string) *Service {
-			s := &Service{
+		test(t, func(events ...rawEvent) ledgerCopy {
+			c := ledgerCopy{w: w, Service: &Service{
 				Host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
 				views: views{announcedAttempts: attempts.New(viewtest.NewMemory())},
-			}
-			for event := range slices.Chunk(events, 2) {
-				record(s, event[0], event[1])
-			}
-			return s
+			}}
+			c.record(events...)
+			return c
+		})
+	})
+}
+
+func (c ledgerCopy) record(events ...rawEvent) {
+	for _, e := range events {
+		_, err := journal.NewAppender(c.Store, e.stream).Append(c.w.t.Context(), e.stream, e.typ,
+			func(uint64) ([]byte, error) { return []byte(e.data), nil })
+		c.w.must(err)
+	}
+}
+
+// start returns the traces of a new process.
+func (c ledgerCopy) start() *leader.Traces {
+	traces, err := leader.NewTraces(c.w.t.Context(), c.Store, c.Host.Entries(), c.provenance,
+		leader.Detection{Register: c.Host.Register(), Announced: rollbackChecks{c.Service}.announcedAt})
+	c.w.must(err)
+	return traces
+}
+
+func (c ledgerCopy) foreign() []string {
+	foreign, err := rollbackChecks{c.Service}.foreignAttempts(c.w.t.Context())
+	c.w.must(err)
+	return foreign
+}
+
+// wantOnHost compares the host's traces, without their digests and nonces.
+func (c ledgerCopy) wantOnHost(want string) {
+	c.w.t.Helper()
+	all, err := c.Host.Entries().Entries(c.w.t.Context())
+	c.w.must(err)
+	slices.Sort(all)
+	if got := regexp.MustCompile(launcher+`!|[-.][0-9a-f]{16,}`).ReplaceAllString(strings.Join(all, " "), ""); got != want {
+		c.w.t.Fatalf("the host has the traces %q, want %q", got, want)
+	}
+}
+
+func keepOf(vmid int) rawEvent { return rawEvent{bin.GuestStream(vmid), bin.TypeKept, `{}`} }
+
+func policyOf(people ...string) rawEvent {
+	doc := gate.PolicyDocument{People: make(map[string]gate.Person)}
+	for _, name := range people {
+		doc.People[name] = gate.Person{Keys: []gate.Key{{Key: name}}}
+	}
+	data, _ := op.Marshal(gate.Loaded{Policy: doc})
+	return rawEvent{gate.PolicyStream, gate.TypeLoaded, string(data)}
+}
+
+var (
+	aFreeze    = rawEvent{standing.Register, standing.TypeFrozen, `{}`}
+	anUnfreeze = rawEvent{standing.Register, standing.TypeUnfrozen, `{}`}
+)
+
+func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
+	t.Parallel()
+	nonce := strings.Repeat("a", 32)
+	void := func(by string) rawEvent {
+		return rawEvent{"op-" + nonce, op.TypeVoided, fmt.Sprintf(`{"voided_by":%q}`, by)}
+	}
+	voidOrder := rawEvent{op.StandingPrefix + nonce, standing.TypeVoided, `{}`}
+	for name, c := range map[string]struct {
+		events []rawEvent
+		want   string
+	}{
+		"two keeps":           {[]rawEvent{keepOf(105), keepOf(106), keepOf(105)}, "k-guest-105-r1 k-guest-106-r0"},
+		"a void":              {[]rawEvent{void("alice")}, "n-op-r0"},
+		"two voids":           {[]rawEvent{void("alice"), voidOrder}, "n-standing-r0"},
+		"a freeze and a void": {[]rawEvent{aFreeze, void("alice")}, "k-standing-r0 n-op-r0"},
+		"an ended freeze":     {[]rawEvent{voidOrder, aFreeze, anUnfreeze}, "n-standing-r0"},
+		"a removed person":    {[]rawEvent{policyOf("al")}, "k-policy-r1 k-policy.person-r1"},
+		"a person is back":    {[]rawEvent{policyOf("al"), keepOf(105), policyOf("al", "ben")}, "k-guest-105-r0 k-policy-r1"},
+		"no veto":             {[]rawEvent{void("(expiry)"), policyOf("al", "ben", "cy")}, ""},
+	} {
+		for _, crash := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", crash ", crash), func(t *testing.T) {
+				t.Parallel()
+				withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+					old, newest := copyWith(policyOf("al", "ben")), copyWith(policyOf("al", "ben"))
+					traces := newest.start()
+					for _, e := range c.events {
+						if newest.record(e); crash {
+							traces = newest.start()
+						}
+						newest.w.must(traces.Sync(t.Context(), true))
+					}
+					newest.wantOnHost(c.want)
+					if halts := len(old.foreign()) > 0; halts != (c.want != "") || len(newest.foreign()) > 0 {
+						t.Errorf("the old copy lacks %q, and the newest %q", old.foreign(), newest.foreign())
+					}
+				})
+			})
 		}
-		want := func(what string, s *Service, entries, foreign int) []string {
+	}
+}
+
+func TestTraceIsMissingUntilLeaderWritesIt(t *testing.T) {
+	t.Parallel()
+	withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+		c := copyWith()
+		standby := c.start()
+		want := func(want bool) {
 			t.Helper()
-			got, err := (rollbackChecks{s}).foreignAttempts(t.Context())
-			if n := strings.Count(w.sim.UserConfig(), launcher+"!k-"); err != nil || n != entries || len(got) != foreign {
-				t.Fatalf("%s: got %d entries, foreign %q, %v; want %d and %d", what, n, got, err, entries, foreign)
+			failure := standby.Sync(t.Context(), false)
+			if missing, err := standby.Missing(t.Context()); missing != want || err != nil || (failure != nil) != want {
+				t.Fatalf("got missing %t, %v, %v; want %t", missing, failure, err, want)
 			}
-			return got
 		}
+		want(false)
+		c.record(aFreeze)
+		want(true)
+		c.wantOnHost("")
+		c.w.must(c.start().Sync(t.Context(), true))
+		want(false)
+	})
+}
 
-		newest := ledgerWith(first, `{}`, second, `{"by":"alice"}`)
-		for _, stream := range []string{first, second, second, first} {
-			w.must((rollbackChecks{newest}).markOnHost(t.Context(), stream, 0))
-			want("the newest ledger", newest, 1, 0)
+func TestAcceptedLedgerLeavesTracesOfLostKeeps(t *testing.T) {
+	t.Parallel()
+	withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+		givenUp := copyWith(keepOf(105), keepOf(106), aFreeze)
+		givenUp.w.must(givenUp.start().Sync(t.Context(), true))
+		c := copyWith(rawEvent{"guest-105", bin.TypeOrdered, `{}`}) // another event at that revision
+		end, err := c.Store.Newest(t.Context())
+		c.w.must(err)
+		c.provenance.Accepted = make(map[string]eventstore.Position)
+		for _, credential := range c.foreign() {
+			c.provenance.Accepted[credential] = end
 		}
-		if err := (rollbackChecks{newest}).markOnHost(t.Context(), first, 1); err == nil {
-			t.Error("an event that isn't on record got an entry")
+		for _, e := range []rawEvent{anUnfreeze, keepOf(105)} {
+			c.record(e)
+			c.w.must(c.start().Sync(t.Context(), true))
 		}
-		want("another event at that revision", ledgerWith(first, `{}`, second, `{"by":"bob"}`), 1, 1)
-		old := ledgerWith(first, `{}`)
-		unknown := want("an older ledger", old, 1, 1)
-		w.must((rollbackChecks{old}).markOnHost(t.Context(), first, 0))
-		want("an older ledger with an entry of its own", old, 2, 1)
-
-		head, err := old.Store.Head(t.Context(), first)
-		w.must(err)
-		old.provenance = leader.Provenance{Accepted: map[string]eventstore.Position{unknown[0]: head.Position}}
-		want("an accepted ledger", old, 2, 0)
-		record(old, second, `{"by":"carol"}`)
-		w.must((rollbackChecks{old}).markOnHost(t.Context(), second, 0))
-		want("an accepted ledger after its next keep", old, 1, 0)
-		want("the ledger that was given up", newest, 1, 1)
-
-		if _, _, others, err := host.Access.OwnTokens(t.Context(), head.RecordedAt); err != nil || others != nil {
+		c.wantOnHost("k-guest-105-r1 k-guest-106-r0")
+		if len(c.foreign()) != 0 || len(givenUp.foreign()) != 1 {
+			t.Errorf("the accepted copy lacks %q, and the other %q", c.foreign(), givenUp.foreign())
+		}
+		if _, _, others, err := c.Host.Access.OwnTokens(t.Context(), c.background.began); err != nil || others != nil {
 			t.Errorf("doctor: got %q, %v; want no foreign tokens", others, err)
 		}
 	})

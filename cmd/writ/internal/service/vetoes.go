@@ -1,0 +1,95 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/engine/leader"
+)
+
+const (
+	vetoesEvery = 2 * time.Second
+	// vetoesRetry is the longest pause after a failure. Each write takes the lock of user.cfg, which destroys also need.
+	vetoesRetry = 30 * time.Second
+	// vetoesTimeout limits how long writ status and a stop wait for the host.
+	vetoesTimeout = 3 * time.Second
+)
+
+// vetoes leaves a trace on the host for each keep, void, freeze and stricter policy.
+type vetoes struct {
+	service *Service
+	traces  *leader.Traces // nil without a service user
+}
+
+var _ drainer = (*vetoes)(nil)
+
+func (v *vetoes) start(ctx context.Context, w *workers) (err error) {
+	s := v.service
+	if s.Host.Entries() == nil {
+		return nil
+	}
+	if v.traces, err = leader.NewTraces(ctx, s.Store.Store, s.Host.Entries(), s.provenance, rollbackChecks{s}.detection()); err != nil {
+		return err
+	}
+	w.run(func(ctx context.Context) {
+		for pause := time.Duration(0); (clock.System{}).Wait(ctx, pause) == nil; {
+			if pause = min(2*pause+vetoesEvery, vetoesRetry); v.sync(ctx) == nil {
+				pause = vetoesEvery
+			}
+		}
+	})
+	return nil
+}
+
+func (v *vetoes) sync(ctx context.Context) error {
+	return v.traces.Sync(ctx, v.service.Engine.LeadsNewestCopy())
+}
+
+// witness writes the trace of a guest's event at once.
+func (v *vetoes) witness(ctx context.Context, stream string, revision uint64) error {
+	if v.traces == nil {
+		return nil
+	}
+	if err := v.traces.Add(ctx, stream, revision); err != nil {
+		return err
+	}
+	return v.sync(ctx)
+}
+
+// drain writes the last traces, because people may be stopping the service to roll its machine back.
+func (v *vetoes) drain() func(context.Context) error {
+	mayWrite := v.traces != nil && v.service.Engine.LeadsNewestCopy() // the term is about to end
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, vetoesTimeout)
+		defer cancel()
+		if !mayWrite {
+			return nil
+		}
+		if missing, _ := v.traces.Missing(ctx); missing {
+			_ = v.traces.Sync(ctx, true) // the next leader tries again
+		}
+		return nil
+	}
+}
+
+func (l look) vetoes(ctx context.Context) ([]attention.Entry, error) {
+	v := &l.service.vetoes
+	if v.traces == nil {
+		return nil, nil
+	}
+	var failure error
+	if l.askHost {
+		brief, cancel := context.WithTimeout(ctx, vetoesTimeout)
+		defer cancel()
+		failure = v.sync(brief)
+	}
+	switch missing, err := v.traces.Missing(ctx); {
+	case missing:
+		return []attention.Entry{attention.OfMissingTrace(failure)}, nil
+	case err != nil:
+		return nil, err
+	}
+	return nil, failure
+}
