@@ -68,7 +68,7 @@ func TestDamagedExports(t *testing.T) {
 		says string
 	}{
 		"the manifest is missing":  {join(lines[:len(lines)-1]), audit.Incomplete, "an end without one"},
-		"the last line is cut off": {whole[:len(whole)-1], audit.Incomplete, "cut off"},
+		"the last line is cut off": {whole[:len(whole)-2], audit.Incomplete, "cut off"},
 		"something behind the end": {append(bytes.Clone(whole), lines[3]...), audit.Incomplete, "more lines"},
 		"a line taken out":         {without(8), audit.Incomplete, "events 51"},
 		"a time changed": {

@@ -11,6 +11,7 @@ import (
 	"hash"
 	"io"
 	"iter"
+	"regexp"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -61,6 +62,8 @@ func (l *lineReader) next() ([]byte, error) {
 			l.number++
 			return l.buf[:len(l.buf)-1], nil
 		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, io.EOF) && bytes.HasPrefix(l.buf, []byte(manifestStart)) && bytes.HasSuffix(l.buf, []byte("}}")):
+			return l.buf, nil // editors and shells drop the last line end, which no digest covers
 		case errors.Is(err, io.EOF) && (len(l.buf) > 0 || tooLong):
 			return nil, errLineCutOff
 		default:
@@ -90,7 +93,7 @@ func OpenExport(r io.Reader, size int64) (*Export, error) {
 }
 
 func readHeader(l *lineReader) (h exportHeader, err error) {
-	start, _ := l.in.Peek(4) // fewer, if there are no more
+	start, _ := l.in.Peek(128) // fewer, if there are no more
 	why := reencoded(start)
 	line, err := l.next()
 	if bytes.HasSuffix(line, []byte("\r")) {
@@ -114,6 +117,8 @@ func readHeader(l *lineReader) (h exportHeader, err error) {
 	return h, nil
 }
 
+var headerForm = regexp.MustCompile(`^\{"writ_export":\S*(\n|$)`)
+
 const copyAgain = "; copy it again, as a binary file, or write it with --out FILE instead of >"
 
 // reencoded describes a change of encoding that an export's first bytes reveal. Digests are over bytes, so a sound ledger
@@ -126,6 +131,12 @@ func reencoded(start []byte) string {
 		return "an editor has added a byte-order mark" + copyAgain
 	case bytes.HasPrefix(start, []byte("\x1f\x8b")), bytes.HasPrefix(start, []byte("\x28\xb5\x2f\xfd")):
 		return "it is compressed: unpack it first (gzip -dc FILE | writ audit verify --export -, or zstd -dc)"
+	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("\xfd7zXZ")), bytes.HasPrefix(start, []byte("BZh")):
+		return "it is a ZIP, XZ or BZIP2 file: unpack it first"
+	case bytes.HasPrefix(start, []byte(`{"kind":`)):
+		return "it holds the changes that passed the gateway; the ledger is in the file without -changes"
+	case bytes.Contains(start, []byte(`"writ_export"`)) && !headerForm.Match(start):
+		return "an editor or another program has reformatted it" + copyAgain
 	}
 	return ""
 }
@@ -218,7 +229,11 @@ func (x *Export) end(read, manifest Manifest, yield func(eventstore.Recorded, er
 			return
 		}
 	}
-	if _, err := x.lines.next(); !errors.Is(err, io.EOF) {
+	line, err := x.lines.next()
+	for err == nil && len(bytes.TrimSpace(line)) == 0 {
+		line, err = x.lines.next()
+	}
+	if !errors.Is(err, io.EOF) {
 		yield(eventstore.Recorded{}, &IncompleteError{"nothing after the manifest", "more lines"})
 	}
 }

@@ -271,7 +271,7 @@ func TestWhyTellsTheStoryOfTheGuest(t *testing.T) {
 		}
 		s, events := told(w.doc.Nonce)
 		if events != "RequestMade WaitOrdered WaitBegan StayedUnchanged OpVoided GuestKept MarksRemoved " ||
-			len(s.Findings) > 0 || !strings.HasSuffix(s.Headline, "web-3 is kept") {
+			len(s.Findings) > 0 || !strings.HasSuffix(s.Headline, "web-3 was kept") {
 			t.Errorf("%s: the request: got %s, %+v", name, events, s)
 		}
 		s, events = told(file.doc.Nonce)

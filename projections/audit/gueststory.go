@@ -7,26 +7,13 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 )
 
 // guestStreamsOf returns the streams of the guest or volume that a story's op is about.
 func guestStreamsOf(events []eventstore.Recorded) []string {
 	for _, e := range events {
-		var t op.Target
-		switch e.Type {
-		case op.TypeStarted:
-			if s := new(op.Started); op.Unmarshal(e.Data, s) == nil {
-				t = s.Target
-			}
-		case request.TypeMade:
-			if made := new(request.Made); op.Unmarshal(e.Data, made) == nil {
-				h, _ := request.History{}.Apply(made) // a damaged request has no target
-				t = h.Order.Target
-			}
-		}
-		if t.Owner() != 0 {
+		in, _, _ := orderIn(&e)
+		if t := in.Target; t.Owner() != 0 {
 			return slices.Compact([]string{bin.StreamOf(t), bin.GuestStream(t.Owner())})
 		}
 	}
@@ -72,12 +59,21 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
 			own = own || strings.HasPrefix(string(g.Request), given)
 			if own {
-				headline = SafeLine(fmt.Sprintf("the state of %s is %s", g.Name(), g.State))
+				headline = SafeLine(g.Name() + " " + guestStates[g.State])
+			}
+			if own && e.Type == bin.TypeDestroyed && strings.HasPrefix(string(g.Request), given) {
+				headline = "" // the op's own headline says so
 			}
 		}
 		flush()
 	}
 	return steps, headline
+}
+
+var guestStates = map[bin.State]string{
+	bin.StateEntering: "is about to wait for its day", bin.StateWaiting: "is waiting for its day", bin.StateDue: "has reached its day",
+	bin.StateDestroying: "was released for its operation", bin.StateStranded: "stays until people decide",
+	bin.StateLeaving: "was kept, and still has its marks", bin.StateKept: "was kept", bin.StateGone: "no longer waits",
 }
 
 // guestWords describes the event that has led to a guest's state.

@@ -61,12 +61,27 @@ func readAhead(ctx context.Context, src Reader, workers int) iter.Seq[*element] 
 		workers = min(runtime.GOMAXPROCS(0), maxWorkers)
 	}
 	if workers > 1 {
-		return prepareInParallel(elementsOf(ctx, src), workers)
+		return prepareInParallel(elementsOf(ctx, src), workers, (*chunk).prepare)
 	}
 	return func(yield func(*element) bool) {
 		for e := range elementsOf(ctx, src) {
 			e.prepare(nil)
 			if !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// ReadAhead returns all elements of src.Events, unchecked, and reads them in another goroutine.
+func ReadAhead(ctx context.Context, src Reader, progress func(Progress)) iter.Seq2[*eventstore.Recorded, error] {
+	return func(yield func(*eventstore.Recorded, error) bool) {
+		var events uint64
+		for e := range prepareInParallel(elementsOf(ctx, src), 1, func(*chunk) {}) {
+			if events++; events%ProgressEvery == 0 {
+				progress(Progress{Events: events, Done: e.done, Total: e.total})
+			}
+			if !yield(&e.event, e.err) {
 				return
 			}
 		}
@@ -86,7 +101,7 @@ func elementsOf(ctx context.Context, src Reader) iter.Seq[*element] {
 }
 
 // prepareInParallel reads in one goroutine, and prepares in others. They have all ended when the iteration ends.
-func prepareInParallel(elements iter.Seq[*element], workers int) iter.Seq[*element] {
+func prepareInParallel(elements iter.Seq[*element], workers int, prepare func(*chunk)) iter.Seq[*element] {
 	return func(yield func(*element) bool) {
 		inOrder := make(chan *chunk, chunksPerWorker*workers)
 		unprepared := make(chan *chunk, cap(inOrder))
@@ -110,7 +125,8 @@ func prepareInParallel(elements iter.Seq[*element], workers int) iter.Seq[*eleme
 		for range workers {
 			running.Go(func() {
 				for c := range unprepared {
-					c.prepare()
+					prepare(c)
+					close(c.prepared)
 				}
 			})
 		}
@@ -139,7 +155,6 @@ func (c *chunk) prepare() {
 	for _, e := range c.elements {
 		e.prepare(c.keys)
 	}
-	close(c.prepared)
 }
 
 // chunksOf groups elements. A policy ends its chunk, because later writs may have other keys.

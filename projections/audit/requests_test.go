@@ -185,7 +185,7 @@ func TestWhyIncludesTheRequest(t *testing.T) {
 			func(f *filed) { f.tell(f.approved("bob", "bob")) },
 			[]string{request.TypeMade, request.TypeApproved},
 			[]string{
-				"needs more than its 1 approval", "bot requested ", "requested by alice", "bob approved it", "nothing sent to the host",
+				"and has 1 approval", "bot requested ", "requested by alice", "bob approved it", "nothing sent to the host",
 			},
 		},
 		"submitted": {
@@ -195,7 +195,7 @@ func TestWhyIncludesTheRequest(t *testing.T) {
 				f.tell(&request.Submitted{Header: f.header(), OpID: f.opID})
 			},
 			[]string{request.TypeMade, request.TypeApproved, request.TypeApproved, op.TypeStarted, request.TypeSubmitted},
-			[]string{"is claimed", "Enough people had approved it", "were checked and hold"},
+			[]string{"is claimed", "enough people had approved it", "were checked and hold"},
 		},
 		"withdrawn": {
 			func(f *filed) {

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -32,6 +33,9 @@ type Seals struct {
 
 // sealing is what an audit knows about seals.
 type sealing struct {
+	// dated is the data of the newest event that has a time. The store's own time isn't sealed.
+	dated []byte
+
 	now    seal.Seal
 	recent []op.Digest // hashes by number of events, modulo recentHashes
 	chain  chain
@@ -92,6 +96,9 @@ func (s *sealing) add(e *eventstore.Recorded) {
 	if !s.now.Add(e) {
 		return
 	}
+	if bytes.Contains(e.Data, []byte(`"at":"`)) {
+		s.dated = e.Data
+	}
 	if len(s.recent) < recentHashes {
 		s.recent = append(s.recent, op.Digest{})
 	}
@@ -102,7 +109,7 @@ func (s *sealing) add(e *eventstore.Recorded) {
 			continue
 		}
 		s.result.Matched++
-		s.result.Events, s.result.Until = s.now.Events, TimeOf(e)
+		s.result.Events, s.result.Until = s.now.Events, TimeOf(&eventstore.Recorded{Data: s.dated})
 	}
 }
 

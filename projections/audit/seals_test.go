@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -188,5 +189,19 @@ func TestVerifyListsTheNewestAlarms(t *testing.T) {
 	rows := verify(t, r.memory, audit.Options{}).Alarms.Rows()
 	if len(rows) != 21 || !strings.HasPrefix(rows[0].Value, "5 more") || rows[20].Value != "y "+nonce("x").Short() {
 		t.Errorf("got %v", rows)
+	}
+}
+
+func TestSealedTimeNeverComesFromTheStore(t *testing.T) {
+	w := newWaiting(t)
+	dated := w.now
+	w.journal(request.DraftPrefix+string(w.doc.Nonce), "lab", request.TypeDrafted, request.Drafted{Nonce: w.doc.Nonce})
+	kept, events := w.record.seal(), list(w.events())
+	for i := range events {
+		events[i].RecordedAt = dated.AddDate(1, 0, 0)
+	}
+	r, err := audit.Verify(t.Context(), audit.NewStoreReader(events), audit.Options{Seals: []seal.Seal{kept}})
+	if err != nil || !r.Sound || !r.Seals.Until.Equal(dated) {
+		t.Errorf("got %+v, %v, %v; want a sound record up to %s", r.Seals, r.Findings, err, dated)
 	}
 }

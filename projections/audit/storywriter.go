@@ -93,6 +93,9 @@ func headline(o *op.Op, sound bool) string {
 	what := "the op"
 	if o.Started != nil {
 		what = intentWords(o.Started.Intent)
+		if name := o.Started.Facts.Name; name != "" {
+			what = name + ": " + what
+		}
 	}
 	if !sound {
 		return what + ": its record is damaged, so nothing proves the events after the damage"
@@ -335,11 +338,11 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 			people++
 			text = fmt.Sprintf("%s approved it, with key %s.", ev.Person, ev.Key)
 			details = []string{"submitted by " + orUnknown(ev.SubmittedBy), fmt.Sprintf("judged by policy %d", ev.PolicySerial)}
-			headline = fmt.Sprintf("it was requested, and needs more than its %s", plural(uint64(people), "approval", "approvals"))
+			headline = fmt.Sprintf("it was requested, and has %s", plural(uint64(people), "approval", "approvals"))
 		case *request.Submitted:
-			text = "Enough people had approved it, and the writ was submitted."
+			text = "The request was closed, because enough people had approved it and its op had begun."
 			if standing {
-				text = "Its day had come, and it was submitted under its standing order."
+				text = "The request was closed, because its op had begun under its standing order."
 			}
 			headline = "it was requested and submitted"
 		case *request.Withdrawn:

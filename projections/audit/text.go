@@ -48,7 +48,11 @@ func (r *Report) OpRows() []Row {
 		{"in flight", fmt.Sprint(o.InFlight)},
 		{"damaged", fmt.Sprint(o.Damaged)},
 	}
-	return append(rows, Row{"all ops", fmt.Sprint(o.Total)})
+	return append(withoutZeros(rows), Row{"all ops", fmt.Sprint(o.Total)})
+}
+
+func withoutZeros(rows []Row) []Row {
+	return slices.DeleteFunc(rows, func(r Row) bool { return r.Value == "0" || r.Value == "0 of 0" || r.Value == "0, 0" })
 }
 
 // CheckedRows counts what was checked, and decisions that were repeated with the same result.
@@ -66,31 +70,16 @@ func (r *Report) CheckedRows() []Row {
 		{"take-overs", fmt.Sprint(c.TakeOvers)},
 		{"heartbeats of leaders", fmt.Sprint(c.Alive)},
 		{"adopted tasks", fmt.Sprint(c.Adoptions)},
+		{"requests for approval", fmt.Sprint(c.Requests)},
+		{"approvals that counted when they were given", of(c.ApprovalsConfirmed, c.Approvals)},
+		{"seals on record that match the events before them", fmt.Sprint(c.Seals)},
+		{"records of notifications", fmt.Sprint(c.Notices)},
+		{"standing orders, and ops under them", fmt.Sprintf("%d, %d", c.StandingOrders, c.StandingUses)},
+		{"sign-ins to the web page, and sign-outs", fmt.Sprint(c.SignIns)},
+		{"resolutions that waited for more signatures", fmt.Sprint(c.Settlements)},
+		{"records about clients of the gateway", fmt.Sprint(c.Clients)},
 	}
-	if c.Requests > 0 {
-		rows = append(rows,
-			Row{"requests for approval", fmt.Sprint(c.Requests)},
-			Row{"approvals that counted when they were given", of(c.ApprovalsConfirmed, c.Approvals)})
-	}
-	if c.Seals > 0 {
-		rows = append(rows, Row{"seals on record that match the events before them", fmt.Sprint(c.Seals)})
-	}
-	if c.Notices > 0 {
-		rows = append(rows, Row{"records of notifications", fmt.Sprint(c.Notices)})
-	}
-	if c.StandingOrders > 0 {
-		rows = append(rows, Row{"standing orders, and ops under them", fmt.Sprintf("%d, %d", c.StandingOrders, c.StandingUses)})
-	}
-	if c.SignIns > 0 {
-		rows = append(rows, Row{"sign-ins to the web page, and sign-outs", fmt.Sprint(c.SignIns)})
-	}
-	if c.Settlements > 0 {
-		rows = append(rows, Row{"resolutions that waited for more signatures", fmt.Sprint(c.Settlements)})
-	}
-	if c.Clients > 0 {
-		rows = append(rows, Row{"records about clients of the gateway", fmt.Sprint(c.Clients)})
-	}
-	return rows
+	return withoutZeros(rows)
 }
 
 // OpenRows counts decisions that can't be repeated, by reason, and events in unknown streams.

@@ -77,6 +77,9 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 	if r == nil {
 		return err
 	}
+	if f.store == "" && f.export == "" && !a.JSON { // programs rely on "export", which is what the service sends
+		r.Source = "running service"
+	}
 	// The check may have taken hours, so try both outputs even if one fails.
 	err = errors.Join(err, a.showReport(r), writeReportPage(f.html, r))
 	if r.Stopped == "" && !r.Sound {

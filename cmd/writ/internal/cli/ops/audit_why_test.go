@@ -1,0 +1,42 @@
+package ops
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+func TestAuditWhyTakesAGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	w := servicetest.NewRecyclingWorld(t)
+	nonces := w.FillLedger()
+	w.Sim.PowerGuest(204, false)
+	w.Remove(204) // its stop was declined before
+	export := filepath.Join(t.TempDir(), "export")
+	writtest.Run(t, Commands, "audit", "export", "--url", w.Service.URL, "--out", export)
+	for guest, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"APP-202": {0, "app-202: guest-stop"},
+		"206":     {0, "app-206 is waiting for its day"},
+		"app-207": {0, "app-207 was kept"}, // the recycle bin's own ops are no candidates
+		"app-204": {2, nonces[3][:8] + "…"},
+		"app-20":  {1, "no request or op on record"},
+	} {
+		for _, source := range []string{"--export=" + export, "--url=" + w.Service.URL} {
+			code, said := writtest.Run(t, Commands, "audit", "why", guest, source)
+			if code != want.code || !strings.Contains(said, want.text) {
+				t.Errorf("%s %s: got %d and\n%s\nwant %+v", guest, source, code, said, want)
+			}
+		}
+	}
+	_, said := writtest.Run(t, Commands, "--json", "audit", "why", "204", "--export", export)
+	if strings.Count(said, "nonce_short") != 2 || strings.Contains(said, nonces[3]) {
+		t.Errorf("got %s, want two candidates without their whole nonces", said)
+	}
+}
