@@ -181,6 +181,15 @@ func (b *Book) Record(ctx context.Context, order op.Nonce) (gate.StandingRecord,
 // Registry returns the list of standing orders, and whether they are frozen.
 func (b *Book) Registry(ctx context.Context) (Registry, error) { return b.register.Read(ctx) }
 
+// CheckNotFrozen returns why nothing may be destroyed unattended, or nil. A freeze of standing orders also stops the recycle bin.
+func (b *Book) CheckNotFrozen(ctx context.Context) error {
+	r, err := b.Registry(ctx)
+	if err == nil && r.IsFrozen() {
+		err = errors.New("standing orders are frozen, and so is the recycle bin (writ freeze)")
+	}
+	return err
+}
+
 // History returns the history of a listed standing order.
 func (b *Book) History(ctx context.Context, order op.Nonce) (History, error) {
 	h, err := b.orderJournal(order).Read(ctx)

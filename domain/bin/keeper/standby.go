@@ -34,5 +34,8 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 		return guestEntry{}
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.
+	if lead.Leader == "" {
+		return guestEntry{why: "something is holding it back, and the ledger doesn't say what"}
+	}
 	return guestEntry{why: "something is holding it back: ask the leader what it is (" + lead.DescribeLeader() + ")"}
 }

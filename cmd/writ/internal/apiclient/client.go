@@ -37,6 +37,9 @@ const MaxReplyBytes = 16 << 20
 
 // Flags name the service and the caller's credentials.
 type Flags struct {
+	// Replay replaces Open for answers about the past, unless it is nil.
+	Replay func(live Flags) (*Client, error)
+
 	namesSudoer bool // see NamingSudoer
 	anonymous   bool // see WithoutToken
 
@@ -142,6 +145,10 @@ type Client struct {
 
 // Open returns a client of the service. It doesn't connect yet.
 func (f Flags) Open() (*Client, error) {
+	if replay := f.Replay; replay != nil {
+		f.Replay = nil
+		return replay(f)
+	}
 	local, err := f.locate()
 	if err != nil {
 		return nil, err

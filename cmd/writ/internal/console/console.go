@@ -23,6 +23,8 @@ type Console struct {
 	Out, Err io.Writer
 	Now      func() time.Time
 	JSON     bool // --json: Out only gets JSON, one object per line
+	// Moment describes an answer about the past. Show adds it to the JSON object, unless it is nil.
+	Moment any
 }
 
 // A UsageError is a mistake on the command line.
@@ -93,6 +95,17 @@ func FileForbidden(err error) bool {
 
 // Show prints v as one line of JSON, or calls text to print it for people.
 func (c *Console) Show(v any, text func(w io.Writer)) error {
+	if c.JSON && c.Moment != nil {
+		var members map[string]json.RawMessage
+		data, err := json.Marshal(v)
+		if err := errors.Join(err, json.Unmarshal(data, &members)); err != nil {
+			return err
+		}
+		if members["moment"], err = json.Marshal(c.Moment); err != nil {
+			return err
+		}
+		v = members
+	}
 	if c.JSON {
 		enc := json.NewEncoder(c.Out)
 		enc.SetEscapeHTML(false)

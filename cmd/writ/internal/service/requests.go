@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -34,7 +33,8 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		},
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		StandingOrders: s.standingOrders, Frozen: p.frozen, Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
+		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen,
+		Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
 	if err != nil {
@@ -47,15 +47,6 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		}
 	})
 	return nil
-}
-
-// frozen returns why nothing may be destroyed unattended, or nil. A freeze of standing orders also stops the recycle bin.
-func (p requestsPart) frozen(ctx context.Context) error {
-	r, err := p.service.standingOrders.Registry(ctx)
-	if err == nil && r.IsFrozen() {
-		err = errors.New("standing orders are frozen, and so is the recycle bin (writ freeze)")
-	}
-	return err
 }
 
 // A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
@@ -73,7 +74,7 @@ func newStandingLsCmd(a *app) *cobra.Command {
 			return a.Show(list, func(w io.Writer) { standingListText(w, list) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
 }
 
@@ -104,7 +105,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -50,7 +51,7 @@ the newest first. None of them can run again.`,
 			return a.Show(list, func(w io.Writer) { appliedText(w, list) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	cmd.Flags().IntVar(&limit, "limit", 0, "the most writs to list, up to 500 (default 100)")
 	cmd.Flags().StringVar(&cursor, "cursor", "", "continue where the previous page ended")
 	return cmd

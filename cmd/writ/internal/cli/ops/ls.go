@@ -15,6 +15,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -82,7 +83,7 @@ it, but not filters by class, guest, node or signer.`,
 			return a.Show(list, func(w io.Writer) { listText(w, list, query.Get("state") == apiclient.UnendedStates, a.Now()) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Ops)
 	fl := cmd.Flags()
 	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
 	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))

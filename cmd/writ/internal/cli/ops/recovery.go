@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -63,7 +64,7 @@ func newRecoveryLsCmd(a *app) *cobra.Command {
 			return a.Show(r, func(w io.Writer) { recoveryText(w, r, a.Now()) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Recovery)
 	return cmd
 }
 
@@ -144,7 +145,7 @@ settling it. Give the eight digits that lists show, or the op that writ submit s
 			return a.Show(it, func(w io.Writer) { recoveryItemText(w, it, a.Now()) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Recovery)
 	return cmd
 }
 

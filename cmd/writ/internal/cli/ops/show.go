@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -37,7 +38,7 @@ writ submit or writ inspect has printed.`,
 			return a.Show(o, func(w io.Writer) { opText(w, o) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Ops)
 	return cmd
 }
 

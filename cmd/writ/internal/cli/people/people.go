@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -45,15 +46,15 @@ of its signatures or sign-ins.`,
 			if err := service.Get(cmd.Context(), "/v1/people", &list); err != nil {
 				return err
 			}
-			return a.Show(list, func(w io.Writer) { peopleText(w, list) })
+			return a.Show(list, func(w io.Writer) { peopleText(w, list, f.Replay == nil) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.People)
 	config.RegisterFlag(cmd.Flags(), &path)
 	return cmd
 }
 
-func peopleText(w io.Writer, list httpapi.PeopleList) {
+func peopleText(w io.Writer, list httpapi.PeopleList, signInsKnown bool) {
 	if len(list.People) == 0 {
 		fmt.Fprintln(w, "The policy has no people yet: run writ setup.")
 		return
@@ -64,7 +65,7 @@ func peopleText(w io.Writer, list httpapi.PeopleList) {
 		name, roles := p.Name, cmp.Or(strings.Join(p.Roles, ", "), "none")
 		for _, k := range p.Keys {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
-				name, roles, shortKey(k.Fingerprint), kindText(k), stateText(k), lastUseText(k, list.UsesKnown))
+				name, roles, shortKey(k.Fingerprint), kindText(k), stateText(k, signInsKnown), lastUseText(k, list.UsesKnown))
 			name, roles = "", ""
 		}
 	}
@@ -99,11 +100,11 @@ func kindText(k httpapi.PersonKey) string {
 	return kind
 }
 
-func stateText(k httpapi.PersonKey) string {
+func stateText(k httpapi.PersonKey, signInKnown bool) string {
 	switch {
 	case k.State == httpapi.KeyLater:
 		return "not valid yet"
-	case k.State == httpapi.KeyValid && k.Format == signedop.WebAuthn.String() && !k.SignsIn:
+	case signInKnown && k.State == httpapi.KeyValid && k.Format == signedop.WebAuthn.String() && !k.SignsIn:
 		return "valid, can't sign in"
 	}
 	return k.State

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
@@ -39,7 +40,7 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 			return a.Show(list, func(w io.Writer) { binText(w, list) })
 		},
 	}
-	f.Register(ls)
+	asof.Register(a.Console, ls, &f, asof.Guests)
 	cmd.AddCommand(ls, newBinDestroyCmd(a))
 	return console.ListByDefault(cmd)
 }

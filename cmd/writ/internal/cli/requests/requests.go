@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
@@ -63,7 +64,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			return a.Show(list, func(w io.Writer) { requestsText(w, list, a.Now()) })
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Guests)
 	fl := cmd.Flags()
 	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state: open, submitted, withdrawn, expired")
 	fl.BoolVar(&all, "all", false, "in every state")

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -41,7 +42,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 			})
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Guests)
 	f.CompleteRequests(cmd)
 	return cmd
 }

@@ -1,0 +1,141 @@
+// Package asof adds --as-of and --export to the commands that list or show what is on record.
+package asof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/past"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// NotRecorded names the facts in a command's answer that only a running service knows.
+type NotRecorded string
+
+// What the ledger lacks about each topic.
+const (
+	Nothing  NotRecorded = ""
+	Ops      NotRecorded = "whether recovery could determine the outcome of an op in flight"
+	Recovery NotRecorded = "what recovery had found on the host, which ops it left to people, and whether launching was halted"
+	Guests   NotRecorded = "what the host showed since the last recorded check, such as a guest's node, backups and obstacles"
+	People   NotRecorded = "which passkeys could sign in"
+)
+
+type replay struct {
+	*console.Console
+
+	asOf, export string
+	notRecorded  NotRecorded
+	release      func()
+}
+
+// Register adds the service's flags, --as-of and --export to a command whose RunE is set. With one of those two,
+// service.Open returns a client that gets its answers from a replay of the ledger.
+func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded) {
+	r := &replay{Console: c, notRecorded: notRecorded, release: func() {}}
+	service.Register(cmd)
+	cmd.Flags().StringVar(&r.asOf, "as-of", "",
+		"answer for an earlier moment: a time such as '2026-11-30 09:00' (UTC, or add +01:00), 7d for a week ago, or position:N")
+	cmd.Flags().StringVar(&r.export, "export", "", "answer from a file that writ audit export wrote; - is standard input")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(console.Given(cmd, "as-of", "export")) == 0 {
+			return run(cmd, args)
+		}
+		wanted, err := parseMoment(r.asOf, c.Now())
+		if err := errors.Join(err, console.NotEmpty(cmd, "as-of", "export"), console.OneOf(cmd, "export", "url")); err != nil {
+			return err
+		}
+		meters := *c // with the real clock
+		if !wanted.Time.IsZero() {
+			c.Now = func() time.Time { return wanted.Time } // for filters such as --from 24h
+		}
+		service.Replay = func(live apiclient.Flags) (*apiclient.Client, error) {
+			return r.open(cmd.Context(), live, wanted, &meters)
+		}
+		defer func() { r.release() }()
+		if err = run(cmd, args); errors.Is(err, past.ErrUnsound) {
+			c.PrintError(err)
+			return console.ExitWith(console.ExitUnsound)
+		}
+		return err
+	}
+}
+
+func parseMoment(typed string, now time.Time) (past.Moment, error) {
+	if typed == "" {
+		return past.Moment{}, nil
+	}
+	number, isPosition := strings.CutPrefix(typed, "position:")
+	if p, err := strconv.ParseUint(number, 10, 64); isPosition && err == nil && p > 0 {
+		return past.Moment{Position: eventstore.Position(p)}, nil
+	}
+	at, _ := gate.ParseTime(typed)
+	if ago, err := text.ParseDuration(typed); err == nil {
+		at = now.Add(-ago).UTC()
+	}
+	switch {
+	case at.IsZero():
+		return past.Moment{}, console.Usagef("--as-of: %q is not a time such as '2026-11-30 09:00' or '2026-11-30 09:00+01:00', "+
+			"a span such as 7d, or a position such as position:120", typed)
+	case at.After(now):
+		return past.Moment{}, console.Usagef("--as-of: %q is in the future. A time is in UTC unless it has an offset such as +01:00", typed)
+	}
+	return past.Moment{Time: at}, nil
+}
+
+func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Moment, meters *console.Console) (*apiclient.Client, error) {
+	src, err := live.OpenExport(ctx, r.export, r.In)
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	ledger, release, err := past.Load(ctx, src, wanted, meters.NewProgressMeter)
+	if err != nil {
+		return nil, err
+	}
+	r.release = release
+	r.Now = func() time.Time { return ledger.Time }
+	r.announce(ledger, src.LedgerID())
+	return &apiclient.Client{Base: "http://localhost", HTTP: &http.Client{Transport: ledger}}, nil
+}
+
+// announce puts the moment before the command's answer.
+func (r *replay) announce(l *past.Ledger, id eventstore.LedgerID) {
+	warnings := l.Warnings
+	if r.export != "" && l.IsEnd && l.Time.After(l.LastEvent) {
+		warnings = append(warnings, "the export ends at "+l.LastEvent.Format(time.RFC3339)+", and may lack later events")
+	}
+	if r.JSON {
+		r.Moment = struct {
+			past.Moment
+			Ledger      eventstore.LedgerID `json:"ledger"`
+			NotRecorded NotRecorded         `json:"not_recorded,omitempty"`
+			Warnings    []string            `json:"warnings,omitempty"`
+		}{l.Moment, id, r.notRecorded, warnings}
+		return
+	}
+	when := l.Time.Format("2006-01-02 15:04:05 MST")
+	if local := console.ExactTime(l.Time); local != when {
+		when += " (" + local + ")"
+	}
+	w := console.SafeWriter{W: r.Out}
+	fmt.Fprintf(w, "As of %s: position %d of ledger %s.\n", when, l.Position, console.OneLine(string(id)))
+	fmt.Fprintln(w, "The hash chains hold. To check signatures and seals, run writ audit verify.")
+	if r.notRecorded != Nothing {
+		console.Paragraph(w, "Only the running service knew "+string(r.notRecorded)+".")
+	}
+	console.PrintWarnings(w, warnings)
+	fmt.Fprintln(w)
+}
