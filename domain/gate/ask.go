@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -24,8 +25,8 @@ type RoleTerms struct {
 // otherwise it is the zero one. It considers only the named role, if any. With atOnce, it considers only roles that needn't put
 // the guest into the recycle bin.
 //
-// It prefers, in this order: a role that puts the guest into the recycle bin, a role whose quorum can be met without the
-// requester, the smallest quorum, and the first name.
+// It prefers, in this order: a role that puts the guest into the recycle bin, a role that doesn't shorten its days or drop its
+// backup with a rule for standing orders, a role whose quorum can be met without the requester, the smallest quorum, and the first name.
 //
 // The result allows nothing. It keeps people from signing a document that the gate would refuse.
 func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requestedBy string, atOnce bool) (RoleTerms, Decision) {
@@ -39,7 +40,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	var may []*role
 	var missed []string
 	var longest time.Duration
-	undo := make(map[*role]time.Duration)
+	var strictest BackupDemand
+	undo, backup := make(map[*role]time.Duration), make(map[*role]BackupDemand)
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
 		r := p.roles[name]
 		anotherIsNamed := named != "" && named != name
@@ -51,13 +53,16 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 			continue
 		}
 		if in.Class == op.GuestDestroy {
-			least, _ := r.forRequests(in.Target, facts).undo(in.Class, in.Target, facts, !atOnce)
+			usual := r.forRequests(in.Target, facts)
+			least, _ := usual.undo(in.Class, in.Target, facts, !atOnce)
 			if atOnce && least > 0 {
 				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)",
 					r.name, text.DurationInWords(least)))
 				continue
 			}
 			undo[r], longest = least, max(longest, least)
+			backup[r], _ = usual.lacksBackup(time.Time{}.Add(least), signedop.Document{Class: in.Class, Target: in.Target}, facts, &op.SetAside{})
+			strictest = strictest.AtLeast(backup[r])
 		}
 		may = append(may, r)
 	}
@@ -86,15 +91,19 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		}
 		return 0
 	}
-	shortens := func(r *role) int {
-		if undo[r] > 0 && undo[r] < longest && r.isForStandingOrders(in.Target, facts) {
+	weakens := func(r *role) int {
+		switch {
+		case undo[r] == 0 || !r.isForStandingOrders(in.Target, facts):
+		case undo[r] < longest:
+			return 2
+		case backup[r] != strictest:
 			return 1
 		}
 		return 0
 	}
 	r := slices.MinFunc(may, func(a, b *role) int {
-		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(lacksSigners(a), lacksSigners(b)),
-			cmp.Compare(shortens(a), shortens(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(weakens(a), weakens(b)),
+			cmp.Compare(lacksSigners(a), lacksSigners(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
 	})
 	return RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}, Decision{}
 }

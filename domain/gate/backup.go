@@ -113,6 +113,9 @@ func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Fact
 	if r == nil || !destroysFromBin {
 		return BackupDemand{}
 	}
+	if doc.StandingOrder != "" { // a rule with more days than the guest waits is for other orders
+		r = r.withBackups(doc.Target, facts, func(s scope) bool { return s.standingUndo && !now.Before(record.At.Add(s.undo)) })
+	}
 	lacks, _ := r.lacksBackup(now, doc, facts, record)
 	return lacks
 }

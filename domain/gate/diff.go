@@ -59,6 +59,9 @@ func Changes(before, after PolicyDocument) []Change {
 			d.role(name, was, is)
 		}
 	}
+	for _, sentence := range fallbacks(before, after) {
+		d.weakerIf(true).say("%s", sentence)
+	}
 	d.list(before.Unsigned(), after.Unsigned(), func(int) bool { return true },
 		"Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
 	d.value("The tolerance for clocks", before.ClockSkew, after.ClockSkew)
@@ -129,7 +132,7 @@ func (d *diff) key(name string, was Key, now Person) {
 	default:
 		d.weakerIf(endsLater(was.RevokedAt, is.RevokedAt)).say("%s is revoked from %s.", key, is.RevokedAt)
 	}
-	d.value("The first valid time of "+key, was.NotBefore, is.NotBefore)
+	d.weakerIf(is.NotBefore < was.NotBefore).value("The first valid time of "+key, was.NotBefore, is.NotBefore)
 	d.weakerIf(endsLater(was.NotAfter, is.NotAfter)).value("The expiry of "+key, was.NotAfter, is.NotAfter)
 	d.value("The format of "+key, was.Format, is.Format)
 	d.value("The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))

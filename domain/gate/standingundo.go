@@ -23,7 +23,9 @@ func under(order signedop.StandingOrder) orderedBy {
 func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
 	i := slices.IndexFunc(r.rules, func(s scope) bool { return s.standingUndo && slices.Contains(s.classes, c) })
 	switch {
-	case i >= 0:
+	case !slices.Contains(order.Classes, c):
+		return fmt.Sprintf("classes: the standing order is for %v, not for %s: allow that in another one", order.Classes, c)
+	case i >= 0 && (order.Undo != "" || c == op.GuestDestroy):
 		undo := text.FormatDuration(r.rules[i].undo)
 		return fmt.Sprintf("undo: role %s only allows %s in standing orders with an undo of at least %s: sign one with undo: %s",
 			r.name, c, undo, undo)
@@ -33,24 +35,50 @@ func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
 	return fmt.Sprintf("role: no rule of %s allows %s with standing: true: sign in a role that has one", r.name, c)
 }
 
-// forRequests returns the role as it applies to a removal that people approve. It leaves out the rules with standing_undo that are
-// shorter than another rule for the guest. A policy can't name a tool's own guests, so such a rule also matches other guests, which
-// must keep their days and their backup.
+// withBackups returns the role with the strictest backup of the rules that count in each rule with standing_undo. A policy can't
+// name a tool's own guests, so a rule for one tool also matches other removals, which must keep their backup.
+//
+// Only the terms of a guest's wait come from this, and the recycle bin enforces them. Permit accepts any one rule, because the
+// audit repeats it for the ops of older versions.
+func (r *role) withBackups(t op.Target, facts op.Facts, counts func(scope) bool) *role {
+	var strictest BackupDemand
+	for _, s := range r.rules {
+		if counts(s) && s.recycles(t, facts) {
+			strictest = strictest.AtLeast(s.backup)
+		}
+	}
+	strict := *r
+	strict.rules = slices.Clone(r.rules)
+	for i, s := range strict.rules {
+		if s.standingUndo {
+			strict.rules[i].backup = s.backup.AtLeast(strictest)
+		}
+	}
+	return &strict
+}
+
+// recycles reports whether the rule puts a guest into the recycle bin.
+func (s scope) recycles(t op.Target, facts op.Facts) bool {
+	by, _ := s.grants(op.GuestDestroy, t, facts)
+	return by != "" && s.undo > 0
+}
+
+// forRequests returns the role as it applies to a removal that people approve. No rule with standing_undo then has fewer days, or
+// a lesser backup, than another rule for the guest.
 func (r *role) forRequests(t op.Target, facts op.Facts) *role {
 	var longest time.Duration
 	for _, s := range r.rules {
-		if by, _ := s.grants(op.GuestDestroy, t, facts); by != "" && slices.Contains(s.classes, op.GuestDestroy) {
+		if s.recycles(t, facts) {
 			longest = max(longest, s.undo)
 		}
 	}
-	usual := *r
-	usual.rules = slices.Clone(r.rules)
+	usual := r.withBackups(t, facts, func(scope) bool { return true })
 	for i, s := range usual.rules {
 		if s.standingUndo && s.undo < longest {
 			usual.rules[i] = scope{} // messages name the other rules by their index
 		}
 	}
-	return &usual
+	return usual
 }
 
 // waitsBy returns the role by whose rules the guest of a document waits; nil if the policy lacks it.
@@ -66,10 +94,7 @@ func (p *Policy) waitsBy(doc signedop.Document, facts op.Facts) *role {
 
 // isForStandingOrders reports whether only rules with standing_undo let the role put a guest into the recycle bin.
 func (r *role) isForStandingOrders(t op.Target, facts op.Facts) bool {
-	return !slices.ContainsFunc(r.rules, func(s scope) bool {
-		by, _ := s.grants(op.GuestDestroy, t, facts)
-		return by != "" && s.undo > 0 && !s.standingUndo
-	})
+	return !slices.ContainsFunc(r.rules, func(s scope) bool { return s.recycles(t, facts) && !s.standingUndo })
 }
 
 // latestExpiry returns until when the document of a counted op may be valid.

@@ -18,6 +18,17 @@ func (r Role) DemandsLessThan(o Role) bool {
 	return r.Quorum < o.Quorum || r.fewestPeople() < o.fewestPeople() || r.OffWeb < o.OffWeb || lacksFIDO
 }
 
+// MayWaiveBackupOf reports whether the role's rules have changed, and one of them demands less of a backup than an earlier one.
+func (r Role) MayWaiveBackupOf(was Role) bool {
+	return !slices.Equal(r.Powers(), was.Powers()) && slices.ContainsFunc(r.Allow, func(rule Rule) bool {
+		s := scopeOfRule(rule)
+		return slices.Contains(s.classes, op.GuestDestroy) && slices.ContainsFunc(was.Allow, func(earlier Rule) bool {
+			old := scopeOfRule(earlier)
+			return s.mayOverlap(old) && s.backup.AtLeast(old.backup) != s.backup
+		})
+	})
+}
+
 // fewestPeople returns how many people it takes to request and approve.
 func (r Role) fewestPeople() int {
 	if r.RequesterCounts {
@@ -73,9 +84,44 @@ func (r Role) includesClass(rule Rule, c op.Class) bool {
 			return false
 		}
 		wide := scopeOfRule(own)
-		waitsNoLonger := wide.undo <= narrow.undo && wide.backup.AtLeast(narrow.backup) == narrow.backup
-		return (c != op.GuestDestroy || waitsNoLonger) && wide.hasTargetsOf(narrow)
+		return (c != op.GuestDestroy || wide.waitsNoLongerThan(narrow)) && wide.hasTargetsOf(narrow)
 	})
+}
+
+// waitsNoLongerThan reports whether a rule demands neither more days nor more of a backup than another one.
+func (s scope) waitsNoLongerThan(o scope) bool {
+	return s.undo <= o.undo && s.backup.AtLeast(o.backup) == o.backup
+}
+
+// fallbacks describes the unchanged rules that may take over the guests of a stricter rule, which was removed or narrowed.
+func fallbacks(before, after PolicyDocument) (all []string) {
+	var lost []scope
+	for name, was := range before.Roles {
+		is := after.Roles[name]
+		powers, had := is.Powers(), was.Powers()
+		for _, rule := range was.Allow {
+			old, hasSuccessor := scopeOfRule(rule), false
+			for i := range is.Allow {
+				s, isNew := scopeOfRule(is.Allow[i]), !slices.Contains(had, powers[i]) // the diff judges a new rule itself
+				takesOver := slices.Contains(s.classes, op.GuestDestroy) && s.hasTargetsOf(old)
+				hasSuccessor = hasSuccessor || (takesOver && (isNew || old.waitsNoLongerThan(s)))
+			}
+			if !hasSuccessor {
+				lost = append(lost, old)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(after.Roles)) {
+		powers, had := after.Roles[name].Powers(), before.Roles[name].Powers()
+		for i, rule := range after.Roles[name].Allow {
+			s := scopeOfRule(rule)
+			undercuts := slices.ContainsFunc(lost, func(old scope) bool { return old.mayOverlap(s) && !old.waitsNoLongerThan(s) })
+			if undercuts && slices.Contains(s.classes, op.GuestDestroy) && slices.Contains(had, powers[i]) {
+				all = append(all, fmt.Sprintf("Removals may now fall under a weaker rule of the role %s: %s.", name, powers[i]))
+			}
+		}
+	}
+	return all
 }
 
 // scopeOfRule compiles as much of a rule as is valid.

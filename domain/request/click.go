@@ -1,6 +1,9 @@
 package request
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // A Click is what a person did in the host's own page. A signed document holds it only at the start of its reason, so these
 // words are part of the format.
@@ -28,4 +31,16 @@ func DecodeClick(reason string) (c Click, more string, ok bool) {
 		return Click{}, "", false
 	}
 	return Click{Person: m[1], Button: m[2]}, m[3], true
+}
+
+// AskedHost follows a tool's name at the start of the reason of its request. It is part of the format, too.
+const AskedHost = " asked Proxmox VE for this"
+
+// ShownRequester returns the name by which people know a request's origin. For a named tool, that isn't the document's
+// requester, which must stay its user on the host, so that this user can't approve it.
+func ShownRequester(requestedBy, askedBy, reason string) string {
+	if !isHostUser(askedBy) && strings.HasPrefix(reason, askedBy+AskedHost) {
+		return askedBy
+	}
+	return requestedBy
 }

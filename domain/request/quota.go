@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -42,6 +43,14 @@ func (d *Desk) reserveWaiting(n op.Nonce, by Caller, now time.Time) error {
 	err := d.checkQuotaLocked(n, by, true, now)
 	entry.waits = err == nil
 	return err
+}
+
+// CheckQuota returns an error if the limits leave no room for a caller's next removal.
+func (d *Desk) CheckQuota(name string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	by, now := Caller{Name: name}, d.cfg.Clock.Now()
+	return cmp.Or(d.checkQuotaLocked("", by, false, now), d.checkQuotaLocked("", by, true, now))
 }
 
 // checkQuotaLocked returns an error if the other requests leave no room for this one.

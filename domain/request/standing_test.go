@@ -477,7 +477,7 @@ func TestRenewalStrandsNoGuestAndDoublesNoLimit(t *testing.T) {
 				if _, err := w.standing.Void(t.Context(), "desk", renewed.Nonce, "stop"); err != nil {
 					t.Fatal(err)
 				}
-				w.wantOrdinary(w.remove(108), "has replaced it")
+				w.wantOrdinary(w.remove(108), "it was revoked")
 				w.wantDestroyedIn(12)
 			})
 		})

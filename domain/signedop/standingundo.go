@@ -33,13 +33,18 @@ func (s StandingOrder) LastDestroy() time.Time {
 
 // Renews reports whether the order replaces one that was added earlier: both have undo, and name the same client and targets.
 func (s StandingOrder) Renews(earlier StandingOrder) bool {
+	return s.Undo != "" && earlier.Undo != "" && s.HasTargetsOf(earlier)
+}
+
+// HasTargetsOf reports whether two orders name the same client and targets.
+func (s StandingOrder) HasTargetsOf(earlier StandingOrder) bool {
 	same := func(a, b []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 	}
 	on, only := earlier.On, earlier.Only
 	sameOn := same(s.On.VMIDs, on.VMIDs) && same(s.On.Pools, on.Pools) && same(s.On.Storages, on.Storages)
 	sameOnly := s.Only.Own == only.Own && same(s.Only.Names, only.Names) && same(s.Only.Tags, only.Tags) && same(s.Only.Nodes, only.Nodes)
-	return s.Undo != "" && earlier.Undo != "" && s.Client == earlier.Client && sameOn && sameOnly
+	return s.Client == earlier.Client && sameOn && sameOnly
 }
 
 // Renewal returns the same terms for another period. It leaves out Kept, so it lifts no keep.

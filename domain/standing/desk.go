@@ -211,10 +211,17 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 	longAgo := b.clock.Now().Add(-gate.VMIDCooldown - 2*gate.LaunchWithin)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	matters := func(l *Listed) bool {
+		end, known := b.ends[l.Order]
+		return l.Client == client && (!known || !end.Before(longAgo))
+	}
+	// Except that an order which has ended still overrules those that were added before its end.
+	if i := slices.IndexFunc(r.Orders, matters); i >= 0 && r.Orders[i].At.Before(longAgo) {
+		longAgo = r.Orders[i].At
+	}
 	var orders []op.Nonce
-	for i := len(r.Orders) - 1; i >= 0; i-- {
-		l := r.Orders[i]
-		if end, known := b.ends[l.Order]; l.Client == client && (!known || !end.Before(longAgo)) {
+	for _, l := range slices.Backward(r.Orders) {
+		if matters(l) {
 			orders = append(orders, l.Order)
 		}
 	}

@@ -46,7 +46,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 			return d.submitCounted(ctx, a.Client, h.Made.Order, use, a.Nonce)
 		}
 	}
-	waits, err := d.undoWins(ctx, a, orders)
+	deciders, waits, err := d.decidersOf(ctx, a, orders)
 	switch {
 	case err != nil:
 		return job.Answer{}, err
@@ -55,10 +55,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	}
 	var usable []op.Nonce
 	lifted := false
-	for _, h := range orders {
-		if destroys && h.hasUndo() != waits {
-			continue
-		}
+	for _, h := range deciders {
 		lifts, err := d.liftsAll(ctx, h, a.Keeps)
 		if err != nil {
 			return job.Answer{}, err
@@ -275,6 +272,9 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	h, err = d.cfg.Book.orderJournal(order).Update(ctx, func(h History) (journal.Event, error) {
 		if h.Use(w.Nonce) > 0 {
 			return nil, nil
+		}
+		if voided := recordOf(h, r).Voided; voided != "" {
+			return nil, notCovered("it was revoked " + voided + ": sign a new one")
 		}
 		if why := renewals.whyNoUse(h, d.cfg.Clock.Now()); why != "" {
 			return nil, notCovered(why)

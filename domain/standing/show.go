@@ -37,6 +37,8 @@ type Shown struct {
 	AddedBy  string
 	// RenewedBy is the newer order with undo that replaces this one, now or from a later day; empty if there is none.
 	RenewedBy op.Nonce
+	// Lapse is the end that the policy puts to an order that is neither void nor expired; nil if none is known.
+	Lapse *gate.Lapse
 
 	Used int // ops that were counted
 	// Limits are the order's, with what is left of each.
@@ -133,7 +135,41 @@ func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, 
 			s.State, s.Why = StateLater, "valid from "+doc.NotBefore.Format(time.RFC3339)
 		}
 	}
+	if unknown == nil && s.State != StateVoid && s.State != StateExpired {
+		s.Lapse = p.LapseOf(now, d.cfg.Identity.Site, h.Order)
+	}
 	return s, nil
+}
+
+// PolicyEffects describes what a change of the policy did to the standing orders that were in force at its time.
+func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *gate.Policy) (sentences []string, _ error) {
+	r, err := b.Registry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range r.Orders {
+		h, err := b.History(ctx, l.Order)
+		if err != nil {
+			return sentences, err
+		}
+		if h.Made == nil || h.Made.At.After(at) || h.endsAt().Before(at) {
+			continue
+		}
+		c := gate.ChangeOfStandingOrder(at, before, after, h.Order)
+		if c == nil {
+			continue
+		}
+		renewals, _ := b.lineageOf(ctx, r, h) // after an error, a replaced order is named too
+		if renewals.whyReplaced(at) != "" {
+			continue
+		}
+		verb := "allows more"
+		if c.Ends {
+			verb = "has ended"
+		}
+		sentences = append(sentences, fmt.Sprintf("Standing order %s of %s %s: %s.", l.Order.Short(), l.Client, verb, c.What))
+	}
+	return sentences, nil
 }
 
 func notThisFreeze(r Registry, ends uint64) string {

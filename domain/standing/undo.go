@@ -33,44 +33,63 @@ const reuseWithin = 24 * time.Hour
 
 func (h History) hasUndo() bool { return h.Made != nil && h.Order.Unverified().Undo != "" }
 
-// inForce reports whether an order is on record, is not void, and is within its dates.
-func (h History) inForce(now time.Time) bool {
-	return h.Made != nil && now.Before(h.endsAt()) && h.Voided == nil && !now.Before(h.Order.Unverified().NotBefore.Add(-gate.MaxClockSkew))
+// hasBegun reports whether an order is in force, or ever was.
+func (h History) hasBegun(now time.Time) bool {
+	if h.Made == nil {
+		return false
+	}
+	from := h.Order.Unverified().NotBefore.Add(-gate.MaxClockSkew)
+	return !now.Before(from) && h.endsAt().After(from)
 }
 
-// undoWins reports whether the client's orders with undo decide about a destroy. If one of them names the guest, no order without
-// undo applies, even beyond the limit: the guest would be lost at once.
-func (d *Desk) undoWins(ctx context.Context, a ClientOp, orders []History) (bool, error) {
-	now := d.cfg.Clock.Now()
-	destroysAtOnce := func(h History) bool {
-		return h.inForce(now) && !h.hasUndo() && slices.Contains(h.Order.Unverified().Classes, op.GuestDestroy)
+// decidersOf returns the orders that may decide about an op, and whether its guest goes into the recycle bin.
+//
+// An order with undo overrules the others for the guests that it names, also beyond its limit and after its end. Otherwise
+// voiding it, or letting it expire, would hand those guests to an order with weaker terms. Only an order that people add after
+// that end takes them over.
+func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ []History, waits bool, _ error) {
+	if a.Intent.Class != op.GuestDestroy || !slices.ContainsFunc(orders, History.hasUndo) {
+		return orders, false, nil
 	}
-	switch {
-	case a.Intent.Class != op.GuestDestroy || !slices.ContainsFunc(orders, History.hasUndo):
-		return false, nil
-	case a.OnlyUndo || !slices.ContainsFunc(orders, destroysAtOnce):
-		return true, nil
+	now := d.cfg.Clock.Now()
+	var withUndo, atOnce []History
+	for _, h := range orders {
+		switch {
+		case h.hasUndo():
+			withUndo = append(withUndo, h)
+		case h.hasBegun(now) && now.Before(h.endsAt()) && h.Voided == nil && slices.Contains(h.Order.Unverified().Classes, op.GuestDestroy):
+			atOnce = append(atOnce, h)
+		}
+	}
+	if a.OnlyUndo || len(atOnce) == 0 {
+		return withUndo, true, nil
 	}
 	own, err := d.ownGuest(ctx, a.Client, a.Own)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	facts, err := d.cfg.Host.Facts(ctx, a.Intent.Target)
 	if err != nil {
-		return false, unavailable("the target can't be read: %v; nothing was done", err)
+		return nil, false, unavailable("the target can't be read: %v; nothing was done", err)
 	}
 	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
-	return len(naming(orders, doc, own, facts, now)) > 0, nil
+	for _, undo := range naming(withUndo, doc, own, facts, now) {
+		atOnce = slices.DeleteFunc(atOnce, func(h History) bool { return !h.Made.At.After(undo.endsAt()) })
+	}
+	if len(atOnce) == 0 {
+		return withUndo, true, nil
+	}
+	return atOnce, false, nil
 }
 
-// naming returns the orders with undo that are in force, and whose terms name a document's guest.
+// naming returns the orders with undo that have begun, and whose terms name a document's guest.
 func naming(orders []History, doc signedop.Document, own *OwnEvidence, facts op.Facts, now time.Time) []History {
 	var made *signedop.GuestIdentity
 	if own != nil {
 		made = &own.Guest
 	}
 	return slices.DeleteFunc(slices.Clone(orders), func(h History) bool {
-		return !h.hasUndo() || !h.inForce(now) || !gate.InStandingScope(h.Order.Unverified(), doc, made, facts)
+		return !h.hasUndo() || !h.hasBegun(now) || !gate.InStandingScope(h.Order.Unverified(), doc, made, facts)
 	})
 }
 
@@ -126,7 +145,7 @@ func (d *Desk) coverRemoval(ctx context.Context, a ClientOp, r request.Removal) 
 }
 
 // orderFor returns the order with undo that decides about a removal: the one that has counted it, or else the newest that names
-// its guest. Without either, the newest one explains why people are asked.
+// its guest, even if it has ended. Without either, the newest one explains why people are asked.
 func (w candidate) orderFor(orders []History, now time.Time) (History, bool) {
 	orders = slices.DeleteFunc(slices.Clone(orders), func(h History) bool { return !h.hasUndo() })
 	if i := slices.IndexFunc(orders, func(h History) bool { return h.Use(w.Nonce) > 0 }); i >= 0 {

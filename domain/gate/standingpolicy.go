@@ -1,0 +1,100 @@
+package gate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// This file says what a policy, or a change of it, does to a standing order. The results are advice: no op is decided by them.
+
+// A Lapse is the end that a policy puts to a standing order.
+type Lapse struct {
+	At  time.Time // when a key ends; zero if the policy rejects the order already
+	Why string
+}
+
+// LapseOf returns when and why the policy rejects a standing order; nil if it never will. It ignores the order's own dates, which
+// its guests in the recycle bin outlast.
+func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop.StandingOrder]) *Lapse {
+	order := u.Unverified()
+	terms := termsOfStandingOrder(order, order.Classes...)
+	_, outcomes := u.Verify(p.trustedKeys())
+	if a := p.accept(now, order.NotBefore, site, terms, outcomes); !a.Accepted() {
+		return &Lapse{Why: a.Detail}
+	}
+	for _, c := range order.Classes {
+		if len(p.rulesFor(order, c)) == 0 {
+			return &Lapse{Why: fmt.Sprintf("on: no rule of role %s allows it %s on any of its targets", order.Role, c)}
+		}
+	}
+	var ends []time.Time
+	for _, o := range outcomes {
+		ends = append(ends, p.keys[o.KeyID].notAfter, p.keys[o.KeyID].revokedAt)
+	}
+	slices.SortFunc(ends, time.Time.Compare)
+	for _, end := range slices.DeleteFunc(ends, now.After) {
+		if !p.accept(end, order.NotBefore, site, terms, outcomes).Accepted() {
+			return &Lapse{At: end, Why: "a key that signed it is only valid until then"}
+		}
+	}
+	return nil
+}
+
+// HasHappened reports whether the policy rejects the order already. l may be nil.
+func (l *Lapse) HasHappened() bool { return l != nil && l.At.IsZero() }
+
+// rulesFor returns the rules that may grant a class to an order that the policy accepts.
+func (p *Policy) rulesFor(order signedop.StandingOrder, c op.Class) []scope {
+	targets, _ := scopeOf(order) // a malformed order is never recorded
+	return slices.DeleteFunc(slices.Clone(p.roles[order.Role].rules), func(s scope) bool {
+		return !s.admits(under(order)) || !slices.Contains(s.classes, c) || !s.mayOverlap(targets)
+	})
+}
+
+// A StandingChange is what a change of the policy does to a standing order.
+type StandingChange struct {
+	Ends bool // otherwise its client gains a power
+	What string
+}
+
+// ChangeOfStandingOrder compares a standing order under two policies. It returns nil if the order neither ends nor gains.
+func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unproven[signedop.StandingOrder]) *StandingChange {
+	order := u.Unverified()
+	var site Site
+	site.Agent, site.Ledger, _ = strings.Cut(order.Audience, "/")
+	was, is := before.LapseOf(now, site, u), after.LapseOf(now, site, u)
+	switch {
+	case was.HasHappened() && is.HasHappened():
+		return nil
+	case is.HasHappened():
+		return &StandingChange{Ends: true, What: is.Why}
+	case was.HasHappened():
+		return &StandingChange{What: fmt.Sprintf("it had ended, and allows %v again", order.Classes)}
+	}
+	targets, _ := scopeOf(order) // as in rulesFor
+	for _, c := range order.Classes {
+		had, has := before.rulesFor(order, c), after.rulesFor(order, c)
+		hadTargets := func(s scope) bool {
+			return slices.ContainsFunc(had, func(old scope) bool { return old.hasTargetsOf(s) || old.hasTargetsOf(targets) })
+		}
+		keepsBackup := func(old scope) bool {
+			isStrict := func(s scope) bool { return s.backup.AtLeast(old.backup) == s.backup }
+			return every(has, isStrict) || slices.ContainsFunc(has, func(s scope) bool { return isStrict(s) && s.hasTargetsOf(old) })
+		}
+		switch {
+		case !every(has, hadTargets):
+			return &StandingChange{What: fmt.Sprintf("it allows %s on more targets", c)}
+		case order.Undo != "" && !every(had, keepsBackup):
+			return &StandingChange{What: "its guests no longer need the same backup"}
+		}
+	}
+	if was != nil && was.At.Before(order.ExpiresAt) && (is == nil || is.At.After(was.At)) {
+		return &StandingChange{What: "it no longer ends with a key at " + stamp(was.At)}
+	}
+	return nil
+}
