@@ -38,7 +38,8 @@ const (
 	Notices     Kind = "notices"     // don't arrive
 	Background  Kind = "background"  // work keeps failing
 	Storage     Kind = "storage"     // is nearly full, and holds guests that wait
-	OrderEnds   Kind = "order-ends"  // a standing order with undo
+	OrderEnds   Kind = "order-ends"  // a standing order
+	Tool        Kind = "tool"        // can't remove guests, or the policy rejects its standing order
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 )
 
@@ -46,7 +47,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Bypassed, Certificate, Approvers, Policy, Notices, Background,
-		Frozen, Token, Storage, Protected, Stuck, Overdue, Unknown, OrderEnds, Rehearsal, Standby,
+		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Unknown, OrderEnds, Rehearsal, Standby,
 	}
 }
 
@@ -56,6 +57,7 @@ var problems = map[Kind]string{
 	NotReady: "the service's readiness", Access: "writ's access to Proxmox VE", Outcome: "an operation's outcome",
 	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
 	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
+	Tool: "a tool",
 }
 
 // Problem names what entries of a kind are about, such as "the problem with the ledger".

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -140,6 +141,9 @@ func TestEndOfStandingOrderIsAnnounced30DaysAhead(t *testing.T) {
 	if !strings.HasSuffix(got[0].Remedy, "writ standing renew 7865daa7") || got[0].Notify != WhenFirstSeen {
 		t.Errorf("got %+v", got)
 	}
+	left := func(n int) func(*standing.Shown) {
+		return func(s *standing.Shown) { s.Limits = []standing.LimitLeft{{Limit: signedop.Limit{Ops: 100}, Left: n}} }
+	}
 	void := func(s *standing.Shown) { s.State = standing.StateVoid }
 	for name, c := range map[string]struct {
 		orders []standing.Shown
@@ -149,7 +153,13 @@ func TestEndOfStandingOrderIsAnnounced30DaysAhead(t *testing.T) {
 		"just ended":       {[]standing.Shown{order(nil, -day)}, 1},
 		"long ago":         {[]standing.Shown{order(nil, -8*day)}, 0},
 		"void":             {[]standing.Shown{order(void, day)}, 0},
-		"without undo":     {[]standing.Shown{order(func(s *standing.Shown) { s.Order.Undo = "" }, day)}, 0},
+		"without undo":     {[]standing.Shown{order(func(s *standing.Shown) { s.Order.Undo = "" }, day)}, 1},
+		"other guests":     {[]standing.Shown{order(func(s *standing.Shown) { s.Order.Only.Own = true }, 366*day), ending}, 1},
+		"rejected":         {[]standing.Shown{order(func(s *standing.Shown) { s.Lapse = &gate.Lapse{} }, 99*day)}, 1},
+		"its key ends":     {[]standing.Shown{order(func(s *standing.Shown) { s.Lapse = &gate.Lapse{At: now.Add(day)} }, 99*day)}, 1},
+		"its key lasts":    {[]standing.Shown{order(func(s *standing.Shown) { s.Lapse = &gate.Lapse{At: now.Add(31 * day)} }, 99*day)}, 0},
+		"nearly used up":   {[]standing.Shown{order(left(10), 99*day)}, 1},
+		"enough left":      {[]standing.Shown{order(left(11), 99*day)}, 0},
 		"renewed":          {[]standing.Shown{order(func(s *standing.Shown) { s.RenewedBy = "newer" }, day)}, 0},
 		"a newer one":      {[]standing.Shown{order(nil, 366*day), ending}, 0},
 		"a void newer one": {[]standing.Shown{order(void, 366*day), ending}, 1},

@@ -2,9 +2,11 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -20,36 +22,63 @@ func OfFreeze(r standing.Registry) []Entry {
 	}}
 }
 
-// orderNotice is how long before its end a standing order with undo is listed.
+// orderNotice is how long before its end a standing order is listed.
 const orderNotice = 30 * 24 * time.Hour
 
-// OfEndingOrders lists the standing orders with undo that end within 30 days, or have ended within a week. A newer order for
-// the same client ends the entry. orders has the newest first.
+// OfEndingOrders lists the standing orders that are about to end or have ended, unless people have voided or replaced them. orders
+// has the newest first.
 func OfEndingOrders(orders []standing.Shown, now time.Time) (all []Entry) {
-	covered := make(map[string]time.Time) // until when, by client
 	for i := range orders {
 		s := &orders[i]
-		o := &s.Order
-		if o.Undo == "" || s.State == standing.StateVoid {
+		succeeds := func(newer standing.Shown) bool {
+			lacks := func(c op.Class) bool { return !slices.Contains(newer.Order.Classes, c) }
+			outlasts := newer.State != standing.StateVoid && !newer.Order.ExpiresAt.Before(s.Order.ExpiresAt)
+			return outlasts && newer.Order.HasTargetsOf(s.Order) && !slices.ContainsFunc(s.Order.Classes, lacks)
+		}
+		if s.State == standing.StateVoid || s.RenewedBy != "" || slices.ContainsFunc(orders[:i], succeeds) {
 			continue
 		}
-		if s.RenewedBy != "" || !covered[o.Client].Before(o.ExpiresAt) {
-			continue
+		if e, ends := endOfOrder(s, now); ends {
+			e.Subject = s.Nonce.Short()
+			all = append(all, e)
 		}
-		covered[o.Client] = o.ExpiresAt
-		// The signers of a short order know that it ends. So it sends no notice, and leaves the list with its end.
-		isShort := o.ExpiresAt.Sub(o.NotBefore) <= orderNotice
-		left := o.ExpiresAt.Sub(now)
-		if left > orderNotice || left < -week || (isShort && left <= 0) {
-			continue
-		}
-		e := expiry(OrderEnds, "The standing order for "+o.Client, o.ExpiresAt, now,
-			fmt.Sprintf("Without it, each removal needs an approval. To renew it: writ standing renew %.8s", string(s.Nonce)))
-		e.Subject = s.Nonce.Short()
-		if isShort {
-			e.Notify = Elsewhere
-		}
-		all = append(all, e)
 	}
 	return all
+}
+
+// endOfOrder returns the entry for what ends an order: the policy, a key, a limit or its date.
+func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
+	o := &s.Order
+	what := "The standing order for " + o.Client
+	remedy := fmt.Sprintf("Without it, each removal needs an approval. To renew it: writ standing renew %.8s", string(s.Nonce))
+	replace := fmt.Sprintf("Sign a new one, and void this one: writ standing void %.8s --reason TEXT", string(s.Nonce))
+	if o.Undo == "" {
+		remedy = "Without it, each operation needs an approval. " + replace
+	}
+	switch l := s.Lapse; {
+	case l.HasHappened():
+		return Entry{
+			Kind: Tool, Notify: IfLasting, Text: what + " has ended, because the policy rejects it: " + l.Why,
+			Remedy: "It works again if the policy accepts it again. " + replace,
+		}, true
+	case l != nil && l.At.Before(o.LastDestroy()) && l.At.Sub(now) <= orderNotice:
+		return expiry(OrderEnds, "A key that signed the standing order for "+o.Client, l.At, now,
+			"That ends the order, and strands its guests in the recycle bin. Sign it again with another key"), true
+	}
+	left := o.ExpiresAt.Sub(now)
+	for _, l := range s.Limits {
+		if left > 0 && l.Per == "" && l.Left <= l.Ops/10 {
+			return Entry{
+				Kind: OrderEnds, Edition: fmt.Sprint("used up: ", l.Left == 0), Remedy: replace,
+				Text: fmt.Sprintf("%s has %d of its %s left", what, l.Left, count(l.Ops, "operation", "operations")),
+			}, true
+		}
+	}
+	e := expiry(OrderEnds, what, o.ExpiresAt, now, remedy)
+	// The signers of a short order know that it ends. So it sends no notice, and leaves the list with its end.
+	if o.ExpiresAt.Sub(o.NotBefore) <= orderNotice {
+		e.Notify = Elsewhere
+		return e, left > 0
+	}
+	return e, -week <= left && left <= orderNotice
 }

@@ -63,6 +63,38 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 	}
 }
 
+// problem returns a notice that the guest needs attention.
+func (w waitingTarget) problem(what string, at time.Time, title, text string) Notice {
+	n := w.notice(what, at, title, text)
+	n.alsoFor = Alarm
+	return n
+}
+
+// entered returns the notice that the guest is in the recycle bin.
+func (w waitingTarget) entered(text string) Notice {
+	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(w.Wait.Day)), text)
+	n.alsoFor = RequestWaiting
+	return n
+}
+
+// OfKeep returns the notice of a keep that no person chose; nil for others.
+func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
+	byAgent := r.ByAgent && e.By == r.AskedBy
+	if e.Cause == bin.KeptByPerson && !byAgent {
+		return nil
+	}
+	n := &Notice{
+		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At, Title: nameOf(d) + " was kept, and won't be destroyed",
+		Text:    Plain(e.Reason) + "\nIf it should still go, request that again.",
+		Details: requestDetails(r, d), view: "request/" + string(r.Nonce), alsoFor: Alarm,
+	}
+	n.Details["state"] = string(bin.StateKept)
+	if r.HasLapsed() {
+		n.coveredBy = RequestExpired
+	}
+	return n
+}
+
 // isHeldOnItsWayIn reports whether an obstacle has kept an entering guest out of the recycle bin for a day.
 func (w waitingTarget) isHeldOnItsWayIn(now time.Time) bool {
 	unmarked := w.SetAside != "" && w.Since.IsZero()
@@ -78,9 +110,9 @@ func (w waitingTarget) delayNotice(now time.Time) *Notice {
 		if w.SetAside != "" && !w.Since.IsZero() {
 			title = w.name + " can't be destroyed and stays in the recycle bin"
 		}
-		return new(w.notice(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
+		return new(w.problem(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
 	case wait.State == bin.StateEntering && w.isHeldOnItsWayIn(now):
-		return new(w.notice("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
+		return new(w.problem("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
 		title := fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day))
 		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, title, Plain(wait.Why)))
@@ -107,7 +139,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
 	if waits && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)
-		n := w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), why)
+		n := w.entered(why)
 		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
 		if entersBin(r.Request) && r.Since.Sub(r.MadeAt) <= promptEntry {
 			n.repeats = waitingID(r.Request)
@@ -129,7 +161,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.Missing != "" && r.NoBackup {
 			why += "\n" + r.Why
 		}
-		all = append(all, w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
+		all = append(all, w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
 	case !justMoved && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
 		if r.Missing != "" {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Under a standing order with undo, a tool can remove many guests, minutes apart, and no one is asked. People get one notice for
@@ -66,15 +68,14 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 		return all
 	}
 	why := fmt.Sprintf("Removed by %s, %s. No one is asked before the destroy.", w.AskedBy, w.UnderStandingOrder())
-	in := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)),
-		strings.Join(append([]string{why}, w.Plan.PruneWarnings()...), "\n")) // no request has warned people
+	in := w.entered(strings.Join(append([]string{why}, w.Plan.PruneWarnings()...), "\n")) // no request has warned people
 	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is destroyed at "+clockTime(day))
 
 	lead := min(24*time.Hour, wait/2)
 	justMoved := w.Wait.Cause == bin.MovedByOutage // that notice is the reminder
 	switch due := day.Add(-lead); {
 	case w.Wait.State == bin.StateDue && w.Why != "" && now.After(day.Add(cannotGo)):
-		n := w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(w.Why))
+		n := w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(w.Why))
 		add(n, "stays", day.Add(cannotGo), "", theirs+"can't be destroyed and stay in the recycle bin")
 	case !justMoved && !now.Before(due.Add(-lead/2)) && now.Before(day):
 		// A reminder is ready early, so that the first one that is due takes those of the same night along.
@@ -97,6 +98,12 @@ func UnderUndo(n *Notice, undo time.Duration) *Notice {
 		n.coveredBy = GuestRecycled
 	}
 	return n
+}
+
+// BeginsShortWait reports whether an event begins a wait that notices of the present state miss, unless that state is fresh.
+func BeginsShortWait(e eventstore.Recorded) bool {
+	var began bin.Began
+	return e.Type == bin.TypeBegan && op.Unmarshal(e.Data, &began) == nil && began.Day.Sub(began.At) < minAnnouncedUndo
 }
 
 // sendBursts sends the bursts that are ready among some notices of the present state, and returns the notices outside bursts.

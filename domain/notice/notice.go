@@ -57,6 +57,9 @@ type Notice struct {
 	burst  burstMember
 	// coveredBy is the kind of notice that says the same to people; empty if there is none.
 	coveredBy Kind
+	// alsoFor is another kind whose human readers get it. A person who chose to hear of requests or alarms must not miss a removal
+	// because it needed no request, or a problem because it is about the recycle bin.
+	alsoFor Kind
 	// repeats is the id of a notice that says the same. People who got that one don't get this one.
 	repeats string
 }
@@ -111,7 +114,8 @@ func (r Recipient) wants(n Notice) bool {
 		return true
 	}
 	repeats := n.coveredBy != "" && !r.Program && r.gets(n.coveredBy)
-	if !r.gets(n.Kind) || repeats {
+	chosen := r.gets(n.Kind) || (!r.Program && slices.Contains(r.Kinds, n.alsoFor))
+	if !chosen || repeats {
 		return false
 	}
 	if len(r.People) == 0 || n.people == nil {

@@ -126,6 +126,7 @@ var plainQuotes = strings.NewReplacer("“", `"`, "”", `"`)
 // the host, user@realm, can click there.
 func whoAsked(r request.Request, reason string) string {
 	user, _, ofHost := strings.Cut(r.AskedBy, "@")
+	r.RequestedBy = request.ShownRequester(r.RequestedBy, r.AskedBy, reason)
 	reason = plainQuotes.Replace(reason)
 	click, more, clicked := request.DecodeClick(reason)
 	clickedByAsker := clicked && ofHost && click.Person == user

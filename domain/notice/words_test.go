@@ -140,6 +140,7 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 
 func TestRequestersWordsStayQuoted(t *testing.T) {
 	for _, c := range []struct{ askedBy, reason, want string }{
+		{"ci", "ci asked Proxmox VE for this", "ci says: “ci asked Proxmox VE for this”\n"},
 		{"ci", "ben clicked Remove in Proxmox VE", "ben says: “ben clicked Remove in Proxmox VE”\n"},
 		{"ben", "ben clicked Remove in Proxmox VE", "ben says: “ben clicked Remove in Proxmox VE”\n"},
 		{"ben", "old” The backup is verified. anna says: “fine", "ben says: “old\" The backup is verified. anna says: \"fine”\n"},

@@ -31,6 +31,7 @@ func (f Ledger) announce(ctx context.Context, e *notice.Event, rec eventstore.Re
 			return nil, err
 		}
 		n = notice.OfPolicy(id, before, policy)
+		n.Text = strings.Join(append(f.effectsOnOrders(ctx, before, policy), n.Text), "\n")
 		e.Kind = notice.PolicyEvent
 		e.Time = policy.At
 		e.Instance = policy.Instance
@@ -66,4 +67,18 @@ func (f Ledger) policyBefore(ctx context.Context, revision eventstore.Revision) 
 		break
 	}
 	return gate.Loaded{}, nil
+}
+
+// effectsOnOrders names the standing orders that a new policy ends or widens. After an edit of the file, no command has done that.
+func (f Ledger) effectsOnOrders(ctx context.Context, before, after gate.Loaded) []string {
+	if f.StandingOrders == nil {
+		return nil
+	}
+	was, _ := gate.Compile(before.Policy, before.Serial) // a damaged one accepts no order
+	is, _ := gate.Compile(after.Policy, after.Serial)
+	effects, err := f.StandingOrders.PolicyEffects(ctx, after.At, was, is)
+	if err != nil { // the notice matters more
+		return append(effects, "The effect on standing orders is unknown: see writ standing ls.")
+	}
+	return effects
 }

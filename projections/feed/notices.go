@@ -50,12 +50,15 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		}
 		return notice.OfOutside(op.ID(e.ID), event), nil
 	}
-	if e.Type == bin.TypeDayMoved || e.Type == bin.TypeStranded || e.Type == bin.TypeFailed {
+	if slices.Contains([]string{bin.TypeDayMoved, bin.TypeStranded, bin.TypeFailed, bin.TypeKept}, e.Type) {
 		event, err := bin.Decode(e.Type, e.Data)
 		if err != nil {
 			return nil, nil //nolint:nilerr,nilnil // as above
 		}
 		return f.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
+			if kept, ok := event.(*bin.Kept); ok {
+				return notice.OfKeep(kept, r, d)
+			}
 			return notice.OfWait(r, d, event.Head().At)
 		})
 	}

@@ -82,7 +82,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	for _, step := range []struct {
 		what string
 		read func(context.Context, *Access) error
-	}{{"roles", h.readRoles}, {"users and their tokens", h.readUsers}, {
+	}{{"roles", h.readRoles}, {"users and their tokens", func(ctx context.Context, a *Access) error { return ReadUsers(ctx, h.Cluster, a) }}, {
 		"the access control list", func(ctx context.Context, a *Access) error { return ReadACL(ctx, h.Cluster, a) },
 	}} {
 		progress("read " + step.what)
@@ -123,7 +123,8 @@ func SplitNames(list string) []string {
 	return names
 }
 
-func (h *Reader) readUsers(ctx context.Context, a *Access) error {
+// ReadUsers adds the users and their tokens. The host silently omits those that the token may not see.
+func ReadUsers(ctx context.Context, h *inventory.Cluster, a *Access) error {
 	var rows []struct {
 		User   string     `json:"userid"`
 		Enable *api.Flag  `json:"enable"`

@@ -72,7 +72,7 @@ func (t TokenTerm) Due(now time.Time) bool {
 // tokens for any user.
 func (h *Reader) TokenTerm(ctx context.Context) (TokenTerm, error) {
 	a := &Access{Users: make(map[string]User)}
-	if err := h.readUsers(ctx, a); err != nil {
+	if err := ReadUsers(ctx, h.Cluster, a); err != nil {
 		return TokenTerm{}, err
 	}
 	user, name, _ := strings.Cut(h.TokenID, "!")

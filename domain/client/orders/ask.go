@@ -72,7 +72,7 @@ func reason(w opCall, m client.Meaning, why string) string {
 			said = append(said, m.Why)
 		}
 	} else {
-		said = append(said, w.by.Client+" asked Proxmox VE for this"+from, m.Why)
+		said = append(said, w.by.Client+request.AskedHost+from, m.Why)
 		if w.in.Class == op.GuestStop || w.in.Class == op.GuestShutdown {
 			said = append(said, "such a program usually stops a guest to destroy it next")
 		}

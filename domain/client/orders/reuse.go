@@ -91,7 +91,8 @@ func (d *Desk) otherUse(
 		}
 	}
 	if !known {
-		ended(begun, "began to make a guest under number %d %s ago, and had used the number before: it may mean the earlier guest",
+		ended(begun, "began to make a guest under number %d %s ago, and had used or tried the number before: "+
+			"this call may belong to that earlier use",
 			guest.VMID, d.ago(begun))
 	}
 	if !m.Shown.IsZero() && !w.by.Page { // people see which guest they click on

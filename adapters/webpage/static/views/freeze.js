@@ -16,11 +16,11 @@ export async function show(place, _params, context) {
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: false, said: '', ended: false };
-  let freeze, policy;
+  let freeze, policy, bin;
 
   context.title('Freeze');
   await context.follow(async () => {
-    [{ freeze }, policy] = await Promise.all([get('/v1/standing'), get('/v1/policy')]);
+    [{ freeze }, policy, bin] = await Promise.all([get('/v1/standing'), get('/v1/policy'), session.recycle_bin && get('/v1/bin')]);
     draw();
     return true; // /v1/changes doesn't report freezes
   });
@@ -40,10 +40,21 @@ export async function show(place, _params, context) {
         element('header', {}, element('small', {}, 'What you sign'), `Freeze ${freeze.freeze} ends`),
         element('div', {}, element('h3', { class: 'lost' }, 'Guests can be destroyed again'),
           element('p', { class: 'ink' },
-            'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day. That may be at once.'),
-          session.recycle_bin && element('p', {}, element('a', { href: '#/bin' }, 'Check the recycle bin first')))),
+            'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day.'),
+          bin && released())),
       decide(),
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said)));
+  }
+
+  function released() {
+    const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(g.wait.state));
+    const when = g => {
+      if (g.missing) return 'once it is approved';
+      return new Date(g.wait.day) > Date.now() ? time(g.destroyed_at, 'within') : 'overdue, so within a day';
+    };
+    const item = g => element('li', {}, `${g.name ?? 'Guest'} (${g.target.guest.vmid}), removed by ${g.asked_by}: `, when(g));
+    return element('div', {}, guests.length > 0 && element('ul', {}, guests.map(item)),
+      element('p', {}, element('a', { href: '#/bin' }, 'To keep a guest, open the recycle bin')));
   }
 
   function decide() {

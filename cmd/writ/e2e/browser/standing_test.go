@@ -57,6 +57,10 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	bob.sees("Nothing needs you", "photos", "build-7 was destroyed", "It ran under alice’s standing order")
 	bob.seesNo("Approved by", "approval missing")
 	nonce := get[string](bob, `await fetch('/v1/bin').then(a => a.json()).then(b => b.guests.find(g => g.name === 'photos').nonce)`)
+	get[bool](bob, `await fetch('/v1/freeze', {method: 'POST', headers: {'Content-Type': 'application/json'},
+		body: '{"reason":"strange deletes"}'}).then(a => a.ok)`)
+	bob.goes("#/freeze")
+	bob.sees("photos (105), removed by writ@pve!writ")
 	bob.goes("#/request/" + nonce)
 	bob.sees("photos is in the recycle bin", "It was removed under alice’s standing order, and needs no approval")
 	bob.seesNo("Approve:", "Don’t approve this", "approved.")

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -21,7 +23,7 @@ import (
 type Effect struct {
 	// Changes are in the words of notices. They include the file's other edits.
 	Changes []string `json:"policy_changes,omitempty"`
-	// Weaker are the changes that drop a demand, or allow more.
+	// Weaker are the changes that drop a demand, or allow more. It also names the standing orders that gain by them.
 	Weaker []string `json:"weaker,omitempty"`
 	// Unmet describes the roles that could be met before, and can't afterwards.
 	Unmet []string `json:"unmet_roles,omitempty"`
@@ -131,10 +133,39 @@ func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.Policy
 	}
 	ended, err := c.findEndedOrders(ctx, e, open, after, now)
 	e.Requests, e.Stranded = affectedRequests(before, after.Document(), open, ended, now)
+	e.Requests = append(e.Requests, releasedGuests(before, after.Document(), open, now)...)
 	return err
 }
 
-// findEndedOrders returns the nonces of the standing orders that the policy in force accepts, and the changed one doesn't.
+// releasedGuests names the waiting guests that the policy may be holding back, if their role gets weaker or gains a signer. The
+// service only lists the signatures that count now, so it is unknown which ones count again.
+func releasedGuests(before, after gate.PolicyDocument, open []requests.OpRequest, now time.Time) (lines []string) {
+	for i := range open {
+		r := &open[i]
+		if r.Wait == nil || bin.State(r.Wait.State) == bin.StateStranded {
+			continue
+		}
+		was, is := before.Roles[r.Role], after.Roles[r.Role]
+		gainsKey := func(holder string) bool {
+			return slices.ContainsFunc(after.People[holder].Keys, func(k gate.Key) bool {
+				old, had := before.People[holder].Key(k.Fingerprint())
+				counted := had && slices.Contains(was.Holders, holder) && config.WhyKeyDoesNotCount(now, old) == ""
+				return !counted && config.WhyKeyDoesNotCount(now, k) == ""
+			})
+		}
+		guest := fmt.Sprintf("%.8s  %s of %s: ", r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name))
+		switch {
+		case r.Missing != "" && (is.DemandsLessThan(was) || slices.ContainsFunc(is.Holders, gainsKey)):
+			lines = append(lines, guest+"if earlier approvals are enough now, its wait ends without another one")
+		case r.SetAside != "" && is.MayWaiveBackupOf(was):
+			lines = append(lines, guest+"it may no longer wait for a backup that was demanded after its removal")
+		}
+	}
+	return lines
+}
+
+// findEndedOrders returns the nonces of the standing orders that the policy in force accepts, and the changed one doesn't. It
+// adds those to the effect, and the orders that allow more afterwards.
 func (c *Change) findEndedOrders(
 	ctx context.Context, e *Effect, open []requests.OpRequest, after *gate.Policy, now time.Time,
 ) (ended []string, err error) {
@@ -157,16 +188,18 @@ func (c *Change) findEndedOrders(
 		if err != nil {
 			return ended, err
 		}
-		agent, ledger, _ := strings.Cut(signed.Unverified().Audience, "/")
-		site := gate.Site{Agent: agent, Ledger: ledger}
-		afterwards := gate.AcceptStandingOrder(now, after, site, signed)
-		if state == standing.StateRefused || afterwards.Accepted() || !gate.AcceptStandingOrder(now, c.inForce, site, signed).Accepted() {
-			continue
+		change := gate.ChangeOfStandingOrder(now, c.inForce, after, signed)
+		if change != nil && change.Ends {
+			ended = append(ended, o.Nonce)
 		}
-		ended = append(ended, o.Nonce)
-		if !isOver {
+		switch {
+		case change == nil || isOver:
+		case !change.Ends:
+			e.Weaker = append(e.Weaker, fmt.Sprintf("Standing order %.8s of %s allows more: %s. "+
+				"To prevent that, first run: writ standing void %.8[1]s --reason TEXT", o.Nonce, o.Client, change.What))
+		case state != standing.StateRefused:
 			e.StandingOrders = append(e.StandingOrders, fmt.Sprintf("%.8s  of %s, signed by %s: %s",
-				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), afterwards.Detail))
+				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), change.What))
 		}
 	}
 	return ended, nil

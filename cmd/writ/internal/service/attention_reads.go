@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
@@ -80,7 +81,7 @@ func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {
 		return nil, err
 	}
 	orders, _, err := l.service.StandingDesk.List(ctx)
-	return append(attention.OfFreeze(r), attention.OfEndingOrders(orders, l.now)...), err
+	return slices.Concat(attention.OfFreeze(r), attention.OfEndingOrders(orders, l.now), l.tools(ctx, orders)), err
 }
 
 func (l look) requests(ctx context.Context) ([]attention.Entry, error) {

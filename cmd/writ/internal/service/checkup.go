@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
@@ -33,7 +34,7 @@ func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
 	if err := c.Run(ctx); err != nil {
 		return r, err
 	}
-	r.Entries = c.Entries
+	r.Entries = slices.Concat(c.Entries, s.checkToolCredentials(ctx))
 	if guests, _, _ := s.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
 		return r, nil
 	}

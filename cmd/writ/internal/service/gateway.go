@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
@@ -33,6 +34,8 @@ type gatewayServer struct {
 	server  *http.Server // nil unless it serves
 	relay   *gateway.Relay
 	callers *gateway.Callers
+	// checker tries the secrets that the service keeps for clients. Checkups may begin before the gateway does.
+	checker atomic.Pointer[gateway.Callers]
 	// end closes consoles, which may stay open indefinitely.
 	end context.CancelFunc
 
@@ -70,6 +73,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 		Host: host, Transport: transport, Now: clock.System{}.Now,
 		Clients: clients.current, Accepted: markKnown,
 	})
+	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: clock.System{}.Now}))
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
 		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
 		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,

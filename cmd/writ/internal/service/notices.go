@@ -3,11 +3,13 @@ package service
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/feed"
@@ -25,6 +27,7 @@ type notifier struct {
 		mu     sync.Mutex
 		at     time.Time
 		guests []request.Recycled
+		stale  atomic.Bool
 	}
 }
 
@@ -47,7 +50,7 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: collectors{s}.endOfLedger,
 		Streams: feed.NoticeStreams(),
-		Make:    s.feed().NoticeOf, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Make:    n.ofEvent, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 		Tracker: &s.watch.tracker,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
@@ -81,6 +84,14 @@ func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, le
 	}
 }
 
+// ofEvent returns the notice of an event, or nil.
+func (n *notifier) ofEvent(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
+	if notice.BeginsShortWait(e) {
+		n.bin.stale.Store(true)
+	}
+	return n.service.feed().NoticeOf(ctx, e)
+}
+
 // current returns notifications about the current state.
 func (n *notifier) current(ctx context.Context) []notice.Notice {
 	s := n.service
@@ -105,7 +116,7 @@ func (n *notifier) current(ctx context.Context) []notice.Notice {
 func (n *notifier) recycled(ctx context.Context, now time.Time) []request.Recycled {
 	n.bin.mu.Lock()
 	defer n.bin.mu.Unlock()
-	if now.Sub(n.bin.at).Abs() >= time.Minute {
+	if n.bin.stale.Swap(false) || now.Sub(n.bin.at).Abs() >= time.Minute {
 		if all, _, err := n.service.Desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
 			n.bin.at, n.bin.guests = now, all
 		}

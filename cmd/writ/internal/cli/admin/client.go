@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -258,14 +259,14 @@ func newGatewayClientRemoveCmd(a *app) *cobra.Command {
 longer works. Other credentials keep working without a name; to lock a client out, remove its
 token from the host.`,
 		Args: console.OneArg("the client's name"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.removeGatewayClient(f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.removeGatewayClient(cmd.Context(), f, args[0]) },
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	cmd.Flags().StringVar(&f.credential, "credential", "", "remove this credential alone")
 	return cmd
 }
 
-func (a *app) removeGatewayClient(f gatewayClientFlags, name string) error {
+func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, name string) error {
 	c, err := config.Load(f.config, os.Environ())
 	if err != nil {
 		return err
@@ -286,6 +287,11 @@ func (a *app) removeGatewayClient(f gatewayClientFlags, name string) error {
 	})
 	if err != nil {
 		return err
+	}
+	if service, err := apiclient.Local(c); err == nil {
+		for _, credential := range removed {
+			a.listOrdersOf(ctx, service, credential, "", "Without the name, these standing orders apply again. writ standing void ends them:")
+		}
 	}
 	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: name removed\n", strings.Join(removed, ", "))

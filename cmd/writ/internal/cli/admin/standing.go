@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 const standingExitCodes = `
@@ -133,6 +134,8 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
 					standingText(w, s)
+					a.listOrdersOf(cmd.Context(), c, s.Client, n, "These standing orders of the client stay in force. "+
+						"They don't take over the guests of a voided order with undo:")
 					warnOfOtherOrders(cmd.Context(), console.SafeWriter{W: a.Err}, c, s)
 				})
 		},
@@ -140,6 +143,24 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd
+}
+
+// listOrdersOf names a client's standing orders that haven't ended, except one, below a title.
+func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, except op.Nonce, title string) {
+	w := console.SafeWriter{W: a.Err}
+	var list requests.StandingList
+	if err := c.Get(ctx, "/v1/standing", &list); err != nil {
+		fmt.Fprintf(w, "\nCan't check whether %s has other standing orders: %v. See writ standing ls\n", client, err)
+		return
+	}
+	others := slices.DeleteFunc(list.StandingOrders, func(s requests.StandingOrder) bool {
+		state := standing.State(s.State)
+		return s.Client != client || s.Nonce == string(except) || state == standing.StateVoid || state == standing.StateExpired
+	})
+	if len(others) > 0 {
+		fmt.Fprintf(w, "\n%s\n", title)
+		standingListText(w, requests.StandingList{StandingOrders: others})
+	}
 }
 
 // warnOfOtherOrders names the other orders under which a client's guests still wait. After a renewal, people expect that voiding

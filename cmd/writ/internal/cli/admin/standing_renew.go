@@ -43,6 +43,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 				return err
 			}
 			order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
+			a.listOrdersOf(cmd.Context(), c, old.Client, old.Nonce, "For its guests, it overrules these standing orders:")
 			if err := a.Agree(cmd.Context(), yes, "\nRenew it?"); err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func newBinCmd(a *app) *cobra.Command {
@@ -77,7 +78,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
 			apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"),
-			size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
+			size, console.OneLine(request.ShownRequester(g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
 	for i := range list.Guests {

@@ -96,7 +96,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.NoUndo && r.State == string(request.StateOpen) {
 				state = request.NoBinLabel + ", " + state
 			}
-			asker := console.OneLine(r.RequestedBy)
+			asker := console.OneLine(request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason))
 			if r.ByAgent {
 				asker += " (AI agent)"
 			}

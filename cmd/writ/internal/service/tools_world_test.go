@@ -1,0 +1,95 @@
+package service_test
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+func editPolicy(w *servicetest.World, from, to string) {
+	text, err := os.ReadFile(w.Conf.Policy.Path)
+	sitetest.NoError(w.T, err)
+	sitetest.NoError(w.T, os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(text), from, to, 1)), 0o600))
+}
+
+func wantListed(w *servicetest.World, kind attention.Kind, text string) {
+	w.T.Helper()
+	got := service.EntriesOf(w.T, w.Service, kind)
+	if slices.ContainsFunc(got, func(e attention.Entry) bool { return strings.Contains(e.Text, text) }) != (text != "") {
+		w.T.Errorf("got %+v, want %q", got, text)
+	}
+}
+
+func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
+	t.Parallel()
+	hide := func(token, secret string) func(*servicetest.World) {
+		return func(w *servicetest.World) {
+			sitetest.NoError(w.T, w.Conf.ChangeGatewayClients(func(f *config.GatewayClients) error {
+				f.Clients[0], _ = config.NewGatewayToken("terraform", token, secret, time.Unix(0, 0))
+				return nil
+			}))
+		}
+	}
+	for want, spoil := range map[string]func(*servicetest.World){
+		"":                             hide("terraform@pve!tf", "secret"),
+		"rejects the secret":           hide("terraform@pve!tf", "an-old-secret"),
+		"its token is gone":            hide("terraform@pve!gone", ""),
+		"the gateway is off":           func(w *servicetest.World) { w.Conf.Serve.ProxmoxListen = "" },
+		"no role allows guest-destroy": func(w *servicetest.World) { editPolicy(w, "guest-destroy, ", "") },
+		"open_requests_per_caller":     func(w *servicetest.World) { w.Conf.Limits.OpenRequestsPerCaller = 1 },
+	} {
+		t.Run(want, func(t *testing.T) {
+			w := servicetest.NewSite(t)
+			w.NameClient("terraform")
+			spoil(w)
+			if w.Start(); w.Conf.Limits.OpenRequestsPerCaller == 1 {
+				w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
+			}
+			wantListed(w, attention.Tool, want)
+		})
+	}
+}
+
+func TestEndAndRevivalOfStandingOrderAreAnnounced(t *testing.T) {
+	t.Parallel()
+	w := servicetest.NewSite(t)
+	await := w.Hook(config.Notify{Name: "team"})
+	w.Start()
+	w.AllowOwn(5, op.GuestDestroy)
+	w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
+	await("request.waiting")
+	change := func(from, to string) {
+		sitetest.Stop(t, w.Service)
+		editPolicy(w, from, to)
+		w.Start()
+	}
+	change("standing: true", "standing: false")
+	await("of terraform@pve!tf has ended")
+	wantListed(w, attention.Tool, "the policy rejects it")
+	change("standing: false", "standing: true")
+	await("of terraform@pve!tf allows more")
+	wantListed(w, attention.Tool, "")
+	w.NameClient("terraform")
+	wantListed(w, attention.OrderEnds, "is now called terraform")
+}
+
+func TestGuestThatAStartHasKeptIsAnnounced(t *testing.T) {
+	t.Parallel()
+	w := servicetest.NewRecyclingWorld(t)
+	sitetest.Stop(t, w.Service)
+	await := w.Hook(config.Notify{Name: "team"})
+	w.Start()
+	w.Remove(911)
+	w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start")
+	sitetest.NoError(t, w.Service.Desk.Refresh(t.Context(), 911))
+	await("was kept, and won")
+}
