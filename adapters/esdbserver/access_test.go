@@ -147,7 +147,9 @@ func TestSupportedMethods(t *testing.T) {
 			}
 			var names []string
 			for _, m := range answer.GetMethods() {
-				names = append(names, m.GetMethodName())
+				if !strings.Contains(m.GetServiceName(), "persistent") {
+					names = append(names, m.GetMethodName())
+				}
 				if m.GetServiceName() != strings.ToLower(m.GetServiceName()) ||
 					!strings.HasPrefix(m.GetServiceName(), "event_store.client.") {
 					t.Errorf("got service %q, want the full name in lower case", m.GetServiceName())

@@ -7,11 +7,10 @@
 // engine may write to the ledger of operations. A writable server needs a store of its own.
 //
 // The server implements ServerFeatures, Streams (Read with catch-up subscriptions and, if writable,
-// Append, Delete and Tombstone), and Gossip for a single member. It answers BatchAppend and
-// persistent subscriptions with UNIMPLEMENTED and doesn't advertise them, so clients fall back to
-// Append or report the missing feature. It runs no projections, and rejects reads of their streams,
-// such as $ce-op, with INVALID_ARGUMENT. It serves KurrentDB's indexes $idx-ce-… and $idx-et-… as
-// filters.
+// Append, Delete and Tombstone), and Gossip for a single member. It doesn't advertise BatchAppend,
+// so clients fall back to Append, and it answers persistent subscriptions with UNIMPLEMENTED. It
+// serves the streams $ce-… and $et-… as a view, and rejects those of other projections with
+// INVALID_ARGUMENT. It serves KurrentDB's indexes $idx-ce-… and $idx-et-… as filters.
 //
 // What the protocol has and the event store lacks is stored as ordinary events, and applied by reads:
 //

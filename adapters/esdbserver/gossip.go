@@ -92,5 +92,5 @@ func (f *features) GetSupportedMethods(context.Context, *shared.Empty) (*serverf
 			methods = append(methods, &serverfeatures.SupportedMethod{ServiceName: streamsName, MethodName: name})
 		}
 	}
-	return &serverfeatures.SupportedMethods{EventStoreServerVersion: serverVersion, Methods: methods}, nil
+	return &serverfeatures.SupportedMethods{EventStoreServerVersion: serverVersion, Methods: append(methods, groupMethods()...)}, nil
 }

@@ -138,10 +138,10 @@ func (l *ledger) state(ctx context.Context, stream eventstore.StreamID) (streamS
 		s.newest = head
 		s.tombstoned = isTombstone(head)
 	}
-	if of, is := owner(stream); is {
+	if parent, ok := owner(stream); ok {
 		// In a metadata stream, only the newest event is visible.
 		s.meta.maxCount = 1
-		head, ok, err := l.head(ctx, of)
+		head, ok, err := l.head(ctx, parent)
 		s.tombstoned = ok && isTombstone(head)
 		return s, err
 	}

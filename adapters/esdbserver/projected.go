@@ -2,6 +2,7 @@ package esdbserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -11,10 +12,13 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// refuseProjected rejects a read that names a stream of EventStoreDB's system projections, or uses an index as a stream.
-// Nothing writes such streams here, so a subscriber would catch up at once and then miss every event. A stream with such
-// a name that a client has written is an ordinary one.
+// refuseProjected rejects a read that would catch up at once and then miss every event: one of a system projection that the
+// server lacks, one that uses an index as a stream, or one that filters $all for links. A stream with such a name that a client
+// has written is an ordinary one.
 func (s *streamsService) refuseProjected(ctx context.Context, r readRequest) error {
+	if isLinkStream(r.stream) {
+		return nil
+	}
 	names := []string{string(r.stream)}
 	if r.filter != nil {
 		names = r.filter.names
@@ -24,13 +28,12 @@ func (s *streamsService) refuseProjected(ctx context.Context, r readRequest) err
 		if instead == "" {
 			continue
 		}
-		state, err := s.ledger.state(ctx, eventstore.StreamID(name))
+		_, err := s.view.Store.Head(ctx, eventstore.StreamID(name))
+		if errors.Is(err, eventstore.ErrStreamNotFound) {
+			return fail(codes.InvalidArgument, "this server stores no events under the name %q; use $all %s", name, instead)
+		}
 		if err != nil {
 			return err
-		}
-		if !state.tombstoned && state.last < 0 {
-			return fail(codes.InvalidArgument,
-				"%q is no stream here, because this server runs no projections; use $all %s", name, instead)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-func TestStreamsOfProjectionsAreRefused(t *testing.T) {
+func TestStreamsOfOtherProjectionsAreRefused(t *testing.T) {
 	n := writable(t)
 	n.must(t, "op-1", noStream, event("OpFailed", "x"))
 	n.must(t, "open", noStream, event("OpFailedAgain", "y"))
@@ -23,7 +23,6 @@ func TestStreamsOfProjectionsAreRefused(t *testing.T) {
 	}
 	defer client.Close()
 	for stream, hint := range map[string]string{
-		"$ce-op": `stream prefix "op-"`, "$et-OpFailed": "match ^OpFailed$",
 		"$category-op": `stream prefix "op-"`, "$bc-1": "$correlationId", "$streams": "revision 0",
 	} {
 		if _, err := client.SubscribeToStream(t.Context(), stream, esdb.SubscribeToStreamOptions{}); err == nil ||

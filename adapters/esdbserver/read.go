@@ -16,7 +16,8 @@ import (
 type streamsService struct {
 	streams.UnimplementedStreamsServer
 
-	ledger   *ledger
+	ledger   *ledger // reads the view
+	view     *linkView
 	writer   *writer         // nil: read-only
 	stopping context.Context //nolint:containedctx // ends subscriptions when the server stops
 }

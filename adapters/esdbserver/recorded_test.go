@@ -286,6 +286,8 @@ func compared(answers []any) []string {
 	return texts
 }
 
+var linkPositions = regexp.MustCompile(`"\$c":\d+,"\$p":\d+,`)
+
 func plain(v any) any {
 	switch v := v.(type) {
 	case []any:
@@ -310,6 +312,12 @@ func plain(v any) any {
 		// The server chooses the ids of its own events.
 		if kind, _ := out["metadata"].(map[string]any); kind["type"] == "$streamDeleted" || kind["type"] == "$metadata" {
 			delete(out, "id")
+		}
+		// It also chooses the ids of a projection's links, and the positions in their metadata.
+		encoded, _ := out["custom_metadata"].(string)
+		if raw, err := base64.StdEncoding.DecodeString(encoded); err == nil && linkPositions.Match(raw) {
+			delete(out, "id")
+			out["custom_metadata"] = linkPositions.ReplaceAllString(string(raw), "")
 		}
 		return out
 	case string:
@@ -367,7 +375,7 @@ func TestRecordedAnswers(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	known := differences(t)
-	for _, group := range []string{"append", "delete", "read", "all", "subscribe"} {
+	for _, group := range []string{"append", "delete", "read", "all", "subscribe", "links"} {
 		t.Run(group, func(t *testing.T) {
 			t.Parallel()
 			store := newSystemStore()

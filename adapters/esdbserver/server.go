@@ -74,7 +74,6 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
-	l := &ledger{store: cfg.Store, now: cfg.Clock}
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{stop: stop, writes: func() int64 { return 0 }}
 	auth := newAuthInterceptor(cfg.Users, cfg.Log)
@@ -90,14 +89,16 @@ func New(cfg Config) (*Server, error) {
 		grpc.MaxConcurrentStreams(maxCalls),
 		grpc.ChainUnaryInterceptor(auth.unary),
 		grpc.ChainStreamInterceptor(auth.stream),
+		grpc.UnknownServiceHandler(rejectUnknown),
 	}
 	if cfg.TLS != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(cfg.TLS)))
 	}
 	s.grpc = grpc.NewServer(append(options, cfg.Options...)...)
-	service := &streamsService{ledger: l, stopping: stopping}
+	view := newLinkView(cfg.Store)
+	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock}, view: view, stopping: stopping}
 	if cfg.Writer != nil {
-		service.writer = &writer{ledger: l, store: cfg.Writer}
+		service.writer = &writer{ledger: &ledger{store: cfg.Store, now: cfg.Clock}, store: cfg.Writer}
 		s.writes = service.writer.underWay.Load
 	}
 	streams.RegisterStreamsServer(s.grpc, service)

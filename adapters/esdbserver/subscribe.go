@@ -52,7 +52,9 @@ func (v *subscription) run(ctx context.Context) error {
 	}
 	filter := eventstore.Filter{} // checkpoints count all events
 	if !v.all {
-		filter.StreamPrefixes = []string{string(v.stream)}
+		if !isLinkStream(v.stream) {
+			filter.StreamPrefixes = []string{string(v.stream)}
+		}
 		if err := v.catchUp(ctx); err != nil {
 			return err
 		}
@@ -61,7 +63,9 @@ func (v *subscription) run(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case n.Kind == eventstore.NewEvent:
-			err = v.see(ctx, n.Event)
+			if n.Event, err = v.service.view.seenIn(ctx, v.stream, n.Event); err == nil {
+				err = v.see(ctx, n.Event)
+			}
 		case n.Kind == eventstore.CaughtUp:
 			err = v.sendCaughtUp()
 		}

@@ -36,8 +36,8 @@ func at(last int64) eventstore.Expected {
 func (w *writer) write(
 	ctx context.Context, stream eventstore.StreamID, s streamState, events []eventstore.Proposed,
 ) (eventstore.Appended, error) {
-	if of, is := owner(stream); is {
-		return w.writeMetadata(ctx, stream, of, s, events)
+	if parent, ok := owner(stream); ok {
+		return w.writeMetadata(ctx, stream, parent, s, events)
 	}
 	done, err := w.put(ctx, stream, s.last, events)
 	if err != nil || !s.deleted() {

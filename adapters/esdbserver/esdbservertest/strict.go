@@ -29,6 +29,8 @@ type Options struct {
 	// Ordinary users are not administrators: they can't use streams whose names begin with $, and
 	// read $all only if its access list names them. All users must be in [esdbserver.Config.Users].
 	Ordinary []string
+	// Projections lets ordinary users read $ce-… and $et-…, as a database with system projections does.
+	Projections bool
 }
 
 // Strict configures a server that is as strict as EventStoreDB where esdbserver is lenient. The
@@ -39,6 +41,7 @@ func Strict(store eventstore.Store, o Options) esdbserver.Config {
 		grpc.MaxConcurrentStreams(100),
 		grpc.ChainStreamInterceptor(func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 			c := &call{ServerStream: ss, store: s, ordinary: o.Ordinary, reads: info.FullMethod == streams.Streams_Read_FullMethodName}
+			c.projections = o.Projections
 			c.ctx = context.WithValue(ss.Context(), callKey{}, c)
 			defer c.show()
 			return next(srv, c)
@@ -49,10 +52,11 @@ func Strict(store eventstore.Store, o Options) esdbserver.Config {
 // A call checks what the client sends, and adapts what the server answers.
 type call struct {
 	grpc.ServerStream
-	ctx      context.Context //nolint:containedctx // grpc.ServerStream has one
-	store    *delayedStore
-	ordinary []string
-	reads    bool
+	ctx         context.Context //nolint:containedctx // grpc.ServerStream has one
+	store       *delayedStore
+	ordinary    []string
+	reads       bool
+	projections bool
 
 	stream     eventstore.StreamID   // append: its stream
 	hidden     []eventstore.StreamID // append: streams whose new events are invisible
@@ -160,6 +164,10 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 func (c *call) authorize(stream eventstore.StreamID) error {
 	user := c.user()
 	if !slices.Contains(c.ordinary, user) || !strings.HasPrefix(strings.TrimPrefix(string(stream), "$$"), "$") {
+		return nil
+	}
+	hasLinks := strings.HasPrefix(string(stream), "$ce-") || strings.HasPrefix(string(stream), "$et-")
+	if hasLinks && c.projections && c.reads {
 		return nil
 	}
 	if stream == "$all" && c.reads {

@@ -1,8 +1,8 @@
-// Follows the ops of a ledger with the EventStoreDB client for Node, and shows
+// Follows the ops of a ledger with the KurrentDB client for Node, and shows
 // what every subscriber needs: a checkpoint, a filter, and going on by itself
 // after the subscription was dropped.
 //
-//   SUBSCRIBE_TO='esdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' \
+//   SUBSCRIBE_TO='kurrentdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' \
 //     node subscribe.mjs ops.checkpoint [op-]
 //
 // With --request NONCE it follows one request instead, from the click to the end.
@@ -15,7 +15,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { AccessDeniedError, EventStoreDBClient, START, excludeSystemEvents, streamNameFilter } from "@eventstore/db-client";
+import { AccessDeniedError, KurrentDBClient, START, excludeSystemEvents, streamNameFilter } from "@kurrent/kurrentdb-client";
 
 const minPause = 500; // milliseconds before the first try to subscribe again
 const maxPause = 30_000;
@@ -110,7 +110,7 @@ async function subscribe(client, fromPosition, came) {
   }
 }
 
-const client = EventStoreDBClient.connectionString(process.env.SUBSCRIBE_TO ?? "");
+const client = KurrentDBClient.connectionString(process.env.SUBSCRIBE_TO ?? "");
 for (let pause = minPause; !stop.signal.aborted; pause = Math.min(2 * pause, maxPause)) {
   const from = load();
   let dropped = new Error("the server ended the subscription");
