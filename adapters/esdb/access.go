@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+	"google.golang.org/grpc/codes"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 )
@@ -21,10 +22,10 @@ const (
 )
 
 // Allow permits an account to read $all, which by default only administrators may. o needs an
-// administrator's credentials. With alone, all other accounts except administrators lose access to
-// streams whose names don't begin with $, unless the stream has its own access list. Other settings in
+// administrator's credentials. If exclusive is set, all other accounts except administrators lose access
+// to streams whose names don't begin with $, unless the stream has its own access list. Other settings in
 // these lists are kept.
-func Allow(ctx context.Context, o Options, account string, alone bool) error {
+func Allow(ctx context.Context, o Options, account string, exclusive bool) error {
 	t, err := parse(o)
 	if err != nil {
 		return err
@@ -35,7 +36,7 @@ func Allow(ctx context.Context, o Options, account string, alone bool) error {
 	if err := c.change(ctx, allMetadata, "$metadata", func(all fields) error { return all.allow("$acl", account) }); err != nil {
 		return fmt.Errorf("allow %s to read $all: %w", account, err)
 	}
-	if !alone {
+	if !exclusive {
 		return nil
 	}
 	if err := c.change(ctx, defaultLists, "settings", func(all fields) error {
@@ -52,6 +53,29 @@ func Allow(ctx context.Context, o Options, account string, alone bool) error {
 		return fmt.Errorf("restrict access to %s: %w", account, err)
 	}
 	return nil
+}
+
+// HasProjections reports whether system projections have linked to the ledger's events. Every account may read such links, and the
+// database resolves them without checking the access list of their target.
+func (s *Store) HasProjections(ctx context.Context) (bool, error) {
+	// Each projection can run without the others, and each stream can be closed on its own. The first two link to the ledger's own
+	// record, so they exist before the first op.
+	for _, stream := range []eventstore.StreamID{"$ce-writ", "$et-" + ledgerCreated, "$ce-op", "$et-OpStarted", "$streams"} {
+		err := s.repeat(ctx, func(ctx context.Context, l *nodeConn) error {
+			_, err := s.client.headOver(ctx, l, stream)
+			return err
+		})
+		if err == nil {
+			return true, nil
+		}
+		// If the stream is missing, the database denies ordinary accounts access, and writ's own server may reject the name.
+		call, ok := errors.AsType[*callError](err)
+		isRejected := ok && (call.code == codes.PermissionDenied || call.code == codes.InvalidArgument)
+		if !isRejected && !errors.Is(err, eventstore.ErrStreamNotFound) {
+			return false, fmt.Errorf("look for the database's projections: read %s: %w", stream, err)
+		}
+	}
+	return false, nil
 }
 
 // fields holds a JSON object, most of which is written back unchanged.

@@ -43,7 +43,7 @@ func TestServiceWithEventStoreDB(t *testing.T) {
 	database, user, password := os.Getenv(databaseVariable), os.Getenv(databaseUserVariable), os.Getenv(databasePasswordVariable)
 	administrator := ""
 	if database == "" {
-		database, user, password, administrator = strictDatabase(t)
+		database, user, password, administrator = strictDatabase(t, false)
 	}
 	if password != "" {
 		whole, err := filepath.Abs(password)
@@ -121,12 +121,14 @@ roles:
 
 // strictDatabase is a server as strict as EventStoreDB, with an ordinary account and
 // an administrator.
-func strictDatabase(t *testing.T) (connection, user, passwordFile, administratorFile string) {
+func strictDatabase(t *testing.T, projections bool) (connection, user, passwordFile, administratorFile string) {
 	t.Helper()
 	files := selfSigned(t)
 	passwordFile, administratorFile = writtest.File(t, "writ.password", "ordinary\n"), writtest.File(t, "admin.password", "administrator\n")
 	behind := storetest.NewMemory("0000000000000000").Served()
-	cfg := esdbservertest.Strict(behind, esdbservertest.Options{Delay: 2 * time.Millisecond, Ordinary: []string{"writ"}})
+	cfg := esdbservertest.Strict(behind, esdbservertest.Options{
+		Delay: 2 * time.Millisecond, Ordinary: []string{"writ"}, Projections: projections,
+	})
 	cfg.Users = map[string]esdbserver.Password{"admin": "administrator", "writ": "ordinary"}
 	server, err := eventserver.Start("127.0.0.1:0", cfg, config.EventAccess{Cert: files.CertFile, Key: files.KeyFile})
 	must(t, err)

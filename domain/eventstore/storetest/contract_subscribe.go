@@ -240,9 +240,8 @@ func (s Suite) checkpoints(t *testing.T) {
 	w := f.follow(t, eventstore.Cursor{}, f.mine("rare"))
 	w.toCaughtUp(t)
 	rest, expected := f.stream("rest"), eventstore.NoStream()
-	var last eventstore.Appended
 	for range 200 { // more than any store searches without a checkpoint
-		last = f.add(t, rest, expected, several(eventstore.MaxAppendEvents)...)
+		last := f.add(t, rest, expected, several(eventstore.MaxAppendEvents)...)
 		expected = eventstore.At(last.Revision)
 	}
 	want := f.grow(t, 1, f.stream("rare"))
@@ -253,8 +252,9 @@ func (s Suite) checkpoints(t *testing.T) {
 			continue
 		}
 		searched++
-		if p, ok := n.At.Position(); !ok || p > last.Position {
-			t.Fatalf("got a checkpoint at %d, %t, but the next event that passes is after %d", p, ok, last.Position)
+		// A database with projections writes links between our events, and may report the position of a link.
+		if p, ok := n.At.Position(); !ok || p >= want[0].Position {
+			t.Fatalf("got a checkpoint at %d, %t, but the next event that passes is at %d", p, ok, want[0].Position)
 		}
 	}
 	if searched == 0 {

@@ -227,3 +227,11 @@ func (r DiskSpace) String() string {
 	return fmt.Sprintf("%s free; %s must stay free to merge the ledger's tables, "+
 		"and %s to record how ops end (limits.disk_reserve)", r.Free, r.Merging, r.Ends)
 }
+
+// What commands say if [esdb.Store.HasProjections] reports true.
+const (
+	ProjectionsRisk = "the database has system projections, so every account can read whole writs through streams such as " +
+		"$ce-op and $et-OpStarted"
+	ProjectionsRemedy = "create no account that you don't trust, or use a database without projections " +
+		"(docs/security.md, A ledger in EventStoreDB)"
+)

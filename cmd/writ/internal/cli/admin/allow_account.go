@@ -28,6 +28,8 @@ type allowFlags struct {
 type allowAccountResult struct {
 	Account string `json:"account"`
 	Alone   bool   `json:"alone"` // no other account may read or write the ledger's streams
+	// Projections reports that every account can still read the events, through the links of system projections.
+	Projections bool `json:"projections,omitzero"`
 }
 
 func newAllowAccountCmd(a *app) *cobra.Command {
@@ -41,7 +43,8 @@ access list of $all, as an administrator. Create the account first with the data
 
 By default every account can read, write, truncate and delete streams. With --alone only this
 account and administrators can, except for streams with their own access list or a name that
-begins with $.`,
+begins with $. If the database runs system projections, every account can still read all events
+through their streams, and the command warns about that.`,
 		Example: `  writ store allow-account --administrator-password-file admin.password --alone`,
 		Args:    console.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.allowAccount(cmd.Context(), f) },
@@ -85,24 +88,34 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 	if err := esdb.Allow(ctx, admin, account, f.alone); err != nil {
 		return err
 	}
-	if err := awaitAccess(ctx, own); err != nil {
+	store, err := esdb.Open(ctx, own)
+	if err == nil {
+		defer func() { _ = store.Close() }() // it is only read
+		err = awaitAccess(ctx, store)
+	}
+	if err != nil {
 		return fmt.Errorf("the access list names %s, but it can't use the ledger yet: %w", account, err)
 	}
-	return a.Show(allowAccountResult{account, f.alone}, func(w io.Writer) {
+	projections, err := store.HasProjections(ctx)
+	if err != nil {
+		return err
+	}
+	return a.Show(allowAccountResult{account, f.alone, projections}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s may read the whole database.\n", account)
-		if f.alone {
+		switch {
+		case f.alone && projections:
+			fmt.Fprintln(w, "No other account but administrators may change its streams.")
+		case f.alone:
 			fmt.Fprintln(w, "No other account but administrators may use its streams.")
+		}
+		if projections {
+			fmt.Fprintf(w, "Warning: %s.\nTo keep writs private, %s.\n", ledger.ProjectionsRisk, ledger.ProjectionsRemedy)
 		}
 	})
 }
 
 // awaitAccess waits until the database applies its new access list.
-func awaitAccess(ctx context.Context, own esdb.Options) error {
-	store, err := esdb.Open(ctx, own)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = store.Close() }() // it was only read
+func awaitAccess(ctx context.Context, store *esdb.Store) error {
 	for tries := 1; ; tries++ {
 		err := error(nil)
 		for _, err = range store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -134,6 +135,9 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	}
 	dr.checkPolicyInForce(ctx, store)
 	dr.checkFeatures(ctx, store)
+	if database, ok := store.Store.(*esdb.Store); ok {
+		dr.checkProjections(ctx, database)
+	}
 	if store.Embedded == nil {
 		return
 	}
@@ -148,6 +152,19 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 		dr.diagnosis.add(Warn, "disk", "make room", "%s; below that nothing is claimed", r)
 	default:
 		dr.diagnosis.ok("disk", "%s", r)
+	}
+}
+
+// checkProjections warns if the database's projections let other accounts read the ledger.
+func (dr *doctor) checkProjections(ctx context.Context, database *esdb.Store) {
+	const check = "projections"
+	switch found, err := database.HasProjections(ctx); {
+	case err != nil:
+		dr.diagnosis.add(Warn, check, "", "%v", err)
+	case found:
+		dr.diagnosis.add(Warn, check, ledger.ProjectionsRemedy, "%s", ledger.ProjectionsRisk)
+	default:
+		dr.diagnosis.ok(check, "none of the database's system projections links to the ledger")
 	}
 }
 
