@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -52,7 +53,9 @@ type Config struct {
 	Ledger route.Ledger
 	// StoreName is part of each cursor, because positions are only valid in one store.
 	StoreName string
-	Queue     ops.RecoveryQueue
+	// Forks are the positions at which the ledger was restored.
+	Forks []journal.Fork
+	Queue ops.RecoveryQueue
 	// QueueLag returns the progress of the queue.
 	QueueLag func() projections.Lag
 
@@ -143,7 +146,7 @@ func New(cfg Config) (*API, error) {
 	a := &API{
 		Routes: &route.Routes{
 			API: humago.New(mux, openAPIConfig(cfg.Version)), Callers: who,
-			Ledger: cfg.Ledger, StoreName: cfg.StoreName, QueueLag: cfg.QueueLag, Log: cfg.Log, Now: cfg.Now,
+			Ledger: cfg.Ledger, StoreName: cfg.StoreName, Forks: cfg.Forks, QueueLag: cfg.QueueLag, Log: cfg.Log, Now: cfg.Now,
 		},
 		cfg: cfg, mux: mux, slots: make(chan struct{}, cfg.MaxConcurrent),
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -208,6 +209,7 @@ var rows = []Row{
 	}),
 	row(op.TypeAlive, op.AliveStream(""), agentAlive),
 	row(seal.TypeSealed, seal.Stream, func(e *seal.Sealed) string { return e.Seal.String() }, collect(notice.SealEvent)),
+	row(journal.TypeForked, journal.HistoryStream, func(e *journal.Forked) string { return "a restore began the history " + e.History }),
 	row(op.TypeRollbackAccepted, op.LedgerStream, func(e *op.RollbackAccepted) string {
 		return fmt.Sprintf("%s accepted an older copy of the ledger: %s", e.By, e.Reason)
 	}, collect(notice.AlarmEvent)),

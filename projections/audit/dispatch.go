@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -174,6 +175,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.releaseEvent(e)
 	case stream == gate.PolicyStream:
 		a.policyEvent(e)
+	case stream == journal.HistoryStream:
+		if w.follow(e) {
+			decode[journal.Forked](w.tally, e, journal.TypeForked)
+		}
 	case stream == op.LedgerStream:
 		a.ledgerEvent(e)
 	case stream == seal.Stream:
@@ -219,7 +224,7 @@ func (a *auditor) route(e *eventstore.Recorded) {
 func ours(typ string) bool {
 	switch typ {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
-		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
+		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, request.TypeDrafted,
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut:

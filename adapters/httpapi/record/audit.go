@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"time"
 
@@ -116,7 +117,7 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		}
 		route.RecordStreaming(w)
 		w.Header().Set("Content-Type", kind)
-		w.Header().Set(route.LedgerHeader, a.LedgerText())
+		w.Header().Set(route.LedgerHeader, a.HistoryText(math.MaxUint64))
 		if r.Method == http.MethodHead {
 			return
 		}

@@ -64,7 +64,7 @@ func (a *api) registerEvents() {
 			"The event end (data: a problem) says why the service ends the stream. Clients that read nothing for 10 s are disconnected. " +
 			"Reconnect with the last id received.",
 	}, LedgerEvent{}, "", map[int]string{
-		412: "The cursor belongs to another ledger or store, or points past the end of this ledger.",
+		412: "The cursor belongs to another ledger or store, points past the end of this ledger, or was lost in a restore.",
 		429: "The caller exceeded its rate limit, or has too many open streams.",
 		503: "The service is stopping, there are too many subscribers, or the ledger is unavailable.",
 	}, route.ScopeRead)

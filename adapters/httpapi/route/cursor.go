@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -20,7 +22,39 @@ const LedgerHeader = "Writ-Ledger"
 // two.
 func (a *Routes) CursorText(c eventstore.Cursor) string {
 	p, _ := c.Position()
-	return fmt.Sprintf("%s:%d", a.LedgerText(), p)
+	return fmt.Sprintf("%s:%d", a.HistoryText(p), p)
+}
+
+// HistoryText identifies the ledger, its store, and the history to which a position belongs. A restore uses positions a second time,
+// so the store's name gets a suffix from there on.
+func (a *Routes) HistoryText(p eventstore.Position) string {
+	for _, fork := range slices.Backward(a.Forks) {
+		if fork.Position <= p {
+			return a.LedgerText() + historyMark + fork.History
+		}
+	}
+	return a.LedgerText()
+}
+
+// historyMark separates the names of store and history. URLs needn't escape it.
+const historyMark = "~"
+
+// checkHistory rejects a position that a restore has lost. The first history has no name.
+func (a *Routes) checkHistory(history string, p eventstore.Position) *Problem {
+	next := 1 + slices.IndexFunc(a.Forks, func(f journal.Fork) bool { return f.History == history })
+	var resume string
+	switch {
+	case history != "" && next == 0:
+		resume = "start" // the record of where that history began is lost too
+	case next < len(a.Forks) && p >= a.Forks[next].Position:
+		resume = a.CursorText(eventstore.After(a.Forks[next].Position))
+	default:
+		return nil
+	}
+	lost := NewProblem(http.StatusPreconditionFailed, CursorLost,
+		"the ledger was restored from a backup that lacks the event at this cursor: resume with from="+resume)
+	lost.Resume = resume
+	return lost
 }
 
 // LedgerText identifies the ledger and its store.
@@ -28,8 +62,8 @@ func (a *Routes) LedgerText() string {
 	return fmt.Sprintf("%s:%s", a.Ledger.LedgerID(), a.StoreName)
 }
 
-// ReadCursor parses a cursor. It rejects those of another ledger or store, and those beyond the end: such a
-// client has seen events that this ledger lacks.
+// ReadCursor parses a cursor. It rejects those of another ledger or store. It also rejects those that a restore has lost, and those
+// beyond the end: such a client has seen events that this ledger lacks.
 func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventstore.Cursor, *Problem) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 || parts[0] == "" || parts[1] == "" {
@@ -43,13 +77,17 @@ func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventst
 			location, fmt.Errorf("the cursor's position must be a decimal number without sign or leading zeros"),
 		)
 	}
-	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || parts[1] != a.StoreName {
+	store, history, _ := strings.Cut(parts[1], historyMark)
+	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || store != a.StoreName {
 		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, ForeignCursor, fmt.Sprintf(
 			"the cursor belongs to ledger %s in store %s, but this is ledger %s in store %s: start again with from=start",
 			Clip(parts[0]), Clip(parts[1]), ledger, a.StoreName))
 	}
 	if p == 0 {
 		return eventstore.Cursor{}, nil
+	}
+	if lost := a.checkHistory(history, eventstore.Position(p)); lost != nil {
+		return eventstore.Cursor{}, lost
 	}
 	at := eventstore.After(eventstore.Position(p))
 	switch known, err := a.Reaches(ctx, at); {

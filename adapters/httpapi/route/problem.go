@@ -41,6 +41,7 @@ const (
 	RateLimited    = "rate-limited"     // the caller exceeded its rate limit
 	ForeignCursor  = "foreign-cursor"   // the cursor belongs to another ledger or store
 	CursorAhead    = "cursor-ahead"     // the cursor points past the ledger's end
+	CursorLost     = "cursor-lost"      // the cursor points to an event that a restore has lost
 	ViewBehind     = "view-behind"      // the view didn't reach at_least in time
 	Conflict       = "conflict"         // doesn't fit the op's state
 	InFlight       = "in-flight"        // too late: the op is in flight
@@ -70,6 +71,8 @@ type Problem struct {
 	Attempt    int    `json:"attempt,omitzero" doc:"The number of the attempt, from 1."`
 	State      string `json:"state,omitempty" doc:"The operation's state on record." enum:"absent,started,launching,task-running,succeeded,failed,voided"`
 	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. The same writ can run again only after effect none." enum:"none,done,partial,unknown"`
+
+	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 
 	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"Which fields are invalid."`
 

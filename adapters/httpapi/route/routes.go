@@ -17,6 +17,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
@@ -36,6 +37,8 @@ type Routes struct {
 	Ledger  Ledger
 	// StoreName is part of each cursor, because positions are only valid in one store.
 	StoreName string
+	// Forks are the positions at which the ledger was restored.
+	Forks []journal.Fork
 	// QueueLag returns the progress of the recovery queue.
 	QueueLag func() projections.Lag
 	Log      *slog.Logger

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -31,6 +32,9 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 	_, _ = rand.Read(id[:])
 	accepted := op.RollbackAccepted{
 		Audience: hex.EncodeToString(id[:]), At: clock.System{}.Now(), By: console.UserName(), Reason: reason, Attempts: lost,
+	}
+	if err := journal.RecordFork(ctx, l, journal.Forked{History: accepted.Audience, At: accepted.At}); err != nil {
+		return "", err
 	}
 	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {
 		return leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)

@@ -136,7 +136,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	}
 	return httpapi.Config{
 		Engine: keepingEngine{s.Engine, s.Desk, s.views.opsInFlight},
-		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
+		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
 			People: h.people, Removed: s.pastPolicies.Removed,

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 // A ledgerPart opens the ledger.
@@ -36,6 +37,9 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 			case <-ctx.Done():
 			}
 		})
+	}
+	if s.forks, err = journal.ReadForks(ctx, store); err != nil {
+		return err
 	}
 	s.provenance, err = leader.ReadProvenance(ctx, store)
 	return err

@@ -69,6 +69,7 @@ type Service struct {
 	tracer         *tracing.Tracer // nil unless ops are traced
 	trust          *hosttrust.Trust
 	provenance     leader.Provenance
+	forks          []journal.Fork
 	features       eventstore.Store // the ledger, for what older versions may not be able to read
 	policies       *engine.PolicyBook
 	pastPolicies   *engine.PolicyHistory
