@@ -18,3 +18,6 @@ func GiveToOwnerOf(string, ...string) error { return nil }
 
 // CheckOnlyRootWrites does nothing where the service doesn't run.
 func CheckOnlyRootWrites(...string) error { return nil }
+
+// Owner returns 0 where the service doesn't run.
+func Owner(string) uint32 { return 0 }

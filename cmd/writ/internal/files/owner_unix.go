@@ -109,3 +109,12 @@ func GiveToOwnerOf(folder string, made ...string) error {
 	}
 	return nil
 }
+
+// Owner returns the id of the user who owns a file. It returns 0, as for root, if the file is missing.
+func Owner(path string) uint32 {
+	var s syscall.Stat_t
+	if syscall.Stat(path, &s) != nil {
+		return 0
+	}
+	return s.Uid
+}
