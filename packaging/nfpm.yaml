@@ -21,12 +21,9 @@ contents:
   - {src: "built/completion/writ.zsh", dst: /usr/share/zsh/vendor-completions/_writ, file_info: {mode: 0644}, packager: deb}
   - {src: "built/completion/writ.zsh", dst: /usr/share/zsh/site-functions/_writ, file_info: {mode: 0644}, packager: rpm}
   - {src: "built/completion/writ.fish", dst: /usr/share/fish/vendor_completions.d/writ.fish, file_info: {mode: 0644}}
-  - {src: "source/packaging/writ.service", dst: /usr/lib/systemd/system/writ.service, file_info: {mode: 0644}, packager: rpm}
-  - {src: "source/packaging/writ.service", dst: /lib/systemd/system/writ.service, file_info: {mode: 0644}, packager: deb}
-  - {src: "source/packaging/writ-certificate.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}, packager: rpm}
-  - {src: "source/packaging/writ-certificate.*", dst: /lib/systemd/system/, file_info: {mode: 0644}, packager: deb}
-  - {src: "source/packaging/writ-trust.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}, packager: rpm}
-  - {src: "source/packaging/writ-trust.*", dst: /lib/systemd/system/, file_info: {mode: 0644}, packager: deb}
+  - {src: "source/packaging/writ.service", dst: /usr/lib/systemd/system/writ.service, file_info: {mode: 0644}}
+  - {src: "source/packaging/writ-certificate.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}}
+  - {src: "source/packaging/writ-trust.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}}
   - {src: "source/packaging/sysusers.conf", dst: /usr/lib/sysusers.d/writ.conf, file_info: {mode: 0644}}
   - {src: "source/cmd/writ/internal/config/shipped.yaml", dst: /etc/writ/writ.yaml, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: "source/cmd/writ/internal/config/shipped_policy.yaml", dst: /etc/writ/policy.yaml, type: "config|noreplace", file_info: {mode: 0644}}

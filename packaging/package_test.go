@@ -276,7 +276,19 @@ func TestUpgraded(t *testing.T) {
 	was := nonces(old.get(t, ops))
 	old.stop(t)
 
+	const enabled = "/etc/systemd/system/multi-user.target.wants/writ.service"
+	sh(t, "mkdir", "-p", filepath.Dir(enabled))
+	sh(t, "ln", "-sf", "/lib/systemd/system/writ.service", enabled)
+	t.Cleanup(func() { _ = os.Remove(enabled) })
+
 	sh(t, "dpkg", "-i", release)
+	sh(t, "systemctl", "--root=/", "is-enabled", "writ.service")
+	if unit, _ := os.Readlink(enabled); unit != "/usr/lib/systemd/system/writ.service" {
+		t.Errorf("after the upgrade, the enabled unit is %q", unit)
+	}
+	if files := sh(t, "dpkg", "-L", "writ"); strings.Contains(files, "\n/lib/") {
+		t.Errorf("Debian 13 forbids files under /lib:\n%s", files)
+	}
 	if text, err := os.ReadFile(etc + "/writ.yaml"); err != nil || !bytes.Equal(text, mine) {
 		t.Errorf("the upgrade has changed the configuration: %v\n%s", err, text)
 	}
@@ -287,13 +299,15 @@ func TestUpgraded(t *testing.T) {
 	next.stop(t)
 }
 
-// older returns today's package with the first release's program.
+// older returns today's package with the first release's program, and with the units where that release had them.
 func older(t *testing.T, release, program string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "older")
 	sh(t, "dpkg-deb", "-R", release, dir)
 	sh(t, "install", "-m", "0755", program, dir+"/usr/bin/writ")
 	sh(t, "sed", "-i", "s/^Version: .*/Version: 0.0.1-1/", dir+"/DEBIAN/control")
+	sh(t, "mkdir", dir+"/lib")
+	sh(t, "mv", dir+"/usr/lib/systemd", dir+"/lib")
 	sh(t, "rm", "-f", dir+"/DEBIAN/md5sums")
 	sh(t, "dpkg-deb", "-Znone", "-b", dir, dir+".deb")
 	return dir + ".deb"

@@ -162,8 +162,8 @@ func (m *machine) renewsCertificate() {
 		m.t.Errorf("calls of systemctl:\n%s", calls)
 	}
 	m.certifyNode()
-	m.run("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/writ-certificate.timer")
-	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /lib/systemd/system/writ-certificate.service)`)
+	m.run("systemd-analyze", "verify", "--man=no", "/usr/lib/systemd/system/writ-certificate.timer")
+	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/writ-certificate.service)`)
 	copied := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/certificate.pem")
 	if !strings.HasPrefix(copied, m.run("cat", "/etc/pve/local/pveproxy-ssl.pem")) {
 		m.t.Error("the service doesn't have the new certificate")
@@ -177,8 +177,8 @@ func (m *machine) followsCustomCertificate() {
 		m.t.Errorf("calls of systemctl:\n%s", calls)
 	}
 	m.certify(&x509.Certificate{DNSNames: []string{"other.example.org"}}, "/etc/pve/local/pveproxy-ssl")
-	m.run("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/writ-trust.timer")
-	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /lib/systemd/system/writ-trust.service)`)
+	m.run("systemd-analyze", "verify", "--man=no", "/usr/lib/systemd/system/writ-trust.timer")
+	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/writ-trust.service)`)
 	if record := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/host-trust.yaml"); !strings.Contains(record, "other.example.org") {
 		m.t.Errorf("the service can't know the new certificate:\n%s", record)
 	}
@@ -204,7 +204,7 @@ echo "$*" >>"$here/calls"
 [ "$1" != daemon-reload ] || exit 0
 for unit; do :; done
 [ "$unit" != writ ] || unit=writ.service
-[ -f "/lib/systemd/system/$unit" ]
+[ -f "/usr/lib/systemd/system/$unit" ]
 case $1 in start | stop | restart) ;; *) exit 0 ;; esac
 if [ -e "$here/pid" ]; then
   pid=$(cat "$here/pid") && rm "$here/pid" && kill "$pid"
@@ -216,7 +216,7 @@ for secret in /etc/writ/credentials/*; do install -o writ -m 0400 "$secret" "$he
 cd /var/lib/writ
 : >"$here/out"
 env -i CREDENTIALS_DIRECTORY="$here/credentials" SSL_CERT_FILE="$SSL_CERT_FILE" setsid setpriv --reuid writ --regid writ --clear-groups --no-new-privs \
-  $(sed -n 's/^ExecStart=//p' "/lib/systemd/system/$unit") >"$here/out" 2>>"$here/log" </dev/null &
+  $(sed -n 's/^ExecStart=//p' "/usr/lib/systemd/system/$unit") >"$here/out" 2>>"$here/log" </dev/null &
 echo $! >"$here/pid"
 until [ -s "$here/out" ]; do kill -0 $! && sleep 0.1 || exit 1; done
 `
