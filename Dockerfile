@@ -6,7 +6,8 @@
 #
 # Without these arguments, the program only knows its version number. Docker before 23.0 also needs DOCKER_BUILDKIT=1.
 
-FROM golang:1.26.8 AS build
+# The workflows and .ci/package read the version of Go from this line.
+FROM golang:1.26.11 AS build
 # Exactly this Go, no other fetched while building.
 ENV GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 GOCACHE=/go/cache
 WORKDIR /src

@@ -59,18 +59,24 @@ func TestPushedTagPublishesPackages(t *testing.T) {
 		}
 	}
 	all := strings.Join(runs, "\n")
-	for _, want := range []string{".ci/run\n", ".ci/package --all dist", "gh release create"} {
+	for _, want := range []string{".ci/run\n", ".ci/run vulnerabilities", ".ci/package --all dist", "gh release create"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no step runs %q", want)
 		}
 	}
-	docker, err := os.ReadFile("../Dockerfile")
-	if err != nil {
-		t.Fatal(err)
+}
+
+func TestWorkflowsUseTheGoOfTheDockerfile(t *testing.T) {
+	for name, job := range map[string]string{"check": "check", "nightly": "long", "release": "build"} {
+		if image := readWorkflow(t, name).Jobs[job].Container; image != "${{ needs.go.outputs.image }}" {
+			t.Errorf("the workflow %s runs in %s", name, image)
+		}
 	}
-	image, _, _ := strings.Cut(w.Jobs["build"].Container, "-")
-	if !strings.Contains(string(docker), "FROM "+image+" ") {
-		t.Errorf("releases are built in %s, the image with another Go", image)
+	slowtest.Program(t, "bash")
+	read, output := readWorkflow(t, "go").Jobs["read"].Steps[1].Run, filepath.Join(t.TempDir(), "output")
+	said := sh(t, "bash", "-ec", `cd "$0"; GITHUB_OUTPUT=$1; `+read+`; cat "$1"`, repository(t), output)
+	if !regexp.MustCompile(`^image=golang:\d+\.\d+\.\d+-bookworm\n$`).MatchString(said) {
+		t.Errorf("the workflow go reports %q", said)
 	}
 }
 

@@ -11,15 +11,18 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  go:
+    uses: ./.github/workflows/go.yaml
+
   check:
     strategy:
       fail-fast: false
       matrix:
         # In one job, slow-tests only repeats the packages that have slow tests.
-        steps: [modules lint, systems demo, quick-tests slow-tests, race, package]
+        steps: [modules lint, api systems demo, quick-tests slow-tests, race, package]
     runs-on: ubuntu-24.04
-    # .ci/run installs its programs as root on Debian. The Go is that of the Dockerfile.
-    container: golang:1.26.8-bookworm
+    needs: go
+    container: ${{ needs.go.outputs.image }}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

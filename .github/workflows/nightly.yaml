@@ -8,6 +8,9 @@ permissions:
   contents: read
 
 jobs:
+  go:
+    uses: ./.github/workflows/go.yaml
+
   long:
     strategy:
       fail-fast: false
@@ -15,7 +18,8 @@ jobs:
         steps: [outage idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
           vulnerabilities]
     runs-on: ubuntu-24.04
-    container: golang:1.26.8-bookworm
+    needs: go
+    container: ${{ needs.go.outputs.image }}
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

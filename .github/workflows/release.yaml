@@ -6,10 +6,15 @@ on:
 permissions: {}
 
 jobs:
+  go:
+    uses: ./.github/workflows/go.yaml
+    permissions:
+      contents: read
+
   build:
     runs-on: ubuntu-24.04
-    # .ci/run installs its programs as root on Debian. The Go is that of the Dockerfile.
-    container: golang:1.26.8-bookworm
+    needs: go
+    container: ${{ needs.go.outputs.image }}
     permissions:
       contents: read
     defaults:
@@ -29,6 +34,7 @@ jobs:
             exit 1
           fi
           git checkout -q "$commit"
+      - run: .ci/run vulnerabilities
       - run: .ci/run
       - run: .ci/package --all dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
