@@ -14,6 +14,7 @@ import (
 
 // Facts implements host.Host.
 func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
+	ctx = h.ReadOnce(ctx)
 	if target.Guest == nil {
 		f, err := h.nonGuestFacts(ctx, target)
 		if err != nil {
@@ -32,13 +33,13 @@ func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
 	if !at.Found {
 		return op.Facts{}, nil
 	}
-	pool, err := h.PoolOf(ctx, g)
-	if err != nil {
-		return op.Facts{}, fmt.Errorf("read %s: %w", target, err)
-	}
 	c := at.Config
-	f := op.Facts{Found: true, Node: c.Seen.Node, Name: c.Seen.Name, Pool: pool, Tags: c.Tags}
-	if err := h.storageFacts(ctx, g, c, &f); err != nil {
+	f := op.Facts{Found: true, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}
+	err = inventory.Together(
+		func() (err error) { f.Pool, err = h.PoolOf(ctx, g); return err },
+		func() error { return h.storageFacts(ctx, g, c, &f) },
+	)
+	if err != nil {
 		return op.Facts{}, fmt.Errorf("read %s: %w", target, err)
 	}
 	return f, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -77,6 +78,20 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	p.Unknown = append(p.Unknown, h.Signer.Hidden()...)
 	p.Sort()
 	return p, nil
+}
+
+// ReadAhead adds the cluster's lists that the plan of a destroy needs to the context's look, side by side.
+func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
+	if in.About().Takes != class.TakesGuest {
+		return
+	}
+	var readers sync.WaitGroup
+	for _, path := range []string{
+		inventory.AllRightsPath, "/access/acl", "/cluster/resources?type=vm", "/cluster/replication", "/cluster/backup", "/storage",
+	} {
+		readers.Go(func() { _, _ = h.Get(ctx, h.Front, path) }) // the read that needs the answer reports an error
+	}
+	readers.Wait()
 }
 
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take

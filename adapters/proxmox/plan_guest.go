@@ -114,20 +114,22 @@ func (x *planner) loseGuest(ctx context.Context) {
 			}
 		}
 	}
-	x.addSnapshots(ctx, func(name string, s section) {
-		if s.memory != "" && slices.Contains(s.volumes, s.memory) {
-			add(s, []string{s.memory}, "memory of snapshot "+api.Clip(name))
+	if next.digest != x.seen.Digest || !x.host.HasOneSection(x.seen) {
+		x.addSnapshots(ctx, func(name string, s section) {
+			if s.memory != "" && slices.Contains(s.volumes, s.memory) {
+				add(s, []string{s.memory}, "memory of snapshot "+api.Clip(name))
+			}
+		})
+		// Read last: if its digest is the expected one, nothing changed meanwhile.
+		now, err := x.section(api.ReadAgain(ctx), "?current=1")
+		switch {
+		case err != nil:
+			x.unreadLoss("the guest's volumes", err)
+		case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
+			x.unreadLoss("the guest's volumes", errChanged)
 		}
-	})
-	// Read last: if its digest is the expected one, nothing changed meanwhile.
-	now, err := x.section(api.ReadAgain(ctx), "?current=1")
-	switch {
-	case err != nil:
-		x.unreadLoss("the guest's volumes", err)
-	case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
-		x.unreadLoss("the guest's volumes", errChanged)
+		add(now, now.volumes, "until a restart:")
 	}
-	add(now, now.volumes, "until a restart:")
 	for _, volid := range x.seen.Stray {
 		owned[volid] = "has the guest's number, and no configuration names it: it may be an earlier guest's"
 	}

@@ -33,14 +33,19 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
 		return job.OpRead{Op: o, Err: err}
 	case job.ReadPolicy:
+		if l.job.Claimed() {
+			l.beginSecondLook()
+		}
 		return e.readPolicy(ctx)
 	case job.ReadStanding:
 		return e.readStanding(ctx, c)
 	case job.ReadGuestRecord:
+		ctx, _ = e.withLook(ctx, l)
 		return e.readGuestRecord(ctx, c)
 	case job.ReadNewWaits:
 		return e.readNewWaits(ctx, c)
 	case job.ReadFacts:
+		ctx, _ = e.withLook(ctx, l)
 		f, err := e.cfg.Host.Facts(ctx, c.Target)
 		return job.FactsRead{Facts: f, Err: err}
 	case job.FindBackup:
@@ -56,7 +61,13 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 	case job.Append:
 		return e.append(l, c)
 	case job.Observe:
-		return e.observe(ctx, c)
+		if isLastLook := c.Attempt.Survey != nil; isLastLook {
+			return e.observe(ctx, c)
+		}
+		ctx, age := e.withLook(ctx, l)
+		res := e.observe(ctx, c)
+		res.LookAge = age
+		return res
 	case job.Launch:
 		return e.launch(l, c)
 	case job.AskTask:

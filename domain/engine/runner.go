@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -24,6 +25,9 @@ type liveJob struct {
 	heldOp     op.Nonce    // see recovery.hold
 	unanswered bool        // the host didn't answer the last question
 
+	look        *host.Look // see withLook
+	secondLooks int        // how many have begun
+
 	trace Trace     // nil unless the job is traced
 	stage job.Stage // of the trace
 }
@@ -38,6 +42,7 @@ func newLiveJob(j *job.Job) *liveJob {
 //nolint:contextcheck // from the claim on, the job is independent of the caller
 func (e *Engine) run(caller context.Context, l *liveJob) {
 	defer e.endJob(l)
+	l.look = host.HandedOn(caller)
 	e.beginTrace(caller, l)
 	defer l.endTrace()
 	asking, cancel := context.WithCancel(caller)

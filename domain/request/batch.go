@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -19,6 +20,24 @@ const maxAdvisoryAge = time.Minute
 // advisory returns a context for a look whose result is only shown to people.
 func (d *Desk) advisory(ctx context.Context) context.Context {
 	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-maxAdvisoryAge))
+}
+
+// An aheadReader is a Host that can begin a request's look with several reads at once.
+type aheadReader interface {
+	ReadAhead(ctx context.Context, in op.Intent)
+}
+
+// lookFor returns the look that a removal shares from its call to its mark; nil for other requests. It is also nil if the keeper may
+// have changed the guest since the caller's look began.
+func (d *Desk) lookFor(ctx context.Context, in op.Intent) *host.Look {
+	if in.Class != op.GuestDestroy || in.Target.Guest == nil {
+		return nil
+	}
+	look := host.HandedOn(ctx).OrNew(d.cfg.Clock.Now())
+	if g, err := d.keeper.Load(ctx, bin.StreamOf(in.Target)); err != nil || g.State.Active() || !g.At.Before(look.Began) {
+		return nil
+	}
+	return look
 }
 
 // A review is a series of looks at the requests for different targets, as when a person approves several. It asks each question

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -59,6 +60,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 	if spec.ShutDown {
 		made, stop, err = d.buildWithShutdown(ctx, epoch, n, by, spec)
 	} else {
+		spec.look = d.lookFor(ctx, spec.Intent)
 		made, _, err = d.buildRequest(ctx, epoch, n, by, spec)
 	}
 	if stop != nil && err == nil {
@@ -85,7 +87,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		}
 	}
 	if h.hasWait() {
-		d.advanceFor(ctx, epoch, h)
+		d.advanceFor(host.HandOn(ctx, spec.look), epoch, h)
 		if now, err := d.load(ctx, n); err == nil {
 			h = now
 		}
@@ -141,7 +143,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 		// The new order depends on whether the guest has changed, and must not be older than a keep that isn't on record yet.
 		for _, stream := range slices.Compact([]string{bin.GuestStream(t.Owner()), bin.StreamOf(t)}) {
 			if g, err := d.keeper.Load(ctx, stream); err == nil && g.State.Active() {
-				_ = d.keeper.Refresh(ctx, epoch, stream) // the engine checks all that again
+				_ = d.keeper.Refresh(host.HandOn(ctx, nil), epoch, stream) // the engine checks all that again
 			}
 		}
 	}
@@ -173,7 +175,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if spec.In > 0 || r.doc.SetAside != "" {
 		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
 		// until then.
-		if err := d.cfg.Engine.CheckClock(ctx); err != nil {
+		if err := d.cfg.Engine.CheckClock(host.WithLook(ctx, spec.look)); err != nil {
 			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
 		}
 	}
@@ -247,7 +249,10 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(unavailable("too many requests are being made; nothing was asked for"))
 		}
 	}
-	ctx = d.advisory(ctx)
+	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
+	if h, ok := d.cfg.Host.(aheadReader); ok {
+		h.ReadAhead(ctx, in)
+	}
 	if g := in.Target.Guest; g != nil {
 		var err error
 		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {

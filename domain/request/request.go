@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -122,6 +123,8 @@ type Spec struct {
 	// Means returns why the target that was read is not the one that is meant, or an empty string. nil: any target
 	// with that name is.
 	Means func(seen op.Observed) string
+
+	look *host.Look // see lookFor
 }
 
 // A Signature is a person's approval.

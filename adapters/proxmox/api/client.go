@@ -140,7 +140,7 @@ func (c *Client) At(node string) Endpoint {
 // Get reads a path below the API's root. An error is a *StatusError, a *RequestError, or about an answer that Proxmox
 // VE wouldn't send.
 func (c *Client) Get(ctx context.Context, at Endpoint, path string) (Reply, error) {
-	return answersOf(ctx).get(at.URL.Host+" "+path, func() (Reply, error) { return c.GetAs(ctx, at, path, c.Token) })
+	return question{"", at.URL.Host, path}.ask(ctx, func() (Reply, error) { return c.GetAs(ctx, at, path, c.Token) })
 }
 
 // A UserReader reads as a user who has logged in. It has no way to send anything but GET.
@@ -153,7 +153,7 @@ type UserReader interface {
 
 // GetAsUser is Client.Get for a user.
 func GetAsUser(ctx context.Context, user UserReader, at Endpoint, path string) (Reply, error) {
-	return answersOf(ctx).get(user.Name()+" "+at.URL.Host+" "+path, func() (Reply, error) { return user.GetAsUser(ctx, at, path) })
+	return question{user.Name(), at.URL.Host, path}.ask(ctx, func() (Reply, error) { return user.GetAsUser(ctx, at, path) })
 }
 
 // Read decodes a path at an endpoint.

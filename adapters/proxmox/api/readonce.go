@@ -2,63 +2,76 @@ package api
 
 import (
 	"context"
-	"sync"
+	"net/http"
+	"sync/atomic"
 	"time"
+
+	"github.com/writ-pve/writ/domain/host"
 )
 
-// answers are those to the reads under a context of ReadOnce.
-type answers struct {
-	since time.Time
-
-	mu   sync.Mutex
-	byID map[string]Reply // guarded by mu, by endpoint and path
-}
-
-type answersKey struct{}
-
-// ReadOnce returns a context under which each path is read once. It is for requests and surveys, which look at a target for
-// several purposes. An op's last look must not use it: right before the launch, it needs the target as it is.
+// ReadOnce returns a context under which each path is read once. It continues the context's [host.Look], or begins one.
 func (c *Client) ReadOnce(ctx context.Context) context.Context {
-	if answersOf(ctx) != nil {
-		return ctx
+	if host.LookOf(ctx) == nil {
+		ctx = host.WithLook(ctx, &host.Look{Began: time.Now()})
 	}
-	return context.WithValue(ctx, answersKey{}, &answers{since: time.Now(), byID: make(map[string]Reply)})
+	ReadSince(ctx)
+	return ctx
 }
 
 // ReadAgain returns a context under which everything is read again, even below ReadOnce.
-func ReadAgain(ctx context.Context) context.Context {
-	return context.WithValue(ctx, answersKey{}, (*answers)(nil))
-}
+func ReadAgain(ctx context.Context) context.Context { return host.WithLook(ctx, nil) }
 
-// ReadSince returns how old an answer may be under a context: as old as its ReadOnce, or not older than now.
-func ReadSince(ctx context.Context) time.Time {
-	if a := answersOf(ctx); a != nil {
-		return a.since
+type sinceKey struct{}
+
+// ReadSince returns how old an answer may be under a context: as old as the first use of its look, or not older than now. The
+// look's own time comes from the domain's clock, which may lack a monotonic reading.
+func ReadSince(ctx context.Context) time.Time { return shared(ctx, sinceKey{}, time.Now()) }
+
+// shared returns the value that a context's look has for a key. The first caller provides it.
+func shared[T any](ctx context.Context, key any, value T) T {
+	if l := host.LookOf(ctx); l != nil {
+		stored, _ := l.Answers.LoadOrStore(key, value)
+		value, _ = stored.(T)
 	}
-	return time.Now()
+	return value
 }
 
-func answersOf(ctx context.Context) *answers {
-	a, _ := ctx.Value(answersKey{}).(*answers)
-	return a
+// A question is one read. The user is empty for the API token.
+type question struct{ user, address, path string }
+
+type answer struct {
+	turn  chan struct{} // held while the host is asked, so that concurrent readers send one request
+	reply atomic.Pointer[Reply]
 }
 
-// get returns the answer to an earlier read, or reads. Errors aren't kept. A nil a always reads.
-func (a *answers) get(id string, read func() (Reply, error)) (Reply, error) {
-	if a == nil {
+func (q question) answer(ctx context.Context) *answer {
+	return shared(ctx, q, &answer{turn: make(chan struct{}, 1)})
+}
+
+// ask returns the answer that the context's look has, or reads. Errors aren't kept.
+func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, error) {
+	if host.LookOf(ctx) == nil || ctx.Err() != nil {
 		return read()
 	}
-	a.mu.Lock()
-	r, known := a.byID[id]
-	a.mu.Unlock()
-	if known {
-		return r, nil
+	ReadSince(ctx) // no answer may be older than that
+	a := q.answer(ctx)
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-ctx.Done():
+		return Reply{}, &RequestError{Method: http.MethodGet, Path: q.path, Err: ctx.Err()}
+	}
+	if r := a.reply.Load(); r != nil {
+		return *r, nil
 	}
 	r, err := read()
 	if err == nil {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.byID[id] = r
+		a.reply.Store(&r)
 	}
 	return r, err
+}
+
+// HasRead reports whether the context's look has the API token's answer for a path.
+func HasRead(ctx context.Context, at Endpoint, path string) bool {
+	return question{"", at.URL.Host, path}.answer(ctx).reply.Load() != nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -26,6 +27,10 @@ type Attempt struct {
 	ByRoot bool
 
 	Token attemptToken
+
+	// recheck is empty until the attempt's token has its right. The configuration that is read then also serves the write that follows
+	// at once, and names its digest. Nil for other launches.
+	recheck *host.Look
 }
 
 // tokenComment describes the attempt in a token's comment.

@@ -25,12 +25,7 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 			reasons = append(reasons, "these nodes may have them, and were off: "+strings.Join(d.NotAsked, ", "))
 		}
 	}
-	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
-	var listed []inventory.VolumeOnNode
-	var off []string
-	if err == nil {
-		listed, off, err = m.StillOn(ctx, p.Before.Node, p.Guest, volids)
-	}
+	listed, off, err := onOtherNodes(ctx, p, volids)
 	for _, v := range listed {
 		left = append(left, v.String())
 	}
@@ -56,6 +51,20 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		}
 	}
 	return left, reasons
+}
+
+// onOtherNodes is inventory.Storages.StillOn. It reads no storage if there is no other node.
+func onOtherNodes(ctx context.Context, p *Probe, volids []string) (listed []inventory.VolumeOnNode, off []string, err error) {
+	ctx = p.Host.ReadOnce(ctx)
+	state, err := p.Host.State(ctx, p.Host.Front)
+	if err != nil || (len(state.Online) == 1 && state.Online[p.Before.Node]) {
+		return nil, nil, err
+	}
+	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	return m.StillOn(ctx, p.Before.Node, p.Guest, volids)
 }
 
 // logSaysNotFound reports whether a task's log says that a volume didn't exist.

@@ -25,7 +25,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	}
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
-		seen, err := d.lastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
+		seen, err := d.lastLook(api.ReadAgain(ctx), x.host.Cluster, a.Intent, *a.Survey)
 		seen.DigestBeforeUID = ""
 		if seen.Digest == a.Survey.Digest {
 			seen.DigestBeforeUID = a.Survey.DigestBeforeUID
@@ -33,8 +33,8 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 		return seen, err
 	}
 	if a.Intent.About().Takes == class.TakesGuest {
-		// This survey and its plan ask for several things more than once. Every answer is newer than the survey's start, from which
-		// the engine counts its age. The last look, above, shares none of them.
+		// This survey and its plan ask for several things more than once. Every answer is newer than the look's start, from which
+		// the engine counts the survey's age. The last look, above, shares none of them.
 		ctx = x.host.ReadOnce(ctx)
 	}
 	began := time.Now()

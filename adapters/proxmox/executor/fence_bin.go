@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -28,7 +29,7 @@ const protectAgainTime = 30 * time.Second
 // A copy of this write that arrives later than that leaves the guest unprotected, and it is then kept. It can't lead to a
 // destroy: the attempt's token is void by then.
 func openBin(ctx context.Context, h *Connection, t Attempt) error {
-	before, err := h.ReadConfig(ctx, t.Node, t.Guest)
+	before, err := h.ReadConfig(host.WithLook(ctx, t.recheck), t.Node, t.Guest)
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,7 @@ func NewLauncher(f *Connection, timeout time.Duration, wipePassword api.Secret, 
 // It first logs root@pam in to wipe a disk, or makes the attempt's token in ModeAttempt. Then an *host.OtherCopyError
 // is possible, which is neither definite nor about this process's request.
 func (x *executor) Launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
-	upid, err := x.launch(ctx, a, announced)
+	upid, err := x.launch(api.ReadAgain(ctx), a, announced)
 	if host.IsDefinite(err) && api.Unavailable(err) {
 		err = host.Unreached(err)
 	}
@@ -65,6 +65,9 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 			announced.OpID)
 	}
 	d, as := x.driver.On(t.Target), h.Token
+	if inBin(t) || t.Class == op.GuestSetAside {
+		t.recheck = new(host.Look)
+	}
 	var p *tokenIssuer
 	switch {
 	case t.ByRoot:
@@ -120,7 +123,7 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 	m := d.Mutation(t)
 	if d.Complete != nil {
 		var err error
-		if m.Request, err = d.Complete(ctx, h.Cluster, t); err != nil {
+		if m.Request, err = d.Complete(host.WithLook(ctx, t.recheck), h.Cluster, t); err != nil {
 			if p != nil {
 				p.discard(ctx)
 			}

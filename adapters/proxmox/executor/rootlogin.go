@@ -49,7 +49,7 @@ func (h *Launcher) asRoot(ctx context.Context, d *Driver, t Attempt, expires tim
 
 // recheck returns an error if the target has changed or the signed document expired while the launch was prepared.
 func recheck(ctx context.Context, c *inventory.Cluster, d *Driver, t Attempt, expires time.Time) error {
-	if err := d.Recheck(ctx, c, t); err != nil {
+	if err := d.Recheck(host.WithLook(ctx, t.recheck), c, t); err != nil {
 		return err
 	}
 	if !time.Now().Before(expires) {

@@ -8,15 +8,35 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
-// Time returns the clock of a quorate node, truncated to seconds.
+// Time returns the clock of a quorate node, which can be a second behind.
 func (cl *Cluster) Time(ctx context.Context) (time.Time, error) {
 	at, state, err := cl.findQuorate(ctx, "")
 	if err != nil {
 		return time.Time{}, fmt.Errorf("ask for the time: %w", err)
 	}
 	return cl.localTime(ctx, at, state)
+}
+
+type (
+	clockOf      string // a node
+	clockReading struct{ there, here time.Time }
+)
+
+// runningTime is NodeTime, but continues a reading that the look has just made. If this machine has slept since, or its clock was set
+// by more than host.MaxLookAge, it reads again.
+func (cl *Cluster) runningTime(ctx context.Context, node string) (time.Time, error) {
+	if l := host.LookOf(ctx); l != nil {
+		stored, _ := l.Answers.Load(clockOf(node))
+		r, known := stored.(clockReading)
+		if age := journal.Age(time.Now(), r.here); known && age >= 0 && age <= host.MaxLookAge {
+			return r.there.Add(time.Since(r.here)), nil
+		}
+	}
+	return cl.NodeTime(ctx, node)
 }
 
 // Uptime returns how many seconds a node has been running.
@@ -37,7 +57,7 @@ func (cl *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 // NodeTimeAt converts the start of a look to the clock of the node that dates the op's task. It returns 0 if the
 // token may not read that clock; the caller then uses the service's clock.
 func (cl *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) (int64, error) {
-	now, err := cl.NodeTime(ctx, node)
+	now, err := cl.runningTime(ctx, node)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
 		return 0, nil
 	}

@@ -38,6 +38,8 @@ type Cluster struct {
 	mu     sync.Mutex
 	direct map[string]bool        // guarded by mu: nodes that answer at their own endpoint
 	starts map[string]*nodeStarts // guarded by mu, by node
+
+	oneSection map[int]string // guarded by mu: digests by VMID, see HasOneSection
 }
 
 // NewCluster returns the cluster behind a client.

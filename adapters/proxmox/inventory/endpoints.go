@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // Identify is State, and remembers which node answers there.
@@ -107,7 +108,11 @@ func (cl *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error)
 	if answer.Time < 1e9 || answer.Time > 1e11 {
 		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: the clock shows %d, which is not plausible", node, answer.Time)
 	}
-	return time.Unix(answer.Time, 0).UTC(), nil
+	there := time.Unix(answer.Time, 0).UTC()
+	if l := host.LookOf(ctx); l != nil {
+		l.Answers.Store(clockOf(node), clockReading{there, time.Now()})
+	}
+	return there, nil
 }
 
 // TimeAt reads the clock of the node that answers at an endpoint.
@@ -123,5 +128,5 @@ func (cl *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) 
 	if state.Local == "" {
 		return time.Time{}, fmt.Errorf("the node at %s doesn't report its name, so its clock can't be read", at.URL.Host)
 	}
-	return cl.NodeTime(ctx, state.Local)
+	return cl.runningTime(ctx, state.Local)
 }

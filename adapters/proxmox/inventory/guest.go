@@ -22,7 +22,7 @@ func (cl *Cluster) FindGuest(ctx context.Context, vmid int) (op.Target, bool, er
 }
 
 // ReadGuest reads a guest, wherever it is now: its identity from a single read of its configuration, then its
-// status, then the state of the cluster as its node sees it. Found is false only if a quorate node says that
+// status and the state of the cluster as its node sees it. Found is false only if a quorate node says that
 // there is no such guest.
 func (cl *Cluster) ReadGuest(ctx context.Context, target op.Target) (op.Observed, error) {
 	seen, _, err := cl.ReadGuestConfig(ctx, target)
@@ -45,11 +45,12 @@ func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Ob
 		return seen, none, err
 	}
 	seen := at.Config.Seen
-	if err := cl.ReadStatus(ctx, g, &seen, false); err != nil {
-		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
-	}
-	// The guest's own node must be quorate to carry out the request.
-	state, err := cl.State(ctx, cl.At(seen.Node))
+	node := cl.At(seen.Node) // the guest's own node must be quorate to carry out the request
+	var state State
+	err = Together(
+		func() error { return cl.ReadStatus(ctx, g, &seen, false) },
+		func() (err error) { state, err = cl.State(ctx, node); return err },
+	)
 	if err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
 	}

@@ -11,11 +11,11 @@ import (
 // seesAllGuests returns an error unless the token may see all guests. The host silently leaves the others out
 // of its lists.
 func (cl *Cluster) seesAllGuests(ctx context.Context) error {
-	byPath, err := cl.Typed().Permissions(ctx, "/vms")
+	privileges, err := cl.token().privileges(ctx, "/vms")
 	if err != nil {
 		return err
 	}
-	if propagates, held := byPath["/vms"]["VM.Audit"]; !held || !bool(propagates) {
+	if propagates, held := privileges["VM.Audit"]; !held || !bool(propagates) {
 		return lacksPrivilege("can't check whether a guest uses it: "+
 			"token %s does not see all guests, give it VM.Audit on /vms, with propagate",
 			cl.TokenID)

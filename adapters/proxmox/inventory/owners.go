@@ -71,6 +71,13 @@ func (cl *Cluster) ListOnce() VolumeLister {
 // OwnVolumes returns all volumes that the host removes with a guest: those of its configuration, before and
 // after pending changes, and the memory of snapshots. OwnerErrors say why a volume may not be the guest's.
 func (cl *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (all []string, ownerErrors map[string]error, err error) {
+	ctx = cl.ReadOnce(ctx)
+	if err := cl.readSections(ctx, g, c.Seen); err != nil {
+		return nil, nil, err
+	}
+	if cl.HasOneSection(c.Seen) {
+		return slices.Compact(slices.Sorted(slices.Values(c.Seen.Volumes))), maps.Clone(c.OwnerErrors), nil
+	}
 	list := cl.ListOnce()
 	now, err := cl.ReadConfigOf(ctx, c.Seen.Node, g, "?current=1", list)
 	if err != nil {

@@ -10,6 +10,16 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// A pendingRow is an option with the change that waits for a restart, if any.
+type pendingRow struct {
+	Key     string         `json:"key"`
+	Value   jsontext.Value `json:"value"`
+	Pending jsontext.Value `json:"pending"`
+	Delete  api.Number     `json:"delete"`
+}
+
+func (r pendingRow) changes() bool { return len(r.Pending) > 0 || r.Delete != 0 }
+
 // PendingChanges returns the options whose changes any write to a guest's configuration would apply, sorted. Only a stopped
 // virtual machine has such changes (qemu-server API2/Qemu.pm#update_vm_api). The digest covers them, so the result holds for a
 // write that names a digest which was read earlier.
@@ -17,17 +27,13 @@ func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) 
 	if g.Type != op.QEMU {
 		return nil, nil
 	}
-	var rows []struct {
-		Key     string         `json:"key"`
-		Pending jsontext.Value `json:"pending"`
-		Delete  api.Number     `json:"delete"`
-	}
+	var rows []pendingRow
 	if err := cl.ReadNode(ctx, node, pendingPath(Placement{Node: node, Guest: g}), &rows); err != nil {
 		return nil, err
 	}
 	var options []string
 	for _, row := range rows {
-		if len(row.Pending) > 0 || row.Delete != 0 {
+		if row.changes() {
 			options = append(options, api.Clip(row.Key))
 		}
 	}

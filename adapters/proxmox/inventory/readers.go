@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -50,20 +53,36 @@ func (r reader) read(ctx context.Context, at api.Endpoint, path string, into any
 
 // rights returns the reader's own privileges on one object.
 func (r reader) rights(ctx context.Context, object string) (map[string]bool, error) {
-	typed := r.h.Typed()
-	if r.user != nil {
-		typed = r.h.TypedAs(r.user)
-	}
-	byPath, err := typed.Permissions(ctx, object)
+	privileges, err := r.privileges(ctx, object)
 	if err != nil {
 		return nil, err
 	}
 	held := make(map[string]bool)
-	for name := range byPath[object] {
+	for name := range privileges {
 		held[name] = true
 	}
 	return held, nil
 }
+
+// privileges is rights, with whether each propagates. The list for all objects grows with the cluster, so it is only used if the look
+// has it anyway. An object that it lacks may still inherit privileges (pve-access-control RPCEnvironment.pm#get_effective_permissions).
+func (r reader) privileges(ctx context.Context, object string) (api.Privileges, error) {
+	typed := r.h.Typed()
+	if r.user != nil {
+		typed = r.h.TypedAs(r.user)
+	} else if api.HasRead(ctx, r.h.Front, AllRightsPath) {
+		var all map[string]jsontext.Value
+		var held api.Privileges
+		if r.h.ReadCluster(ctx, AllRightsPath, &all) == nil && json.Unmarshal(all[object], &held) == nil {
+			return held, nil
+		}
+	}
+	byPath, err := typed.Permissions(ctx, object)
+	return byPath[object], err
+}
+
+// AllRightsPath lists the reader's privileges on all objects.
+const AllRightsPath = "/access/permissions"
 
 // visibility is a set of what storages list for a reader (pve-storage Storage.pm#check_volume_access).
 type visibility uint8

@@ -49,9 +49,13 @@ func (cl *Cluster) OfflineNodes(ctx context.Context) (offline []string, err erro
 // Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
 func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Since) (string, error) {
 	vmid := target.Guest.VMID
-	at, found, err := cl.FindGuest(ctx, vmid)
-	if err != nil {
-		return "", err
+	// Only the guest's own node answers for its configuration.
+	at, found := target, api.HasRead(ctx, cl.At(target.Node), api.GuestPath(target.Node, *target.Guest)+"/config")
+	if !found {
+		var err error
+		if at, found, err = cl.FindGuest(ctx, vmid); err != nil {
+			return "", err
+		}
 	}
 	if found && at.Node == target.Node {
 		// Unless it was migrated in between, no other node matters, not even one that is off.

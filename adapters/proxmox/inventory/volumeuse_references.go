@@ -45,6 +45,8 @@ var detachedKey = regexp.MustCompile(`^unused\d+$`)
 
 // A referenceSearch is for guests that refer to something.
 type referenceSearch struct {
+	ignored *op.Guest // its references don't count, so it isn't read
+
 	Refers         func(r Reference) bool
 	Nodes          []string // whose guests must be read; nil for all
 	others         bool     // also read guests of other nodes that are online
@@ -138,7 +140,8 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	var away []Placement
 	guests = slices.DeleteFunc(guests, func(g Placement) bool {
 		if state.Online[g.Node] {
-			return !s.others && !s.needs(g.Node)
+			isIgnored := s.ignored != nil && g.Guest == *s.ignored
+			return isIgnored || (!s.others && !s.needs(g.Node))
 		}
 		// The guest that a volume is named for most likely uses it.
 		isLikelyUser := s.others && slices.Contains(s.owners, g.Guest.VMID)

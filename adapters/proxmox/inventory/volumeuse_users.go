@@ -63,7 +63,7 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 		return nil, SkippedGuests{}, nil
 	}
 	s := referenceSearch{
-		Nodes: []string{q.Node}, owners: q.Owners, skipUnreadable: q.SkipUnreadable,
+		Nodes: []string{q.Node}, owners: q.Owners, ignored: q.Own, skipUnreadable: q.SkipUnreadable,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
 	for _, volid := range q.VolIDs {

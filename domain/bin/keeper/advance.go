@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
@@ -36,6 +37,7 @@ type advance struct {
 	request Request
 	policy  *gate.Policy
 	look    bin.Look
+	looks   hostLooks
 	terms   bin.Terms // of the policy
 
 	successors         []op.Successor // see bin.Look
@@ -67,7 +69,8 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	}
 	defer done()
 	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
-	if err = a.run(ctx); err != nil {
+	a.looks.offered = host.HandedOn(ctx)
+	if err = a.run(host.HandOn(ctx, nil)); err != nil {
 		a.backOff(err.Error(), time.Time{})
 	}
 	a.witness(ctx)
@@ -96,6 +99,8 @@ func (a *advance) run(ctx context.Context) error {
 		}
 		step := bin.Next(a.guest, a.look, a.terms, a.cfg.Clock.Now())
 		switch {
+		case a.dropBorrowedLook(step):
+			continue
 		case step.Do == bin.Idle:
 			a.editGuestEntry(stream, func(entry *guestEntry) { entry.schedule(a.guest, step) })
 			return nil
@@ -282,7 +287,7 @@ func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 	}
 	if needsClock(step.Event) {
 		// A clock that was set forward would bring the day forward. And the next check for starts begins at the recorded time.
-		if err := a.cfg.Engine.CheckClock(ctx); err != nil {
+		if err := a.cfg.Engine.CheckClock(a.withLook(ctx)); err != nil {
 			return refusal.Unavailable("can't confirm the time: %v", err)
 		}
 	}
@@ -318,7 +323,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.Began:
-		if err = a.recordFirstList(ctx, e); err == nil {
+		if err = a.recordFirstList(a.withLook(ctx), e); err == nil {
 			g, err = write()
 		}
 	case *bin.MarksRemoved:
@@ -361,7 +366,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 // launch hands a released order to the engine. The op's record then shows what became of it.
 func (a *advance) launch(ctx context.Context) error {
 	a.look = bin.Look{}
-	answer, err := a.request.Submit(ctx)
+	answer, err := a.request.Submit(host.HandOn(ctx, a.looks.present))
 	switch answer.Outcome { //nolint:exhaustive // the others are in the op's record
 	case job.QueueFull, job.Unavailable, job.Corrupt, job.RefusedByGate:
 		a.look.Failure = journal.FitText(fmt.Sprintf("its operation could not be submitted yet: %s", answer.Detail))

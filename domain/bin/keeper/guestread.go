@@ -53,11 +53,14 @@ func (a *advance) read(ctx context.Context) (err error) {
 	}()
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	seen := &bin.Seen{At: a.cfg.Clock.Now().UTC()}
-	ctx = a.cfg.Host.ReadOnce(ctx) // after seen.At: the next check for starts begins there, so no answer may be older
+	before := a.looks
+	a.beginRead()
+	seen := &bin.Seen{At: a.looks.present.Began.UTC()} // the next check for starts begins there, so no answer may be older
+	ctx = a.cfg.Host.ReadOnce(host.WithLook(ctx, a.looks.present))
 	if seen.Observed, err = a.readGuest(ctx); err != nil {
 		return err
 	}
+	a.looks.noteGuest(seen.Observed, before)
 	decides := g.State.Active() && g.State != bin.StateLeaving && !a.look.AwaitsStop
 	if seen.Found && decides {
 		if err := a.checkStarts(ctx, seen); err != nil {
@@ -66,7 +69,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 		// The wait of an unprotected guest doesn't begin with this look: the guest is marked and read again, or it is kept.
 		begins := g.State == bin.StateEntering && seen.Protection
 		if g.InBin() && (begins || g.State == bin.StateDue) {
-			if seen.Facts, err = a.cfg.Host.Facts(ctx, targetOf(seen.Observed)); err != nil {
+			if seen.Facts, err = a.cfg.Host.Facts(a.withLook(ctx), targetOf(seen.Observed)); err != nil {
 				return err
 			}
 		}
@@ -130,7 +133,7 @@ func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 
 // survey looks at the order's target as the engine will.
 func (a *advance) survey(ctx context.Context) error {
-	seen, obstacles, err := a.request.Survey(ctx, hostTimeout)
+	seen, obstacles, err := a.request.Survey(a.withLook(ctx), hostTimeout)
 	if err != nil {
 		return refusal.Unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -31,8 +32,10 @@ func MarkIntent(t op.Target) op.Intent {
 // mark puts the guest into the recycle bin, or protects it again after a failed destroy.
 func (a *advance) mark(ctx context.Context) error {
 	seen, day := a.look.Guest, a.guest.DayIfApproved(a.cfg.Clock.Now())
+	ctx = host.HandOn(ctx, a.looks.present)
 	if opID, ok := a.changeMarks(ctx, op.GuestSetAside, op.Params{Day: day.UTC().Format(time.DateOnly)}, a.guest.Order.AskedBy); ok {
 		a.look.Autostart = seen.Config.Autostart
+		a.looks = hostLooks{present: a.looks.present, guest: &seen.Observed, marked: true}
 		return a.recordMarks(ctx, opID, seen.Node)
 	}
 	return nil

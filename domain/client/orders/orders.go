@@ -182,7 +182,8 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	}
 	w := opCall{by: by, in: in}
 	if in.Target.Guest != nil {
-		seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
+		w.look = &host.Look{Began: d.cfg.Clock.Now()}
+		seen, err := d.cfg.Host.ReadGuest(host.WithLook(ctx, w.look), in.Target)
 		switch {
 		case err != nil:
 			return Task{}, unavailable("the guest can't be read: %v; nothing was done", err)
@@ -286,6 +287,7 @@ type opCall struct {
 	by    Caller
 	in    op.Intent
 	seen  op.Observed
+	look  *host.Look    // that has read seen; optional
 	guest *client.Guest // as it was found; nil if it is about none
 	// needless: the guest is already in that state.
 	needless bool

@@ -230,6 +230,8 @@ type (
 		Credential string
 		NoExecutor bool
 		Err        error
+		// LookAge is how old the look was that a survey has continued.
+		LookAge time.Duration
 	}
 	// LaunchDone is the answer of Executor.Launch. NotSent is why nothing was sent, and nothing will be.
 	LaunchDone struct {

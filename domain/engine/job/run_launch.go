@@ -143,6 +143,9 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 	}
 	if j.run.survey == nil {
 		j.run.survey = &in.Seen
+		if began := j.run.surveyedAt.Add(-in.LookAge); began.Before(j.run.oldestRead) {
+			j.run.oldestRead = began
+		}
 		if journal.Age(now, j.run.permittedAt) > j.timing.StaleLook/2 {
 			return j.enter(phaseLookPolicy, ReadPolicy{}) // policy and facts may have changed meanwhile
 		}

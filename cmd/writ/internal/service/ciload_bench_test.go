@@ -21,30 +21,33 @@ import (
 
 var ciShrink = flag.Int("ci-shrink", 1, "BenchmarkCILoad divides its sizes by this, such as 10 for a profile")
 
-// BenchmarkCILoad measures a CI system's use of a standing order with undo. Each result is a multiple of its baseline, and has the
-// goal 1.2. Run it with -benchtime 1x.
+// BenchmarkCILoad measures a CI system's use of a standing order with undo. Each result is a multiple of its baseline.
+// docs/performance.md has the goals. Run it with -benchtime 1x.
 func BenchmarkCILoad(b *testing.B) {
-	b.Run("burst", func(b *testing.B) { benchBurst(b, 200 / *ciShrink, 1000 / *ciShrink) })
+	b.Run("burst", func(b *testing.B) { benchRemovals(b, 200 / *ciShrink, 1000 / *ciShrink, 2*time.Second, ciTool.removeAll) })
+	b.Run("in-a-row", func(b *testing.B) { benchRemovals(b, 20, 40, quickDestroy, ciTool.removeInARow) })
 	b.Run("reused-vmid", func(b *testing.B) { benchReusedVMID(b, 100 / *ciShrink, 1000 / *ciShrink) })
 	b.Run("ended-stays", func(b *testing.B) { benchEndedStays(b, 1000 / *ciShrink, 10_000 / *ciShrink) })
 }
 
-// benchBurst removes guests at the gateway, and as many at the own address of a second host.
-func benchBurst(b *testing.B, removals, guests int) {
+// benchRemovals removes guests at the gateway, and as many at the own address of a second host.
+func benchRemovals(b *testing.B, removals, guests int, destroy time.Duration, remove func(ciTool, testing.TB, int, int) time.Duration) {
 	b.Helper()
 	for b.Loop() {
 		bare := newCISite(b, guests)
+		bare.pace.Start = destroy
 		bare.startCluster(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
 		bare.sim.SetLoad(ciLoad)
-		direct := newCITool(b, bare.server.URL, ciPoll).removeAll(b, firstInBin, removals)
+		direct := remove(newCITool(b, bare.server.URL, ciPoll), b, firstInBin, removals)
 
 		s := newCISite(b, guests)
+		s.pace.Start = destroy
 		s.start()
 		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 		sleep(2 * time.Second) // until the service's first checks are over
 		s.sim.SetLoad(ciLoad)
 		s.calls()
-		took := newCITool(b, s.service.GatewayURL, ciPoll).removeAll(b, firstInBin, removals)
+		took := remove(newCITool(b, s.service.GatewayURL, ciPoll), b, firstInBin, removals)
 		calls, _ := s.calls()
 		s.awaitWaiting(removals)
 		b.ReportMetric(direct.Seconds(), "s-host")

@@ -123,6 +123,17 @@ func (c ciTool) removeAll(tb testing.TB, first, guests int) time.Duration {
 	return time.Since(began)
 }
 
+// removeInARow is removeAll, one at a time. It asks for its tasks so often that the pauses hardly count.
+func (c ciTool) removeInARow(tb testing.TB, first, guests int) time.Duration {
+	tb.Helper()
+	c.pollEvery = 10 * time.Millisecond
+	began := time.Now()
+	for i := range guests {
+		c.removeAll(tb, first+i, 1)
+	}
+	return time.Since(began)
+}
+
 // ciUndo is the undo of a ciSite's standing orders.
 const ciUndo = 10 * time.Minute
 
@@ -188,7 +199,7 @@ func TestRemovalsUnderStandingOrderKeepUpWithHost(t *testing.T) {
 
 func removeInSimulatedTime(t *testing.T, removals, guests int) {
 	t.Helper()
-	const callsEach = 81
+	const callsEach = 40
 	s := newCISite(t, guests)
 	s.inBubble(t, func(t *testing.T) {
 		s.sim.SetLoad(ciLoad)
@@ -197,11 +208,10 @@ func removeInSimulatedTime(t *testing.T, removals, guests int) {
 		took := tool.removeAll(t, firstInBin, removals)
 		calls, _ := s.calls()
 		s.wantWaiting(removals)
-		tool.base, tool.transport = s.server.URL, &http.Transport{DialContext: s.server.Dial, DisableKeepAlives: true}
-		direct := tool.removeAll(t, firstInBin+removals, removals)
+		direct := s.directTool().removeAll(t, firstInBin+removals, removals)
 		t.Logf("%d calls in %s, and %s at the host", calls, took, direct)
-		if most := removals*callsEach + guests; calls > most || took.Seconds() > 1.2*direct.Seconds() {
-			t.Errorf("want at most %d calls, and 1.2 times as long", most)
+		if most := removals*callsEach + guests; calls > most || took.Seconds() > 0.7*direct.Seconds() {
+			t.Errorf("want at most %d calls, and 0.7 times as long", most)
 		}
 	})
 }

@@ -58,6 +58,8 @@ type binSite struct {
 	pace    pvesim.Pace
 	wrap    func(eventstore.Store) eventstore.Store // the ledger of startInBubble; optional
 
+	onRequest func(pvesim.Request) // optional
+
 	mu       sync.Mutex
 	requests map[string]int // by path, without numbers
 }
@@ -99,6 +101,9 @@ var numberInPath = regexp.MustCompile(`/\d+`)
 func (s *binSite) startCluster(l pvesim.Listen) {
 	var err error
 	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, Pace: s.pace, OnRequest: func(r pvesim.Request) {
+		if s.onRequest != nil {
+			s.onRequest(r)
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.requests[numberInPath.ReplaceAllString(strings.TrimPrefix(r.Path, "/api2/json"), "/N")]++

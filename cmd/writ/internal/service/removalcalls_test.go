@@ -1,0 +1,218 @@
+package service
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// quickDestroy is how long a real node took to destroy a guest with a small disk.
+const quickDestroy = 150 * time.Millisecond
+
+// A watchedRemoval lists the host's calls and the ledger's events in one order, while a tool removes the only guest of a node.
+type watchedRemoval struct {
+	ciSite
+	eventstore.Store
+
+	tool ciTool
+
+	logMu sync.Mutex
+	log   []string
+	after map[string]func() // what happens after the next event of a type
+}
+
+func (w *watchedRemoval) note(line string) {
+	w.logMu.Lock()
+	w.log = append(w.log, line)
+	do := w.after[line]
+	delete(w.after, line)
+	w.logMu.Unlock()
+	if do != nil {
+		do()
+	}
+}
+
+func (w *watchedRemoval) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
+	defer w.note(events[0].Type)
+	return w.Store.Append(ctx, stream, expected, events...)
+}
+
+func (w *watchedRemoval) afterNext(event string, do func()) {
+	w.logMu.Lock()
+	defer w.logMu.Unlock()
+	w.after = map[string]func(){event: do}
+}
+
+// during returns what has happened during a function.
+func (w *watchedRemoval) during(do func()) []string {
+	take := func() (log []string) {
+		w.logMu.Lock()
+		defer w.logMu.Unlock()
+		log, w.log = w.log, nil
+		return log
+	}
+	take()
+	do()
+	return take()
+}
+
+func (w *watchedRemoval) remove() []string {
+	return w.during(func() { _ = w.tool.remove(w.tb.Context(), firstInBin) }) // the tests check the host
+}
+
+// passDay returns what happens from the check of the clock on the guest's day. The service's regular rounds come before that.
+func (w *watchedRemoval) passDay() []string {
+	sleep(ciUndo - time.Second)
+	log := w.during(func() { sleep(7 * time.Second) })
+	return log[max(0, slices.Index(log, bin.TypeDayCame)-2):]
+}
+
+func watchRemoval(t *testing.T, test func(*testing.T, *watchedRemoval)) {
+	t.Helper()
+	w := &watchedRemoval{ciSite: newCISite(t, 2)}
+	w.pace.Start = quickDestroy
+	w.wrap = func(s eventstore.Store) eventstore.Store { w.Store = s; return w }
+	w.onRequest = func(r pvesim.Request) {
+		w.note(r.Method + " " + strings.TrimPrefix(strings.TrimPrefix(r.Path, "/api2/json"), "/nodes/pve1"))
+	}
+	w.inBubble(t, func(t *testing.T) {
+		w.allowRemovals(w.service.StandingDesk, w.service.Audience, ciClient, time.Now())
+		w.tool = ciTool{"", handlerTransport{w.startGateway()}, ciPoll, tokenHeader()}
+		w.directTool().removeAll(t, 100, 1)
+		// A service that has been running knows the node's tasks, and which account lists storages.
+		_, err := w.service.Host.FollowStarts(t.Context())
+		w.must(err)
+		w.service.Host.ChooseLister(t.Context())
+		sleep(15 * time.Second)
+		test(t, w)
+	})
+}
+
+// directTool returns a tool that calls the host's own address in a bubble.
+func (s ciSite) directTool() ciTool {
+	return ciTool{s.server.URL, &http.Transport{DialContext: s.server.Dial, DisableKeepAlives: true}, ciPoll, tokenHeader()}
+}
+
+const (
+	readsConfig  = "GET /qemu/200/config"
+	readsStatus  = "GET /qemu/200/status/current"
+	readsPending = "GET /qemu/200/pending"
+	readsQuorum  = "GET /cluster/status"
+	readsTasks   = "GET /tasks"
+	readsDisks   = "GET /storage/local-lvm/content"
+	grantsRight  = "PUT /access/acl"
+	writesConfig = "PUT /qemu/200/config"
+	deletesGuest = "DELETE /qemu/200"
+)
+
+// wantInOrder checks that a log has some lines in their order.
+func wantInOrder(t *testing.T, log []string, lines ...string) {
+	t.Helper()
+	rest := log
+	for n, line := range lines {
+		i := slices.Index(rest, line)
+		if i < 0 {
+			t.Fatalf("%s doesn't follow %q:\n%s", line, lines[:n], strings.Join(log, "\n"))
+		}
+		rest = rest[i+1:]
+	}
+}
+
+func TestRemovalCostsFewCalls(t *testing.T) {
+	t.Parallel()
+	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+		wantCalls := func(log []string, most int, end string) {
+			wantInOrder(t, log, end)
+			calls := slices.DeleteFunc(log, func(line string) bool { return !strings.Contains(line, " /") })
+			if t.Logf("%d calls until %s", len(calls), end); len(calls) > most {
+				t.Errorf("want at most %d:\n%s", most, strings.Join(calls, "\n"))
+			}
+		}
+		wantCalls(w.remove()[1:], 35, bin.TypeBegan) // without the tool's own read
+		wantCalls(w.passDay(), 50, op.TypeSucceeded)
+	})
+}
+
+func TestEachWriteOfRemovalFollowsFreshReads(t *testing.T) {
+	t.Parallel()
+	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+		lastLook := []string{
+			readsQuorum, readsConfig, readsStatus, op.TypeLaunching, readsQuorum, grantsRight, readsConfig, readsPending, writesConfig,
+		}
+		began := []string{readsConfig, readsStatus, readsTasks, bin.TypeBegan}
+		wantInOrder(t, w.remove(), slices.Concat([]string{op.TypeStarted}, lastLook, began)...)
+
+		log := w.passDay()
+		for _, secondLook := range []string{readsTasks, readsConfig, readsStatus, "GET /cluster/resources", "GET /storage", "GET /time"} {
+			wantInOrder(t, log, slices.Concat([]string{op.TypeStarted, secondLook}, lastLook, []string{readsTasks, deletesGuest})...)
+		}
+		wantInOrder(t, log, op.TypeStarted, readsDisks, readsDisks, op.TypeLaunching)
+	})
+}
+
+func TestChangeAfterHandedOnLookStopsTheWrite(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*pvesim.Sim){
+		"renamed": func(s *pvesim.Sim) { s.EditGuest(firstInBin, map[string]string{"name": "database"}) },
+		"started": func(s *pvesim.Sim) { s.PowerGuest(firstInBin, true) },
+		"replaced": func(s *pvesim.Sim) {
+			s.DestroyGuest(firstInBin)
+			_, _ = s.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin, Node: "pve1", Name: "web0", Disks: []string{"local-lvm:1"}})
+		},
+	} {
+		for _, write := range []string{"mark", "destroy"} {
+			t.Run(name+" before the "+write, func(t *testing.T) {
+				watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+					step := w.remove
+					if write == "destroy" {
+						w.remove()
+						step = w.passDay
+					}
+					w.afterNext(op.TypeStarted, func() { change(w.sim) })
+					log := step()
+					wantInOrder(t, log, op.TypeStarted, op.TypeFailed)
+					if slices.Contains(log[:slices.Index(log, op.TypeFailed)], writesConfig) || slices.Contains(log, deletesGuest) {
+						t.Errorf("writ has changed the guest:\n%s", strings.Join(log, "\n"))
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestOldLookIsNotHandedOn(t *testing.T) {
+	t.Parallel()
+	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+		w.afterNext(op.TypeStarted, func() { sleep(2 * time.Second) })
+		wantInOrder(t, w.remove(), op.TypeStarted, "GET /cluster/resources", op.TypeLaunching)
+	})
+}
+
+// This is BenchmarkCILoad/in-a-row in simulated time.
+func TestRemovalsInARowKeepUpWithQuickHost(t *testing.T) {
+	t.Parallel()
+	const removals = 5
+	s := newCISite(t, 2*removals+1)
+	s.pace.Start = quickDestroy
+	s.inBubble(t, func(t *testing.T) {
+		s.sim.SetLoad(ciLoad)
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
+		direct := s.directTool().removeInARow(t, firstInBin+removals, removals)
+		took := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}.removeInARow(t, firstInBin, removals)
+		s.wantWaiting(removals)
+		if t.Logf("%s, and %s at the host", took, direct); took > 2*direct {
+			t.Error("want at most twice as long")
+		}
+	})
+}

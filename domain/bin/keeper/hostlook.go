@@ -1,0 +1,61 @@
+package keeper
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// hostLooks are the looks at the host during one advance. Every event rests on a read of the guest that the advance has made itself.
+type hostLooks struct {
+	offered *host.Look // by the desk that has just made the request
+	present *host.Look
+	// guest is what present has seen; nil if it has only read the clock.
+	guest *op.Observed
+	// borrowed: present is older than the request. It can show that the guest should be marked, and nothing else. That op takes a last
+	// look of its own, and the guest is read again afterwards.
+	borrowed bool
+	marked   bool // the advance has just marked the guest
+}
+
+// withLook returns a context for reads that continue the present look.
+func (a *advance) withLook(ctx context.Context) context.Context {
+	a.looks.present = a.looks.present.OrNew(a.cfg.Clock.Now())
+	return host.WithLook(ctx, a.looks.present)
+}
+
+// beginRead chooses the look for a read of the guest.
+func (a *advance) beginRead() {
+	before, now := a.looks, a.cfg.Clock.Now()
+	awaitsMark := a.guest.State == bin.StateEntering && a.guest.InBin() && a.look.MarkedAt.IsZero()
+	switch {
+	case before.offered != nil && awaitsMark:
+		look := before.offered.OrNew(now)
+		a.looks = hostLooks{present: look, borrowed: look == before.offered}
+	case before.guest == nil && a.guest.State == bin.StateDue:
+		a.looks = hostLooks{present: before.present.OrNew(now)}
+	default:
+		a.looks = hostLooks{present: &host.Look{Began: now}}
+	}
+}
+
+// noteGuest completes a read of the guest. If only the marks have changed it, its facts and disks come from the look that has led to
+// them. The guest's wait counts from that write, and both are read again on its day.
+func (l *hostLooks) noteGuest(seen op.Observed, before hostLooks) {
+	l.guest = &seen
+	if before.marked && seen.Node == before.guest.Node && seen.Config.Matches(before.guest.Config.Fingerprint) {
+		l.present = before.present
+	}
+}
+
+// dropBorrowedLook forgets a borrowed look that has led to another step than the mark, and reports whether it did.
+func (a *advance) dropBorrowedLook(step bin.Step) bool {
+	markFailed := step.Do == bin.Hold && a.look.Failure != ""
+	if !a.looks.borrowed || step.Do == bin.Mark || step.Do == bin.Read || markFailed {
+		return false
+	}
+	a.looks, a.look = hostLooks{}, bin.Look{}
+	return true
+}

@@ -1,0 +1,33 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A removal's ops read the host in two looks, besides the last one. The gate continues the submitter's look. The second look begins
+// once the job holds its target, and serves the check for starts, the facts and the survey.
+
+// withLook returns a context for reads that belong to the job's present look, and the age of that look. The surveys of other classes
+// read some paths twice in order to notice changes, so they share nothing.
+func (e *Engine) withLook(ctx context.Context, l *liveJob) (context.Context, time.Duration) {
+	if c := l.job.Intent().Class; c != op.GuestDestroy && c != op.GuestSetAside {
+		return ctx, 0
+	}
+	now := e.cfg.Clock.Now()
+	l.look = l.look.OrNew(now)
+	return host.WithLook(ctx, l.look), now.Sub(l.look.Began)
+}
+
+// beginSecondLook drops what the job has read, because the host may have changed while the job waited.
+//
+// Only the first try to put a guest into the recycle bin continues the gate's look. That write takes no data, and the host refuses
+// it unless the guest still has the digest that the look has seen.
+func (l *liveJob) beginSecondLook() {
+	if l.secondLooks++; l.secondLooks > 1 || l.job.Intent().Class != op.GuestSetAside {
+		l.look = nil
+	}
+}
