@@ -24,7 +24,9 @@ var ciShrink = flag.Int("ci-shrink", 1, "BenchmarkCILoad divides its sizes by th
 // BenchmarkCILoad measures a CI system's use of a standing order with undo. Each result is a multiple of its baseline.
 // docs/performance.md has the goals. Run it with -benchtime 1x.
 func BenchmarkCILoad(b *testing.B) {
-	b.Run("burst", func(b *testing.B) { benchRemovals(b, 200 / *ciShrink, 1000 / *ciShrink, 2*time.Second, ciTool.removeAll) })
+	b.Run("burst", func(b *testing.B) {
+		benchRemovals(b, 200 / *ciShrink, 1000 / *ciShrink, 2*time.Second, ciTool.removeAll)
+	})
 	b.Run("in-a-row", func(b *testing.B) { benchRemovals(b, 20, 40, quickDestroy, ciTool.removeInARow) })
 	b.Run("reused-vmid", func(b *testing.B) { benchReusedVMID(b, 100 / *ciShrink, 1000 / *ciShrink) })
 	b.Run("ended-stays", func(b *testing.B) { benchEndedStays(b, 1000 / *ciShrink, 10_000 / *ciShrink) })

@@ -60,7 +60,7 @@ func (s loadSite) inBubble(t *testing.T, test func(t *testing.T)) {
 	})
 }
 
-// calls returns the number of requests that have reached the host since the last call, and how many of them read other guests.
+// calls returns the number of requests that have reached the host since the last call, and how many read a guest as surveys do.
 func (s loadSite) calls() (all, surveying int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,10 +197,10 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 		surveys, most   int
 		long            bool
 	}{
-		{targets: 2, guests: 30, surveys: 2, most: 240},
-		{targets: 20, guests: 300, surveys: 2, most: 2200},
+		{targets: 2, guests: 30, surveys: 2, most: 200},
+		{targets: 20, guests: 300, surveys: 2, most: 1850},
 		{targets: 200, guests: 3000, surveys: 4, most: 29_000, long: true}, // it takes minutes, in which reads expire
-		{targets: 5, guests: 30, undo: "1m", surveys: 3, most: 1100},
+		{targets: 5, guests: 30, undo: "1m", surveys: 3, most: 650},
 	} {
 		t.Run(fmt.Sprintf("%d of %d, undo %q", c.targets, c.guests, c.undo), func(t *testing.T) {
 			if c.long {
@@ -212,8 +212,8 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 				s.destroy(c.targets)
 				all, surveying := s.calls()
 				t.Logf("%d requests in %s, %d of them for surveys", all, time.Since(began).Round(time.Second), surveying)
-				if all > c.most || surveying > c.surveys*c.guests {
-					t.Errorf("want at most %d and %d", c.most, c.surveys*c.guests)
+				if all > c.most || surveying > c.surveys*c.guests+c.targets {
+					t.Errorf("want at most %d and %d", c.most, c.surveys*c.guests+c.targets)
 				}
 			})
 		})
@@ -302,7 +302,7 @@ func TestClickOnRemoveCostsFewRequests(t *testing.T) {
 	for _, c := range []struct {
 		undo        string
 		first, next int // the next click shares the survey
-	}{{"", 100, 24}, {"14d", 157, 81}} {
+	}{{"", 92, 18}, {"14d", 112, 38}} {
 		s := newLoadSite(t, clickGuests, c.undo)
 		s.inBubble(t, func(t *testing.T) {
 			gateway := s.startGateway()

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // quickDestroy is how long a real node took to destroy a guest with a small disk.
@@ -162,6 +163,7 @@ func TestEachWriteOfRemovalFollowsFreshReads(t *testing.T) {
 }
 
 func TestChangeAfterHandedOnLookStopsTheWrite(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, change := range map[string]func(*pvesim.Sim){
 		"renamed": func(s *pvesim.Sim) { s.EditGuest(firstInBin, map[string]string{"name": "database"}) },
