@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/audit"
+	"github.com/writ-pve/writ/projections/audit/period"
 )
 
 // A waiting is a guest with its request.
@@ -278,5 +279,41 @@ func TestWhyTellsTheStoryOfTheGuest(t *testing.T) {
 		if !strings.HasPrefix(events, "GuestKept OpStarted ") || len(s.Findings) != 1 || s.Findings[0].Kind != audit.KeepIgnored {
 			t.Errorf("%s: the file: got %s, %+v", name, events, s)
 		}
+	}
+}
+
+func TestReportListsGuestsThatWaitAtTheEndOfThePeriod(t *testing.T) {
+	w := newWaiting(t)
+	requested := w.tick()
+	w.begin()
+	unapproved := w.tick()
+	w.sign()
+	approved := w.tick()
+	w.log(&bin.Stranded{Cause: "changed", Reason: "<b>renamed</b>"})
+	handIn(t, w.memory, period.Scope{From: w.tick()}).says(t, "1 guest still waiting", "Status: stranded (<b>renamed</b>)")
+	w.keep()
+	w.tell(&request.Withdrawn{Header: w.filed.header(), By: "bot", Reason: "no"})
+
+	handIn(t, w.memory, period.Scope{Until: unapproved}).says(t, "Destroy web-3", "Status: waiting", "No one had approved it")
+	handIn(t, w.memory, period.Scope{Until: approved}).says(t, "Guests that still wait (1)", "Approved by alice, bob")
+	handIn(t, w.memory, period.Scope{}).says(t, "Kept by bot")
+	for _, s := range []period.Scope{{}, {Until: requested}, {Until: approved, VMID: 106}} {
+		if h := handIn(t, w.memory, s); strings.Contains(h.text, "still wait") {
+			t.Errorf("%+v: got %+v, want no guest", s, h.Waiting)
+		}
+	}
+}
+
+func TestCSVEndsWithTheTimesOfRequestAndApproval(t *testing.T) {
+	w := newWaiting(t)
+	requested := w.now
+	w.begin()
+	w.sign()
+	times := "," + requested.Format(time.RFC3339) + "," + w.now.Format(time.RFC3339) + "\n"
+	w.release()
+	w.run()
+	h := handIn(t, w.memory, period.Scope{})
+	if !strings.Contains(h.csv, ",last_attempt,requested,approved\n") || !strings.HasSuffix(h.csv, times) || len(h.Waiting) > 0 {
+		t.Errorf("got %s and waiting guests %v, want the times %s", h.csv, h.Waiting, times)
 	}
 }

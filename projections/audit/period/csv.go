@@ -59,6 +59,8 @@ var columns = []column{
 	{"values", func(o *Operation) string { return strings.Join(o.Values, "; ") }},
 	{"attempts", func(o *Operation) string { return number(uint64(o.Attempts)) }},
 	{"last_attempt", func(o *Operation) string { return stamp(o.Attempted) }},
+	{"requested", func(o *Operation) string { return stamp(o.Requested) }},
+	{"approved", func(o *Operation) string { return stamp(o.Approved) }},
 }
 
 // noteRow returns the row for an entry of a list that is too long for the page.

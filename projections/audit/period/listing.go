@@ -10,7 +10,7 @@ import (
 const (
 	roomForOperations = 2_400_000
 	roomForKind       = 80_000  // of exception
-	roomForOthers     = 200_000 // each: policy changes, roles, standing orders, declined requests, freezes
+	roomForOthers     = 200_000 // each: policy changes, roles, standing orders, waiting guests, declined requests, freezes
 )
 
 // maxPerKind limits how many exceptions of one kind the page lists.

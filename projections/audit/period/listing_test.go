@@ -23,6 +23,7 @@ func crowded(operations, n int, said string) *Report {
 		Audit:      &audit.Report{},
 		Operations: slices.Repeat([]*Operation{row}, operations),
 		Orders:     slices.Repeat([]*StandingOrder{{Reason: said}}, n),
+		Waiting:    slices.Repeat([]Note{{Text: said}}, n),
 		Declined:   slices.Repeat([]Note{{Text: said}}, n),
 		Freezes:    slices.Repeat([]Note{{Text: said}}, n),
 		Changes:    slices.Repeat([]Change{{Sentences: []string{said}}}, n),
@@ -76,7 +77,7 @@ func checkCrowdedPage(t *testing.T, operations, n int, said string) {
 	if len(page) > 5_000_000 {
 		t.Error("want at most 5 MB")
 	}
-	want := map[string]int{"operation": operations, declinedRow: n, freezeRow: n, policyRow: n}
+	want := map[string]int{"operation": operations, declinedRow: n, waitingRow: n, freezeRow: n, policyRow: n}
 	says := []string{
 		fmt.Sprint(operations, " destructive operations"), fmt.Sprintf("of these %d.</b> The CSV has them all", operations),
 		fmt.Sprintf("Declined requests (%d)", n), fmt.Sprintf("Freezes (%d)", n), "more roles", "more standing orders",

@@ -71,7 +71,7 @@ type page struct {
 	CSV    string
 
 	Groups []group // the kinds that have exceptions
-	Lists  struct{ Changes, Powers, Operations, Orders, Declined, Freezes listing }
+	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes listing }
 
 	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
 	overflow []*Operation
@@ -83,6 +83,7 @@ const maxFindings = 10
 // The kinds of rows in the CSV that are neither operations nor exceptions.
 const (
 	declinedRow = "declined"
+	waitingRow  = "waiting"
 	freezeRow   = "freeze"
 	policyRow   = "policy-change"
 )
@@ -103,6 +104,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.Lists.Powers = fit(&l, "power", r.Powers(), roomForOthers)
 	p.Lists.Operations = fit(&l, "operation", p.listed(), roomForOperations)
 	p.Lists.Orders = fit(&l, "order", p.summed(), roomForOthers)
+	p.Lists.Waiting = fit(&l, "note", r.Waiting, roomForOthers)
 	p.Lists.Declined = fit(&l, "note", r.Declined, roomForOthers)
 	p.Lists.Freezes = fit(&l, "note", r.Freezes, roomForOthers)
 
@@ -111,6 +113,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 		changes = append(changes, Note{At: c.At, Title: fmt.Sprint("Policy ", c.Policy), Text: strings.Join(c.Sentences, " ")})
 	}
 	p.addOverflow(p.Lists.Changes, policyRow, changes)
+	p.addOverflow(p.Lists.Waiting, waitingRow, r.Waiting)
 	p.addOverflow(p.Lists.Declined, declinedRow, r.Declined)
 	p.addOverflow(p.Lists.Freezes, freezeRow, r.Freezes)
 	return p, l.err

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
@@ -72,6 +73,7 @@ type Report struct {
 	Exceptions []Exception      // by kind
 	Harmless   int              // operations that need no approval, and aren't listed
 	Declined   []Note           // requests
+	Waiting    []Note           // guests and volumes, at the period's end
 	Freezes    []Note
 	// Changes lists the policy changes. Policy is the policy at the period's end; its Serial is 0 if there was none.
 	Changes []Change
@@ -90,6 +92,7 @@ type replay struct {
 	damaged  map[string]bool
 	requests map[op.Nonce]*asked
 	orders   map[op.Nonce]*StandingOrder
+	waits    map[string]wait // by stream
 	keys     keys
 	newest   gate.Loaded
 	freezes  []freeze
@@ -97,7 +100,8 @@ type replay struct {
 	newSignatures map[op.Nonce][]newKey
 	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
 	// happened between then and its discovery.
-	active time.Time
+	active      time.Time
+	periodEnded bool
 }
 
 // Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
@@ -109,7 +113,7 @@ func Build(
 	p := &replay{
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
-		newSignatures: make(map[op.Nonce][]newKey),
+		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
@@ -132,10 +136,17 @@ func Build(
 	return p.Report, nil
 }
 
+var orderStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix}}
+
 // observe collects an event. It skips unreadable ones, which the audit reports.
 func (p *replay) observe(e audit.Observed) {
 	rec := e.Event
+	if !p.periodEnded && !p.Until.IsZero() && orderStreams.Passes(rec.Stream) && !p.before(audit.TimeOf(rec)) {
+		p.listWaiting()
+	}
 	switch stream := string(rec.Stream); {
+	case strings.HasPrefix(stream, bin.StreamPrefix):
+		p.guestEvent(rec)
 	case strings.HasPrefix(stream, op.StreamPrefix):
 		p.opEvent(e)
 	case strings.HasPrefix(stream, request.StreamPrefix):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -21,7 +22,9 @@ type Note struct {
 
 // asked is what a request adds to its operation.
 type asked struct {
-	document []byte
+	document []byte // also of a request that contradicts itself, which streams lacks
+	made     time.Time
+	streams  request.Streams // as far as the replay has come
 	digest   op.Digest
 	by       requester // as of the request: a guest in the recycle bin is destroyed many days later
 	via      string
@@ -30,19 +33,27 @@ type asked struct {
 
 func (p *replay) requestEvent(rec *eventstore.Recorded) {
 	n, _ := request.NonceOfStream(string(rec.Stream))
-	switch rec.Type {
-	case request.TypeMade:
-		decoded(rec.Data, func(e request.Made) { p.requests[n] = p.requestMade(e) })
-	case request.TypeApproved:
-		decoded(rec.Data, func(e request.Approved) {
-			if k := p.keys.isNew(op.Signer{Person: e.Person, Key: e.Key}, e.At); k != nil {
-				p.newSignatures[n] = append(p.newSignatures[n], *k)
-			}
-		})
-	case request.TypeWithdrawn:
-		decoded(rec.Data, func(e request.Withdrawn) { p.withdrawn(n, e) })
+	event, err := request.Decode(rec.Type, rec.Data)
+	if err != nil {
+		return
+	}
+	if made, ok := event.(*request.Made); ok {
+		p.requests[n] = p.requestMade(*made)
+	}
+	if a := p.requests[n]; a != nil {
+		if next, err := a.streams.Request.Apply(event); err == nil {
+			a.streams.Request = next
+		}
+	}
+	switch e := event.(type) {
+	case *request.Approved:
+		if k := p.keys.isNew(op.Signer{Person: e.Person, Key: e.Key}, e.At); k != nil {
+			p.newSignatures[n] = append(p.newSignatures[n], *k)
+		}
+	case *request.Withdrawn:
+		p.withdrawn(n, *e)
 		p.forget(n)
-	case request.TypeExpired:
+	case *request.Expired:
 		p.forget(n)
 	}
 }
@@ -54,6 +65,7 @@ func (p *replay) forget(n op.Nonce) {
 
 func (p *replay) requestMade(e request.Made) *asked {
 	a := &asked{document: e.Document, digest: e.DocumentSHA256, by: p.requesterNamed(e.RequestedBy), backups: backupsOf(e.Plan)}
+	a.made, a.streams.Op = e.At, op.New("", e.Nonce)
 	a.by.claimed = request.IsClaim(e.AskedBy)
 	a.by.recorded = !a.by.claimed
 	if e.ByAgent {
@@ -81,19 +93,27 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 	if a == nil || e.By == "" || !p.has(e.At) {
 		return
 	}
-	doc := documentOf(a.document)
-	if !p.concerns(doc.Intent()) {
+	if !p.concerns(documentOf(a.document).Intent()) {
 		return
 	}
+	s := request.StatusOf(a.streams, nil, e.At)
+	fate := fmt.Sprintf("Status: %s. Withdrawn", s.Word())
+	if s.Outcome == request.OutcomeKept || s.Outcome == request.OutcomeDeclined {
+		fate = strings.ToUpper(s.Word()[:1]) + s.Word()[1:]
+	}
+	p.Declined = append(p.Declined, a.note(e.At, fmt.Sprintf("%s by %s: “%s”.", fate, audit.SafeLine(e.By), text(e.Reason))))
+}
+
+// note describes a request, and adds what became of it.
+func (a *asked) note(at time.Time, fate string) Note {
+	doc := documentOf(a.document)
 	row := describe(doc.Intent())
 	row.Name = audit.SafeLine(doc.Expect.Name)
 	by := audit.SafeLine(a.by.name)
 	if a.via != "" {
 		by += " through " + a.via
 	}
-	said := fmt.Sprintf("Request %s by %s: “%s”. Declined by %s: “%s”.",
-		short(n), by, text(doc.Reason), audit.SafeLine(e.By), text(e.Reason))
-	p.Declined = append(p.Declined, Note{At: e.At, Title: row.What(), Text: said})
+	return Note{At: at, Title: row.What(), Text: fmt.Sprintf("Request %s by %s: “%s”. %s", short(a.streams.Op.Nonce), by, text(doc.Reason), fate)}
 }
 
 // documentOf parses a request's document. It returns the zero one if that fails, which the audit reports.

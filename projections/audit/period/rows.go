@@ -44,6 +44,10 @@ type Operation struct {
 	Order          *StandingOrder
 	Values         []string // the old and new ones of an approved call
 
+	// Requested is the time of its request. Approved is that of its last approval, or when its standing order was added. The record
+	// has neither for a signed file.
+	Requested, Approved time.Time
+
 	Attempts  int
 	Attempted time.Time // when the newest attempt began
 
@@ -80,6 +84,9 @@ func (p *replay) opEvent(e audit.Observed) {
 		return
 	}
 	p.active = o.Since
+	if a := p.requests[o.Nonce]; a != nil {
+		a.streams.Op = *o
+	}
 	stream := string(e.Event.Stream)
 	row := p.rows[stream]
 	if e.Event.Type == op.TypeStarted {
@@ -228,6 +235,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 		row.Order = p.orders[e.Standing.Order]
 		if row.Order != nil {
 			row.Proof, row.doubt = row.Order.Proof, row.Order.doubt
+			row.Approved = row.Order.Signed
 		}
 	}
 	x := doc.Expect
@@ -241,7 +249,10 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 		row.Backups = new(Backups)
 	}
 	if in != nil {
-		row.Via = in.via
+		row.Via, row.Requested = in.via, in.made
+		if all := in.streams.Request.Approvals; len(all) > 0 {
+			row.Approved = all[len(all)-1].At
+		}
 		if row.Backups != nil {
 			*row.Backups = in.backups
 		}
@@ -338,4 +349,7 @@ func (p *replay) sumUp() {
 		}
 	}
 	p.listFreezes()
+	if !p.periodEnded {
+		p.listWaiting()
+	}
 }

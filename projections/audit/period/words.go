@@ -75,6 +75,9 @@ func (r *Report) Headline() string {
 	if n := r.UnknownRequesters(); n > 0 {
 		parts = append(parts, fmt.Sprintf("%d with an unknown requester", n))
 	}
+	if n := len(r.Waiting); n > 0 {
+		parts = append(parts, count(n, "guest")+" still waiting")
+	}
 	return list(append(parts, count(len(r.Exceptions), "exception"))) + "."
 }
 

@@ -67,6 +67,8 @@ type reportSummary struct {
 	UnknownRequester int `json:"unknown_requester"`
 	// NamedInFile counts the operations in SecondPerson whose requester is only the signer's claim.
 	NamedInFile int `json:"named_in_file"`
+	// Waiting counts the guests that waited at the end of the period.
+	Waiting int `json:"waiting"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -100,6 +102,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		Sealed:           r.Sealed(),
 		UnknownRequester: r.UnknownRequesters(),
 		NamedInFile:      r.NamedInFile(),
+		Waiting:          len(r.Waiting),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
@@ -109,8 +112,11 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		if caveat := r.Caveat(); caveat != "" {
 			fmt.Fprintln(w, caveat)
 		}
-		fmt.Fprintf(w, "%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n",
-			r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
+		fmt.Fprintf(w, "%s.\n%s\n", r.Audit.Verdict(), r.Coverage())
+		if c := r.Audit.ChangesOf; c != nil && len(c.Missing) > 0 {
+			fmt.Fprintf(w, "The report lacks any changes that passed a gateway of %s: add them with --changes.\n", strings.Join(c.Missing, ", "))
+		}
+		fmt.Fprintf(w, "Wrote %s and %s. For a PDF, print the page in a browser.\n", s.Page, s.CSV)
 	})
 	if err == nil && !s.Sound {
 		return console.ExitWith(console.ExitUnsound)

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -38,5 +39,21 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 	_, said := writtest.Run(t, Commands, "--json", "audit", "why", "204", "--export", export)
 	if strings.Count(said, "nonce_short") != 2 || strings.Contains(said, nonces[3]) {
 		t.Errorf("got %s, want two candidates without their whole nonces", said)
+	}
+}
+
+func TestReportCountsWaitingGuestsAndNamesMissingChanges(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	w := servicetest.NewRecyclingWorld(t)
+	w.FillLedger()
+	w.Remove(911)
+	export := filepath.Join(t.TempDir(), "export")
+	writtest.Run(t, Commands, "audit", "export", "--url", w.Service.URL, "--out", export)
+	if err := os.Remove(export + changesSuffix); err != nil {
+		t.Fatal(err)
+	}
+	_, said := writtest.Run(t, Commands, "audit", "report", "--export", export, "--out", t.TempDir())
+	if !strings.Contains(said, "3 guests still waiting") || !strings.Contains(said, "add them with --changes") {
+		t.Error(said)
 	}
 }
