@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
@@ -36,7 +37,8 @@ func (l *Ledger) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet {
 		return nil, errReadOnly
 	}
-	if prepare := l.prepare[r.URL.Path]; prepare != nil {
+	topic, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
+	for _, prepare := range l.prepare[topic] {
 		if err := prepare(); err != nil {
 			return nil, err
 		}
@@ -67,9 +69,10 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		keys     = keyuse.NewReader(l.store)
 		readOnly = func() error { return errReadOnly }
 	)
-	l.prepare = map[string]func() error{
-		"/v1/ops": statuses.build, "/v1/applied": applied.build, "/v1/recovery": inFlight.build, "/v1/requests": asked.build,
-		"/v1/people": func() error { _, err := keys.LastUses(ctx); return err }, // the route would give up on a large ledger
+	l.prepare = map[string][]func() error{
+		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build},
+		"applied": {applied.build}, "recovery": {inFlight.build},
+		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
 	desk, err := request.NewDesk(request.Config{
 		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,

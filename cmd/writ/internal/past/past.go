@@ -38,7 +38,7 @@ type Ledger struct {
 	newMeter func(verb string) *console.ProgressMeter
 	running  sync.WaitGroup
 	handler  http.Handler
-	prepare  map[string]func() error // what a path needs first
+	prepare  map[string][]func() error // what the routes below /v1/TOPIC need first
 }
 
 // storeName appears in cursors.

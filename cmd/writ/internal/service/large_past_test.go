@@ -3,11 +3,12 @@
 package service
 
 import (
+	"errors"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -23,13 +24,12 @@ func BenchmarkAsOf(b *testing.B) {
 	}
 	l := fillLedger(b, filepath.Join(dir, strconv.Itoa(*largeOps)), *largeOps)
 	program, export := filepath.Join(b.TempDir(), "writ"), filepath.Join(b.TempDir(), "ledger.ndjson")
-	run := func(b *testing.B, words ...string) *exec.Cmd {
+	run := func(b *testing.B, words ...string) {
 		b.Helper()
 		cmd := exec.CommandContext(b.Context(), words[0], words[1:]...)
 		if said, err := cmd.CombinedOutput(); err != nil {
 			b.Fatalf("%s: %v\n%s", words, err, said)
 		}
-		return cmd
 	}
 	run(b, "go", "build", "-o", program, "../..")
 	run(b, program, "audit", "export", "--store", l.ledger(), "--out", export)
@@ -40,11 +40,29 @@ func BenchmarkAsOf(b *testing.B) {
 			if command != verify {
 				words = append(words, "--as-of", "1s")
 			}
-			began := time.Now()
-			process := run(b, words...).ProcessState
+			p, began := &servingProcess{cmd: exec.CommandContext(b.Context(), words[0], words[1:]...)}, time.Now()
+			out, err := p.cmd.StdoutPipe()
+			if err := errors.Join(err, p.cmd.Start()); err != nil {
+				b.Fatal(err)
+			}
+			ended := make(chan struct{})
+			go func() { _, _ = io.Copy(io.Discard, out); close(ended) }()
+			peak := 0.0 // the process's rusage would include its parent's peak
+			for running := true; running; {
+				select {
+				case <-ended:
+					running = false
+				case <-time.After(20 * time.Millisecond):
+					_, mib := p.memory(b)
+					peak = max(peak, mib*(1<<20)/1e6)
+				}
+			}
+			if err := p.cmd.Wait(); err != nil {
+				b.Fatal(err)
+			}
 			b.ReportMetric(time.Since(began).Seconds(), "s")
-			b.ReportMetric((process.UserTime() + process.SystemTime()).Seconds(), "cpu-s")
-			b.ReportMetric(float64(process.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6, "peak-MB")
+			b.ReportMetric((p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()).Seconds(), "cpu-s")
+			b.ReportMetric(peak, "peak-MB")
 			b.ReportMetric(0, "ns/op")
 		})
 	}

@@ -70,7 +70,7 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 	w := servicetest.NewRecyclingWorld(t)
 	moments := []snapshot{askService(t, w)}
 	nonces := w.FillLedger()
-	shows := []string{"standing show " + nonces[len(nonces)-1][:8], "ops show " + nonces[1][:8], "ops --vmid 207"}
+	shows := []string{"standing show " + nonces[len(nonces)-1][:8], "ops show " + nonces[1][:8], "ops --guest app-207"}
 	for _, n := range nonces[:len(nonces)-1] {
 		shows = append(shows, "requests show "+n[:8])
 	}
@@ -106,6 +106,7 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 	want(t, 0, "", "audit", "export", "--url", w.Service.URL, "--out", export)
 	sitetest.Stop(t, w.Service)
 	w.Service = nil
+	want(t, 1, "not-found", "ops", "show", nonces[1], "--export", export, "--as-of", fmt.Sprint("position:", moments[0].position))
 	for _, s := range moments {
 		position := fmt.Sprint("position:", s.position)
 		compare(s, "--export", export, "--as-of", position)
