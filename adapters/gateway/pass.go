@@ -97,6 +97,9 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	if guest, one := guestIn(c); one && c.MovesDisk() {
 		then = g.thenRecordMove(r, guest, c.Params.Get("storage"), then)
 	}
+	if guest, one := guestIn(c); one && strings.HasSuffix(v.Row.Path, "{vmid}/snapshot") {
+		then = g.thenRecordSnapshot(r, guest, c.Params.Get("snapname"), then)
+	}
 	if v.Makes == nil && !changes {
 		g.pass(w, r, c, then)
 		return
@@ -211,6 +214,20 @@ func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, 
 	return func(a HostAnswer) {
 		if upid := taskOf(a); begun != nil && upid != "" {
 			begun(upid)
+		}
+		if then != nil {
+			then(a)
+		}
+	}
+}
+
+// thenRecordSnapshot returns a function that has a new snapshot recorded as its client's own, and calls then.
+func (g *Gateway) thenRecordSnapshot(r *http.Request, at op.Target, name string, then func(HostAnswer)) func(HostAnswer) {
+	return func(a HostAnswer) {
+		if upid := taskOf(a); upid != "" {
+			if who, err := g.cfg.Callers.Answered(r); err == nil {
+				g.cfg.TaskWatcher.WatchSnapshot(r.Context(), who.Client, at, name, upid)
+			}
 		}
 		if then != nil {
 			then(a)

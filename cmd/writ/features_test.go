@@ -163,6 +163,8 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
+var afterFourthRelease = []string{feature.AfterFourthRelease, feature.AfterFifthRelease, feature.AfterSixthRelease}
+
 // The third release reads all streams strictly, except those of guests that wait. testdata/released/3/members.txt has what it
 // added to the lists before.
 func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
@@ -190,7 +192,7 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		isNewer := func(f *feature.Feature) bool {
-			return f.Since == feature.AfterThirdRelease || f.Since == feature.AfterFourthRelease || f.Since == feature.AfterFifthRelease
+			return f.Since == feature.AfterThirdRelease || slices.Contains(afterFourthRelease, f.Since)
 		}
 		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
 			t.Errorf("%s: the third release can't read it, and no feature says so", member)
@@ -216,7 +218,7 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 		"document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 	}
 	isNewer := func(f *feature.Feature) bool {
-		return f.Since == feature.AfterFourthRelease || f.Since == feature.AfterFifthRelease
+		return slices.Contains(afterFourthRelease, f.Since)
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")

@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
 	s := newLonelySite(t, "--empty-bin", "yes")
@@ -23,4 +26,19 @@ func TestPolicyChangeNamesTheGuestsThatItMayRelease(t *testing.T) {
 	s.clicksRemove("100")
 	key, _ := newKeyPair(t)
 	s.do("people add-key alice "+key+".pub --yes", 0, "(web-1) on pve1: if earlier approvals are enough")
+}
+
+func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
+	s := newLonelySite(t)
+	s.keepsKeyAtHome()
+	const add = "gateway client add autosnap --credential root@pam"
+	s.do(add+" --own-snapshots --undo 14d", 2, "once for each")
+	s.asks(add, reply("Destroy the guests", "n"), reply("Let autosnap delete the snapshots", "y"), reply("Go on?", "y"))
+	s.do("standing ls", 0, "snapshot-delete", "1000 of 1000 within 1d")
+	s.do(add+" --own-snapshots --per-day 5 --yes", 0, "only the snapshots that it made", "at most 5 within 1d")
+	s.wantOrders(" active", " expired")
+	if policy := read(t, s.conf.Policy.Path); strings.Count(policy, "standing: true") != 1 || s.policy().Roles["operator"].Allow[0].Standing {
+		t.Errorf("want one rule of its own:\n%s", policy)
+	}
+	s.do("audit verify", 0, "SOUND")
 }

@@ -52,7 +52,7 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 	what := "The standing order for " + o.Client
 	remedy := fmt.Sprintf("Without it, each removal needs an approval. To renew it: writ standing renew %.8s", string(s.Nonce))
 	replace := fmt.Sprintf("Sign a new one, and void this one: writ standing void %.8s --reason TEXT", string(s.Nonce))
-	if o.Undo == "" {
+	if !o.IsRenewable() {
 		remedy = "Without it, each operation needs an approval. " + replace
 	}
 	switch l := s.Lapse; {

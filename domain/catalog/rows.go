@@ -166,6 +166,12 @@ var rows = []Row{
 	}),
 	row(client.TypeOwns, client.OwnsPrefix, clientOwns),
 	row(client.TypeProtected, client.ProtectedPrefix, clientProtected),
+	row(client.TypeMadeSnapshot, client.SnapshotPrefix, func(e *client.MadeSnapshot) string {
+		return fmt.Sprintf("%s made snapshot %s of guest %d", e.Client, e.Name, e.Guest.VMID)
+	}),
+	row(client.TypeLostSnapshot, client.SnapshotPrefix, func(e *client.LostSnapshot) string {
+		return fmt.Sprintf("snapshot %s of guest %d no longer belongs to %s", e.Name, e.VMID, e.Client)
+	}),
 	row(client.TypeMoved, client.MovedPrefix, func(e *client.Moved) string {
 		return fmt.Sprintf("%s moved a disk of guest %d from %s to %s", e.Client, e.VMID, e.From, e.To)
 	}),

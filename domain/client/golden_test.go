@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
@@ -34,6 +35,13 @@ func TestEventsAsStored(t *testing.T) {
 			Protection: true, Disks: []string{"tank:vm-911-disk-0"},
 		},
 		&client.Protected{Header: h, VMID: 911, Digest: "5e7302453c12fa48d9201488843c5eff92f862dc", Until: start.Add(time.Hour)},
+		&client.MadeSnapshot{
+			Header: h, UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmsnapshot:911:root@pam!terraform:",
+			Snapshot: client.Snapshot{
+				Guest: signedop.GuestIdentity{Type: op.QEMU, VMID: 911, SMBIOSUUID: web.SMBIOSUUID}, Name: "daily", Time: start.Unix(),
+			},
+		},
+		&client.LostSnapshot{Header: h, VMID: 911, Name: "daily"},
 		&client.Moved{
 			Header: h, VMID: 911, Node: "pve1",
 			UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmmove:911:root@pam!terraform:",

@@ -41,6 +41,10 @@ func StreamOf(e Event) string {
 		return fmt.Sprint(OwnsPrefix, e.VMID)
 	case *Protected:
 		return fmt.Sprint(ProtectedPrefix, e.VMID)
+	case *MadeSnapshot:
+		return snapshotStream(e.Guest.VMID, e.Name)
+	case *LostSnapshot:
+		return snapshotStream(e.VMID, e.Name)
 	case *Moved:
 		return fmt.Sprint(MovedPrefix, e.VMID)
 	}
@@ -49,7 +53,7 @@ func StreamOf(e Event) string {
 
 // IsStream reports whether a stream holds events of this package.
 func IsStream(name string) bool {
-	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix},
+	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix, SnapshotPrefix},
 		func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

@@ -25,6 +25,9 @@ type TaskHost interface {
 // A TaskWatcher polls the tasks that create or change guests of clients, and records the results. Its methods may be called
 // concurrently.
 type TaskWatcher struct {
+	// Snapshots is optional. Set it before the first use.
+	Snapshots *Snapshots
+
 	book  *Book
 	host  TaskHost
 	clock journal.Clock
@@ -129,7 +132,7 @@ func (m *TaskWatcher) watch(g *watchedTask) {
 		ctx, cancel := context.WithTimeout(m.serviceCtx, taskTimeout)
 		defer cancel()
 		if err := m.poll(ctx, g); err != nil {
-			m.log.Warn("a guest is not on record as its client's own",
+			m.log.Warn("a guest or snapshot is not on record as its client's own",
 				"client", g.client, "vmid", g.at.Guest.VMID, "task", g.upid, "err", err)
 		}
 	})

@@ -201,5 +201,12 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if host.IsOtherCopy(err) {
 		e.elector.ReportOtherCopy(c.Epoch, err)
 	}
+	if e.cfg.Launched != nil {
+		ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
+		defer cancel()
+		if err := e.cfg.Launched(ctx, c.Attempt.Intent); err != nil {
+			e.cfg.Log.Warn("can't record what a launch has ended", "class", c.Announced.Class, "err", err)
+		}
+	}
 	return job.LaunchDone{UPID: upid, Err: err}
 }

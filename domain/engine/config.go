@@ -43,6 +43,8 @@ type Config struct {
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
 	// wait for their day need it.
 	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
+	// Launched is called once an op's request may have reached the host. Its error is only logged. Optional.
+	Launched func(ctx context.Context, in op.Intent) error
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
 	Clock      journal.Clock

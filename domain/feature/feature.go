@@ -39,6 +39,9 @@ const AfterFourthRelease = "0.1.0, after commit 338f3d93"
 // AfterFifthRelease is the Since of the features that commit bae2c91f lacks, although it calls itself 0.1.0.
 const AfterFifthRelease = "0.1.0, after commit bae2c91f"
 
+// AfterSixthRelease is the Since of the features that commit e2610198 lacks, although it calls itself 0.1.0.
+const AfterSixthRelease = "0.1.0, after commit e2610198"
+
 // A mark shows that an event has a feature.
 type mark struct {
 	typ  string                    // of the event
@@ -268,6 +271,9 @@ var features = append([]Feature{
 		inDocument(func(d signedop.Document) bool { return d.StandingOrder != "" && d.SetAside != "" }),
 		member(gate.TypeLoaded, "policy.roles.*.allow.*.standing_undo"), inStandingOrder("undo"),
 	)},
+	{"own-snapshots", AfterSixthRelease, "a standing order for a client's own snapshots", []mark{
+		inStandingOrder("only.own_snapshots"), member(standing.TypeUsed, "snapshot"),
+	}},
 	{"node-clock", AfterFourthRelease, "a guest that waits on a node whose clock is some seconds off the service's", []mark{
 		member(request.TypeDrafted, "node_ahead_seconds"),
 		member(bin.TypeOrdered, "node_ahead_seconds"), member(bin.TypeReplaced, "node_ahead_seconds"),

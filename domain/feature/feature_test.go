@@ -227,3 +227,11 @@ func TestStandingOrderWithKeptGuestsIsAFeature(t *testing.T) {
 		}
 	}
 }
+
+func TestOrderForOwnSnapshotsIsAFeature(t *testing.T) {
+	order, _ := json.Marshal(map[string][]byte{"payload": []byte(`{"only":{"own_snapshots":true}}`)})
+	made, _ := json.Marshal(map[string][]byte{"envelope": order})
+	if got := feature.Of(standing.TypeMade, made); !slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "own-snapshots" }) {
+		t.Errorf("got %v", got)
+	}
+}

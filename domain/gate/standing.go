@@ -63,6 +63,8 @@ type StandingUse struct {
 	// DestroyedHere is when the client's last other use of the same VMID ended, at the latest,
 	// according to the client's record; zero if it had none.
 	DestroyedHere time.Time
+	// OwnSnapshot means that the record shows that the client made the very snapshot that the op's document expects.
+	OwnSnapshot bool
 }
 
 // With returns a copy of the record with one more use.
@@ -237,8 +239,12 @@ func countSince(uses []StandingUse, since time.Time) int {
 	return len(uses) - first
 }
 
-// notOwn returns why the guest is not the client's own, if the order covers only those.
+// notOwn returns why the guest or snapshot is not the client's own, if the order covers only those.
 func notOwn(order signedop.StandingOrder, doc signedop.Document, use StandingUse) string {
+	if order.Only.OwnSnapshots && !use.OwnSnapshot {
+		return fmt.Sprintf("only.own_snapshots: no record shows that %s made this snapshot %s through the gateway",
+			quote(order.Client), quote(doc.Params.Snapshot))
+	}
 	if !order.Only.Own {
 		return ""
 	}

@@ -33,7 +33,7 @@ type StandingOrder struct {
 	// Client is the service's name for the program.
 	Client  string     `json:"client"`
 	Classes []op.Class `json:"classes"`
-	// On grants targets like a policy rule, within the limits of the role. It is optional if Only.Own is set.
+	// On grants targets like a policy rule, within the limits of the role. It is optional with Only.Own or Only.OwnSnapshots.
 	On   On   `json:"on,omitzero"`
 	Only Only `json:"only,omitzero"`
 	// Guests count as the client's own, although it didn't create them through the service.
@@ -70,6 +70,8 @@ type Only struct {
 	Names []string `json:"names,omitzero"`
 	Tags  []string `json:"tags,omitzero"`
 	Nodes []string `json:"nodes,omitzero"`
+	// OwnSnapshots restricts deletions to the snapshots that the client made through the gateway.
+	OwnSnapshots bool `json:"own_snapshots,omitzero"`
 }
 
 // A Limit limits the number of operations, in total or within any period.
@@ -170,7 +172,9 @@ func (s StandingOrder) checkTargets() error {
 		}
 	}
 	switch none := s.On.VMIDs == nil && s.On.Pools == nil && s.On.Storages == nil; {
-	case none && !s.Only.Own:
+	case s.Only.OwnSnapshots && !slices.Equal(s.Classes, []op.Class{op.SnapshotDelete}):
+		return malformed("only.own_snapshots", "it only limits %s: allow other classes in another standing order", op.SnapshotDelete)
+	case none && !s.Only.Own && !s.Only.OwnSnapshots:
 		return malformed("on", "missing: say on which targets, or that only the client's own guests are meant")
 	case s.Guests != nil && !s.Only.Own:
 		return malformed("guests", "these count as the client's own, which has a meaning only with only.own")

@@ -228,6 +228,21 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 	return orders, nil
 }
 
+// NeedsSnapshotsOf reports whether a client has ever had an order for its own snapshots. After a late renewal, it can then still
+// rotate those that it made meanwhile.
+func (b *Book) NeedsSnapshotsOf(ctx context.Context, client string) (bool, error) {
+	r, err := b.Registry(ctx)
+	for _, l := range slices.Backward(r.Orders) {
+		if l.Client != client {
+			continue
+		}
+		if h, err := b.History(ctx, l.Order); err != nil || (h.Made != nil && h.Order.Unverified().Only.OwnSnapshots) {
+			return err == nil, err
+		}
+	}
+	return false, err
+}
+
 // endsAt returns when the order was voided or expires, whichever is earlier; zero if neither is on record.
 func (h History) endsAt() (at time.Time) {
 	if h.Order != nil {

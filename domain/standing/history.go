@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -20,6 +21,8 @@ type History struct {
 	Voided *Voided
 
 	at time.Time // of the newest event
+	// counted has the nonces of Uses, so that reading a long stream takes linear time. Copies share it, so it may have more.
+	counted *sync.Map
 }
 
 func orderStream(order op.Nonce) journal.Stream[History] {
@@ -37,6 +40,11 @@ func orderStream(order op.Nonce) journal.Stream[History] {
 
 // Use returns the number of the use that counted an op, from 1; 0 if none did.
 func (h History) Use(n op.Nonce) int {
+	if h.counted != nil {
+		if _, known := h.counted.Load(n); !known {
+			return 0
+		}
+	}
 	return slices.IndexFunc(h.Uses, func(u gate.StandingUse) bool { return u.Nonce == n }) + 1
 }
 
@@ -62,7 +70,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 		case u.Nonce() != order || e.Order != order:
 			return h, errors.New("the envelope is of another standing order")
 		}
-		h.Made, h.Order = e, u
+		h.Made, h.Order, h.counted = e, u, new(sync.Map)
 	case *Used:
 		switch {
 		case h.Made == nil:
@@ -74,6 +82,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 		if err != nil {
 			return h, err
 		}
+		h.counted.Store(e.Nonce, true)
 		h.Uses = append(h.Uses, use) // beyond the end of all copies
 	case *Voided:
 		if e.Order != order {
@@ -114,6 +123,10 @@ func (e *Used) forGate(order op.Nonce) (gate.StandingUse, error) {
 	use := gate.StandingUse{Nonce: e.Nonce, Document: e.DocumentSHA256, At: e.At, Destroys: destroys}
 	if e.Own != nil {
 		use.Made = &e.Own.Guest
+	}
+	if s := e.Snapshot; s != nil && doc.Expect.Snapshot != nil {
+		guest, err := doc.IdentityExpected()
+		use.OwnSnapshot = err == nil && s.Guest.Same(guest) && s.Name == doc.Params.Snapshot && s.Time == doc.Expect.Snapshot.Time
 	}
 	if e.DestroyedHere != nil {
 		use.DestroyedHere = *e.DestroyedHere

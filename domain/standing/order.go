@@ -137,6 +137,8 @@ type candidate struct {
 	own    *OwnEvidence
 	policy *gate.Policy
 	facts  op.Facts
+	// snapshot is the client's own one under the name that the op deletes; nil if there is none, or the order doesn't ask.
+	snapshot *client.Snapshot
 	// removal is the request desk's draft if the guest goes into the recycle bin; nil if the op runs at once.
 	removal *signedop.Document
 }
@@ -255,6 +257,14 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 		return nil, 0, unavailable("%v; nothing was done", err)
 	}
 	terms := h.Order.Unverified()
+	if terms.Only.OwnSnapshots && w.Intent.Class == op.SnapshotDelete {
+		switch made, err := client.SnapshotOnRecord(ctx, d.cfg.Store, d.cfg.Clock, w.Seen.VMID, w.Intent.Params.Snapshot); {
+		case err != nil:
+			return nil, 0, unavailable("the snapshot's record can't be read: %v; nothing was done", err)
+		case made != nil && made.Client == w.Client:
+			w.snapshot = &made.Snapshot
+		}
+	}
 	unlock, err := d.lockRenewals(ctx, terms)
 	if err != nil {
 		return nil, 0, err
@@ -314,7 +324,7 @@ func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Regist
 	}
 	e := &Used{
 		Header: d.header(w.epoch, h.at), Nonce: w.Nonce, Document: payload, DocumentSHA256: op.DigestOf(payload),
-		Own: w.own, PolicySerial: w.policy.Serial(),
+		Own: w.own, Snapshot: w.snapshot, PolicySerial: w.policy.Serial(),
 	}
 	if w.DestroyedHere != nil {
 		at := w.DestroyedHere.UTC()

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// An order with undo replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
+// A renewable order replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
 // guests still go on their day. Their uses count against the newer order's limits.
 
 // A lineage holds the orders that renew one another.
@@ -21,7 +21,7 @@ type lineage struct{ earlier, later []History }
 // lineageOf returns the orders that one renews, and those that renew it.
 func (b *Book) lineageOf(ctx context.Context, r Registry, h History) (l lineage, _ error) {
 	terms := h.Order.Unverified()
-	if terms.Undo == "" {
+	if !terms.IsRenewable() {
 		return l, nil
 	}
 	side := &l.earlier
@@ -93,9 +93,9 @@ func (l lineage) whyNoUse(h History, now time.Time) string {
 	return ""
 }
 
-// lockRenewals takes Desk.renewing if an order has undo.
+// lockRenewals takes Desk.renewing if an order is renewable.
 func (d *Desk) lockRenewals(ctx context.Context, terms signedop.StandingOrder) (unlock func(), _ error) {
-	if terms.Undo == "" {
+	if !terms.IsRenewable() {
 		return func() {}, nil
 	}
 	select {

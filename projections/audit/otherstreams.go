@@ -155,6 +155,8 @@ func (w *opsAuditor) clientEvent(e *eventstore.Recorded) {
 		switch ev := ev.(type) {
 		case *client.MadeGuest:
 			w.clientMade(e, ev)
+		case *client.MadeSnapshot:
+			w.standing.made.add(w.snapshotKey(ev.Client, ev.Snapshot))
 		case *client.Disguised:
 			w.clientDisguised(e, ev)
 		}

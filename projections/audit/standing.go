@@ -56,10 +56,11 @@ type standingOrder struct {
 // hasUse reports whether a use, counted from 1, is on record.
 func (o *standingOrder) hasUse(n int) bool { return n >= 1 && n <= len(o.uses) }
 
-// A usedOp is an op that was counted against a standing order. The op's events set all fields but the first three.
+// A usedOp is an op that was counted against a standing order. The op's events set all fields but the first four.
 type usedOp struct {
 	event    eventstore.Recorded // that counted it, without data and metadata
 	own      *standing.OwnEvidence
+	snapshot *client.Snapshot
 	waits    bool                // its guest goes into the recycle bin first
 	announce eventstore.Position // of the newest attempt
 	at       time.Time

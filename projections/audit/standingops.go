@@ -65,6 +65,11 @@ func (a *auditor) madeKey(stream string, revision uint64, g signedop.GuestIdenti
 	return a.seen.key(fmt.Sprintf("%s %d %+v", stream, revision, g))
 }
 
+// snapshotKey identifies a snapshot that a client made.
+func (a *auditor) snapshotKey(name string, s client.Snapshot) uint64 {
+	return a.seen.key(fmt.Sprintf("%s %+v", name, s))
+}
+
 // clientMade records a guest that a client made.
 func (w *opsAuditor) clientMade(e *eventstore.Recorded, made *client.MadeGuest) {
 	if guest, err := standing.IdentityOf(made.Guest); err == nil {
@@ -107,6 +112,9 @@ func (a *auditor) checkStanding() {
 		for i, u := range o.ops {
 			if u.own != nil && !a.part && !a.standing.made.has(a.madeKey(u.own.Stream, u.own.Revision, u.own.Guest)) {
 				exceeds(u, "a guest that the client has made, by its own record", "a record that does not say so")
+			}
+			if u.snapshot != nil && !a.part && !a.standing.made.has(a.snapshotKey(terms.Client, *u.snapshot)) {
+				exceeds(u, "a snapshot that the client has made, by its record", "a record that does not say so")
 			}
 			if u.own != nil && a.standing.disguised(u) {
 				exceeds(u, "a guest that the client has made", "one whose identity the client may have changed to match its own guest")
@@ -316,6 +324,9 @@ func (a *auditor) standingUsed(
 	if ev.Own != nil {
 		use.Made = &ev.Own.Guest
 	}
+	if made, expected := ev.Snapshot, doc.Expect.Snapshot; made != nil && expected != nil {
+		use.OwnSnapshot = expectsGuest(doc, made.Guest) && made.Name == doc.Params.Snapshot && made.Time == expected.Time
+	}
 	if ev.DestroyedHere != nil {
 		use.DestroyedHere = *ev.DestroyedHere
 	}
@@ -324,7 +335,7 @@ func (a *auditor) standingUsed(
 		counted = s.times[n-1] // a use that is dated back must not escape a limit
 	}
 	s.uses, s.times = append(s.uses, use), append(s.times, counted)
-	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own, waits: doc.SetAside != ""})
+	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own, snapshot: ev.Snapshot, waits: doc.SetAside != ""})
 	exceeds := func(expected, found string) { a.main.find(StandingExceeded, e, "", expected, found) }
 	if doc.RequestedBy != terms.Client || !slices.Contains(terms.Classes, doc.Class) {
 		exceeds(fmt.Sprintf("%v for %s", terms.Classes, terms.Client), fmt.Sprintf("%s for %s", doc.Class, doc.RequestedBy))
@@ -343,6 +354,9 @@ func (a *auditor) standingUsed(
 	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.VMIDCooldown {
 		found := fmt.Sprintf("one %s after the first, according to the service", ev.At.Sub(*before))
 		exceeds(secondGuest(terms.Client, use.Destroys.VMID), found)
+	}
+	if terms.Only.OwnSnapshots && !use.OwnSnapshot {
+		exceeds("a snapshot that the client has made", "another one")
 	}
 	if why := notOwn(terms, doc, ev.Own); why != "" {
 		exceeds("a guest that the client has made, or that the order lists", why)

@@ -63,3 +63,37 @@ func (cl *Cluster) ReadSnapshot(ctx context.Context, node string, g op.Guest, na
 	}
 	return nil, nil //nolint:nilnil // no such snapshot is an answer
 }
+
+// CheckNotRemade implements client.SnapshotHost. Tasks name their guest, but not their snapshot. So any other snapshot of the guest
+// in that time counts, if a further task can have freed the name.
+func (cl *Cluster) CheckNotRemade(ctx context.Context, upid string, second int64) error {
+	own, err := api.ParseUPID(upid)
+	if err == nil {
+		err = cl.SeesAllTasks(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var listed, freed, remade bool
+	_, err = cl.EachTask(ctx, own.Node, int64(own.Start), func(row TaskRow, u api.UPID) {
+		overlaps := int64(u.Start) <= second && (row.End == nil || int64(*row.End) >= int64(own.Start))
+		switch {
+		case u == own:
+			listed = true
+		case u.ID != own.ID || !overlaps:
+		case u.Type != own.Type:
+			freed = true
+		case u.User != own.User || u.Start >= own.Start: // the client's previous snapshot may end in the same second
+			remade = true
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case !listed:
+		return fmt.Errorf("node %s no longer lists its task", own.Node)
+	case freed && remade:
+		return fmt.Errorf("other tasks on guest %s may have deleted it and made it again", own.ID)
+	}
+	return nil
+}

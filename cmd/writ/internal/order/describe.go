@@ -285,6 +285,9 @@ func mayDo(s signedop.StandingOrder) string {
 		op.RestoreOverwrite: "overwrite",
 		op.SnapshotRollback: "roll back", op.SnapshotDelete: "delete snapshots of",
 	}
+	if s.Only.OwnSnapshots {
+		verbs[op.SnapshotDelete] = "delete only the snapshots that it made through the gateway, of"
+	}
 	var guests, others []string
 	for _, c := range s.Classes {
 		if verb := verbs[c]; verb != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -65,7 +66,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		pace = journal.DefaultIntervals()
 	}
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
-	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
+	s.standingOrders = standing.NewBook(s.metrics.Store(s.features), clock.System{})
 	s.Host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
 		return status.New(s.views.statuses).FailedRemovals(ctx, s.Store, vmid)
 	}
@@ -82,6 +83,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Random:            newClaim,
 		Log:               s.opts.Log,
 		Pending:           recoveryqueue.InFlight(s.Store, s.views.inFlight),
+		Launched:          client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteLaunch,
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
 		ReadOwner:         keeper.OwnerOn(s.Host),

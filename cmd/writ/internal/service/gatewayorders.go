@@ -25,6 +25,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	book.Patience = s.opts.Patience
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.Host, clock.Monotonic{}, s.opts.Log)
+	taskWatcher.Snapshots = &client.Snapshots{Host: s.Host, Wanted: s.standingOrders.NeedsSnapshotsOf}
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
 		all := guests.NewBin(s.views.guests, store, clock.System{}.Now)

@@ -1,4 +1,4 @@
-// Package undoorder makes standing orders with undo for people who write no YAML. It derives the terms from the everyday role,
+// Package undoorder makes the usual standing orders for people who write no YAML. It derives the terms from the everyday role,
 // changes the policy so that it permits them, and has the order signed. The private key never reaches the service.
 package undoorder
 
@@ -59,15 +59,19 @@ func (t Terms) Check(doc gate.PolicyDocument) error {
 func (t Terms) Allow(c *policychange.Change) {
 	doc := c.Document()
 	role := doc.Roles[everyday.Role]
-	if longest, _ := text.ParseDuration(role.MaxStandingLifetime); longest < Lifetime {
-		c.Set(text.FormatDuration(Lifetime), "roles", everyday.Role, "max_standing_lifetime")
-	}
+	allowLifetime(c)
 	i := slices.IndexFunc(role.Allow, func(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) })
 	c.Set("true", "roles", everyday.Role, "allow", i, "standing_undo")
 	for _, class := range t.classes(doc) {
 		if !slices.Contains(role.Allow[i].Classes, class) {
 			c.Add(string(class), "roles", everyday.Role, "allow", i, "classes")
 		}
+	}
+}
+
+func allowLifetime(c *policychange.Change) {
+	if longest, _ := text.ParseDuration(c.Document().Roles[everyday.Role].MaxStandingLifetime); longest < Lifetime {
+		c.Set(text.FormatDuration(Lifetime), "roles", everyday.Role, "max_standing_lifetime")
 	}
 }
 

@@ -63,7 +63,8 @@ recreate the token first: pveum user token remove, then add.
 
 On a terminal, it offers a standing order with undo. Guests that the client has made and removes then
 go into the recycle bin, and are destroyed on their day without an approval. Scripts ask for that
-with --undo. To add it later, run the command again with the same credential.`,
+with --undo. For a tool that rotates snapshots, it offers --own-snapshots instead. To add either
+later, run the command again with the same credential.`,
 		Example: `  writ gateway client add terraform --credential terraform@pve!ci --undo 14d
   writ gateway client add terraform --credential terraform@pve!ci \
       --secret-file ci.secret --out terraform.token`,
@@ -123,8 +124,12 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if plan != nil {
 		v.Effect = plan.effect
 		if v.Result, err = a.allowCleanup(ctx, plan); err != nil {
+			flag := "--undo " + plan.signing.Order.Undo
+			if plan.signing.Order.Only.OwnSnapshots {
+				flag = "--own-snapshots"
+			}
 			err = fmt.Errorf("the client has its name, but no standing order: %w\n"+
-				"To try again: writ gateway client add %s --credential '%s' --undo %s", err, name, f.credential, plan.signing.Order.Undo)
+				"To try again: writ gateway client add %s --credential '%s' %s", err, name, f.credential, flag)
 		}
 	}
 	// The token is only shown once, so also after an error.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -14,17 +15,19 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// cleanupFlags say whether a new client may clean up its own guests, under a standing order with undo.
+// cleanupFlags say whether a new client may clean up its own guests or snapshots, under a standing order.
 type cleanupFlags struct {
-	undo, person string
-	perDay       int
-	yes          bool
-	key          order.KeyFlags
-	policy       policychange.Options
+	undo, person   string
+	perDay         int
+	yes, snapshots bool
+	perDayFlag     *pflag.Flag
+	key            order.KeyFlags
+	policy         policychange.Options
 }
 
 func (f *cleanupFlags) register(cmd *cobra.Command) {
@@ -32,6 +35,9 @@ func (f *cleanupFlags) register(cmd *cobra.Command) {
 	fl.StringVar(&f.undo, "undo", "", "sign a standing order: the client's own guests are destroyed after this time "+
 		"in the recycle bin, such as 14d; or none")
 	fl.IntVar(&f.perDay, "per-day", undoorder.PerDay, "limit of that standing order; further removals need approval")
+	f.perDayFlag = fl.Lookup("per-day")
+	fl.BoolVar(&f.snapshots, "own-snapshots", false, fmt.Sprintf("sign a standing order: the client may delete only the snapshots "+
+		"that it makes through the gateway, by default %d a day", undoorder.SnapshotsPerDay))
 	fl.StringVar(&f.person, "as", "", "your name in the policy (default: $SUDO_USER, or the owner of the key)")
 	fl.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	f.key.Register(cmd)
@@ -50,8 +56,11 @@ type cleanupPlan struct {
 //nolint:nilnil // no order is no error
 func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags, client string) (*cleanupPlan, error) {
 	asks := a.CanAsk() && !f.yes
-	offers := f.undo == ""
-	if strings.EqualFold(f.undo, "none") || (offers && !asks) {
+	offers, withUndo := f.undo == "" && !f.snapshots, f.undo != "" && !strings.EqualFold(f.undo, "none")
+	switch {
+	case withUndo && f.snapshots:
+		return nil, console.Usagef("--undo and --own-snapshots make different standing orders: run the command once for each")
+	case !withUndo && !f.snapshots && (!offers || !asks):
 		return nil, nil
 	}
 	terms := undoorder.Terms{Client: client, PerDay: f.perDay}
@@ -62,32 +71,52 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	if err == nil && change.Service() == nil {
 		err = errors.New("a standing order needs the running service: start it, and run this command as root on its machine")
 	}
+	if err != nil && offers {
+		return nil, nil //nolint:nilerr // naming a client needs no service
+	}
 	if offers {
-		if err != nil || undoorder.Shortest(change.Document()) == 0 {
-			return nil, nil //nolint:nilerr // naming a client needs neither a service nor a recycle bin
-		}
-		terms.Undo = undoorder.Shortest(change.Document())
-		question := fmt.Sprintf("Destroy the guests that %s makes and removes after %s, without asking again?",
-			client, text.DurationInWords(terms.Undo))
-		if wanted, err := a.Confirm(ctx, question); !wanted {
-			return nil, err
-		}
-	} else if err != nil {
+		withUndo, err = a.offerCleanup(ctx, &f, client, change.Document())
+	}
+	switch {
+	case err != nil, !withUndo && !f.snapshots:
 		return nil, err
-	} else if terms.Undo, err = text.ParseDuration(f.undo); err != nil {
+	case f.snapshots:
+		if !f.perDayFlag.Changed {
+			f.perDay = undoorder.SnapshotsPerDay
+		}
+		rotation, err := undoorder.AllowRotation(change, client, f.perDay)
+		if err != nil {
+			return nil, console.Usagef("--own-snapshots: %v", err)
+		}
+		return a.agreeToCleanup(ctx, c, f, rotation, change)
+	}
+	if terms.Undo, err = text.ParseDuration(f.undo); err != nil {
 		return nil, console.Usagef("--undo: %q is neither a time, such as 14d, nor none", f.undo)
 	}
 	if err := terms.Check(change.Document()); err != nil {
 		return nil, console.Usagef("--undo: %v", err)
 	}
-	return a.agreeToCleanup(ctx, c, f, terms, change)
+	terms.Allow(change)
+	return a.agreeToCleanup(ctx, c, f, terms.Order(change.Document()), change)
+}
+
+// offerCleanup asks which of the possible orders the user wants, and sets its flag.
+func (a *app) offerCleanup(ctx context.Context, f *cleanupFlags, client string, doc gate.PolicyDocument) (withUndo bool, err error) {
+	if undo := undoorder.Shortest(doc); undo > 0 {
+		f.undo = text.FormatDuration(undo)
+		withUndo, err = a.Confirm(ctx, fmt.Sprintf("Destroy the guests that %s makes and removes after %s, without asking again?",
+			client, text.DurationInWords(undo)))
+	}
+	if err == nil && !withUndo && undoorder.CanRotate(doc) {
+		f.snapshots, err = a.Confirm(ctx, "Let "+client+" delete the snapshots that it makes itself, without asking again?")
+	}
+	return withUndo, err
 }
 
 // agreeToCleanup shows the order and its effect on the policy, and asks.
 func (a *app) agreeToCleanup(
-	ctx context.Context, c *config.Config, f cleanupFlags, terms undoorder.Terms, change *policychange.Change,
+	ctx context.Context, c *config.Config, f cleanupFlags, terms signedop.StandingOrder, change *policychange.Change,
 ) (*cleanupPlan, error) {
-	terms.Allow(change)
 	if err := change.Check(); err != nil {
 		return nil, err
 	}
@@ -96,12 +125,13 @@ func (a *app) agreeToCleanup(
 		return nil, err
 	}
 	p := &cleanupPlan{change: change, effect: change.Effect(ctx, a.Now())}
-	if p.signing, err = undoorder.Prepare(ctx, service, terms.Order(change.Document()), f.key, a.Now(), undoorder.Lifetime); err != nil {
+	if p.signing, err = undoorder.Prepare(ctx, service, terms, f.key, a.Now(), undoorder.Lifetime); err != nil {
 		return nil, err
 	}
 	p.effect.Print(a.Err)
 	fmt.Fprintln(a.Err)
 	order.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
+	a.listOrdersOf(ctx, service, terms.Client, "", otherOrders)
 	fmt.Fprintln(a.Err)
 	if change.Changed() {
 		if err := change.AgreeToDraft(ctx, a.Console, !f.yes); err != nil {

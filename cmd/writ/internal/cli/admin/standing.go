@@ -145,6 +145,9 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 	return cmd
 }
 
+// otherOrders introduces a client's orders to the signers of a new one.
+const otherOrders = "The client also has these standing orders. For each guest, the newest one with undo decides:"
+
 // listOrdersOf names a client's standing orders that haven't ended, except one, below a title.
 func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, except op.Nonce, title string) {
 	w := console.SafeWriter{W: a.Err}

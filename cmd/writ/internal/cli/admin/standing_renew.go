@@ -43,7 +43,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 				return err
 			}
 			order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
-			a.listOrdersOf(cmd.Context(), c, old.Client, old.Nonce, "For its guests, it overrules these standing orders:")
+			a.listOrdersOf(cmd.Context(), c, old.Client, old.Nonce, otherOrders)
 			if err := a.Agree(cmd.Context(), yes, "\nRenew it?"); err != nil {
 				return err
 			}
@@ -75,13 +75,14 @@ func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none si
 		return none, fmt.Errorf("standing order %s was voided, so it can't be renewed. To make a new one, see writ standing --help", n.Short())
 	case s.RenewedBy != "":
 		return none, fmt.Errorf("standing order %s has been renewed already, by %s", n.Short(), op.Nonce(s.RenewedBy).Short())
-	case s.Undo == "":
-		return none, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
-			"Sign its terms again with writ sign --standing, and then void it", n.Short())
 	}
 	signed, err := signedop.ParseStandingOrder(s.Envelope)
 	if err != nil {
 		return none, err
+	}
+	if !signed.Unverified().IsRenewable() {
+		return none, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
+			"Sign its terms again with writ sign --standing, and then void it", n.Short())
 	}
 	return signed.Unverified(), nil
 }

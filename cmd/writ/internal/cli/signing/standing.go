@@ -42,6 +42,8 @@ type standingOnly struct {
 	Names []string `yaml:"names,omitempty"`
 	Tags  []string `yaml:"tags,omitempty"`
 	Nodes []string `yaml:"nodes,omitempty"`
+
+	OwnSnapshots bool `yaml:"own_snapshots,omitempty"`
 }
 
 type standingLimit struct {

@@ -1,0 +1,42 @@
+package undoorder
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// SnapshotsPerDay is the usual limit of a tool that rotates snapshots. It suffices for hourly snapshots of 40 guests.
+const SnapshotsPerDay = 1000
+
+func deletesSnapshots(r gate.Rule) bool { return slices.Contains(r.Classes, op.SnapshotDelete) }
+
+// CanRotate reports whether the everyday role may delete snapshots.
+func CanRotate(doc gate.PolicyDocument) bool {
+	return slices.ContainsFunc(doc.Roles[everyday.Role].Allow, deletesSnapshots)
+}
+
+// AllowRotation returns the order that lets a client delete its own snapshots, and changes the policy so that it permits the order.
+func AllowRotation(c *policychange.Change, client string, perDay int) (signedop.StandingOrder, error) {
+	s := signedop.StandingOrder{
+		Version: signedop.StandingOrderVersion, Client: client, Classes: []op.Class{op.SnapshotDelete}, Role: everyday.Role,
+		Only: signedop.Only{OwnSnapshots: true}, Limits: []signedop.Limit{{Ops: perDay, Per: "1d"}},
+		Reason: client + " rotates its own snapshots",
+	}
+	rules := c.Document().Roles[everyday.Role].Allow
+	i := slices.IndexFunc(rules, deletesSnapshots)
+	if i < 0 {
+		return s, fmt.Errorf("role %s doesn't allow %s: add that class to one of its rules", everyday.Role, op.SnapshotDelete)
+	}
+	allowLifetime(c)
+	// It takes a rule of its own: in the everyday rule, standing would also permit orders that skip the recycle bin.
+	if !slices.ContainsFunc(rules, func(r gate.Rule) bool { return r.Standing && deletesSnapshots(r) }) {
+		c.Add(everyday.RuleText(s.Classes, rules[i])+"\nstanding: true", "roles", everyday.Role, "allow")
+	}
+	return s, nil
+}

@@ -1,0 +1,154 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// Types of the events about a snapshot.
+const (
+	TypeMadeSnapshot = "ClientMadeSnapshot"
+	TypeLostSnapshot = "ClientLostSnapshot"
+)
+
+// SnapshotPrefix, a VMID and a snapshot's name make the name of the stream that says whose the snapshot is. Its newest event counts.
+const SnapshotPrefix = "snapshot-"
+
+func snapshotStream(vmid int, name string) string {
+	return fmt.Sprintf("%s%d-%s", SnapshotPrefix, vmid, name)
+}
+
+// A Snapshot identifies a snapshot, for which the host has no id.
+type Snapshot struct {
+	Guest signedop.GuestIdentity `json:"guest"`
+	Name  string                 `json:"name"`
+	Time  int64                  `json:"time"` // in UNIX seconds by its node's clock
+}
+
+// MadeSnapshot says that the client's task made a snapshot, and that no other snapshot has its name and time.
+type MadeSnapshot struct {
+	Header
+	Snapshot
+
+	UPID string `json:"upid"`
+}
+
+// LostSnapshot says that an op began to delete the client's snapshot, or that another snapshot has its name.
+type LostSnapshot struct {
+	Header
+
+	VMID int    `json:"vmid"`
+	Name string `json:"name"`
+}
+
+// Type implements Event.
+func (*MadeSnapshot) Type() string { return TypeMadeSnapshot }
+
+// Type implements Event.
+func (*LostSnapshot) Type() string { return TypeLostSnapshot }
+
+// A SnapshotHost reads what proves that a task made a snapshot.
+type SnapshotHost interface {
+	// ReadSnapshot returns nil if there is no such snapshot.
+	ReadSnapshot(ctx context.Context, node string, g op.Guest, name string) (*op.SnapshotSeen, error)
+	// CheckNotRemade returns an error unless the node's tasks rule out that a task's snapshot was replaced by the end of a second.
+	CheckNotRemade(ctx context.Context, upid string, second int64) error
+}
+
+// Snapshots configures the record of clients' snapshots.
+type Snapshots struct {
+	Host SnapshotHost
+	// Wanted reports whether a standing order needs the record of a client's snapshots.
+	Wanted func(ctx context.Context, client string) (bool, error)
+}
+
+// WatchSnapshot follows a task that makes a snapshot for a client. If anything fails, nothing is recorded, and people decide about
+// the snapshot's deletion.
+func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Target, name, upid string) {
+	if m.Snapshots == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.book.Patience, recordTimeout))
+	defer cancel()
+	wanted, err := m.Snapshots.Wanted(ctx, client)
+	earlier, _ := SnapshotOnRecord(ctx, m.book.store, m.clock, at.Guest.VMID, name) // its time still tells it from this one
+	if err != nil || (!wanted && earlier == nil) {
+		return
+	}
+	record := func(ctx context.Context, seen op.Observed, err error) error {
+		if err = errors.Join(err, m.book.endSnapshot(ctx, at.Guest.VMID, name)); err != nil || !wanted {
+			return err
+		}
+		made, err := m.confirmSnapshot(ctx, at, seen, name, upid)
+		if err != nil {
+			return fmt.Errorf("snapshot %s: %w", name, err)
+		}
+		_, err = snapshotJournal(m.book.store, m.clock, seen.VMID, name).Update(ctx, func(*MadeSnapshot) (journal.Event, error) {
+			return &MadeSnapshot{Header: m.book.header(client, m.book.clock.Now()), Snapshot: made, UPID: upid}, nil
+		})
+		return err
+	}
+	m.watch(&watchedTask{client: client, at: at, upid: upid, live: true, record: record}) //nolint:contextcheck // it outlives the call
+}
+
+// confirmSnapshot identifies the snapshot that a task has made.
+func (m *TaskWatcher) confirmSnapshot(ctx context.Context, at op.Target, guest op.Observed, name, upid string) (Snapshot, error) {
+	id, err := signedop.IdentityOf(guest)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	seen, err := m.Snapshots.Host.ReadSnapshot(ctx, at.Node, *at.Guest, name)
+	if err != nil || seen == nil {
+		return Snapshot{}, cmp.Or(err, errGone)
+	}
+	// A snapshot that is deleted and made again within its second looks exactly the same. After this wait, that second is over on
+	// the node, whatever its clock shows. So any task that can have done it is listed, and later snapshots have a later time.
+	if err := m.clock.Wait(ctx, time.Second); err != nil {
+		return Snapshot{}, err
+	}
+	return Snapshot{Guest: id, Name: name, Time: seen.Time}, m.Snapshots.Host.CheckNotRemade(ctx, upid, seen.Time)
+}
+
+// NoteLaunch ends the record of a snapshot that an op deletes, whoever ordered it. Otherwise a later snapshot could match the
+// record after a node's clock was set back.
+func (b *Book) NoteLaunch(ctx context.Context, in op.Intent) error {
+	if in.Class != op.SnapshotDelete {
+		return nil
+	}
+	return b.endSnapshot(ctx, in.Target.Guest.VMID, in.Params.Snapshot)
+}
+
+func (b *Book) endSnapshot(ctx context.Context, vmid int, name string) error {
+	_, err := snapshotJournal(b.store, b.clock, vmid, name).Update(ctx, func(made *MadeSnapshot) (journal.Event, error) {
+		if made == nil {
+			return nil, nil
+		}
+		return &LostSnapshot{Header: b.header(made.Client, b.clock.Now()), VMID: vmid, Name: name}, nil
+	})
+	return err
+}
+
+// SnapshotOnRecord returns the record of the snapshot with a name; nil if it is no client's.
+func SnapshotOnRecord(ctx context.Context, store eventstore.Store, clock journal.Clock, vmid int, name string) (*MadeSnapshot, error) {
+	return snapshotJournal(store, clock, vmid, name).Read(ctx)
+}
+
+func snapshotJournal(store eventstore.Store, clock journal.Clock, vmid int, name string) *journal.Journal[*MadeSnapshot] {
+	stream := snapshotStream(vmid, name)
+	return journal.New(store, clock, journal.Stream[*MadeSnapshot]{
+		Name: stream, Correlation: stream, Newest: 1,
+		Fold: func(_ *MadeSnapshot, rec op.Record) (*MadeSnapshot, error) {
+			e, err := Decode(rec.Type, rec.Data)
+			made, _ := e.(*MadeSnapshot)
+			return made, err
+		},
+	})
+}
