@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -13,7 +14,7 @@ const compareWithBackup = "Run writ audit verify, and compare the ledger with a 
 // triesOfGuest is how often a guest's step must fail to be listed. The pauses between those tries add up to over half a minute.
 const triesOfGuest = 4
 
-// OfBin lists the guests in the recycle bin that are stranded, overdue or can't move on, and counts those with a damaged record.
+// OfBin lists the guests in the recycle bin that are unprotected, stranded, overdue or can't move on, and counts damaged records.
 func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entry) {
 	for i := range guests {
 		g := &guests[i]
@@ -23,6 +24,10 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			Requesters: []string{g.AskedBy, g.RequestedBy},
 		}
 		switch state := g.Wait.State; {
+		case g.Wait.Detaching, state == bin.StateDestroying && g.Wait.Remark != "":
+			e.Kind, e.Notify = Background, IfLasting
+			e.Text = name + " may be unprotected in the recycle bin: " + cmp.Or(g.Wait.Remark, "a volume is being detached")
+			e.Remedy = "writ protects it again as soon as it can. If this lasts, remove the cause"
 		case state == bin.StateStranded:
 			e.Kind = Stuck
 			e.Text = name + " is stranded in the recycle bin"
@@ -32,6 +37,11 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		case state == bin.StateWaiting && g.Missing != "" && now.After(g.Wait.Day):
 			e.Text, e.Remedy = name+" is overdue: "+g.Missing, "Approve its request, or keep the guest"
 			e.View = "request/" + string(g.Nonce)
+		case state == bin.StateWaiting && g.Wait.Remark != "" && now.After(g.Wait.Day):
+			e.Text, e.Remedy = name+" is overdue: "+g.Wait.Remark, "Remove the cause, or keep the guest"
+		case state == bin.StateWaiting && g.Wait.Failures >= triesOfGuest:
+			e.Kind, e.NeedsHost = Background, true // without a notice, because some nodes are off every night
+			e.Text, e.Remedy = name+" can't be checked in the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
 		case (state == bin.StateEntering || state == bin.StateLeaving) && g.Wait.Failures >= triesOfGuest:
 			e.Kind, e.Notify, e.NeedsHost = Background, IfLasting, true
 			e.Text, e.Remedy = name+" can't enter the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"

@@ -55,7 +55,8 @@ func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
 		return false
 	}
 	marked := !g.MarkedAt.IsZero() || g.hasBinNote(seen)
-	unprotected := marked && !seen.Protection
+	liftedByWrit := g.Detaching != nil && !g.isTakenOver(seen)
+	unprotected := marked && !seen.Protection && !liftedByWrit
 	wasOff := marked || !g.Check.OffAt.IsZero()
 	runsAgain := wasOff && g.isRunning(seen) // the host may have forgotten the start, or its node may be off
 	return wanted || unprotected || runsAgain

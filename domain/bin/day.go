@@ -8,7 +8,8 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// No destroy comes as a surprise. After a new order, a late approval or an outage, people have time to keep the guest.
+// No destroy comes as a surprise. After a new order, a late approval or the end of a freeze, people have time to keep the guest.
+// Outages stop that time, and don't start it again. Otherwise a machine that is off every night would never destroy anything.
 
 // maxNotice is that time, unless the whole wait is shorter.
 const maxNotice = 24 * time.Hour
@@ -39,34 +40,59 @@ func (g Guest) approvedLate(at time.Time) bool {
 	return at.Add(g.noticePeriod()).After(g.Day) && !g.Order.AtOnce
 }
 
-// hitBy reports whether an outage has left people too little time. A restart doesn't count unless the day passed meanwhile.
-// Otherwise a service that is restarted every night would never destroy anything.
-func (g Guest) hitBy(o Outage) bool {
-	long := o.Until.Sub(o.From) > g.noticePeriod()/24
-	coveredDay := g.State == StateWaiting && !o.Until.Before(g.Day)
-	counts := o.Until.After(g.Order.MadeAt) && (long || coveredDay)
-	endedLate := o.Until.Add(g.noticePeriod()).After(g.Day)
-	return counts && endedLate && !g.Order.AtOnce
+// noticeLeft returns how much of the notice period was left when an outage began. It returns false if the outage took none of
+// it, or if the guest's day allows for that already.
+func (g Guest) noticeLeft(o Outage) (left time.Duration, lost bool) {
+	left = min(g.noticePeriod(), g.Day.Sub(later(o.From, g.Counted)))
+	return left, g.State == StateWaiting && left > 0 && o.Until.Add(left).After(g.Day)
 }
 
-// laterDay returns the event that moves the guest's day; nil if the day stays.
+// IsOwedTime reports whether the guest's day has yet to move because of an outage.
+func (g Guest) IsOwedTime(o Outage) bool {
+	_, lost := g.noticeLeft(o)
+	return lost
+}
+
+// checkInterval returns the time between two looks at the guest. After an outage, it is short. The next leader may run on another
+// machine, and then only the recorded checks show how much of the notice period has passed.
+func (g Guest) checkInterval(now time.Time) time.Duration {
+	if g.Cause == MovedByOutage && now.Before(g.Day) {
+		return max(soon, g.noticePeriod()/12)
+	}
+	return checkEvery
+}
+
+// laterDay returns the event that moves the guest's day; nil if the day stays. Of several causes, the latest day wins.
 func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	g.Terms = g.Terms.stricter(policy)
-	e := &DayMoved{Terms: g.Terms, Day: roundUpToSecond(now.Add(g.noticePeriod()))}
-	switch full := g.Began.Since.Add(g.Terms.Undo()); {
-	case g.Terms.Undo() > 0 && full.After(g.Day):
-		e.Day = roundUpToSecond(full)
-		e.Cause, e.Reason = MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
-	case l.Approved() && g.approvedLate(l.ApprovedAt):
-		e.Cause, e.Reason = MovedByApproval, "it was approved late"
-	case g.hitBy(l.Outage):
-		e.Cause, e.Reason = MovedByOutage, "writ was down, so people could not keep it"
+	e := &DayMoved{Terms: g.Terms, Day: g.Day}
+	move := func(applies bool, day time.Time, cause Cause, why string) {
+		if applies && day.After(e.Day) {
+			e.Day, e.Cause = roundUpToSecond(day), cause
+			e.Reason = fmt.Sprintf("its day has moved to %s, because %s", formatTime(e.Day), why)
+		}
 	}
-	if e.Cause == "" || !e.Day.After(g.Day) {
+	undo, afterNotice := g.Terms.Undo(), now.Add(g.noticePeriod())
+	left, lost := g.noticeLeft(l.Outage)
+	move(undo > 0, g.Began.Since.Add(undo), MovedByUndo, "the policy now demands "+text.DurationInWords(undo)+" in the recycle bin")
+	move(l.Approved() && g.approvedLate(l.ApprovedAt), afterNotice, MovedByApproval, "it was approved late")
+	move(g.InBin() && g.approvedLate(l.UnfrozenAt), afterNotice, MovedByRelease, "the freeze has just ended")
+	move(g.InBin() && g.approvedLate(l.RelaxedAt), afterNotice, MovedByRelease, "the policy has just lowered its demand for a backup")
+	move(lost, now.Add(left), MovedByOutage, "writ was down, so people could not keep it")
+	if e.Cause == "" {
 		return nil
 	}
-	e.Reason = fmt.Sprintf("its day has moved to %s, because %s", formatTime(e.Day), e.Reason)
 	return e
+}
+
+// followMove applies a later day. The seconds that a restart adds aren't news.
+func (g *Guest) followMove(e *DayMoved) error {
+	g.Counted = e.At
+	g.Slip += e.Day.Unix() - g.Day.Unix()
+	if e.Cause != MovedByOutage || time.Duration(g.Slip)*time.Second > g.noticePeriod()/24 {
+		g.Cause, g.Reason, g.Slip = e.Cause, e.Reason, 0
+	}
+	return g.moveDay(e.Day, e.Terms)
 }
 
 // Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if it starts

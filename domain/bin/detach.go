@@ -85,7 +85,8 @@ func (g Guest) endDetach(l Look, now time.Time) Step {
 	case lacksProtection && l.Failure == "":
 		return Step{Do: Reprotect}
 	case lacksProtection && now.Sub(began.At) < checkEvery: // after that, it is kept
-		return Step{Do: Hold, Why: "its protection was lifted to detach a volume, and can't be set again yet: " + l.Failure}
+		why := "its protection was lifted to detach a volume, and can't be set again yet: " + l.Failure
+		return Step{Do: Hold, Why: why, At: now.Add(time.Minute)}
 	case liftMayArrive:
 		return Step{At: began.At.Add(lateLift)}
 	}

@@ -133,6 +133,7 @@ const (
 	MovedByUndo     Cause = "longer-undo"
 	MovedByOutage   Cause = "outage"
 	MovedByApproval Cause = "late-approval"
+	MovedByRelease  Cause = "hold-ended" // people have ended a freeze, or relaxed the policy
 )
 
 // The events.

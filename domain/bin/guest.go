@@ -56,6 +56,10 @@ type Guest struct {
 	// Terms are the strictest since the order. A later policy can only tighten them.
 	Terms Terms     `json:"terms"`
 	Day   time.Time `json:"day"`
+	// Counted is the time up to which Day allows for all outages. [Next] moves the day before it records a check.
+	Counted time.Time `json:"counted,omitzero"`
+	// Slip is how many seconds short outages have added to the day of which people were last notified.
+	Slip int64 `json:"slip,omitzero"`
 
 	Began *Began `json:"began,omitzero"` // while it is entering, that of an earlier order
 	Check Check  `json:"check,omitzero"` // the newest
@@ -149,7 +153,7 @@ func (g *Guest) setOrder(n op.Nonce, o Order) error {
 	g.Request = n
 	g.Order = o
 	g.Terms = o.Terms
-	g.Day = o.NotBefore
+	g.Day, g.Counted, g.Slip = o.NotBefore, o.MadeAt, 0
 	g.Cause = ""
 	g.Reason = ""
 	return nil
@@ -166,10 +170,9 @@ func (g *Guest) applyToOrder(e Event) error {
 		g.Autostart = e.Autostart
 		return g.moveDay(e.Day, e.Terms)
 	case *Unchanged:
-		g.Check = e.Check
+		g.Check, g.Counted = e.Check, later(g.Counted, e.OffAt)
 	case *DayMoved:
-		g.Cause, g.Reason = e.Cause, e.Reason
-		return g.moveDay(e.Day, e.Terms)
+		return g.followMove(e)
 	case *DayCame:
 		g.Cause, g.Reason = "", ""
 		return g.notBeforeDay(e.At)

@@ -28,6 +28,8 @@ type Look struct {
 
 	Halted string // why nothing may be decided or changed, such as a wrong clock
 	Frozen string // why nothing may be destroyed unattended
+	// UnfrozenAt is when the last freeze ended. RelaxedAt is when a policy last demanded less of a guest that was overdue.
+	UnfrozenAt, RelaxedAt time.Time
 
 	Keep *Kept // that could not be recorded, for example because an attempt was in flight
 

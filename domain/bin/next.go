@@ -239,7 +239,8 @@ func (g Guest) awaitNode(seen *Seen) Step {
 
 // lookDaily reads a guest once a day, and whenever that is wanted.
 func (g Guest) lookDaily(l Look, now time.Time) Step {
-	next := later(l.SeenAt, g.Check.OffAt).Add(checkEvery)
+	every := g.checkInterval(now)
+	next := later(l.SeenAt, g.Check.OffAt).Add(every)
 	s := Step{At: next}
 	switch {
 	case l.Wanted && l.Guest == nil:
@@ -247,7 +248,7 @@ func (g Guest) lookDaily(l Look, now time.Time) Step {
 	case g.State == StateStranded && !g.InBin() && !now.Before(g.Order.ExpiresAt):
 		return Step{} // it has no marks, and its request has ended
 	case !now.Before(next):
-		s = Step{Do: Read, Routine: true, At: now.Add(checkEvery)}
+		s = Step{Do: Read, Routine: every == checkEvery, At: now.Add(every)}
 	}
 	if now.Before(g.Order.ExpiresAt) && g.Order.ExpiresAt.Before(s.At) {
 		s.At = g.Order.ExpiresAt

@@ -143,7 +143,7 @@ func dimensions() [][]variant {
 		{"halted", false, func(s *situation) { s.look.Halted = "a wrong clock" }},
 		{"frozen", false, func(s *situation) { s.look.Frozen = "an incident" }},
 		{"fenced", false, func(s *situation) { s.look.FencedUntil = s.now.Add(time.Minute) }},
-		{"an outage", false, func(s *situation) { s.look.Outage = bin.Outage{From: start, Until: s.now} }},
+		{"just unfrozen", false, func(s *situation) { s.look.UnfrozenAt = s.now }},
 		{"a longer undo", false, func(s *situation) { s.policy.UndoSeconds *= 2 }},
 		{"a backup is demanded", false, func(s *situation) { s.policy.Backup = gate.BackupExists }},
 		{"people want to keep it", false, func(s *situation) { s.look.Keep = &bin.Kept{} }},

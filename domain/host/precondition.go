@@ -211,3 +211,19 @@ func UnwarnedSuccessors(doc signedop.Document, plan op.Plan, seen op.Observed) (
 	}
 	return why
 }
+
+// UnagreedLeftovers returns an obstacle for each disk that a delayed destroy would leave behind, unless approvers were warned of
+// that. People also disable a storage for maintenance.
+func UnagreedLeftovers(doc signedop.Document, seen op.Observed, warned func(volid string) bool) (why op.Obstacles) {
+	if doc.Class != op.GuestDestroy || seen.Type != op.QEMU { // class.DisksRemovable stops a container
+		return nil
+	}
+	for _, p := range seen.Stays {
+		reported := seen.Disks != nil && seen.Disks.Wrong.Of(p.Volume) != ""
+		if !reported && (doc.StandingOrder != "" || !warned(p.Volume)) {
+			why = append(why, op.Obstaclef(op.FieldLeftover, "%s, so %s would stay behind; "+
+				"bring the storage back, or request the destroy again so that approvers can agree to that", p.Why, p.Volume))
+		}
+	}
+	return why
+}

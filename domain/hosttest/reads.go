@@ -33,6 +33,10 @@ func (h *Host) SetBusy(err error) { h.Do(func(h *Host) { h.Busy = err }) }
 func (h *Host) Time(context.Context) (time.Time, error) {
 	h.Lock()
 	defer h.Unlock()
+	if h.Failures["Time"] > 0 {
+		h.Failures["Time"]--
+		return time.Time{}, context.DeadlineExceeded
+	}
 	return time.Now().Add(-h.ClockBehind), nil
 }
 

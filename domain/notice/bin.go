@@ -115,7 +115,7 @@ func (w waitingTarget) delayNotice(now time.Time) *Notice {
 		return new(w.problem("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
 		title := fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day))
-		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, title, Plain(wait.Why)))
+		return new(w.notice(fmt.Sprint("moved-", wait.AnnouncedDay()), now, title, Plain(wait.Why)))
 	}
 	return nil
 }
@@ -150,8 +150,6 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		all = append(all, *n)
 	}
 	dayBefore := day.Add(-24 * time.Hour)
-	// After an outage or a late approval, the notice of the move is the reminder. Its reason doesn't hold the guest back.
-	justMoved := r.Wait.Cause == bin.MovedByOutage || r.Wait.Cause == bin.MovedByApproval
 	held := r.Wait.State == bin.StateDue && r.Why != ""
 	isLastDay := !now.Before(dayBefore) && now.Before(day)
 	switch {
@@ -162,7 +160,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 			why += "\n" + r.Why
 		}
 		all = append(all, w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
-	case !justMoved && r.Since.Before(dayBefore) && isLastDay:
+	case !r.Wait.JustMoved() && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
 		if r.Missing != "" {
 			text = "Only if it is approved: " + r.Missing + ". An approval this late moves its day."
@@ -170,7 +168,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.NoBackup {
 			text += "\n" + r.Why
 		}
-		n := w.notice(fmt.Sprint("tomorrow-", day.Unix()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
+		n := w.notice(fmt.Sprint("tomorrow-", r.Wait.AnnouncedDay()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
 		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", why: text, view: "bin"}
 		all = append(all, n)
 	}

@@ -72,18 +72,17 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is destroyed at "+clockTime(day))
 
 	lead := min(24*time.Hour, wait/2)
-	justMoved := w.Wait.Cause == bin.MovedByOutage // that notice is the reminder
 	switch due := day.Add(-lead); {
 	case w.Wait.State == bin.StateDue && w.Why != "" && now.After(day.Add(cannotGo)):
 		n := w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(w.Why))
 		add(n, "stays", day.Add(cannotGo), "", theirs+"can't be destroyed and stay in the recycle bin")
-	case !justMoved && !now.Before(due.Add(-lead/2)) && now.Before(day):
+	case !w.Wait.JustMoved() && !now.Before(due.Add(-lead/2)) && now.Before(day):
 		// A reminder is ready early, so that the first one that is due takes those of the same night along.
 		text := why
 		if w.NoBackup {
 			text += "\n" + w.Why
 		}
-		n := w.notice(fmt.Sprint("tomorrow-", day.Unix()), due, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
+		n := w.notice(fmt.Sprint("tomorrow-", w.Wait.AnnouncedDay()), due, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
 		add(n, "reminder", due, "", theirs+"are destroyed from "+clockTime(day)+" on")
 		reminder := &all[len(all)-1].burst
 		reminder.quietAt, reminder.overdueAt = due, due

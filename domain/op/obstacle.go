@@ -15,6 +15,7 @@ const (
 	FieldPending    = "pending"    // changes of a stopped virtual machine
 	FieldClones     = "clones"     // of the guest's disks
 	FieldAddress    = "address"    // of a successor, in the SDN
+	FieldLeftover   = "leftover"   // a disk that a destroy would leave behind
 	FieldUsers      = "users"      // other guests that use the guest's disks
 )
 

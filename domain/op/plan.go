@@ -88,6 +88,11 @@ type PlanGap struct {
 	TakenAway bool `json:"taken_away,omitzero"`
 }
 
+// Leaves reports whether the plan says that a volume remains.
+func (p Plan) Leaves(volid string) bool {
+	return slices.ContainsFunc(p.Remains, func(i PlanItem) bool { return i.Kind == PlanVolume && i.Name == volid })
+}
+
 // ActiveJobs returns the backup jobs that go on while the plan's guest waits. Only the plans of requests have them.
 func (p Plan) ActiveJobs() []PlanItem {
 	return slices.DeleteFunc(slices.Clone(p.Remains), func(i PlanItem) bool { return i.Kind != PlanActiveJob })

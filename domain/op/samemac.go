@@ -27,12 +27,13 @@ func (i Interface) MayBeOnVNet() bool {
 	return vnetName.MatchString(i.Bridge) && !plainBridgeName.MatchString(i.Bridge)
 }
 
-// A Successor is an interface of another guest that has one of a guest's MAC addresses.
+// A Successor is an interface of another guest that has one of a guest's MAC addresses, or one of its static IP addresses.
 type Successor struct {
 	Interface
 
 	Guest Guest
 	Name  string // of that guest
+	IP    string // set in place of Interface if that is what they share
 }
 
 // String names the guest, such as "web-4 (qemu 106)".

@@ -71,7 +71,9 @@ type Config struct {
 	StandingOrders engine.StandingOrders
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
-	Clock  journal.Clock
+	// UnfrozenAt is optional: see keeper.Config.
+	UnfrozenAt func(ctx context.Context) (time.Time, error)
+	Clock      journal.Clock
 	// Random returns 128 unpredictable random bits for a nonce.
 	Random func() op.Claim
 	// CheckSpace returns why nothing more should be recorded, or nil.

@@ -111,7 +111,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		CheckSpace: func() error {
 			return s.full
 		}, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
-		WaitingPerCaller: w.mostWaiting, StandingOrders: orders,
+		WaitingPerCaller: w.mostWaiting, StandingOrders: orders, UnfrozenAt: orders.UnfrozenAt,
 	})
 	if err == nil {
 		s.standing, err = standing.NewDesk(standing.Config{

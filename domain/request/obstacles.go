@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -42,7 +43,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	defer done()
 	found := d.findObstacles(look, r.Document, r.Plan)
 	if r.Wait == nil {
-		found = found.Without(op.FieldAddress) // the bare host would delete it, too
+		found = found.Without(op.FieldAddress, op.FieldLeftover) // the bare host would do the same
 	}
 	if r.After != "" {
 		found = found.Without(op.FieldStatus)
@@ -109,7 +110,9 @@ func (d *Desk) observeFor(
 	if err != nil {
 		return seen, nil, err
 	}
-	return seen, append(host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen)...), nil
+	return seen, slices.Concat(
+		host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen), host.UnagreedLeftovers(doc, seen, plan.Leaves),
+	), nil
 }
 
 // opThatEndedRun returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

@@ -256,6 +256,9 @@ func TestFreezeHoldsGuestsUnderStandingOrder(t *testing.T) {
 				w.wantState(bin.StateDue, "frozen")
 				w.wantOrdinary(w.remove(107), "frozen")
 				end()
+				w.reconcileUntilIdle()
+				w.passHours(9)
+				w.wantState(bin.StateWaiting, "the freeze has just ended")
 				w.passHours(3) // both are launched within the hour, which the audit must accept
 				if w.wantState(bin.StateGone, ""); w.host.See(106).Found {
 					t.Error("guest 106 is still there")
@@ -282,7 +285,7 @@ func TestFreezeRightBeforeTheLaunchOnlyHoldsTheGuest(t *testing.T) {
 			t.Fatal("want an attempt that sends nothing")
 		}
 		end()
-		w.passHours(6)
+		w.passHours(15)
 		w.wantState(bin.StateGone, "")
 	})
 }

@@ -35,7 +35,7 @@ type View struct{}
 func (View) Name() string { return "guests" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 3 }
+func (View) Format() int { return 4 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {

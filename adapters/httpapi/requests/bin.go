@@ -23,7 +23,7 @@ type GuestWait struct {
 	State string    `json:"state" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"entering: the wait hasn't begun. waiting: the guest waits for its day, or for approvals. due: the order is approved, and the day has come. destroying: the operation was released. stranded: the order can't run, so the guest stays until people decide. leaving: the guest is kept, but still has the marks of the recycle bin. kept: the wait has ended, and the guest stays. gone: the operation has run, or the guest was destroyed in another way."`
 	At    time.Time `json:"at" doc:"When the guest entered this state."`
 	Day   time.Time `json:"day" doc:"The recorded day. The operation doesn't run earlier."`
-	Cause string    `json:"cause,omitempty" doc:"Why it was kept (person, started, unprotected, never-approved, never-stopped), was stranded (changed, expired, refused, history-lost, not-marked, failed), or got a later day (longer-undo, outage, late-approval)."`
+	Cause string    `json:"cause,omitempty" doc:"Why it was kept (person, started, unprotected, never-approved, never-stopped), was stranded (changed, expired, refused, history-lost, not-marked, failed), or got a later day (longer-undo, outage, late-approval, hold-ended)."`
 	Why   string    `json:"why,omitempty" doc:"The cause for people, or what is blocking the guest."`
 
 	Since time.Time `json:"since,omitzero" doc:"When the guest's days began to count. Omitted until then."`

@@ -174,7 +174,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if opened {
 		config = "its configuration names the same volumes, and is not locked; " + openedText
 	}
-	reasons = append(reasons, config, fmt.Sprintf("all %d volumes that it had are there", len(p.Before.Volumes)))
+	reasons = append(reasons, config, "every volume that it had is there")
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}

@@ -244,7 +244,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}
 	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), "+
-		"and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
+		"and every volume that it had is there", now.Digest)), nil
 }
 
 // partlyRestored returns a partial effect with the volumes that were left behind.

@@ -23,3 +23,12 @@ func (cl *Cluster) StorageUses(ctx context.Context) ([]StorageUse, error) {
 	err := cl.ReadCluster(ctx, "/cluster/resources?type=storage", &rows)
 	return slices.DeleteFunc(rows, func(u StorageUse) bool { return u.Status != "available" }), err
 }
+
+// ActiveStorages names each storage that a node can use, as node/storage.
+func (cl *Cluster) ActiveStorages(ctx context.Context) (names []string, _ error) {
+	uses, err := cl.StorageUses(ctx)
+	for _, u := range uses {
+		names = append(names, u.Node+"/"+u.Storage)
+	}
+	return names, err
+}

@@ -108,7 +108,7 @@ func RequireActiveStorages(ctx context.Context, h *Cluster, seen *op.Observed) e
 	}
 	for _, p := range seen.Stays {
 		if s := m.StorageOf(p.Volume); m.isDefined(s.Name, seen.Node) && !bool(s.Disabled) {
-			p.Why += ", so the disk would stay behind; bring the storage back, or disable it to destroy the guest without this disk"
+			p.Why += ", so the disk would stay behind; bring the storage back, or disable it and order the destroy again without this disk"
 			addProblems(seen, op.VolumeProblems{p})
 		}
 	}

@@ -26,7 +26,7 @@ func (st *Storages) stray(ctx context.Context, node string, guest op.Guest, own 
 		case why != "":
 			return nil, fmt.Errorf(
 				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
-					"disable the storage, or leave destroy_unreferenced_disks out",
+					"bring the storage back, disable it if it is gone for good, or leave destroy_unreferenced_disks out",
 				why)
 		}
 		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,7 @@ func (a *advance) run(ctx context.Context) error {
 		case a.postpone(step):
 			return nil
 		case step.Do == bin.Hold:
-			a.hold(ctx, step)
+			a.backOff(step.Why, cmp.Or(step.At, a.guest.Order.ExpiresAt.Add(-lastChance)))
 			return nil
 		}
 		if err := a.carryOut(ctx, step); err != nil && !errors.Is(err, bin.ErrOutdated) {
@@ -135,7 +136,7 @@ func (a *advance) postpone(step bin.Step) bool {
 		return false
 	case now.Before(entry.retryAt):
 		until = entry.retryAt
-	case step.Routine:
+	case step.Routine && entry.why == "": // otherwise people would read an old cause until its turn
 		if until = a.reserveRoutineRead(now); until.IsZero() {
 			return false
 		}
@@ -222,7 +223,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 		}
 	}
 	a.gatherTerms(now)
-	return nil
+	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
 }
 
 // gatherService adds what this process knows.
@@ -233,6 +234,9 @@ func (a *advance) gatherService() {
 	l.Backup = entry.backup
 	l.Successors = a.successors
 	l.Outage = a.Heartbeat()
+	if !a.guest.IsOwedTime(l.Outage) {
+		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.counted = l.Outage.Until })
+	}
 	l.Keep, l.Halted = nil, ""
 	if entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)

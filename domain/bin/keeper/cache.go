@@ -31,8 +31,8 @@ type guestEntry struct {
 	node       string // where the host has last shown it
 	// historyLost is the result of the last look. It only postpones a new order's day: bin.Next detects the gap.
 	historyLost bool
-	clones      []int    // the VMIDs of the linked clones that hold it back
-	offline     []string // the nodes that were off when it was last held
+	clones      []int     // the VMIDs of the linked clones that hold it back
+	counted     time.Time // the end of the last outage that its recorded day allows for
 	backup      *bin.Backup
 	failures    int
 	retryAt     time.Time // the host isn't asked earlier
@@ -57,7 +57,7 @@ func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		entry.failures, entry.retryAt = 0, time.Time{}
 	}
-	entry.clones, entry.offline = nil, nil
+	entry.clones = nil
 	if !g.State.Active() || g.State == bin.StateEntering {
 		entry.backup = nil
 	}
@@ -91,6 +91,13 @@ func (k *Keeper) cachedGuest(stream string) guestEntry {
 	return guestEntry{}
 }
 
+// hasGuest reports whether any cache entry matches.
+func (k *Keeper) hasGuest(matches func(*guestEntry) bool) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(k.guestCache)), matches)
+}
+
 // Wake makes the next Reconcile take a guest up.
 func (k *Keeper) Wake(stream string) {
 	k.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = true })
@@ -104,8 +111,10 @@ const (
 	firstPause = 5 * time.Second
 	lastPause  = 3 * time.Hour
 	// What only a survey finds seldom passes soon. Those pauses begin at 20 minutes, grow twice as fast, and end at a day.
-	surveyPauses    = 8
-	lastSurveyPause = 24 * time.Hour
+	surveyPauses = 8
+	// One pause of 40 seconds comes first. A storage can be back before watchReturns has seen that it was away.
+	firstSurveyPause = 3
+	lastSurveyPause  = 24 * time.Hour
 )
 
 // backOff pauses a guest that can't move on, but not beyond a time, if that is still ahead.
@@ -114,7 +123,11 @@ func (a *advance) backOff(why string, by time.Time) {
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
+			isNew := entry.failures == 0 || why != entry.why
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
+			if isNew {
+				entry.failures = firstSurveyPause
+			}
 			entry.clones = a.watch.listedOwners(a.look.Survey.Clones)
 		}
 		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
@@ -142,25 +155,28 @@ func (k *Keeper) reserveRoutineRead(now time.Time) time.Time {
 
 // A watch is the cached state of all guests in one term.
 type watch struct {
-	epoch     uint64 // of the term whose guests were listed
-	routineAt time.Time
-	listedAt  time.Time
-	nodesAt   time.Time                // when watchNodes last asked the host
-	guests    map[int]host.ListedGuest // the last answer of Host.GuestStates
-	starts    map[int]time.Time        // the last answer of Host.FollowStarts
+	epoch      uint64 // of the term whose guests were listed
+	routineAt  time.Time
+	listedAt   time.Time
+	reach      reach // as watchReturns last read it
+	unfrozenAt time.Time
+	guests     map[int]host.ListedGuest // the last answer of Host.GuestStates
+	starts     map[int]time.Time        // the last answer of Host.FollowStarts
 
 	term    uint64 // in which the keeper last worked
 	aliveAt time.Time
 	// outage only postpones days, and DayMoved records that. A new process counts from Config.AliveAt, which is saved only after
 	// stableAfter. So a restart or another instance sees a longer outage, and gives people more time.
-	outage bin.Outage
+	outage  bin.Outage
+	counted bool // the recorded days of all guests allow for the outage
 }
 
 // Reconcile takes up the guests whose time has come.
 func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{k.listGuests(ctx, epoch)}
 	k.watchHost(ctx)
-	k.watchNodes(ctx)
+	k.watchReturns(ctx)
+	k.watchFreeze(ctx)
 	for _, stream := range k.takeDueGuests(policy) {
 		if ctx.Err() != nil {
 			break
@@ -170,6 +186,7 @@ func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
 		}
 	}
+	k.noteCounted(epoch)
 	return errors.Join(errs...)
 }
 
@@ -294,39 +311,4 @@ func (w *watch) listedOwners(volumes []string) (vmids []int) {
 		}
 	}
 	return vmids
-}
-
-// stableAfter is how long after an outage the service counts as back. A crash before that makes it one long outage.
-const stableAfter = 10 * time.Minute
-
-// MarkDown starts an outage: people can't keep guests now, although this process leads.
-func (k *Keeper) MarkDown() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.watch.term = 0
-}
-
-// Heartbeat saves that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
-func (k *Keeper) Heartbeat() bin.Outage {
-	now, term := k.cfg.Clock.Now().Round(0), k.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
-	k.mu.Lock()
-	w := &k.watch
-	if !term.Leads || term.Suspended != nil {
-		w.term = 0
-	} else {
-		paused := k.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > k.cfg.MaxPause
-		if w.term != term.Epoch || paused {
-			w.outage = bin.Outage{From: w.aliveAt, Until: now}
-			for _, entry := range k.guestCache {
-				entry.woken = entry.woken || !entry.next.IsZero()
-			}
-		}
-		w.term, w.aliveAt = term.Epoch, now
-	}
-	outage, works := w.outage, w.term != 0
-	k.mu.Unlock()
-	if works && k.cfg.SaveAliveAt != nil && now.Sub(outage.Until) > stableAfter {
-		k.cfg.SaveAliveAt(now)
-	}
-	return outage
 }

@@ -76,6 +76,12 @@ type Host interface {
 	ReadOnce(ctx context.Context) context.Context
 }
 
+// A StorageHost is a Host that lists its storages, so that the keeper notices when one is back.
+type StorageHost interface {
+	// ActiveStorages returns a name for each storage on each node that can use it.
+	ActiveStorages(ctx context.Context) ([]string, error)
+}
+
 // A Desk is the keeper's view of the request desk.
 type Desk interface {
 	// Request reads a request that must exist.
@@ -139,6 +145,10 @@ type Config struct {
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
+	// UnfrozenAt returns when the last freeze ended; zero if none has. Optional.
+	UnfrozenAt func(ctx context.Context) (time.Time, error)
+	// PastPolicy reads a policy that is or was in force. Optional.
+	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)
 }
 
 // A Keeper moves the guests that wait from state to state. Only the leader may call the methods that take an epoch. All methods

@@ -16,6 +16,10 @@ type Wait struct {
 	At    time.Time // since when it has that state
 	// Day is when the op runs at the earliest. A late approval moves it: see Request.RunsAt.
 	Day time.Time
+	// Slip is what short outages have added to the day of which people were last notified.
+	Slip time.Duration
+	// Detaching is set while writ may have lifted the guest's protection to detach a volume.
+	Detaching bool
 	// Since is when its days began to count; zero until then.
 	Since time.Time
 	// Node is where the guest is, as of the last minute; empty for a volume.
@@ -33,11 +37,19 @@ type Wait struct {
 	Missing []string
 }
 
+// AnnouncedDay returns the day of which people are notified, in UNIX seconds. It tells their notices apart.
+func (w *Wait) AnnouncedDay() int64 { return w.Day.Add(-w.Slip).Unix() }
+
+// JustMoved reports whether the day has moved to within a notice period. The notice of that move is also the reminder.
+func (w *Wait) JustMoved() bool {
+	return w.Cause == bin.MovedByOutage || w.Cause == bin.MovedByApproval || w.Cause == bin.MovedByRelease
+}
+
 // WaitOf returns the wait of a guest.
 func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	entry := k.shownEntry(ctx, g)
 	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g)}
-	w.Failures = entry.failures
+	w.Failures, w.Slip, w.Detaching = entry.failures, time.Duration(g.Slip)*time.Second, g.Detaching != nil
 	if g.Began != nil {
 		w.Since = g.Began.Since
 	}
@@ -52,6 +64,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says = append(says, entry.why)
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
+		says = append(says, entry.why)
 	case bin.StateLeaving:
 		says = append(says, entry.why)
 		if entry.failures == 0 && !entry.woken {

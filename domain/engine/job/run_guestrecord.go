@@ -80,6 +80,9 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 		if change := cmp.Or(g.Changed(guest), bin.DiskChange(j.run.guestRecord.Disks, guest)); change != "" {
 			why = append(why, op.Obstaclef("changed", "the guest is not as it was when its wait began: %s", change))
 		}
+		// The keeper holds such a guest. This catches a storage that was disabled after its survey.
+		sizes := bin.SizesOf(g.Order.Disks)
+		why = append(why, host.UnagreedLeftovers(j.document(), seen, func(volid string) bool { return sizes[volid] == 0 })...)
 	}
 	return why
 }
@@ -88,6 +91,9 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 func (j *Job) pendingKeeps(guest op.Observed) (why op.Obstacles) {
 	for _, other := range j.run.guestRecord.Others {
 		if !other.KeepPending(guest, other.Wanted) {
+			if other.Detaching != nil && other.Holds(guest) && !guest.Protection { // no order may use that gap
+				why = append(why, op.Obstaclef("waits", "%s, and is only unprotected while a volume is detached", other.WaitText()))
+			}
 			continue
 		}
 		keep := "withdraw request " + other.Request.Short()

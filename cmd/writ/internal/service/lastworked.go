@@ -9,7 +9,7 @@ import (
 // maxPause is the longest time between two steps of the request desk while the service works.
 const maxPause = 10 * time.Minute
 
-// A heartbeatFile is a file whose time says when the service last worked. With it, the recycle bin can tell a restart from an
+// A heartbeatFile says when the service last worked. With it, the recycle bin can tell a restart from an
 // outage. If it is missing or old, guests only get more time.
 type heartbeatFile struct {
 	path string
@@ -19,14 +19,15 @@ type heartbeatFile struct {
 }
 
 func (s *heartbeatFile) last() time.Time {
-	info, err := os.Stat(s.path)
-	if err != nil || info.ModTime().After(time.Now()) {
+	saved, _ := os.ReadFile(s.path) // a missing file doesn't parse either
+	at, err := time.Parse(time.RFC3339+"\n", string(saved))
+	if err != nil || at.After(time.Now()) {
 		return time.Time{}
 	}
-	return info.ModTime()
+	return at
 }
 
-// touch updates the file's time, at most once a minute.
+// touch updates the file, at most once a minute.
 func (s *heartbeatFile) touch(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
