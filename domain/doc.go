@@ -11,5 +11,5 @@
 //  6. engine (engine): runs each operation at most once, and recovers after a crash.
 //  7. approval (request, bin/keeper, standing, client, settlement, signin, keyuse, refusal): how people and programs get an
 //     operation approved.
-//  8. report (notice, attention, change, outside, seal, catalog, feature): what people, collectors and auditors learn.
+//  8. report (notice, attention, change, outside, leftover, seal, catalog, feature): what people, collectors and auditors learn.
 package domain

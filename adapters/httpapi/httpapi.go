@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -64,6 +65,8 @@ type Config struct {
 	Record  record.Config
 	// Requests stores requests until enough people have signed them; nil disables its routes.
 	Requests requests.Desk
+	// Leftovers lists the disks that destroys have left behind; nil disables its routes.
+	Leftovers *leftover.Book
 	// StandingOrders manages standing orders; nil disables its routes.
 	StandingOrders requests.StandingDesk
 	// Settlements stores resolutions until enough people have signed them; nil disables its route.
@@ -163,6 +166,9 @@ func New(cfg Config) (*API, error) {
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
 		requests.Register(a.Routes, cfg.Requests, cfg.Engine)
+	}
+	if cfg.Leftovers != nil {
+		requests.RegisterLeftovers(a.Routes, cfg.Leftovers)
 	}
 	if cfg.StandingOrders != nil {
 		requests.RegisterStandingOrders(a.Routes, cfg.StandingOrders)

@@ -32,6 +32,7 @@ const (
 	Protected   Kind = "protected"   // a guest, after a lost request
 	Stuck       Kind = "stuck"       // a guest in the recycle bin is stranded
 	Overdue     Kind = "overdue"     // a guest is in the recycle bin after its day
+	Leftover    Kind = "leftover"    // a destroy has left a disk behind
 	Unknown     Kind = "unknown"     // a source can't be read
 	Quorum      Kind = "quorum"      // the cluster has none
 	Access      Kind = "access"      // the service's users, rights or secrets for the host don't work
@@ -47,7 +48,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Bypassed, Certificate, Approvers, Policy, Notices, Background,
-		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Unknown, OrderEnds, Rehearsal, Standby,
+		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, OrderEnds, Rehearsal, Standby,
 	}
 }
 
@@ -57,7 +58,7 @@ var problems = map[Kind]string{
 	NotReady: "the service's readiness", Access: "writ's access to Proxmox VE", Outcome: "an operation's outcome",
 	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
 	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
-	Tool: "a tool",
+	Tool: "a tool", Leftover: "a disk that was left behind",
 }
 
 // Problem names what entries of a kind are about, such as "the problem with the ledger".

@@ -3,6 +3,8 @@ package attention
 import (
 	"cmp"
 	"fmt"
+
+	"github.com/writ-pve/writ/domain/leftover"
 )
 
 // An Op is an operation that recovery couldn't finish.
@@ -45,4 +47,17 @@ func OfBypassed(destroyed int) []Entry {
 		Text:   count(destroyed, "thing was", "things were") + " destroyed without approval in the last week",
 		Remedy: "See writ changes",
 	}}
+}
+
+// OfLeftovers lists the disks that destroys have left behind.
+func OfLeftovers(disks []leftover.Disk) (all []Entry) {
+	for _, d := range disks {
+		all = append(all, Entry{
+			Kind: Leftover, Subject: d.Volume + " " + d.Node + " " + d.OpID, View: "ops",
+			Text: fmt.Sprintf("The destroy of guest %d left %s behind on node %s", d.VMID, d.Volume, d.Node),
+			Remedy: fmt.Sprintf("Delete it: writ request --class volume-delete --node %s --volume %s --reason leftover. "+
+				"Or leave it there: writ bin dismiss %[2]s", d.Node, d.Volume),
+		})
+	}
+	return all
 }

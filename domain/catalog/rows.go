@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -58,6 +59,12 @@ var rows = []Row{
 	}, collect(notice.Approval)),
 
 	// Requests. Enough signatures make an envelope.
+	row(leftover.TypeCleared, leftover.ClearedStream, func(e *leftover.Cleared) string {
+		if e.DismissedBy == "" {
+			return "the leftover disk " + e.Volume + " is gone, or in use again"
+		}
+		return e.DismissedBy + " dismissed the leftover disk " + e.Volume
+	}),
 	row(bin.TypeDisksListed, bin.DisksPrefix, func(e *bin.DisksListed) string {
 		return fmt.Sprintf("writ noted how the storages list the disks of guest %d, which waits", e.VMID)
 	}),

@@ -293,6 +293,7 @@ const (
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
 	byRemoval  = "r" // see removalKey
 	byKeep     = "k" // see indexKeep
+	leftovers  = "l" // see leftoverKey
 
 	decisions    = "d" // with a sort key
 	newestPolicy = "p"

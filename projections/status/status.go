@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
@@ -118,7 +119,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 14
+const format = 15
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -128,7 +129,7 @@ func (View) Format() int { return format }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream}
+	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream}
 	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, others...)}
 }
 
@@ -141,6 +142,10 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	if strings.HasPrefix(string(e.Stream), standing.Register) || strings.HasPrefix(string(e.Stream), gate.PolicyStream) {
 		return recordDecision(ctx, view, e.Recorded)
+	}
+	if strings.HasPrefix(string(e.Stream), leftover.ClearedStream) {
+		clearLeftover(view, e.Recorded)
+		return nil
 	}
 	nonceKey := byNonce + projections.Key(e.Stream)
 	at, known, err := view.Get(ctx, nonceKey)
@@ -198,6 +203,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	indexRemoval(view, &r, e.Recorded)
 	indexKeep(view, &r, at)
+	indexLeftovers(view, &r, e)
 	return nil
 }
 

@@ -42,6 +42,23 @@ func (cl *Cluster) CheckVolumes(ctx context.Context, node string, vmid int, voli
 	return p
 }
 
+// IsGoneOrUsed reports whether a disk that was left behind is proven to be gone, or to belong to the VMID's next guest.
+func (cl *Cluster) IsGoneOrUsed(ctx context.Context, node string, vmid int, volid string) bool {
+	if len(cl.CheckVolumes(ctx, node, vmid, []string{volid}).Missing) > 0 {
+		return true
+	}
+	next, found, err := cl.FindGuest(ctx, vmid)
+	if err != nil || !found {
+		return false
+	}
+	config, err := cl.PeekConfig(ctx, next)
+	if err != nil || !slices.Contains(config.Seen.Volumes, volid) {
+		return false
+	}
+	storages, err := ReadStorages(ctx, cl)
+	return err == nil && (next.Node == node || storages.Everywhere(storages.StorageOf(volid).Name))
+}
+
 // FindLeftovers is CheckVolumes for volumes that should be gone. It doesn't read content types, so Missing proves nothing.
 func (cl *Cluster) FindLeftovers(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
 	var p VolumeCheck

@@ -122,7 +122,13 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce
 	for _, r := range open {
 		if isForGuest(&r, guest) {
 			found = op.Nonce(r.Nonce)
-			choices = append(choices, fmt.Sprintf("%.8s (%s of %s)", r.Nonce, r.Class, TargetText(r.Target, r.Name)))
+			note := ""
+			if r.Standing != nil {
+				note = ", under a standing order, which needs no approval"
+			} else if r.AtOnce {
+				note = ", at once"
+			}
+			choices = append(choices, fmt.Sprintf("%.8s (%s of %s%s)", r.Nonce, r.Class, TargetText(r.Target, r.Name), note))
 		}
 	}
 	switch len(choices) {

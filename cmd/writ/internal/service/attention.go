@@ -52,6 +52,7 @@ func (l look) sources() []attention.Source {
 		{About: "standing orders", Read: l.standingOrders},
 		{About: "open requests", Read: l.requests},
 		{About: "the recycle bin", Read: l.bin},
+		{About: "disks that were left behind", Read: l.leftovers},
 		{About: "the policy", Read: l.policy},
 		{About: "the service's certificates", Read: l.ownCertificates},
 		{About: "the nodes' certificates", Read: l.untrustedNodes},

@@ -34,6 +34,7 @@ func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
 	if err := c.Run(ctx); err != nil {
 		return r, err
 	}
+	defer s.sweepLeftovers(ctx) // last, because their storages may hang
 	r.Entries = slices.Concat(c.Entries, s.checkToolCredentials(ctx))
 	if guests, _, _ := s.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
 		return r, nil

@@ -157,7 +157,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 				return made, ExplainReadOnly(err)
 			},
 		},
-		Requests: s.Desk, Releases: &s.releases, StandingOrders: s.StandingDesk,
+		Requests: s.Desk, Releases: &s.releases, StandingOrders: s.StandingDesk, Leftovers: new(s.leftovers()),
 		Settlements: settlement.NewBook(settlement.Config{
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),

@@ -38,11 +38,14 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 			if err != nil {
 				return err
 			}
-			return a.Show(list, func(w io.Writer) { binText(w, list) })
+			return a.Show(list, func(w io.Writer) {
+				binText(w, list)
+				leftoversText(cmd.Context(), w, c)
+			})
 		},
 	}
 	asof.Register(a.Console, ls, &f, asof.Guests)
-	cmd.AddCommand(ls, newBinDestroyCmd(a))
+	cmd.AddCommand(ls, newBinDestroyCmd(a), newBinDismissCmd(a))
 	return console.ListByDefault(cmd)
 }
 
