@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
@@ -165,6 +166,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 	s.cfg = httpapi.Config{
 		Attention: func(context.Context) []attention.Entry { return nil },
 		Engine:    s.engine, Ledger: s.store, StoreName: "memory", Queue: &s.queue, QueueLag: func() projections.Lag { return s.lag },
+		Leftovers:      &leftover.Book{List: func(context.Context) ([]leftover.Disk, error) { return nil, nil }},
 		StandingOrders: &s.standing, Requests: &s.desk, Audience: "lab/" + string(ledgerID),
 		Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		Settlements: settlement.NewBook(settlement.Config{

@@ -63,6 +63,14 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 	return all
 }
 
+// OfUnprotected is the entry of a guest that has lost its protection, while that isn't on record as a keep.
+func OfUnprotected(g *request.Recycled) Entry {
+	return Entry{
+		Kind: Stuck, Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
+		Text: GuestName(g.Name, g.Guest.VMID) + " has lost its protection in the recycle bin", Remedy: "Keep it",
+	}
+}
+
 // GuestName names a guest as people do, such as web-1 (100).
 func GuestName(name string, vmid int) string {
 	if name == "" {

@@ -63,7 +63,7 @@ func (g Guest) removalOf(l Look) (removal, bool) {
 
 	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now
 	peopleMayRelyOnIt := lostLine && !keptByPerson
-	// The next boot would start two guests with one MAC address.
+	// The next boot would start two guests with one address.
 	getsAutostart := (g.Autostart || l.Autostart) && len(l.Successors) == 0
 	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: getsAutostart && !seen.Config.Autostart}
 	liftsProtection := seen.Protection && !r.leaveProtected

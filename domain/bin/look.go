@@ -38,7 +38,7 @@ type Look struct {
 	Guest  *Seen     // nil unless it was just read
 	Survey *Seen     // nil unless the op's target was just surveyed
 	Backup *Backup   // the last search; nil if there was none
-	// Successors are other guests with a MAC address of a guest that is leaving the recycle bin.
+	// Successors are other guests with a MAC or IP address of a guest that is leaving the recycle bin.
 	Successors []op.Successor
 	// Failure is why the op that marks or unmarks the guest, or protects its backup, has just failed.
 	Failure string

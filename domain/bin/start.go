@@ -1,6 +1,7 @@
 package bin
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,17 +17,17 @@ const maxSuccessors = 5
 
 func successorsForRecord(all []op.Successor) (names []string) {
 	for _, s := range all[:min(len(all), maxSuccessors)] {
-		names = append(names, journal.FitText(fmt.Sprintf("%s has %s", s, s.MAC)))
+		names = append(names, journal.FitText(fmt.Sprintf("%s has %s", s, cmp.Or(s.MAC, s.IP))))
 	}
 	return names
 }
 
-// SuccessorText tells people which other guests have a MAC address of the kept guest; empty if none has.
+// SuccessorText tells people which other guests have a MAC or IP address of the kept guest; empty if none has.
 func (e *MarksRemoved) SuccessorText() string {
 	if len(e.Successors) == 0 {
 		return ""
 	}
-	text := "its MAC address is in use, because " + strings.Join(e.Successors, ", and ") +
+	text := "its address is in use, because " + strings.Join(e.Successors, ", and ") +
 		": stop the other guest, or change one of the addresses, before you start it"
 	if e.AutostartOff {
 		text += "; its autostart stays off until you turn it on"

@@ -94,9 +94,9 @@ func (d *Desk) signedBatch(ctx context.Context, s Signature) context.Context {
 	return context.WithValue(ctx, batchKey{}, batch{d.batches[id], s.Signature})
 }
 
-// reconcileBatch returns a context for one call of Reconcile.
-func (d *Desk) reconcileBatch(ctx context.Context) context.Context {
-	return context.WithValue(ctx, batchKey{}, batch{began: d.cfg.Clock.Now()})
+// batchSince returns a context for ops that Reconcile has found ready since a time.
+func batchSince(ctx context.Context, began time.Time) context.Context {
+	return context.WithValue(ctx, batchKey{}, batch{began: began})
 }
 
 // approvedBatch keeps an op in the batch of the signature that has just approved it. Reconcile can overtake Approve, and the op would

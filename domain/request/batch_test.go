@@ -42,7 +42,7 @@ func TestReconcileKeepsJustApprovedOpInItsBatch(t *testing.T) {
 		arrived := clock.Now().Add(-age - time.Second)
 		d := &Desk{cfg: Config{Clock: clock}, batches: map[op.Digest]time.Time{op.DigestOf(signature): arrived}}
 		h := History{Approvals: []*Approved{{Header: Header{At: clock.Now().Add(-age)}, Signature: signature, Batch: []byte("batch")}}}
-		if got := batchBegan(d.approvedBatch(d.reconcileBatch(t.Context()), h), h); got.Equal(arrived) != stays {
+		if got := batchBegan(d.approvedBatch(batchSince(t.Context(), d.cfg.Clock.Now()), h), h); got.Equal(arrived) != stays {
 			t.Errorf("approved %s ago: the batch began at %s, and its signature arrived at %s", age, got, arrived)
 		}
 	}

@@ -279,7 +279,11 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refusedOrUnavailable(err))
 	}
 	if spec.Means != nil {
-		if other := spec.Means(seen); other != "" {
+		onItsDay := seen
+		if terms.Undo > 0 {
+			onItsDay.Clones = d.clonesOutsideBin(ctx, seen.Clones)
+		}
+		if other := spec.Means(onItsDay); other != "" {
 			return none(refused(reasonOther, "target", "%s", other))
 		}
 	}

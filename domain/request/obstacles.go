@@ -80,11 +80,24 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	doc := u.UnverifiedDocument()
-	_, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
+	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}
 	}
+	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
+		found = found.Without(op.FieldClones)
+	}
 	return append(found, d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
+}
+
+// clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. It may follow the others there. On
+// its day, the keeper and the engine both hold it for any clone that still exists.
+func (d *Desk) clonesOutsideBin(ctx context.Context, clones []string) []string {
+	return slices.DeleteFunc(slices.Clone(clones), func(volume string) bool {
+		g, err := d.keeper.Load(ctx, bin.GuestStream(op.Target{Volume: volume}.Owner()))
+		_, goesWithIt := bin.SizesOf(g.Order.Disks)[volume]
+		return err == nil && g.Removed() && goesWithIt
+	})
 }
 
 // observeFor surveys the target of a document, and returns what would prevent its op. Plan is what its approvers see.

@@ -22,7 +22,7 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	if err != nil {
 		return nil //nolint:nilerr // another instance does it
 	}
-	ctx = d.reconcileBatch(ctx)
+	ctx = batchSince(ctx, d.cfg.Clock.Now())
 	p, unread := d.policy(ctx) // which reads the ledger
 	if unread != nil {
 		d.keeper.MarkDown()

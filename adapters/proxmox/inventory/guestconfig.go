@@ -147,6 +147,7 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
 	interfaces := make(map[int]op.Interface)
 	for key, value := range text {
+		c.Seen.Config.StaticIPs = append(c.Seen.Config.StaticIPs, staticIPs(key, value)...)
 		m := netKey.FindStringSubmatch(key)
 		if m == nil {
 			continue
@@ -159,6 +160,7 @@ func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
 			interfaces[n] = i
 		}
 	}
+	slices.Sort(c.Seen.Config.StaticIPs)
 	for _, n := range slices.Sorted(maps.Keys(interfaces)) {
 		i := interfaces[n]
 		c.Seen.MACs = append(c.Seen.MACs, i.MAC)

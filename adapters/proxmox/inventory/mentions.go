@@ -229,6 +229,9 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 		}
 	}
 	text, err := api.Scalar(value)
+	for _, ip := range staticIPs(key, text) {
+		add(ipPrefix + ip)
+	}
 	switch {
 	case err != nil: // a list, such as the raw LXC options
 	case volumeKey[typ].MatchString(key):

@@ -160,9 +160,12 @@ func addNew(list, more []string) []string {
 // ZFS and RBD the host reads the full list anyway.
 func (st *Storages) mayHaveUnnamedClones(seen op.Observed, volid string) bool {
 	storage, _, _ := strings.Cut(volid, ":")
+	mayFollowClones := seen.Template && seen.InBin != "" // whose destroys can leave their disks behind
 	switch st.byName(storage).Type {
 	case "zfspool", "rbd":
-		return seen.Type == op.LXC
+		return seen.Type == op.LXC || mayFollowClones
+	case "lvmthin":
+		return false
 	}
-	return seen.Template && IsNamedByPlugin(volid)
+	return mayFollowClones || (seen.Template && IsNamedByPlugin(volid))
 }

@@ -204,7 +204,7 @@ func (d *destroy) remove(t *cluster.Task, volid string) string {
 		t.Print("disk image '" + st.FilePath(volid) + "' does not exist")
 		return ""
 	case v.LinkedClones > 0:
-		return "base volume '" + volid + "' is still in use by linked clones"
+		return "base volume '" + strings.TrimPrefix(volid, store+":") + "' is still in use by linked clones"
 	}
 	failure := st.Remove(t, v)
 	if failure == "" {

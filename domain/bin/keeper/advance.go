@@ -43,6 +43,7 @@ type advance struct {
 
 	successors         []op.Successor // see bin.Look
 	searchedSuccessors bool
+	wasQueued          bool
 }
 
 // Advance moves a guest on as far as possible after a person has acted on it, and returns its state.
@@ -74,6 +75,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	if err = a.run(host.HandOn(ctx, nil)); err != nil {
 		a.backOff(err.Error(), time.Time{})
 	}
+	k.updateQueue(ctx, a.guest)
 	a.witness(ctx)
 	return a.guest, err
 }
@@ -93,7 +95,10 @@ func (k *Keeper) takeTurn(ctx context.Context, stream string) (done func(), _ er
 
 func (a *advance) run(ctx context.Context) error {
 	stream := a.guest.Stream
-	a.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = false }) // before the ledger is read, so that no wake is lost
+	a.editGuestEntry(stream, func(entry *guestEntry) {
+		entry.woken = false // before the ledger is read, so that no wake is lost
+		a.wasQueued, entry.queuedFor = entry.queuedFor != nil, nil
+	})
 	for range maxSteps {
 		if err := a.gather(ctx); err != nil {
 			return err
@@ -105,13 +110,13 @@ func (a *advance) run(ctx context.Context) error {
 		case step.Do == bin.Idle:
 			a.editGuestEntry(stream, func(entry *guestEntry) { entry.schedule(a.guest, step) })
 			return nil
-		case a.postpone(step):
+		case a.postpone(step), a.enqueue(ctx, step):
 			return nil
 		case step.Do == bin.Hold:
 			a.backOff(step.Why, cmp.Or(step.At, a.guest.Order.ExpiresAt.Add(-lastChance)))
 			return nil
 		}
-		if err := a.carryOut(ctx, step); err != nil && !errors.Is(err, bin.ErrOutdated) {
+		if err := a.carryOut(a.inQueueBatch(ctx), step); err != nil && !errors.Is(err, bin.ErrOutdated) {
 			return err
 		}
 		if _, ok := step.Event.(*bin.Interrupted); ok {

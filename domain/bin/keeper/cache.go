@@ -37,6 +37,9 @@ type guestEntry struct {
 	failures    int
 	retryAt     time.Time // the host isn't asked earlier
 
+	day, orderedAt time.Time // see rankOf
+	queuedFor      []lane    // nil unless it waits for another guest's destroy
+
 	// protectOp is the last op that was to protect its backup. A restart forgets it, and allows one more try. That is harmless:
 	// protecting a backup twice has the same effect, and the guest stays until the host shows the protection.
 	protectOp op.Nonce
@@ -181,6 +184,9 @@ func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 		if ctx.Err() != nil {
 			break
 		}
+		if k.isStillQueued(stream) {
+			continue
+		}
 		reported := k.cachedGuest(stream).why
 		if _, err := k.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
@@ -205,6 +211,8 @@ func (k *Keeper) listGuests(ctx context.Context, epoch uint64) error {
 		return refusal.Unavailable("the guests that wait can't be listed yet: %v", err)
 	}
 	for _, stream := range streams {
+		g, _ := k.Load(ctx, stream) // its advance reports an error
+		k.updateQueue(ctx, g)
 		k.Wake(stream)
 	}
 	k.mu.Lock()
@@ -224,13 +232,12 @@ func (k *Keeper) takeDueGuests(policy uint64) []string {
 		scheduled := reached(entry.next) || reached(entry.witnessAt)
 		newPolicy := entry.policy != policy && !entry.next.IsZero()
 		if entry.woken || scheduled || newPolicy {
-			entry.policy = policy
+			entry.policy, entry.woken = policy, entry.woken || newPolicy
 			due = append(due, stream)
 		}
 	}
-	// The longest wait comes first, so that each guest gets its turn for a routine read.
 	slices.SortFunc(due, func(a, b string) int {
-		return cmp.Or(k.guestCache[a].seenAt.Compare(k.guestCache[b].seenAt), cmp.Compare(a, b))
+		return cmp.Or(k.rankOf(a, now).Compare(k.rankOf(b, now)), cmp.Compare(a, b))
 	})
 	return due
 }

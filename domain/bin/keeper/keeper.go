@@ -46,7 +46,7 @@ type Host interface {
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// MissingFiles returns the files that a guest's configuration refers to, but that its storages lack.
 	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
-	// SameMAC returns the interfaces of other guests that have one of a guest's MAC addresses.
+	// SameMAC returns the interfaces of other guests that have one of a guest's MAC or static IP addresses.
 	SameMAC(ctx context.Context, seen op.Observed) ([]op.Successor, error)
 	// RetentionOf reads which jobs back a guest up, and what they prune.
 	RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error)
@@ -147,6 +147,8 @@ type Config struct {
 	Frozen func(ctx context.Context) error
 	// UnfrozenAt returns when the last freeze ended; zero if none has. Optional.
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
+	// Batch returns a context under which a request's surveys share the reads of other guests since a time. Optional.
+	Batch func(ctx context.Context, since time.Time) context.Context
 	// PastPolicy reads a policy that is or was in force. Optional.
 	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)
 }
@@ -158,6 +160,7 @@ type Keeper struct {
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream
+	claims     map[string]claim       // by stream
 	watch      watch
 }
 
@@ -173,7 +176,7 @@ const noBin = "the recycle bin needs a service user (host.proxmox.user), which t
 
 // New returns a keeper.
 func New(cfg Config) *Keeper {
-	return &Keeper{cfg: cfg, guestCache: make(map[string]*guestEntry), watch: watch{aliveAt: cfg.AliveAt}}
+	return &Keeper{cfg: cfg, guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: cfg.AliveAt}}
 }
 
 // Load reads the stream of a guest or volume.

@@ -12,7 +12,7 @@ import (
 // shareSuccessorsFor is how long keeps share their reads of other guests. People often keep many guests in a row.
 const shareSuccessorsFor = 15 * time.Second
 
-// findSuccessors looks for other guests with a MAC address of a guest that is about to lose its marks. That reads every guest of
+// findSuccessors looks for other guests with an address of a guest that is about to lose its marks. That reads every guest of
 // the cluster, so it happens once, and not while the guest is held. If it fails, the guest is kept all the same.
 func (a *advance) findSuccessors(ctx context.Context, seen op.Observed) {
 	g := a.guest

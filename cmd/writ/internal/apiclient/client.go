@@ -384,7 +384,11 @@ func explainAddress(err error) error {
 
 // Get reads a resource into out.
 func (c *Client) Get(ctx context.Context, path string, out any) error {
-	r, err := c.Do(ctx, http.MethodGet, path, nil)
+	return c.call(ctx, http.MethodGet, path, nil, out)
+}
+
+func (c *Client) call(ctx context.Context, method, path string, body, out any) error {
+	r, err := c.Do(ctx, method, path, body)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -26,6 +27,13 @@ func (c *Client) Requests(ctx context.Context, query url.Values) (requests.OpReq
 func (c *Client) Bin(ctx context.Context) (requests.RecycledList, error) {
 	var list requests.RecycledList
 	err := c.Get(ctx, "/v1/bin", &list)
+	return list, err
+}
+
+// Dismiss takes a volume off the list of disks that destroys have left behind.
+func (c *Client) Dismiss(ctx context.Context, volume string) (requests.LeftoverList, error) {
+	var list requests.LeftoverList
+	err := c.call(ctx, http.MethodPost, "/v1/leftovers/dismiss", map[string]string{"volume": volume}, &list)
 	return list, err
 }
 

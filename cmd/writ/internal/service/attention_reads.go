@@ -103,7 +103,7 @@ func (l look) bin(ctx context.Context) ([]attention.Entry, error) {
 		list = l.service.Desk.UpdateAndListBin
 	}
 	guests, unreadable, err := list(ctx, request.Caller{Name: "status", ReadsAll: true})
-	return attention.OfBin(guests, unreadable, l.now), err
+	return append(attention.OfBin(guests, unreadable, l.now), l.unprotected(ctx, guests)...), err
 }
 
 func (l look) policy(ctx context.Context) ([]attention.Entry, error) {

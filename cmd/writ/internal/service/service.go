@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
@@ -89,6 +90,8 @@ type Service struct {
 	vetoes           vetoes
 	background       background
 	alarms           *alarms
+
+	peekedAt atomic.Pointer[time.Time] // see look.unprotected
 }
 
 // parts lists the whole running program. The parts start in this order, and stop in reverse: see [sequence.stop].

@@ -24,7 +24,7 @@ func leftoversText(ctx context.Context, w io.Writer, c *apiclient.Client) {
 func newBinDismissCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	cmd := &cobra.Command{
-		Use: "dismiss VOLUME", Short: "Stop listing a disk that a destroy has left behind", Args: console.ExactArgs(1),
+		Use: "dismiss VOLUME", Short: "Stop listing a disk that a destroy has left behind", Args: console.OneArg("a volume"),
 		Example: "  writ bin dismiss local-lvm:vm-105-disk-0",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()

@@ -1,0 +1,221 @@
+package service
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+const diskOf105 = "local-lvm:vm-105-disk-0"
+
+// wantAttention checks what status says about the recycle bin and its leftovers. Empty means that all is well.
+func (s diskSite) wantAttention(want string) {
+	s.t.Helper()
+	l := look{service: s.service, now: time.Now(), askHost: true}
+	guests, err := l.bin(s.t.Context())
+	s.must(err)
+	disks, err := l.leftovers(s.t.Context())
+	s.must(err)
+	if got := fmt.Sprint(guests, disks); !strings.Contains(got, want) || (want == "" && len(guests)+len(disks) > 0) {
+		s.t.Fatalf("status lists %s, want %q", got, want)
+	}
+}
+
+func (s diskSite) keep(typ op.GuestType, vmid int) request.Request {
+	s.t.Helper()
+	r, err := s.service.Desk.Keep(s.t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: typ, VMID: vmid}, "needed")
+	s.must(err)
+	return r
+}
+
+func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for _, cause := range []string{"is disabled", "is not active"} {
+		for _, away := range []time.Duration{31 * time.Second, 5 * time.Minute} {
+			onDiskSite(t, fmt.Sprint(cause, " for ", away), func(s diskSite) {
+				s.createVM("scsi0", "local-lvm:1")
+				s.remove()
+				s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) {
+					st.Disabled = cause == "is disabled"
+					st.Offline = !st.Disabled
+				})
+				sleep(away)
+				s.wantAttention(cause)
+				s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Disabled, st.Offline = false, false })
+				sleep(time.Minute)
+				s.wantState(bin.GuestStream(105), bin.StateGone, "")
+				s.wantAttention("")
+			})
+		}
+	}
+}
+
+func TestApproversCanAgreeToLeaveADiskBehind(t *testing.T) {
+	onDiskSite(t, "with a new request", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Disabled = true })
+		sleep(time.Minute)
+		s.wantAttention("would stay behind")
+		s.remove()
+		s.wantOnItsDay("")
+		s.wantAttention(diskOf105) // although its storage can't be listed
+	})
+}
+
+func TestLeftoverIsListedUntilItIsGoneOrDismissed(t *testing.T) {
+	for name, end := range map[string]func(diskSite){
+		"deleted": func(s diskSite) { s.sim.DropVolume("pve1", diskOf105) },
+		"deleted, and its name reused": func(s diskSite) {
+			s.sim.DropVolume("pve1", diskOf105)
+			s.createVM("scsi0", "local-lvm:1")
+		},
+		"dismissed": func(s diskSite) {
+			_, err := s.service.leftovers().Dismiss(s.t.Context(), "bob", diskOf105)
+			s.must(err)
+		},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.createVM("scsi0", "local-lvm:1")
+			s.remove()
+			s.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: diskOf105, Times: -1})
+			s.wantOnItsDay("")
+			s.wantAttention(diskOf105 + " behind on node pve1")
+			end(s)
+			s.wantAttention("")
+		})
+	}
+}
+
+func TestStatusListsGuestWhoseProtectionIsLifted(t *testing.T) {
+	onDiskSite(t, "the host refuses to set it again", func(s diskSite) {
+		s.removeWorker()
+		s.mustDetach(func() {
+			g := sitetest.LoadWait(s.t, s.service.Store, 105)
+			if seen, err := s.service.Host.ReadGuest(s.t.Context(), g.Order.Target); err != nil || g.KeepPending(seen, false) {
+				s.t.Errorf("the detach counts as a keep, or: %v", err)
+			}
+			s.inject(cluster.Fault{Kind: "answer", Status: 500, Reason: "unable to write", Method: "PUT", Path: onPVE1 + "/config", Times: -1})
+		})
+		s.wantProtection(false)
+		s.wantAttention("may be unprotected")
+	})
+}
+
+func TestStatusNoticesProtectionRemovedOnTheHost(t *testing.T) {
+	onDiskSite(t, "before the daily check", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		s.call("PUT", onPVE1+"/config", "protection", "0")
+		s.wantAttention("")
+		s.wantState(bin.GuestStream(105), bin.StateKept, "in use again")
+	})
+}
+
+func TestKeepChecksStaticIPAddresses(t *testing.T) {
+	for successor, want := range map[string]string{
+		"ip=10.0.0.5/16": "has 10.0.0.5", "ip6=FD00:0::5/64": "has fd00::5", "ip=10.0.0.50/24,gw=10.0.0.5": "", "ip=dhcp": "",
+	} {
+		onDiskSite(t, successor, func(s diskSite) {
+			s.createVM("scsi0", "local-lvm:1", "net0", "virtio,bridge=vmbr0", "onboot", "1")
+			s.sim.EditGuest(105, map[string]string{"ipconfig0": "ip=10.0.0.5/24,ip6=fd00::5/64", "ipconfig1": "ip=dhcp"})
+			s.remove()
+			s.createSuccessor("vmbr0," + successor)
+			says := s.keep(op.QEMU, 105).Wait.Why
+			if !strings.Contains(says, want) || strings.Contains(says, "autostart stays off") != (want != "") {
+				s.t.Errorf("people read %q, want %q", says, want)
+			}
+		})
+	}
+}
+
+// withTool runs a test in which a tool removes guests under a standing order.
+func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s diskSite, remove func(vmid int) error)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		s := newCISite(t, 0)
+		s.nodes, s.pace = []string{"pve1", "pve2"}, pvesim.Pace{Volume: destroyTakes}
+		s.inBubble(t, func(t *testing.T) {
+			s.sim.AddZFS()
+			s.sim.AddStorage(pvesim.Storage{ID: "rbd", Type: "rbd", Content: []string{"images"}})
+			s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
+			tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
+			test(diskSite{s.binSite, t}, func(vmid int) error { return tool.remove(t.Context(), vmid) })
+		})
+	})
+}
+
+func TestTemplateFollowsItsLinkedClone(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	keep := func(s diskSite) { s.keep(op.QEMU, 106) }
+	for name, c := range map[string]struct {
+		storage   string
+		meanwhile func(diskSite)
+		want      bin.State
+	}{
+		"both go":                       {"local-zfs", func(diskSite) {}, bin.StateGone},
+		"the clone is kept":             {"local-zfs", keep, bin.StateDue},
+		"the clone is kept on LVM-thin": {"local-lvm", keep, bin.StateGone},
+		"the clone leaves its disk": {"local-zfs", func(s diskSite) {
+			s.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: "local-zfs:*/vm-106-disk-0", Times: -1})
+		}, bin.StateDue},
+	} {
+		withTool(t, name, 0, func(s diskSite, remove func(int) error) {
+			s.createVM("scsi0", c.storage+":1")
+			s.call("POST", onPVE1+"/template")
+			s.call("POST", onPVE1+"/clone", "newid", "106")
+			if c.storage == "local-zfs" && remove(105) == nil {
+				s.t.Fatal("the template was removed before its clone")
+			}
+			s.must(remove(106))
+			s.must(remove(105))
+			c.meanwhile(s)
+			sleep(ciUndo + 15*time.Second)
+			if g := sitetest.LoadWait(s.t, s.service.Store, 105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
+				s.t.Errorf("the template is %s after %d attempts (%s), want %s", g.State, g.Attempt, g.Reason, c.want)
+			}
+		})
+	}
+}
+
+func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, c := range map[string]struct {
+		storages     [2]string
+		secondNode   string
+		takes, after time.Duration
+		want         string // the states of both guests
+	}{
+		"one storage":      {[2]string{"local-lvm", "local-lvm"}, "pve1", time.Minute, 30 * time.Second, "destroying due"},
+		"the first ends":   {[2]string{"local-lvm", "local-lvm"}, "pve1", time.Minute, 90 * time.Second, "gone destroying"},
+		"the first hangs":  {[2]string{"local-lvm", "local-lvm"}, "pve1", time.Hour, 16 * time.Minute, "destroying destroying"},
+		"two storages":     {[2]string{"local-lvm", "rbd"}, "pve1", time.Minute, 30 * time.Second, "destroying destroying"},
+		"two nodes":        {[2]string{"local-lvm", "local-lvm"}, "pve2", time.Minute, 30 * time.Second, "destroying destroying"},
+		"a shared storage": {[2]string{"rbd", "rbd"}, "pve2", time.Minute, 30 * time.Second, "destroying due"},
+	} {
+		withTool(t, name, c.takes, func(s diskSite, _ func(int) error) {
+			for i, node := range []string{"pve1", c.secondNode} {
+				_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, Node: node, VMID: 106 - i, Disks: []string{c.storages[i] + ":1"}})
+				s.must(err)
+				spec := sitetest.Destroy105()
+				spec.Intent.Target.Node, spec.Intent.Target.Guest.VMID = node, 106-i
+				s.approve(spec)
+			}
+			sleep(ciUndo + c.after)
+			first, second := sitetest.LoadWait(s.t, s.service.Store, 106), sitetest.LoadWait(s.t, s.service.Store, 105)
+			if got := fmt.Sprint(first.State, " ", second.State); got != c.want {
+				s.t.Errorf("got %s, want %s", got, c.want)
+			}
+			s.wantAttention("")
+		})
+	}
+}

@@ -1,0 +1,40 @@
+package service
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// alwaysPeekedAt is how many guests every status may read. Each further one adds a pause of a second, because pages poll.
+const alwaysPeekedAt = 10
+
+// unprotected finds the waiting guests whose protection people have removed on the host. No list of the host shows that, so the
+// keeper would only notice it with its daily check. It records their keeps, and lists those for which that fails.
+func (l look) unprotected(ctx context.Context, guests []request.Recycled) (all []attention.Entry) {
+	s := l.service
+	pause := time.Duration(len(guests)-alwaysPeekedAt) * time.Second
+	if last := s.peekedAt.Load(); !l.askHost || (last != nil && l.now.Sub(*last).Abs() < pause) {
+		return nil
+	}
+	s.peekedAt.Store(&l.now)
+	ctx, cancel := context.WithTimeout(ctx, attentionTimeout/2)
+	defer cancel()
+	for _, i := range rand.Perm(len(guests)) { // the time may not be enough for all
+		g := &guests[i]
+		if ctx.Err() != nil || g.Wait.Detaching || !slices.Contains([]bin.State{bin.StateWaiting, bin.StateDue}, g.Wait.State) {
+			continue
+		}
+		config, err := s.Host.PeekConfig(ctx, op.Target{Node: g.Node, Guest: &g.Guest})
+		if err == nil && !config.Seen.Protection && s.Desk.Refresh(ctx, g.Guest.VMID) != nil {
+			all = append(all, attention.OfUnprotected(g))
+		}
+	}
+	return all
+}
