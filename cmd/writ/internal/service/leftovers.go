@@ -10,7 +10,9 @@ import (
 )
 
 func (s *Service) leftovers() leftover.Book {
-	return leftover.Book{Store: s.metrics.Store(s.Store), Clock: clock.System{}, List: status.New(s.views.statuses).Leftovers}
+	return leftover.Book{Store: s.metrics.Store(s.Store), Clock: clock.System{}, List: func(ctx context.Context) ([]leftover.Disk, error) {
+		return status.New(s.views.statuses).Leftovers(ctx, s.Store)
+	}}
 }
 
 // sweepLeftovers takes the disks that are gone off the list. After a failure, they stay listed until the next sweep.
