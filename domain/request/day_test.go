@@ -72,7 +72,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		"approved after it":     {func(w *world, r request.Request) { w.passHours(60); w.approveBoth(r) }, 24, "it was approved late"},
 		"down until the day":    {down(-40*time.Hour, time.Hour), 24, "writ was down"},
 		"back right before it":  {down(-40*time.Hour, -time.Minute), 24, "writ was down"},
-		"restarted at its hour": {down(-time.Minute, time.Minute), 24, "writ was down"},
+		"down around its hour":  {down(-5*time.Hour, time.Hour), 5, "writ was down"},
 		"down early":            {down(-45*time.Hour, -30*time.Hour), 30, ""},
 		"restarted before it":   {down(-5*time.Hour-time.Minute, -5*time.Hour), 5, ""},
 		"requested again":       {stranded(func(*op.Observed) {}), 24, ""},

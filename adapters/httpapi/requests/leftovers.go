@@ -40,14 +40,14 @@ func RegisterLeftovers(a *route.Routes, book *leftover.Book) {
 		return out, nil
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
-		OperationID: "list-leftovers", Path: "/v1/leftovers", Summary: "List the disks that destroys have left behind",
+		OperationID: "list-leftovers", Path: "/v1/bin/leftovers", Summary: "List the disks that destroys have left behind",
 		Description: "A disk is listed until it is gone, or people dismiss it.",
 	}, LeftoverList{}, "The disks.", nil, route.ScopeRead), func(ctx context.Context, _ *struct{}) (*leftoversOutput, error) {
 		disks, err := book.List(ctx)
 		return answer(ctx, "list the disks", disks, err)
 	})
 	huma.Register(a.API, a.Post(huma.Operation{
-		OperationID: "dismiss-leftover", Path: "/v1/leftovers/dismiss", Summary: "Stop listing a disk that a destroy has left behind",
+		OperationID: "dismiss-leftover", Path: "/v1/bin/leftovers/dismiss", Summary: "Stop listing a disk that a destroy has left behind",
 		Description: "The disk stays on its storage.",
 	}, LeftoverList{}, map[int]string{200: "The disks that were dismissed."}, map[int]string{
 		404: "The volume isn't listed.",

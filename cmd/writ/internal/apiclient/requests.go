@@ -33,7 +33,7 @@ func (c *Client) Bin(ctx context.Context) (requests.RecycledList, error) {
 // Dismiss takes a volume off the list of disks that destroys have left behind.
 func (c *Client) Dismiss(ctx context.Context, volume string) (requests.LeftoverList, error) {
 	var list requests.LeftoverList
-	err := c.call(ctx, http.MethodPost, "/v1/leftovers/dismiss", map[string]string{"volume": volume}, &list)
+	err := c.call(ctx, http.MethodPost, "/v1/bin/leftovers/dismiss", map[string]string{"volume": volume}, &list)
 	return list, err
 }
 
