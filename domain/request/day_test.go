@@ -67,17 +67,17 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		hours   int
 		why     string
 	}{
-		"approved early":        {func(w *world, r request.Request) { w.passHours(12); w.approveBoth(r) }, 36, ""},
-		"approved late":         {func(w *world, r request.Request) { w.passHours(45); w.approveBoth(r) }, 24, "it was approved late"},
-		"approved after it":     {func(w *world, r request.Request) { w.passHours(60); w.approveBoth(r) }, 24, "it was approved late"},
-		"down until the day":    {down(-40*time.Hour, time.Hour), 24, "writ was down"},
-		"back right before it":  {down(-40*time.Hour, -time.Minute), 24, "writ was down"},
-		"down around its hour":  {down(-5*time.Hour, time.Hour), 5, "writ was down"},
-		"down early":            {down(-45*time.Hour, -30*time.Hour), 30, ""},
-		"restarted before it":   {down(-5*time.Hour-time.Minute, -5*time.Hour), 5, ""},
-		"requested again":       {stranded(func(*op.Observed) {}), 24, ""},
-		"a new disk":            {stranded(func(g *op.Observed) { g.Volumes = append(g.Volumes, spareDisk) }), 48, ""},
-		"new notes":             {stranded(func(g *op.Observed) { g.Config.Fingerprint = "notes" }), 48, ""},
+		"approved early":       {func(w *world, r request.Request) { w.passHours(12); w.approveBoth(r) }, 36, ""},
+		"approved late":        {func(w *world, r request.Request) { w.passHours(45); w.approveBoth(r) }, 24, "it was approved late"},
+		"approved after it":    {func(w *world, r request.Request) { w.passHours(60); w.approveBoth(r) }, 24, "it was approved late"},
+		"down until the day":   {down(-40*time.Hour, time.Hour), 24, "writ was down"},
+		"back right before it": {down(-40*time.Hour, -time.Minute), 24, "writ was down"},
+		"down around its hour": {down(-5*time.Hour, time.Hour), 5, "writ was down"},
+		"down early":           {down(-45*time.Hour, -30*time.Hour), 30, ""},
+		"restarted before it":  {down(-5*time.Hour-time.Minute, -5*time.Hour), 5, ""},
+		"requested again":      {stranded(func(*op.Observed) {}), 24, ""},
+		"a new disk":           {stranded(func(g *op.Observed) { g.Volumes = append(g.Volumes, spareDisk) }), 48, ""},
+		"new notes":            {stranded(func(g *op.Observed) { g.Config.Fingerprint = "notes" }), 48, ""},
 		"a smaller quorum": {func(w *world, r request.Request) {
 			w.approveAs("alice", r)
 			w.passHours(60)

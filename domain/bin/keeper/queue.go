@@ -124,5 +124,5 @@ func (a *advance) inQueueBatch(ctx context.Context) context.Context {
 		return ctx
 	}
 	now := a.cfg.Clock.Now()
-	return a.cfg.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.At))))
+	return a.cfg.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.Day))))
 }
