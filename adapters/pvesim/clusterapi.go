@@ -48,7 +48,7 @@ func clusterStatus(c *call) {
 	if len(c.s.cluster.Order) > 1 {
 		out = append(out, map[string]any{
 			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name,
-			"nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate),
+			"nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate && !c.Node.StaleStatus),
 			"version": len(c.s.cluster.Order),
 		})
 	}
@@ -169,7 +169,7 @@ func nodeStatus(c *call) {
 }
 
 // listPools lists pools, or a single one with its members.
-func listPools(c *call) {
+func listPools(c *call, inPath bool) {
 	a := c.Node.Users()
 	want, out := c.Params["poolid"], []map[string]any{}
 	for _, id := range slices.Sorted(maps.Keys(a.Pools)) {
@@ -192,6 +192,10 @@ func listPools(c *call) {
 			return
 		}
 		c.Fail("pool '" + want + "' does not exist")
+		return
+	}
+	if inPath {
+		c.OK(out[0])
 		return
 	}
 	c.OK(out)
@@ -233,7 +237,11 @@ func (s *Sim) methods() []cluster.Method {
 		cluster.Get("/pools",
 			cluster.Method{Params: map[string]cluster.Param{
 				"poolid": cluster.StringParam, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"},
-			}, Handle: s.with(listPools)}),
+			}, Handle: s.with(func(c *call) { listPools(c, false) })}),
+		cluster.Get("/pools/{poolid}", cluster.Method{
+			Params: map[string]cluster.Param{"type": cluster.EnumParam("qemu", "lxc", "storage")},
+			Handle: s.with(func(c *call) { listPools(c, true) }),
+		}),
 	}
 }
 

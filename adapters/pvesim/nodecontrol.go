@@ -17,6 +17,9 @@ type NodeControl struct {
 	// Quorate is whether the node has quorum. Without it, the node can't write /etc/pve and its view of the cluster's
 	// files freezes.
 	Quorate *bool
+	// ExpectOneVote is pvecm expected 1. A node without quorum gains it, but its /cluster/status doesn't show that until Quorate is
+	// set or pvedaemon restarts.
+	ExpectOneVote bool
 	// Behind freezes the view of user.cfg and the guest list of a node with quorum, as a stalled pmxcfs does, until a
 	// guest comes or goes on the node itself.
 	Behind *bool
@@ -69,6 +72,12 @@ func (s *Sim) Node(name string, change NodeControl) error {
 func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 	if ch.Skew != nil {
 		n.Skew = *ch.Skew
+	}
+	if ch.Quorate != nil || ch.RestartDaemon {
+		n.StaleStatus = false
+	}
+	if ch.ExpectOneVote && !n.Quorate {
+		n.StaleStatus, ch.Quorate = true, new(true)
 	}
 	if ch.Quorate != nil && *ch.Quorate != n.Quorate {
 		n.Quorate = *ch.Quorate

@@ -93,6 +93,7 @@ type Node struct {
 	Proxy       Health // pveproxy as other nodes reach it
 	Daemon      Health // pvedaemon
 	Quorate     bool
+	StaleStatus bool     // /cluster/status says that it has no quorum, even if it has
 	View        *view    // a stale copy of the cluster's files; nil: up to date
 	Waiting     []func() // requests that a hanging pvedaemon has accepted
 	Stalled     []func() // requests that a hanging pveproxy has accepted

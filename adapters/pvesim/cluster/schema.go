@@ -20,6 +20,7 @@ type Param struct {
 	Min, Max *int
 	MaxLen   int // characters; 0: no limit
 	Enum     []string
+	Enum93   []string                 // further values since 9.3
 	ListToo  bool                     // accepts JSON arrays
 	Requires string                   // another parameter that must be given
 	Check    func(text string) string // returns an error text or ""
@@ -225,6 +226,9 @@ func (s Parameters) Validate(vars map[string]string, raw map[string]Value) (para
 			return nil, nil, "unable to parse value of '" + name + "' - got undefined value"
 		case v.Form == "ARRAY" && p.ListToo:
 			v = Value{Text: strings.Join(v.List, ",")}
+		}
+		if s.Version.Since93() {
+			p.Enum = slices.Concat(p.Enum, p.Enum93)
 		}
 		if e := p.Complaint(v); e != "" {
 			errs[name] = e

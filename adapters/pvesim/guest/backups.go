@@ -47,7 +47,7 @@ var backupParams = map[string]cluster.Param{
 	"mailnotification": cluster.EnumParam("always", "failure"), "mailto": cluster.StringParam,
 	"mode": cluster.EnumParam("snapshot", "suspend", "stop"), "node": cluster.StringParam,
 	"notes-template":            {Kind: "string", Requires: "storage"},
-	"notification-mode":         cluster.EnumParam("auto", "legacy-sendmail", "notification-system"),
+	"notification-mode":         {Kind: "string", Enum: []string{"auto", "legacy-sendmail", "notification-system"}, Enum93: []string{"none"}},
 	"pbs-change-detection-mode": cluster.EnumParam("legacy", "data", "metadata"), "performance": cluster.StringParam,
 	"pigz": cluster.IntegerParam, "pool": cluster.StringParam,
 	"protected": {Kind: "boolean", Requires: "storage"}, "prune-backups": cluster.StringParam, "quiet": cluster.BooleanParam,
@@ -122,6 +122,9 @@ func startBackup(c *backupCall) {
 		return
 	}
 	b := &backup{s: s, auth: c.Auth, params: maps.Clone(c.Params), store: c.backupStore()}
+	if mode := c.Node.BackupDefaults["mode"]; mode != "" && !c.Has("mode") {
+		b.params["mode"] = mode
+	}
 	b.vmids, b.elsewhere = c.included()
 	if c.On("stop") {
 		if text := r.All("/nodes/"+c.Node.Name, "Sys.Modify"); text != "" {

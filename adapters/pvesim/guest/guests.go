@@ -26,6 +26,8 @@ type Guests struct {
 	haLagging    map[int]string            // the manager's state of a resource, until it acts on a new request
 	haOptions    map[int]map[string]string // other options of the resource
 	haLeft       map[int]string            // the node that a resource has left for a maintenance
+	haDisarmed   string                    // the resource mode while HA is disarmed
+	haRules      map[string]map[string]string
 	jobs         []*replicationJob
 	backupJobs   []backupJob
 	stats        map[int]*statusRecord
@@ -36,6 +38,7 @@ func New(cl *cluster.Cluster, service *cluster.Service, tasks *cluster.Tasks, st
 	s := &Guests{
 		cluster: cl, api: service, tasks: tasks, storages: storages,
 		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{}, haLeft: map[int]string{},
+		haRules:   map[string]map[string]string{},
 		haLagging: map[int]string{}, haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
 	}
 	cl.FindGuest, cl.ListGuests = s.findGuest, s.listGuests

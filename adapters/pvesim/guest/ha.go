@@ -13,11 +13,11 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// HAManaged reports whether power calls for a VMID go to the HA stack. It is false for a resource in state "ignored",
-// though a destroy still checks for one.
+// HAManaged reports whether power calls for a VMID go to the HA stack. It is false for a resource in state "ignored", and while HA is
+// disarmed in the mode "ignore". A destroy still checks for a resource.
 func (s *Guests) HAManaged(vmid int) bool {
 	state, there := s.HA[vmid]
-	return there && state != "ignored"
+	return there && state != "ignored" && s.haDisarmed != "ignore"
 }
 
 // HAManagerState returns the state that a guest's status and the cluster's list show. It is the manager's, not the requested one
@@ -94,7 +94,7 @@ func (s *Guests) applyHAState(vmid int, timeout time.Duration) {
 	s.cluster.Clock.After(s.cluster.Pace.HA, func() {
 		delete(s.haLagging, vmid)
 		g := s.Guests[vmid]
-		if g == nil || !s.HAManaged(vmid) {
+		if g == nil || !s.HAManaged(vmid) || s.haDisarmed != "" {
 			return
 		}
 		if g.Node.Down || !g.Node.Quorate {
@@ -153,7 +153,7 @@ func (s *Guests) haMethods() []cluster.Method {
 	add, change := options(), options()
 	add["sid"], add["type"] = cluster.Required(cluster.InPath["sid"]), cluster.EnumParam("ct", "vm")
 	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
-	return []cluster.Method{
+	return append(s.haRuleMethods(),
 		cluster.Post("/cluster/ha/resources",
 			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
 		cluster.Get(one, cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haResource)}),
@@ -163,7 +163,31 @@ func (s *Guests) haMethods() []cluster.Method {
 			Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA),
 		}),
 		cluster.Get("/cluster/ha/status/current", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haStatus)}),
+		cluster.Get("/cluster/ha/resources", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(listHA)}),
+		cluster.Post("/cluster/ha/status/arm-ha",
+			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Handle: s.with(switchArming)}),
+		cluster.Post("/cluster/ha/status/disarm-ha", cluster.Method{
+			Protected: true, Perm: cluster.OnRoot("Sys.Console"), Handle: s.with(switchArming),
+			Params: map[string]cluster.Param{"resource-mode": cluster.Required(cluster.EnumParam("freeze", "ignore"))},
+		}),
+	)
+}
+
+// switchArming disarms HA, or without a mode arms it. The cluster's list keeps the last state of each guest meanwhile.
+func switchArming(c *call) {
+	c.s.haDisarmed = c.Params["resource-mode"]
+	for _, vmid := range slices.Sorted(maps.Keys(c.s.HA)) {
+		c.s.enforceHA(vmid)
 	}
+	c.OK(nil)
+}
+
+func listHA(c *call) {
+	out := []map[string]any{}
+	for _, vmid := range slices.Sorted(maps.Keys(c.s.HA)) {
+		out = append(out, c.s.haRow(vmid))
+	}
+	c.OK(out)
 }
 
 // parseSID returns the resource's id and VMID, or answers with an error. A number alone must be an existing guest's.
@@ -327,6 +351,9 @@ func haStatus(c *call) {
 		quorum["status"] = "No quorum on node '" + n.Name + "'!"
 	}
 	out := []map[string]any{quorum}
+	if mode := c.s.haDisarmed; mode != "" {
+		out = append(out, map[string]any{"id": "fencing", "type": "fencing", "armed-state": "disarmed", "resource_mode": mode})
+	}
 	for _, vmid := range slices.Sorted(maps.Keys(c.s.HA)) {
 		id, state := c.s.sidOf(vmid), c.s.HA[vmid]
 		m := map[string]any{"id": "service:" + id, "type": "service", "sid": id, "state": state, "request_state": state}

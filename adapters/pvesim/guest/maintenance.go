@@ -54,7 +54,7 @@ func managerStatus(c *call) {
 	services := map[string]any{}
 	for vmid := range c.s.HA {
 		g := c.s.Guests[vmid]
-		if g == nil || !c.s.HAManaged(vmid) {
+		if g == nil || c.s.HA[vmid] == "ignored" {
 			continue
 		}
 		service := map[string]any{"node": g.Node.Name, "state": c.s.HAManagerState(vmid)}

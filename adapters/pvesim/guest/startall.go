@@ -40,8 +40,7 @@ func (c *call) startAll(taskType string, on *cluster.Node, force bool) {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
 			g, id := s.Guests[vmid], strconv.Itoa(vmid)
 			inScope := (on == nil || g.Node == on) && g.Conf.Values["template"] != "1"
-			inHA := s.HA[vmid] != "" && s.HA[vmid] != "ignored"
-			selected := slices.Contains(listed, id) || (!hasList && !inHA)
+			selected := slices.Contains(listed, id) || (!hasList && !s.HAManaged(vmid))
 			if inScope && selected && !g.Running && (force || g.Conf.Values["onboot"] == "1") {
 				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "start"}
 				s.tasks.Spawn(g.Node, g.Kind.Prefix()+"start", id, t.User, p.stages()...)

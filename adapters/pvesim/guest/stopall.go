@@ -39,7 +39,7 @@ func (c *call) stopAll(taskType string, on *cluster.Node) {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
 			g, id := s.Guests[vmid], strconv.Itoa(vmid)
 			inScope := on == nil || g.Node == on
-			selected := len(listed) == 0 || slices.Contains(listed, id)
+			selected := (len(listed) == 0 && !s.HAManaged(vmid)) || slices.Contains(listed, id)
 			if inScope && selected && g.Running {
 				timeout := timeout
 				if own, err := strconv.Atoi(cluster.Option(g.Conf.Values["startup"], "down")); err == nil {
