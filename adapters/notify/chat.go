@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -51,6 +52,9 @@ func Slack(address string, cas *x509.CertPool) (notice.Target, error) {
 		return nil, err
 	}
 	if strings.HasSuffix(strings.TrimSuffix(p.address.Path, "/"), "/slack") {
+		if strings.HasPrefix(p.address.Path, "/api/webhooks/") {
+			p.waitUnit = time.Millisecond // an address without a version gets version 6 of Discord's API, and seconds came with 8
+		}
 		return &slack{poster: p, most: discordMost}, nil
 	}
 	return &slack{poster: p, most: chatMost}, nil

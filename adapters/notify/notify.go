@@ -2,6 +2,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,10 +23,11 @@ const sendTime = 15 * time.Second
 
 // A poster sends notices by HTTP. Some addresses are credentials, so errors show only the host.
 type poster struct {
-	address *url.URL
-	client  *http.Client
-	tls     *handshaker
-	gone    atomic.Bool // the address answered 410 Gone
+	waitUnit time.Duration // of a number in Retry-After; zero: seconds
+	address  *url.URL
+	client   *http.Client
+	tls      *handshaker
+	gone     atomic.Bool // the address answered 410 Gone
 }
 
 func newPoster(address string, secure TLS) (*poster, error) {
@@ -80,16 +82,16 @@ func (p *poster) post(ctx context.Context, body string, header map[string]string
 	case permanent(res.StatusCode):
 		return &notice.RefusedError{Why: answer}
 	}
-	if wait := retryAfter(res.Header.Get("Retry-After"), time.Now()); wait > 0 {
+	if wait := retryAfter(res.Header.Get("Retry-After"), cmp.Or(p.waitUnit, time.Second), time.Now()); wait > 0 {
 		return &notice.LaterError{Why: answer, Wait: wait}
 	}
 	return errors.New(answer)
 }
 
-// retryAfter parses the header of this name: seconds, or a time. It returns 0 if there is none.
-func retryAfter(header string, now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(header, 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
+// retryAfter parses the header of this name: a number of units, or a time. It returns 0 if there is none.
+func retryAfter(header string, unit time.Duration, now time.Time) time.Duration {
+	if n, err := strconv.ParseUint(header, 10, 31); err == nil {
+		return time.Duration(n) * unit
 	}
 	at, err := http.ParseTime(header)
 	if err != nil {

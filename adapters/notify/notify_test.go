@@ -266,6 +266,20 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
+func TestRetryAfterOfDiscordDependsOnVersion(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "1500")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}))
+	defer s.Close()
+	for api, unit := range map[string]time.Duration{"/api": time.Millisecond, "/api/v10": time.Second} {
+		err := must[notice.Target](t)(notify.Slack(s.URL+api+"/webhooks/1/token/slack", nil)).Send(t.Context(), sample())
+		if later, ok := errors.AsType[*notice.LaterError](err); !ok || later.Wait != 1500*unit {
+			t.Errorf("%s: got %#v", api, err)
+		}
+	}
+}
+
 func TestNothingIsSentAfterGone(t *testing.T) {
 	for name, make := range map[string]func(address string) (notice.Target, error){
 		"webhook": func(a string) (notice.Target, error) { return notify.Webhook(a, secret, nil, time.Now) },
