@@ -35,7 +35,7 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 	case len(closed) > 0:
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
 			"the firewall would close writ's ports on node %s, and lock you out. "+
-				"First create the IP set %s under Datacenter > Firewall > IPSet, unless it exists. It always includes the local network. "+
+				"First create the IP set %s under Datacenter > Firewall > IPSet, unless it exists, and add your local network to it. "+
 				"Then add and enable these rules at the top of Datacenter > Firewall: %s",
 			node, firewall.Management, strings.Join(firewall.AcceptRules(closed), "; "))})
 	default:

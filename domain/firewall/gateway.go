@@ -12,15 +12,15 @@ import (
 // APIPort is where every node serves the API and its page.
 const APIPort = 8006
 
-// The names of IP sets. Management reaches APIPort after all rules, and always includes the local network (pve-firewall
-// Firewall.pm#enable_host_firewall). Direct has the few addresses that may bypass the gateway.
+// The names of IP sets. Management reaches APIPort after all rules (pve-firewall Firewall.pm#enable_host_firewall).
+// Direct has the few addresses that may bypass the gateway.
 const (
 	Management = "management"
 	Direct     = "writ-direct"
 )
 
 // AcceptRules returns the lines of a firewall's file that open TCP ports to the set Management. The host skips them unless that
-// set is defined, even if it is empty.
+// set is defined.
 func AcceptRules(ports []int) []string {
 	var lines []string
 	for _, port := range ports {
@@ -29,7 +29,15 @@ func AcceptRules(ports []int) []string {
 	return lines
 }
 
-// SetAdvice says how to make AcceptRules apply. It doesn't advise a line for the file: a second [IPSET management] would empty the set.
+// ManagementAdvice says how to make AcceptRules apply. With proxmox-firewall before 1.2.0 the set replaces the local network, so one
+// command creates and fills it. A line for the file is no option: a second [IPSET management] would empty the set.
+const ManagementAdvice = "unless the IP set exists, create it with your local network (see pve-firewall localnet), " +
+	"because an empty set can lock you out: pvesh create /cluster/firewall/ipset --name " + Management +
+	" && pvesh create /cluster/firewall/ipset/" + Management + " --cidr YOUR_NETWORK"
+
+// SetAdvice advises an empty set.
+//
+// Deprecated: That locks people out of older nodes with nftables. Use ManagementAdvice.
 const SetAdvice = "create the IP set, which may stay empty, unless it exists: pvesh create /cluster/firewall/ipset --name " + Management
 
 // Exposes reports whether a node's firewall opens the gateway's port to addresses that can't reach APIPort. It judges all addresses
@@ -47,6 +55,23 @@ func Exposes(o Options, rules []Rule, gatewayPort int) bool {
 	return slices.ContainsFunc([]bool{false, true}, func(manager bool) bool {
 		return reaches(o, rules, manager, gatewayPort) && !reaches(o, rules, manager, APIPort)
 	})
+}
+
+// IsOpen reports whether all addresses reach a port, except those that a rule names.
+func IsOpen(o Options, rules []Rule, port int) bool {
+	return !o.isOn() || reaches(o, rules, false, port)
+}
+
+// LacksDrop reports whether the policy ACCEPT opens the gateway's port to all addresses, although rules are meant to limit that
+// port or APIPort. Under that policy, a rule's source limits nothing unless a DROP follows.
+func LacksDrop(o Options, rules []Rule, gatewayPort int) bool {
+	if !o.isOn() || o.ClosesPorts() || !IsOpen(o, rules, gatewayPort) {
+		return false
+	}
+	limits := func(r Rule) bool {
+		return r.Applies() && r.Type == "in" && r.Action == "ACCEPT" && r.Source != "" && r.covers(gatewayPort)
+	}
+	return !IsOpen(o, rules, APIPort) || slices.ContainsFunc(rules, limits)
 }
 
 // reaches reports whether an address that no rule names reaches a port. manager means that it is in the set Management.

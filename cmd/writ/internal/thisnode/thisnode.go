@@ -39,7 +39,7 @@ func PortAdvice(c *config.Config) []string {
 	if len(PortRules(c)) == 0 {
 		return nil
 	}
-	advice, gateway := []string{firewall.SetAdvice}, c.PublicGatewayPort()
+	advice, gateway := []string{firewall.ManagementAdvice}, c.PublicGatewayPort()
 	if gateway != 0 {
 		advice = append(advice,
 			fmt.Sprintf("if you have written your own rules for port %d, copy those for the gateway's port %d", firewall.APIPort, gateway))

@@ -66,7 +66,7 @@ func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	advice := strings.Join(thisnode.PortAdvice(c), "\n")
-	if !strings.Contains(advice, "--name management") || !strings.HasSuffix(advice, "THEIR_NETWORK -p tcp -dport 7420") {
+	if !strings.Contains(advice, "ipset/management --cidr") || !strings.HasSuffix(advice, "THEIR_NETWORK -p tcp -dport 7420") {
 		t.Errorf("want the command for the set, and a rule for phones that only opens the page, in\n%s", advice)
 	}
 	if c.Listen = config.DefaultListen; !slices.Equal(thisnode.PortRules(c), want[1:]) {
