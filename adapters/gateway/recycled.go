@@ -19,7 +19,10 @@ import (
 )
 
 // Programs don't see the guests that they have put into the recycle bin: they would wait until such a guest is gone, or keep
-// using it. People see them in their browsers, even if they sign in as the same user.
+// using it. No program's list has a template in the recycle bin, which can't be cloned. People see all of them in their browsers,
+// even if they sign in as the same user.
+//
+// Only replies are filtered. A guest stays in its pool, because pools decide the policy's scope.
 
 // recycled returns the guests in the recycle bin. Reads must also pass while the ledger is unavailable.
 func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
@@ -51,7 +54,7 @@ func fromBrowser(r *http.Request) bool { return fromPage(r) || r.Header.Get("Sec
 // hideRemoved answers calls about guests that the caller has removed. It reports whether it has answered.
 func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
-	list := c.Reads() && (c.Path == "/cluster/resources" || listsGuests(c))
+	list := c.Reads() && (slices.Contains(clusterLists, c.Path) || listsGuests(c) || readsPool(c))
 	vmid := 0
 	if one {
 		vmid = at.Guest.VMID
@@ -72,8 +75,8 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 		return false // the host answers
 	}
 	switch hidden := removedBy(all, who); {
-	case list && len(hidden) > 0:
-		g.listWithout(w, r, c, hidden)
+	case list:
+		g.listWithout(w, r, c, func(vmid int, template bool) bool { return hidden[vmid] || (template && tagged(all[vmid])) })
 	case !hidden[vmid]:
 		return false
 	case one:
@@ -140,6 +143,14 @@ func guestIn(c call.Call) (op.Target, bool) {
 
 func isGuestType(name string) bool { return name == string(op.QEMU) || name == string(op.LXC) }
 
+// clusterLists are the paths that list the guests of all nodes.
+var clusterLists = []string{"/cluster/resources", "/cluster/backup-info/not-backed-up"}
+
+// readsPool reports whether a read lists the members of a pool.
+func readsPool(c call.Call) bool {
+	return strings.HasPrefix(c.Path, "/pools/") || (c.Path == "/pools" && c.Params.Has("poolid"))
+}
+
 // listsGuests reports whether a call lists the guests of a node.
 func listsGuests(c call.Call) bool {
 	part := strings.Split(c.Path, "/")
@@ -164,24 +175,53 @@ func replyRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 	_ = answer.Close()
 }
 
+// A guestFilter reports whether a list leaves a guest out.
+type guestFilter func(vmid int, template bool) bool
+
 // listWithout answers with the host's list of guests, without the hidden ones.
-func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Call, hidden map[int]bool) {
+func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Call, hidden guestFilter) {
 	a := g.readHost(r.Clone(r.Context()))
 	var answer struct {
-		Data []jsontext.Value `json:"data"`
+		Data jsontext.Value `json:"data"`
 	}
 	if failed(a) || json.Unmarshal(a.Body, &answer, lenient) != nil {
 		g.passRefusal(w, r, a)
 		return
 	}
-	answer.Data = slices.DeleteFunc(answer.Data, func(text jsontext.Value) bool {
-		var guest row
-		_ = json.Unmarshal(text, &guest, lenient) // other rows have no VMID
-		return hidden[int(guest.VMID)]
-	})
+	answer.Data = hidden.apply(answer.Data)
 	var err error
-	if a.Body, err = json.Marshal(answer, lenient); err == nil {
+	if a.Body, err = json.Marshal(answer, lenient); err == nil && guestParser(c) != nil {
 		g.noteShown(r, guestParser(c), a)
 	}
-	ReplyData(w, c.Format, answer.Data)
+	ReplyData(Compressed(w, r), c.Format, answer.Data)
+}
+
+// apply filters a list of guests, a pool, or a list of pools.
+func (hidden guestFilter) apply(data jsontext.Value) jsontext.Value {
+	var pool map[string]jsontext.Value
+	if data.Kind() == '{' && json.Unmarshal(data, &pool, lenient) == nil && pool["members"] != nil {
+		pool["members"] = hidden.apply(pool["members"])
+		data, _ = json.Marshal(pool, lenient) // its values were just parsed
+		return data
+	}
+	var list, shown []jsontext.Value
+	if json.Unmarshal(data, &list, lenient) != nil {
+		return data
+	}
+	for _, text := range list {
+		var entry struct {
+			VMID     vmid           `json:"vmid"`
+			Template any            `json:"template"`
+			Members  jsontext.Value `json:"members"`
+		}
+		_ = json.Unmarshal(text, &entry, lenient) // other rows have no VMID
+		if entry.Members != nil {
+			text = hidden.apply(text)
+		}
+		if !hidden(int(entry.VMID), asParameter(entry.Template) == "1") {
+			shown = append(shown, text)
+		}
+	}
+	data, _ = json.Marshal(shown, lenient) // as above
+	return data
 }
