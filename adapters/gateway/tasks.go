@@ -236,11 +236,11 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 	replyList(w, c.Format, all, theirs.Total)
 }
 
-// ownRows returns the writ tasks that the caller sees in a list; none if it has filters other than the guest and whether
+// ownRows returns the writ tasks that the caller sees in a list; none if it has filters other than the guest, the time and whether
 // tasks are running. It fails if the host can't identify the caller at the moment.
 func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	for name := range c.Params {
-		if !slices.Contains([]string{"vmid", "source", "start", "limit", "_dc"}, name) {
+		if !slices.Contains([]string{"vmid", "source", "start", "limit", "since", "until", "_dc"}, name) {
 			return nil, nil
 		}
 	}
@@ -311,11 +311,12 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	return rows, nil
 }
 
-// inScope reports whether a task is of the node and guest that a list asks for. An empty node means all nodes.
+// inScope reports whether a task is of the node, guest and period that a list asks for. An empty node means all nodes.
 func inScope(c call.Call, node string, u UPID) bool {
 	onNode := node == "" || u.Node == node
 	ofGuest := !c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")
-	return onNode && ofGuest
+	began := int(u.Start.Unix())
+	return onNode && ofGuest && intParam(c, "since", began) <= began && began <= intParam(c, "until", began)
 }
 
 // reword makes a row say more to people than a task of the host could. Tools get the row as it is.

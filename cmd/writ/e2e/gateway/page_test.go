@@ -317,3 +317,17 @@ func TestNotesShowPendingApproval(t *testing.T) {
 		t.Errorf("nothing waits any more: got %q", got)
 	}
 }
+
+// Datacenter Manager always sends the filter since.
+func TestTaskListFiltersOwnTasksByTime(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
+	w.withdrawAll()
+	for filter, want := range map[string]bool{"since=1": true, "since=9999999999": false, "until=1": false, "until=9999999999": true} {
+		a := w.Call(w.Gateway, "GET", "/nodes/pve1/tasks?source=all&limit=500&"+filter)
+		if strings.Contains(string(a.Data), upid) != want {
+			t.Errorf("%s: got %s", filter, a.Data)
+		}
+	}
+}
