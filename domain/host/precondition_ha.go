@@ -11,10 +11,18 @@ const fieldHA = "ha"
 func busyInHA(in op.Intent, seen op.Observed) op.Obstacles {
 	stopped := seen.Status == "stopped"
 	staysStopped := stopped && (seen.HAState == "stopped" || seen.HAState == "disabled" || seen.HAState == "ignored")
+	rollsMachineBack := in.Class == op.SnapshotRollback && seen.Type == op.QEMU
 	switch {
+	case seen.HAManaged && rollsMachineBack && seen.Snapshot != nil && seen.Snapshot.Memory:
+		// The rollback resumes the machine, so the host skips start=1, and HA's state stays (qemu-server API2/Qemu.pm#rollback).
+		return op.Obstacles{op.Obstaclef(fieldHA, "the snapshot has saved memory, and HA would shut the resumed machine down; "+
+			"set its HA state to ignored first, and to started after the rollback")}
 	case seen.HAManaged && !staysStopped:
-		return op.Obstacles{op.Obstaclef(fieldHA,
-			"the guest is managed by HA, which may start it at any moment; stop it first, and wait until its HA state is stopped")}
+		fix := "stop it first, and wait until its HA state is stopped"
+		if rollsMachineBack && seen.Snapshot == nil { // it hasn't been read yet
+			fix += "; for a snapshot with memory, set that state to ignored instead"
+		}
+		return op.Obstacles{op.Obstaclef(fieldHA, "the guest is managed by HA, which may start it at any moment; %s", fix)}
 	case seen.HAIgnored && !stopped && isSet(in.Params.Force):
 		// The host would ask HA to stop it, and destroy it without waiting (pve-container API2/LXC.pm#destroy_vm).
 		return op.Obstacles{op.Obstaclef(fieldHA, "force doesn't stop a container that is an HA resource; stop it first")}
@@ -30,12 +38,12 @@ func LeavesHAResource(in op.Intent, seen op.Observed) op.Obstacles {
 	return withoutPurge(in, "the guest is managed by HA")
 }
 
-// IgnoredByHA is LeavesHAResource for a resource in the state "ignored", which a guest's status doesn't show.
+// IgnoredByHA is LeavesHAResource for a resource that HA ignores, which a guest's status doesn't show.
 func IgnoredByHA(in op.Intent, seen op.Observed) op.Obstacles {
 	if !seen.HAIgnored {
 		return nil
 	}
-	return withoutPurge(in, "the guest is still an HA resource, in the state ignored")
+	return withoutPurge(in, "the guest is still an HA resource, in the state ignored or with HA disarmed")
 }
 
 func withoutPurge(in op.Intent, fact string) op.Obstacles {

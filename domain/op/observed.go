@@ -43,7 +43,7 @@ type Observed struct {
 	// HAState is the state that people have requested of HA, such as "stopped". Only set for a stopped guest that HA manages, and
 	// only recorded if the op depends on it.
 	HAState string `json:"ha_state,omitzero"`
-	// HAIgnored: the guest has an HA resource in the state "ignored". Only set for a destroy, and never recorded.
+	// HAIgnored: the guest has an HA resource that HA ignores. Only set for a destroy, and never recorded.
 	HAIgnored bool `json:"-"`
 	// Uptime is in seconds.
 	Uptime int64 `json:"uptime,omitzero"`
@@ -147,6 +147,8 @@ type SnapshotSeen struct {
 	State string `json:"state,omitempty"`
 	// Current reports whether this is the parent of the guest's present state.
 	Current bool `json:"current,omitzero"`
+	// Memory reports whether a rollback resumes the machine. It is never recorded.
+	Memory bool `json:"-"`
 }
 
 // VolumeSeen is the observed state of a volume or backup.
@@ -271,6 +273,10 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 	}
 	if !in.About().Requires(class.IdleInHA) {
 		o.HAState = ""
+	}
+	if o.Snapshot != nil {
+		o.Snapshot = new(*o.Snapshot)
+		o.Snapshot.Memory = false
 	}
 	o.Config = ConfigSeen{}
 	// VolumesSeen has all of it. Later steps only need the missing volumes, to tell whether the host

@@ -26,10 +26,16 @@ func (cl *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
 		return nil, err
 	}
 	all := make([]op.Observed, 0, len(rows))
+	var managed map[string]bool
 	for _, row := range rows {
+		if row.HAState != "" && managed == nil {
+			if managed, err = cl.haResources(ctx); err != nil {
+				return nil, err
+			}
+		}
 		all = append(all, op.Observed{
 			Found: true, Type: row.Type, VMID: int(row.VMID), Node: row.Node,
-			Template: row.Template != 0, HAManaged: row.HAState != "" && row.HAState != "ignored",
+			Template: row.Template != 0, HAManaged: managed[HAResourceID(op.Guest{Type: row.Type, VMID: int(row.VMID)})],
 		})
 	}
 	slices.SortFunc(all, func(a, b op.Observed) int { return cmp.Compare(a.VMID, b.VMID) })

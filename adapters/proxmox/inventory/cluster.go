@@ -85,6 +85,7 @@ func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 	}
 	switch {
 	case clusters == 1:
+		s.Quorate = s.Quorate || cl.hasQuorumNow(ctx, at, s.Local)
 	case clusters == 0 && len(s.Online) == 1:
 		s.Quorate = true // a node without a cluster
 	default:

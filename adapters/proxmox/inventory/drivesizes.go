@@ -45,6 +45,16 @@ type driveSizes struct {
 
 func (d *driveSizes) SizeOf(volid string) int64 { return d.config.ExpectedSizes()[volid] }
 
+// Attaches reports whether a volume is one of the guest's disks, and not merely listed as unused.
+func (d *driveSizes) Attaches(volid string) bool {
+	for key, id := range d.config.Drives {
+		if id == volid && !strings.HasPrefix(key, "unused") && d.config.DriveOption(key, "media") != "cdrom" {
+			return true
+		}
+	}
+	return false
+}
+
 func (d *driveSizes) MatchesWith(sizes map[string]int64, fingerprint string) bool {
 	c := d.config
 	c.Raw = maps.Clone(c.Raw)

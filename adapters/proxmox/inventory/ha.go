@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // HAResourceID returns a guest's id in HA, such as "vm:105".
@@ -34,16 +36,74 @@ func (cl *Cluster) requestedHAState(ctx context.Context, node string, g op.Guest
 	return cmp.Or(resource.State, "started"), nil
 }
 
-// IsIgnoredByHA reports whether a guest has an HA resource in the state "ignored". Its status then says that HA doesn't manage it.
+// IsIgnoredByHA reports whether a guest has an HA resource that HA ignores. Its status then says that HA doesn't manage it.
 func (cl *Cluster) IsIgnoredByHA(ctx context.Context, vmid int) (bool, error) {
 	rows, err := listGuests[struct {
-		VMID  api.Number `json:"vmid"`
-		State string     `json:"hastate"`
+		Type  op.GuestType `json:"type"`
+		VMID  api.Number   `json:"vmid"`
+		State string       `json:"hastate"`
 	}](ctx, cl)
 	for _, row := range rows {
-		if int(row.VMID) == vmid {
+		if int(row.VMID) != vmid {
+			continue
+		}
+		if row.State == "" || row.State == "ignored" {
 			return row.State == "ignored", err
 		}
+		resources, err := cl.haResources(ctx)
+		managed, isResource := resources[HAResourceID(op.Guest{Type: row.Type, VMID: vmid})]
+		return isResource && !managed, err
 	}
 	return false, err
+}
+
+// haResources returns by id whether HA manages each of its resources. It manages none while it is disarmed in the mode "ignore",
+// although the cluster's list keeps their last states (pve-ha-manager HA/Config.pm#service_check_ha_state).
+func (cl *Cluster) haResources(ctx context.Context) (map[string]bool, error) {
+	var rows []haStatusRow
+	if err := cl.ReadCluster(ctx, haStatusPath, &rows); err != nil {
+		return nil, err
+	}
+	ignoresAll := slices.ContainsFunc(rows, func(row haStatusRow) bool { return row.Mode == "ignore" })
+	managed := make(map[string]bool)
+	for _, row := range rows {
+		if row.Requested != "" {
+			managed[row.SID] = row.Requested != "ignored" && !ignoresAll
+		}
+	}
+	return managed, nil
+}
+
+const haStatusPath = "/cluster/ha/status/current"
+
+type haStatusRow struct {
+	Type      string   `json:"type"`
+	Node      string   `json:"node"`
+	Quorate   api.Flag `json:"quorate"`
+	SID       string   `json:"sid"`
+	Requested string   `json:"request_state"` // empty if the resource has just left HA
+	Mode      string   `json:"resource_mode"` // only while HA is disarmed
+}
+
+// hasQuorumNow reports whether a node proves that it has quorum, although its /cluster/status denies that. That list is cached until
+// the members change, so it misses pvecm expected 1. HA's status asks the cluster's file system (pve-cluster
+// Cluster.pm#check_cfs_quorum).
+//
+// Without quorum, a destroy still deletes the disks. So an error, an earlier answer, or another node's answer proves nothing.
+func (cl *Cluster) hasQuorumNow(ctx context.Context, at api.Endpoint, node string) bool {
+	var rows []haStatusRow
+	if node == "" || cl.Read(api.ReadAgain(ctx), at, haStatusPath, &rows) != nil {
+		return false
+	}
+	return slices.ContainsFunc(rows, func(row haStatusRow) bool { return row.Type == "quorum" && row.Node == node && bool(row.Quorate) })
+}
+
+// HAConfig returns HA's "resources", "groups" or "rules" by id. Proxmox VE 8 has no rules.
+func (cl *Cluster) HAConfig(ctx context.Context, section string) (map[string]retention.Settings, error) {
+	key := map[string]string{"resources": "sid", "groups": "group", "rules": "rule"}[section]
+	all, err := cl.settingsByID(ctx, "/cluster/ha/"+section, key)
+	if e := api.AsStatus(err); e != nil && e.Status == http.StatusNotImplemented {
+		return map[string]retention.Settings{}, nil
+	}
+	return all, err
 }

@@ -55,7 +55,7 @@ func (cl *Cluster) ReadSnapshot(ctx context.Context, node string, g op.Guest, na
 		if row.Name != name {
 			continue
 		}
-		s := &op.SnapshotSeen{Name: name, State: row.State, Current: parent == name}
+		s := &op.SnapshotSeen{Name: name, State: row.State, Current: parent == name, Memory: bool(row.Memory)}
 		if row.Time != nil {
 			s.Time = int64(*row.Time)
 		}

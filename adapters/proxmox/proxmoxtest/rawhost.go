@@ -189,6 +189,9 @@ func (r *RawHost) Serve(conn net.Conn) {
 		r.Headers = append(r.Headers, req.Header)
 		a := r.answers[name]
 		r.mu.Unlock()
+		if a == nil && name == "GET /cluster/ha/status/current" { // it is asked after every NotQuorate
+			a = Data(`[{"id":"quorum","type":"quorum","node":"pve1","quorate":0}]`)
+		}
 		if a == nil {
 			r.t.Errorf("the host was asked for %q, which the script does not know", name)
 			return

@@ -1,0 +1,58 @@
+package gateway
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+)
+
+// losePeer leaves pve1 as the last of two nodes.
+func (w *gatewayWorld) losePeer(expectOneVote bool) {
+	w.T.Helper()
+	sitetest.NoError(w.T, w.Sim.Node("pve2", pvesim.NodeControl{Up: new(false)}))
+	sitetest.NoError(w.T, w.Sim.Node("pve1", pvesim.NodeControl{Quorate: new(false)}))
+	sitetest.NoError(w.T, w.Sim.Node("pve1", pvesim.NodeControl{ExpectOneVote: expectOneVote}))
+	if a := w.Call(w.Host, "GET", "/cluster/status"); !strings.Contains(string(a.Data), `"quorate":0`) {
+		w.T.Fatalf("got %s, want no quorum", a.Data)
+	}
+}
+
+func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
+	t.Parallel()
+	for _, expectOneVote := range []bool{false, true} {
+		w := newGatewayWorld(t, "pve1", "pve2")
+		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
+		w.losePeer(expectOneVote)
+		exit := w.Approved(w.newestRequest(105), upid)
+		if (exit == "OK") != expectOneVote || w.hasVolume("local-lvm:vm-105-disk-0") == expectOneVote {
+			t.Errorf("expects one vote: %t; the task ended with %s", expectOneVote, exit)
+		}
+	}
+}
+
+func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
+	t.Parallel()
+	for name, answer := range map[string]string{
+		"no quorum any more": `[{"type":"quorum","node":"pve1","quorate":0}]`,
+		"another node":       `[{"type":"quorum","node":"pve2","quorate":1}]`,
+		"another row":        `[{"type":"master","node":"pve1","quorate":1}]`,
+		"no value":           `[{"type":"quorum","node":"pve1","status":"OK"}]`,
+		"no list":            `"OK"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newGatewayWorld(t, "pve1", "pve2")
+			w.losePeer(true)
+			host := w.Service.Host
+			ctx := host.ReadOnce(t.Context())
+			for _, want := range []bool{true, false} {
+				if state, err := host.State(ctx, host.Front); err != nil || state.Quorate != want {
+					t.Errorf("got %+v, %v; want quorum: %t", state, err, want)
+				}
+				w.answerAlways("GET", "/cluster/ha/status/current", answer)
+			}
+		})
+	}
+}
