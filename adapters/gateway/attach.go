@@ -27,8 +27,54 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 				return true
 			}
 		}
+		if g.refuseBorrowed(w, r, c, a) {
+			return true
+		}
 	}
 	return false
+}
+
+// refuseBorrowed refuses a disk that a waiting guest has under another VMID's name. It reports whether it has answered.
+//
+// A destroy spares such a disk, so tools use it for data that outlives a guest. The tool that has removed the guest can't see it
+// to detach the disk, and may hand the disk on.
+func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment) bool {
+	all := g.recycled(r.Context())
+	if len(all) == 0 || a.Volume == "" || a.To == 0 {
+		return false
+	}
+	who, ok := g.identify(w, r, c)
+	if !ok {
+		return true
+	}
+	hidden := removedBy(all, who)
+	for vmid, guest := range all {
+		if vmid == a.To || (hidden[vmid] && !fromBrowser(r)) {
+			continue
+		}
+		switch borrowed, err := g.isBorrowedBy(r.Context(), a, guest); {
+		case err != nil:
+			replyTryAgain(w, c, "writ can't check whose disk "+a.Param+" is", err)
+			return true
+		case borrowed:
+			a.Owner = vmid
+			g.refuse(w, r, c, call.Verdict{Why: g.whyNotAttached(r, a, *guest) + ", or detach the disk from that guest"})
+			return true
+		}
+	}
+	return false
+}
+
+func (g *Gateway) isBorrowedBy(ctx context.Context, a call.Attachment, guest *bin.Guest) (bool, error) {
+	isSpelled := func(volid string) bool {
+		_, name, _ := strings.Cut(volid, ":")
+		return strings.Contains(a.Volume, path.Base(name)) || strings.Contains(a.Volume, strings.ReplaceAll(name, "-", "--"))
+	}
+	disks, node, err := g.cfg.Orders.BorrowedDisks(ctx, guest, a.To, isSpelled)
+	if err != nil || len(disks) == 0 {
+		return false, err
+	}
+	return g.leadsToDisk(ctx, a, node, disks)
 }
 
 // refuseDiskOf refuses an attachment if a guest waits, and the disk is its own. It reports whether it has answered.
@@ -105,10 +151,14 @@ func (g *Gateway) leadsToDiskOf(ctx context.Context, a call.Attachment, owner *b
 	if err != nil || !found {
 		return false, err
 	}
+	return g.leadsToDisk(ctx, a, at.Node, disks)
+}
+
+func (g *Gateway) leadsToDisk(ctx context.Context, a call.Attachment, node string, disks []string) (bool, error) {
 	if a.Node == "localhost" { // which may be any node
-		a.Node = at.Node
+		a.Node = node
 	}
-	return g.cfg.LeadsToDisk(ctx, a.Node, a.Volume, at.Node, disks)
+	return g.cfg.LeadsToDisk(ctx, a.Node, a.Volume, node, disks)
 }
 
 func (g *Gateway) whyNotAttached(r *http.Request, a call.Attachment, owner bin.Guest) string {

@@ -75,9 +75,9 @@ var bulkPrivileges = map[string]string{
 func rowNeeds(c call.Call, row call.Row) []need {
 	under := func(path string) bool { return strings.HasPrefix(row.Path, path) }
 	switch {
-	case under("/cluster/backup"), under("/nodes/{node}/maintenance"):
+	case under("/cluster/backup"), under("/cluster/options"), under("/nodes/{node}/maintenance"):
 		return []need{needAny("/", "Sys.Modify")}
-	case under("/cluster/ha/resources"):
+	case under("/cluster/ha"):
 		return []need{needAny("/", "Sys.Console")}
 	case under("/storage"):
 		return []need{needAny("/storage", "Datastore.Allocate")}

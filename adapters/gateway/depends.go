@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -50,6 +51,25 @@ type hostView struct {
 	g   *Gateway
 	r   *http.Request
 	who Caller
+}
+
+var _ call.ClusterHost = hostView{}
+
+// HAConfig implements call.ClusterHost.
+func (h hostView) HAConfig(section string) (map[string]retention.Settings, error) {
+	if h.g.cfg.HAConfig == nil {
+		return map[string]retention.Settings{}, nil
+	}
+	return h.g.cfg.HAConfig(h.r.Context(), section)
+}
+
+// Recycled implements call.ClusterHost.
+func (h hostView) Recycled() ([]int, error) {
+	if h.g.cfg.Recycled == nil {
+		return nil, nil
+	}
+	all, err := h.g.cfg.Recycled(h.r.Context())
+	return slices.Collect(maps.Keys(all)), err
 }
 
 // Settings implements call.Host.

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // Config configures a Gateway.
@@ -49,6 +50,8 @@ type Config struct {
 	RunningContainers func(ctx context.Context, node string, vmids []int) ([]op.Target, error)
 	// BulkGuests lists all guests by VMID, each with its node, and whether it is a template or managed by HA.
 	BulkGuests func(ctx context.Context) ([]op.Observed, error)
+	// HAConfig returns HA's "resources", "groups" or "rules" by id. Optional.
+	HAConfig func(ctx context.Context, section string) (map[string]retention.Settings, error)
 	// ArchiveStorages lists the storages to which a backup's disks are restored by default, and those that the node
 	// lacks.
 	ArchiveStorages func(ctx context.Context, node, archive string) (all, lacking []string, err error)
@@ -228,6 +231,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		onRecord.Store(true)
 		record(why)
 	}
+	by.PassStop = g.stopperFor(r, who)
 	t, err := g.cfg.Orders.Order(ctx, by, v.Intent)
 	if onRecord.Load() {
 		w = withoutRefusalHook(w)

@@ -2,13 +2,18 @@ package gateway
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -30,6 +35,53 @@ func (g *Gateway) passPower(w http.ResponseWriter, r *http.Request, c call.Call,
 		g.pass(w, r, c, nil)
 	}
 	return passes || err != nil
+}
+
+// stopperFor returns orders.Caller.PassStop, which may be called after the request has its answer.
+func (g *Gateway) stopperFor(r *http.Request, who Caller) func(op.Intent) (bool, error) {
+	later := r.Clone(context.WithoutCancel(r.Context()))
+	return func(in op.Intent) (bool, error) {
+		ctx, cancel := context.WithTimeout(later.Context(), orderTime/2)
+		defer cancel()
+		guest := in.Target.Guest
+		path := fmt.Sprintf("/nodes/%s/%s/%d/status/stop", in.Target.Node, guest.Type, guest.VMID)
+		stop, c := later.Clone(ctx), call.Call{Method: http.MethodPost, Path: path, Format: call.JSON, Params: call.Params{}}
+		stop.Method, stop.URL.Path, stop.URL.RawPath = c.Method, "/api2/json"+path, ""
+		setForm(stop, c)
+		err := g.checkRights(stop, c, &in)
+		if no, ok := errors.AsType[*Refusal](err); ok {
+			return false, &orders.RefusedError{Why: "force: the container has to be stopped first: " + no.Text}
+		} else if err != nil {
+			return false, err
+		}
+		if passes, err := g.needsNoApproval(ctx, stop, who, in); err != nil || !passes {
+			return false, err
+		}
+		a := HostAnswer{Reason: "no answer from Proxmox VE"}
+		g.pass(&discardedResponse{header: make(http.Header)}, stop, c, func(got HostAnswer) { a = got })
+		if exit := g.awaitExit(stop, in.Target.Node, a); !host.Succeeded(exit) { // the stop is never sent again
+			return false, &orders.RefusedError{Why: "force: the container may still be running, so it wasn't removed: " + exit}
+		}
+		return true, nil
+	}
+}
+
+// awaitExit returns the exit status of the task in an answer, or why it is unknown.
+func (g *Gateway) awaitExit(r *http.Request, node string, a HostAnswer) string {
+	upid := taskOf(a)
+	if upid == "" {
+		return "the host named no task: " + a.Reason
+	}
+	for {
+		if status, _ := g.readSettings(r, "/nodes/"+node+"/tasks/"+upid+"/status"); status["status"] == "stopped" {
+			return status["exitstatus"]
+		}
+		select {
+		case <-r.Context().Done():
+			return "its stop hasn't ended"
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }
 
 // passSome forwards a call for many guests with only some of them, and returns the host's answer.

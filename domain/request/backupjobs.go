@@ -2,10 +2,15 @@ package request
 
 import (
 	"context"
+	"regexp"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
+
+// onBackupServer matches the id of a backup on Proxmox Backup Server.
+var onBackupServer = regexp.MustCompile(`:backup/(vm|ct)/`)
 
 // withActiveJobs adds to a plan the backup jobs that go on while its guest waits. They aren't part of the plan's digest.
 //
@@ -14,6 +19,11 @@ import (
 func (d *Desk) withActiveJobs(ctx context.Context, plan op.Plan, w draftWait) op.Plan {
 	if w.drafted == nil || w.atOnce || plan.Class != op.GuestDestroy {
 		return plan
+	}
+	for i, item := range plan.Remains {
+		if onBackupServer.MatchString(item.Name) {
+			plan.Remains[i].Note = strings.TrimPrefix(item.Note+"; the backup server may prune it unless it is protected", "; ")
+		}
 	}
 	cluster, err := d.cfg.Host.RetentionOf(ctx, plan.Target.Guest.VMID)
 	if err != nil {

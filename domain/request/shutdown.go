@@ -51,6 +51,26 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 	return made, first, err
 }
 
+// AfterStop returns the spec of a request that waits until another request's op has stopped its guest.
+func (s Spec) AfterStop(stop op.Nonce) Spec {
+	s.after = stop
+	return s
+}
+
+// WouldRecycle reports whether a request would put its guest into the recycle bin once that is stopped. It records nothing. The
+// error says why such a request would be refused.
+func (d *Desk) WouldRecycle(ctx context.Context, by Caller, spec Spec) (bool, error) {
+	p, err := d.policy(ctx)
+	if err != nil {
+		return false, err
+	}
+	if by.HostUser != "" {
+		by.Owner = ownerOf(by.HostUser, p.Document().People)
+	}
+	r, err := d.draft(ctx, p, spec.Nonce, by, spec.AfterStop(spec.Nonce))
+	return r.doc.SetAside != "", err
+}
+
 // whyShutdownFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still
 // can, or if the shutdown can't be read. Unrecorded reports that the shutdown has no request on record.
 func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why string, unrecorded bool) {

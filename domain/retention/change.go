@@ -20,10 +20,7 @@ type Change struct {
 
 // Apply returns what a POST or PUT of /cluster/backup, /storage or /pools changes. The error says that the call's rule is invalid.
 func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
-	params := make(Settings, len(form))
-	for name, values := range form {
-		params[name] = strings.Join(values, ",")
-	}
+	params := settingsIn(form)
 	if rest, isPool := strings.CutPrefix(path, "/pools"); isPool {
 		return c.Join(cmp.Or(strings.TrimPrefix(rest, "/"), params["poolid"]), params["vms"]), nil
 	}
@@ -154,6 +151,37 @@ func (ch Change) repoints() bool {
 
 // SwitchesOn reports whether the change makes an existing job run again.
 func (ch Change) SwitchesOn() bool { return ch.Old != nil && !ch.Old.runs() && ch.New.runs() }
+
+// Enables reports whether the change enables a disabled storage for backups.
+func (ch Change) Enables() bool {
+	return ch.Old.on("disable") && !ch.New.on("disable") && ch.New.TakesBackups()
+}
+
+// PruningJobs returns the jobs that may push out backups of some guests on the changed storage, sorted.
+func (ch Change) PruningJobs(vmids []int) (jobs []string) {
+	for _, vmid := range vmids {
+		for _, run := range ch.after.Runs(vmid) {
+			if cmp.Or(run.Storage, ch.id) == ch.id && ch.after.mayPrune(run) {
+				jobs = append(jobs, run.Job)
+			}
+		}
+	}
+	slices.Sort(jobs)
+	return slices.Compact(jobs)
+}
+
+// MayStopOn returns a node whose vzdump.conf makes a job without a mode stop its guests, or can't be read; "" if there is none.
+func (ch Change) MayStopOn(job Settings) string {
+	if job == nil || job["mode"] != "" {
+		return ""
+	}
+	for _, node := range slices.Sorted(maps.Keys(ch.after.Nodes)) {
+		if defaults := ch.after.Nodes[node]; job.runsOnNode(node) && (defaults == nil || defaults["mode"] == "stop") {
+			return node
+		}
+	}
+	return ""
+}
 
 // AddedGuests returns by storage the guests whose backups a job will prune there, and none did as much before.
 func (ch Change) AddedGuests() map[string][]int {

@@ -33,7 +33,7 @@ type Run struct {
 
 // Runs returns the effective retention of a guest: one Run for each job that backs it up, sorted by job.
 //
-// A disabled storage counts as enabled: enabling it needs no approval, and hook scripts do that for each run.
+// A disabled storage counts as enabled: hook scripts enable it for each run.
 func (c Cluster) Runs(vmid int) []Run {
 	var runs []Run
 	for _, id := range slices.Sorted(maps.Keys(c.Jobs)) {
@@ -106,6 +106,11 @@ func (c Cluster) firstRule(node string, settings ...Settings) Rule {
 func (c Cluster) canWrite(run Run, node string) bool {
 	storage := c.Storages[run.Storage]
 	return run.Storage == "" || (storage.TakesBackups() && storage.isOnNode(node))
+}
+
+// mayPrune reports whether a run can push out older backups. A backup server has its own rules, which Proxmox VE doesn't show.
+func (c Cluster) mayPrune(run Run) bool {
+	return run.Rule.Prunes() || c.Storages[run.Storage]["type"] == "pbs"
 }
 
 // tighterRuns returns the runs that may delete backups of a guest which no run deleted before.

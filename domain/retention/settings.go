@@ -23,6 +23,20 @@ var listItem = regexp.MustCompile(`[^,;\s\x00]+`)
 
 func (s Settings) list(name string) []string { return listItem.FindAllString(s[name], -1) }
 
+// Sorted returns the items of a list.
+func (s Settings) Sorted(name string) []string { return slices.Sorted(slices.Values(s.list(name))) }
+
+// After returns the settings after a call with these parameters.
+func (s Settings) After(form map[string][]string) Settings { return update(s, settingsIn(form)) }
+
+func settingsIn(form map[string][]string) Settings {
+	params := make(Settings, len(form))
+	for name, values := range form {
+		params[name] = strings.Join(values, ",")
+	}
+	return params
+}
+
 // vmids returns the numbers in a list. The host ignores leading zeros.
 func (s Settings) vmids(name string) (vmids []int) {
 	for _, item := range s.list(name) {
@@ -62,7 +76,7 @@ func (s Settings) location() string {
 		}
 	}
 	const backupServerPort = "8007"
-	monitors := strings.Join(slices.Sorted(slices.Values(s.list("monhost"))), ",")
+	monitors := strings.Join(s.Sorted("monhost"), ",")
 	return strings.Join([]string{
 		s["server"], cmp.Or(s["port"], backupServerPort), monitors, s["fs-name"], s["export"], s["share"], s["subdir"],
 		s["datastore"], s["namespace"], s["path"], folder,

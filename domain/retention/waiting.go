@@ -20,7 +20,7 @@ func (c Cluster) ActiveJobs(plan op.Plan, staysInJobs bool) []op.PlanItem {
 	var items []op.PlanItem
 	for _, run := range c.Runs(vmid) {
 		item := op.PlanItem{Kind: op.PlanActiveJob, Name: run.Job}
-		if run.Rule.Prunes() && mayHaveBackups(plan, run.Storage) {
+		if c.mayPrune(run) && mayHaveBackups(plan, run.Storage) {
 			item.Note = fmt.Sprintf("%s. To stop that, %s", run.warning(), c.stepToStop(run, vmid, staysInJobs))
 		}
 		items = append(items, item)
@@ -43,6 +43,10 @@ func (r Run) warning() string {
 	}
 	if r.Storage != "" {
 		where = " on storage " + r.Storage
+	}
+	if !r.Rule.Prunes() {
+		return fmt.Sprintf("Backup job %s goes on while the guest waits, so the backup server may prune its older backups%s%s",
+			r.Job, where, condition)
 	}
 	return fmt.Sprintf("Backup job %s goes on while the guest waits, and prunes its older backups%s (%s)%s",
 		r.Job, where, r.Rule, condition)

@@ -174,7 +174,7 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 		return fmt.Errorf("%w: %w", ErrNotCovered, err)
 	case err != nil:
 		return unavailable("the target can't be read: %v; nothing was done", err)
-	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame:
+	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame && seen.Digest != meant.Digest:
 		return unavailable("guest %d was just replaced by another one; nothing was done", seen.VMID)
 	}
 	if err := needsPeople(seen); err != nil {

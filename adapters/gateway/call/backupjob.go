@@ -13,9 +13,15 @@ import (
 // Jobs have no digest, so a change by others between the look and the call is overwritten.
 func changesJob(m matched) Verdict {
 	return m.dependsOnRetention(func(h Host, change retention.Change) Verdict {
-		why := stopsGuests(change.New)
+		stops := func(job retention.Settings) string {
+			if node := change.MayStopOn(job); node != "" {
+				return cmp.Or(stopsGuests(job), "mode: missing, and the default of node "+node+" may stop guests: use mode=snapshot")
+			}
+			return stopsGuests(job)
+		}
+		why := stops(change.New)
 		switch {
-		case why != "" && (why != stopsGuests(change.Old) || change.SelectsMore()):
+		case why != "" && (why != stops(change.Old) || change.SelectsMore()):
 			return refuse("%s", why)
 		case why != "" && change.SwitchesOn(), change.Tightens():
 			return m.hostCall()

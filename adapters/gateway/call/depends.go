@@ -38,6 +38,15 @@ type Host interface {
 	MakesGuest(upid string) bool
 }
 
+// A ClusterHost is a Host that also knows HA and the recycle bin. Any other Host is judged as if it had neither.
+type ClusterHost interface {
+	Host
+	// HAConfig returns HA's "resources", "groups" or "rules" by id.
+	HAConfig(section string) (map[string]retention.Settings, error)
+	// Recycled returns the VMIDs of the guests in the recycle bin.
+	Recycled() ([]int, error)
+}
+
 // depends returns a verdict that needs a look at the host. It is a refusal until Depends has replaced it.
 func (m matched) depends(judge func(Host) (Verdict, error)) Verdict {
 	v := refuse("it depends on what the call changes")
@@ -46,4 +55,12 @@ func (m matched) depends(judge func(Host) (Verdict, error)) Verdict {
 		return m.checked(final), err
 	}
 	return v
+}
+
+// final returns the verdict after the look at the host, if it needs one.
+func (v Verdict) final(h Host) (Verdict, error) {
+	if v.Depends == nil {
+		return v, nil
+	}
+	return v.Depends(h)
 }

@@ -17,6 +17,9 @@ import (
 type host map[string]map[string]string
 
 func (h host) Settings(path string) (map[string]string, error) {
+	if h[path] == nil && strings.HasPrefix(path, "/nodes/pve1/vzdump/defaults") {
+		return map[string]string{"mode": "snapshot"}, nil
+	}
 	if h[path] == nil {
 		return nil, errors.New("can't read " + path)
 	}

@@ -52,7 +52,7 @@ var (
 			others: []string{"vms", "timeout"},
 		},
 		{"POST", "/nodes/{node}/vzdump"}: {
-			checks: map[string]valueCheck{"notification-mode": oneOf("auto", "legacy-sendmail", "notification-system")},
+			checks: map[string]valueCheck{"notification-mode": oneOf("auto", "legacy-sendmail", "notification-system", "none")},
 		},
 		{"POST", "/nodes/{node}/vncshell"}: {
 			checks: map[string]valueCheck{"width": between(16, 4096), "height": between(16, 2160)},

@@ -25,6 +25,9 @@ func TestOrderIsRefusedIfTheHostWouldRefuseADroppedParameter(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := call.Judge(call.Call{Method: method, Path: u.Path, Format: call.JSON, Params: call.Params(u.Query())})
+		if v.Depends != nil {
+			v, _ = v.Depends(host{})
+		}
 		if v.Kind != call.Refused || len(v.PassesIf) > 0 || !strings.HasPrefix(v.Why, param+": ") {
 			t.Errorf("%s: got %s, %q", request, v.Kind, v.Why)
 		}

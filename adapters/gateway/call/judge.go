@@ -25,10 +25,18 @@ func (m matched) judge(judge rule) Verdict {
 	}
 	invalid := m.invalidDropped() // first, as rules may remove parameters
 	v := judge(m)
-	if invalid != "" && v.Kind != Passes {
+	switch {
+	case invalid == "" || v.Kind == Passes:
+		return v
+	case v.Depends == nil:
 		return refuse("%s", invalid)
 	}
-	return v
+	return m.depends(func(h Host) (Verdict, error) { // if the call passes, the host decides, which may know newer values
+		if final, err := v.Depends(h); err != nil || final.Kind == Passes {
+			return final, err
+		}
+		return refuse("%s", invalid), nil
+	})
 }
 
 // checked returns a rule's verdict with its row. It refuses an order in a format that the gateway can't answer in.

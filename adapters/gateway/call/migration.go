@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A running container can only migrate by a restart. That passes where the policy lets reboots pass, and otherwise needs
@@ -30,15 +32,8 @@ func migratesByHA(m matched) Verdict {
 		return refuse("%s", err)
 	}
 	return m.depends(func(h Host) (Verdict, error) {
-		running, err := h.RunningContainers("", []int{id})
-		passes := len(running) == 0
-		if err == nil && !passes {
-			passes, err = h.MayReboot(running[0])
-		}
-		if err != nil || !passes {
-			return refuse("it restarts container %d: use the container's Migrate button or its own call, which people can approve", id), err
-		}
-		return Verdict{Kind: Passes}, nil
+		return refuseRestarts(h, []op.Observed{{Type: op.LXC, VMID: id}},
+			"use the container's Migrate button or its own call, which people can approve")
 	})
 }
 

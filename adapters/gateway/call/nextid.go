@@ -9,9 +9,9 @@ import (
 // nextIDSwitches are the parts of the datacenter option next-id with which Proxmox VE 9.3 refuses to reuse a VMID.
 var nextIDSwitches = []string{"enforce", "unique"}
 
-// changesOptions needs approval to turn off a switch of next-id. The call replaces the whole option, so a switch that it leaves
+// changesNextID needs approval to turn off a switch of next-id. The call replaces the whole option, so a switch that it leaves
 // out is off afterwards. It takes no digest, so it also turns off a switch that people turn on between the read and the call.
-func changesOptions(m matched) Verdict {
+func changesNextID(m matched) Verdict {
 	if !m.Params.Has("next-id") && !m.lists("delete", "next-id") {
 		return Verdict{Kind: Passes}
 	}
@@ -55,9 +55,8 @@ func presentSwitches(h Host, path string) ([]string, error) {
 	return nextIDSwitches, nil
 }
 
-// switchesOn returns the switches that a value of next-id turns on. Callers send a list such as "enforce=1,lower=100", and the
-// host shows an object.
-func switchesOn(option string) (on []string) {
+// membersOf parses an option of the datacenter. Callers send a list such as "enforce=1,lower=100", and the host shows an object.
+func membersOf(option string) map[string]string {
 	values := make(map[string]string)
 	var object map[string]json.RawMessage
 	if json.Unmarshal([]byte(option), &object) == nil {
@@ -70,8 +69,13 @@ func switchesOn(option string) (on []string) {
 			values[name] = value // the host refuses a name that comes twice
 		}
 	}
+	return values
+}
+
+// switchesOn returns the switches that a value of next-id turns on.
+func switchesOn(option string) (on []string) {
 	for _, name := range nextIDSwitches {
-		if isTrue(values[name]) {
+		if isTrue(membersOf(option)[name]) {
 			on = append(on, name)
 		}
 	}

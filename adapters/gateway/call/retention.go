@@ -2,7 +2,9 @@ package call
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/retention"
 )
@@ -50,6 +52,15 @@ func changesStorage(m matched) Verdict {
 func (m matched) judgeStorage(h Host, change retention.Change) Verdict {
 	if change.Tightens() || losesToWeeks(h, change) {
 		return m.hostCall()
+	}
+	if cluster, hasBin := h.(ClusterHost); hasBin && change.Enables() {
+		// The backups on a disabled storage can't be listed, so nothing proves that the waiting guests have none there.
+		waiting, err := cluster.Recycled()
+		if jobs := change.PruningJobs(waiting); err != nil || len(jobs) > 0 {
+			v := m.hostCall()
+			v.Intent.Params.Old = url.Values{"jobs-that-prune-waiting-guests": {strings.Join(jobs, ",")}}.Encode()
+			return v
+		}
 	}
 	// With the digest, the host refuses the call if people have raised the retention since it was read. The digest covers all
 	// storages, so other calls go without it: tools send those in parallel.

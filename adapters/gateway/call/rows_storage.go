@@ -3,6 +3,7 @@ package call
 import (
 	"cmp"
 	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -140,6 +141,23 @@ func losesKey(m matched) string {
 // the same right as reading the storage's settings (pve-manager VZDump.pm#exec_backup_task, API2/VZDump.pm).
 // Without that right, only pruning makes room, and people must approve it.
 func backsUp(m matched) Verdict {
+	if m.Params.Has("mode") || m.on("stop") {
+		return backsUpInMode(m)
+	}
+	return m.depends(func(h Host) (Verdict, error) { // the host takes the mode from vzdump.conf (pve-manager VZDump.pm#new)
+		defaults, err := h.Settings(strings.TrimSuffix(m.Path+"/defaults?"+url.Values{"storage": m.Params["storage"]}.Encode(), "?"))
+		if err != nil {
+			return Verdict{}, err
+		}
+		if defaults["mode"] == "stop" {
+			m.Params = maps.Clone(m.Params)
+			m.Params["mode"] = []string{"stop"}
+		}
+		return backsUpInMode(m).final(h)
+	})
+}
+
+func backsUpInMode(m matched) Verdict {
 	v := m.inItsMode(m.keepsBackups())
 	isFinal := v.Kind == Refused && len(v.PassesIf) == 0
 	if isFinal || m.Params.Has("prune-backups") || m.Params.Has("maxfiles") {

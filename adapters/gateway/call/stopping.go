@@ -120,6 +120,9 @@ func (m matched) chosenGuests(h Host, listed []int) ([]op.Observed, error) {
 func stopsByHA(m matched) Verdict {
 	state := m.Params.Get("state")
 	if slices.Contains([]string{"", "started", "enabled", "ignored"}, state) {
+		if m.Params.Has("group") || m.on("failback") || m.lists("delete", "failback") {
+			return placesByHA(m)
+		}
 		return Verdict{Kind: Passes}
 	}
 	v := refuse("state=%s stops the guest: take it out of HA first, and then stop it", clip(state))

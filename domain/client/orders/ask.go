@@ -16,10 +16,20 @@ import (
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
 func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
+	return d.withSpec(ctx, w, o, m, v, func(by request.Caller, spec request.Spec) error {
+		_, err := d.cfg.Requests.Make(ctx, by, spec.AfterStop(w.after))
+		return err
+	})
+}
+
+// withSpec calls ask with the request for an order, and words its error for the client.
+func (d *Desk) withSpec(
+	ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict, ask func(request.Caller, request.Spec) error,
+) error {
 	why := v.why
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
-	_, err := d.cfg.Requests.Make(ctx, by, request.Spec{
+	err := ask(by, request.Spec{
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why), Cover: v.cover,
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {

@@ -42,6 +42,9 @@ type Caller struct {
 	Shared *SharedTask
 	// OnRefusal is called if an order is refused while it is being prepared, which can be after the call has its answer. Optional.
 	OnRefusal func(why string)
+	// PassStop stops a guest as the caller if that needs no approval, waits for the end, and reports whether it did. It returns a
+	// *RefusedError if the caller may not stop the guest. Optional.
+	PassStop func(stop op.Intent) (bool, error)
 }
 
 // A SharedTask is one by which a client follows several orders. Their own tasks get its random ID and time.
@@ -300,6 +303,8 @@ type opCall struct {
 	// askedAt is when people were asked for the same, if they are still deciding or have recently refused it. Only
 	// standing orders that were added later can let it run.
 	askedAt time.Time
+	// after is the order that has to stop the guest first; empty if there is none.
+	after op.Nonce
 	// refusal is why people are not asked again yet; empty: they can be.
 	refusal string
 }

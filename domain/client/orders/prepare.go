@@ -154,7 +154,11 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 	case w.refusal != "" && v.cover == nil: // a cover comes from a standing order that people have signed since
 		return refused("%s", w.refusal)
 	}
-	return d.askPeople(host.HandOn(ctx, w.look), w, o, m, v)
+	ctx = host.HandOn(ctx, w.look)
+	if o.Intent.Class == op.GuestDestroy && w.seen.Type == op.LXC {
+		return d.removeContainer(ctx, w, o, m, v)
+	}
+	return d.askPeople(ctx, w, o, m, v)
 }
 
 // recordRefusal ends an order that has reached neither people nor a standing order.

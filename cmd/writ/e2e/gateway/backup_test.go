@@ -120,3 +120,32 @@ func TestRequestWithoutGuestSaysNoGuestWaits(t *testing.T) {
 		t.Errorf("got guest_waits %t and guest_in_bin %t, want neither", r.GuestWaits, r.GuestInBin)
 	}
 }
+
+func TestBackupWithoutModeTakesThatOfItsNode(t *testing.T) {
+	t.Parallel()
+	const job = "schedule=21:00&storage=local&vmid=105&id="
+	w := newGatewayWorld(t, "pve1", "pve2")
+	w.Sim.SetBackupDefaults("pve1", map[string]string{"mode": "stop"})
+	w.Sim.PowerGuest(105, true)
+	alice := w.page("alice")
+	alice.wantRefused("POST", "/cluster/backup", job+"any", "the default of node pve1 may stop guests")
+	alice.do("POST", "/cluster/backup", job+"elsewhere&node=pve2")
+	alice.do("POST", "/cluster/backup", job+"nightly&mode=snapshot")
+	alice.wantRefused("PUT", nightlyJob, "delete=mode", "use mode=snapshot")
+	alice.wantRefused("POST", "/nodes/pve1/vzdump", "all=1&storage=local", "use mode=snapshot")
+	w.Call(w.Gateway, "POST", "/nodes/pve1/vzdump", "vmid=105&storage=local")
+	if r := w.newestRequest(105); r.Plan.Class != "backup-offline" {
+		t.Errorf("got %s", r.Document)
+	}
+}
+
+func TestHostJudgesNotificationModeOfBackupThatPasses(t *testing.T) {
+	t.Parallel()
+	const backup, form = "/nodes/pve1/vzdump", "vmid=105&storage=local&mode=snapshot&notification-mode="
+	w := newGatewayWorld(t)
+	alice := w.page("alice")
+	alice.wantRefused("POST", backup, form+"none", "Parameter verification failed")
+	w.upgradeHost()
+	alice.do("POST", backup, form+"none")
+	alice.wantRefused("POST", backup, form+"newer", "Parameter verification failed")
+}

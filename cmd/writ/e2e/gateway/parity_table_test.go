@@ -64,9 +64,9 @@ var refusals = []refusal{
 		says: `the guest is a template; its snapshots`, states: []string{"template"},
 	},
 	{
-		call: "A rollback or restore while HA's state is `started`", why: "HA may start the guest half-way",
-		instead: "Stop the guest first",
-		says:    `managed by HA, which may start it`, states: []string{"started by HA"},
+		call: "A rollback or restore while HA's state is `started`; a rollback to saved memory under HA",
+		why:  "HA may start the guest half-way, or stop it afterwards", instead: "Set HA's state to `ignored` first",
+		says: `managed by HA, which may start it|HA would shut the resumed machine down`, states: []string{"started by HA"},
 	},
 	{
 		call: "A stop, shutdown or reboot that needs approval, of a guest that HA manages; " +
@@ -77,9 +77,9 @@ var refusals = []refusal{
 		says: `managed by HA; take it out|stops the guest: (take it out of HA|migrate it)`, states: []string{"started by HA"},
 	},
 	{
-		call: "Removing a running container with `force`, if it has to wait in the recycle bin or is an HA resource",
-		why:  "It must be stopped to wait, and the host doesn't wait for HA", instead: "Stop it first",
-		says: `recycle bin: status: the guest is running|force doesn't stop a container`, states: []string{"running", "started by HA"},
+		call: "Removing a running container with `force`, if it is an HA resource",
+		why:  "The host doesn't wait for HA", instead: "Stop it first",
+		says: `force doesn't stop a container`, states: []string{"running", "started by HA"},
 	},
 	{
 		call: "Destroying unreferenced disks on a storage that the guest doesn't use", why: "They may be an earlier guest's",
@@ -143,8 +143,8 @@ var refusals = []refusal{
 		says: `The source then stays|leave it out, and the source stays|restart: it stops the guest`,
 	},
 	{
-		call: "Bulk Suspend of machines whose stop needs approval; a shutdown through the guest agent; HA's `migrate` of a container " +
-			"whose restart needs approval",
+		call: "Bulk Suspend of machines whose stop needs approval; a shutdown through the guest agent; " +
+			"HA's `migrate`, rules, groups and rebalancing for a container whose restart needs approval",
 		why: "It stops guests without approval", instead: "Use the guest's own Hibernate, Shutdown or Migrate",
 		says: `use the guest's Shutdown button|use its own Pause or Hibernate|use the container's Migrate button`,
 	},

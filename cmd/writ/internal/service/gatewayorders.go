@@ -77,6 +77,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		ArchiveStorages:   s.Host.ArchiveStorages,
 		FindGuest:         s.Host.FindGuest,
 		RunningContainers: s.Host.RunningContainers,
+		HAConfig:          s.Host.HAConfig,
 		HadOp:             status.New(s.views.statuses).HadGuest,
 		Waiting:           waiting,
 		Recycled:          lastRecycled,

@@ -1,0 +1,86 @@
+package orders
+
+import (
+	"context"
+	"errors"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+const withoutNetworkCard = "standing orders recognise a container by its MAC address, and this one has no network card: " +
+	"approve this request, and create such containers with a disconnected card (link_down=1)"
+
+// A recycler is Requests with a recycle bin.
+type recycler interface {
+	WouldRecycle(ctx context.Context, by request.Caller, spec request.Spec) (bool, error)
+}
+
+// removeContainer is askPeople for the destroy of a container. Only a stopped guest can wait in the recycle bin, so force becomes a
+// stop, and then a removal without force.
+func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
+	if len(w.seen.MACs) == 0 && w.kept == nil && (!w.by.Page || v.cover != nil) {
+		v = verdict{why: withoutNetworkCard}
+	}
+	requests, recycles := d.cfg.Requests.(recycler)
+	if force := o.Intent.Params.Force; !recycles || force == nil || !*force || w.seen.Status != "running" {
+		return d.askPeople(ctx, w, o, m, v)
+	}
+	// Like the host, check the removal first: a refused call must leave the container running.
+	err := d.withSpec(ctx, w, o, m, v, func(by request.Caller, spec request.Spec) (err error) {
+		recycles, err = requests.WouldRecycle(ctx, by, spec)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if recycles {
+		ctx = host.HandOn(ctx, nil) // that look shows the container running
+		if w.after, err = d.stopForRemoval(ctx, w); err != nil {
+			return err
+		}
+		if w.after != "" {
+			v = verdict{why: "the container is running, and its stop needs approval first: " + d.cfg.Link(w.after)}
+		}
+		o = new(*o)
+		o.Intent.Params.Force = nil
+	}
+	return d.askPeople(ctx, w, o, m, v)
+}
+
+// stopForRemoval treats the stop as the client's own call. If that waits for approval, it returns the nonce of its request.
+func (d *Desk) stopForRemoval(ctx context.Context, w opCall) (op.Nonce, error) {
+	if w.by.PassStop == nil { // after a crash, the caller's right to stop the guest can't be checked
+		return "", refused("writ was interrupted before it stopped the container: repeat the call")
+	}
+	stop := op.Intent{Class: op.GuestStop, Target: w.in.Target}
+	if passed, err := w.by.PassStop(stop); passed || err != nil {
+		return "", err
+	}
+	w.by.OnRefusal = nil // the removal's refusal is recorded
+	t, err := d.Order(ctx, w.by, stop)
+	if no, ok := errors.AsType[*RefusedError](err); ok {
+		return "", refused("force: the container can't be stopped: %s", no.Why)
+	} else if err != nil {
+		return "", err
+	}
+	if err := d.awaitPrepared(ctx, t.Order.Nonce); err != nil {
+		return "", err
+	}
+	if d.task(ctx, t.Order).Phase == Running {
+		d.cfg.Engine.Wait(ctx, t.Order.Nonce)
+	}
+	switch t, err = d.Task(ctx, w.by.Client, t.Order.UPID); {
+	case err != nil:
+		return "", err
+	case t.Phase == Waiting:
+		return t.Order.Nonce, nil
+	case t.Phase != Ended:
+		return "", unavailable("the container is still being stopped")
+	case !host.Succeeded(t.Exit):
+		return "", refused("force: the container can't be stopped: %s", t.Exit)
+	}
+	return "", nil
+}
