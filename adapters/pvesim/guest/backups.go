@@ -46,8 +46,10 @@ var backupParams = map[string]cluster.Param{
 	"job-id": cluster.StringParam, "lockwait": cluster.NaturalParam,
 	"mailnotification": cluster.EnumParam("always", "failure"), "mailto": cluster.StringParam,
 	"mode": cluster.EnumParam("snapshot", "suspend", "stop"), "node": cluster.StringParam,
-	"notes-template":            {Kind: "string", Requires: "storage"},
-	"notification-mode":         {Kind: "string", Enum: []string{"auto", "legacy-sendmail", "notification-system"}, Enum93: []string{"none"}},
+	"notes-template": {Kind: "string", Requires: "storage"},
+	"notification-mode": {
+		Kind: "string", Enum: []string{"auto", "legacy-sendmail", "notification-system"}, Enum93: []string{"none"},
+	},
 	"pbs-change-detection-mode": cluster.EnumParam("legacy", "data", "metadata"), "performance": cluster.StringParam,
 	"pigz": cluster.IntegerParam, "pool": cluster.StringParam,
 	"protected": {Kind: "boolean", Requires: "storage"}, "prune-backups": cluster.StringParam, "quiet": cluster.BooleanParam,
