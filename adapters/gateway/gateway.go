@@ -27,6 +27,9 @@ import (
 
 // Config configures a Gateway.
 type Config struct {
+	// CarryKeep is request.Desk.CarryKeep; optional.
+	CarryKeep func(ctx context.Context, at op.Target, change func(bin.Identity) bin.Identity) error
+
 	Relay       *Relay
 	Callers     *Callers
 	Orders      *orders.Desk

@@ -16,10 +16,7 @@ import (
 
 // refuseNewIdentity refuses a change that could make a waiting guest look like another one. It reports whether it has answered.
 func (g *Gateway) refuseNewIdentity(w http.ResponseWriter, r *http.Request, c call.Call, guest op.Guest) bool {
-	param := "smbios1"
-	if guest.Type == op.LXC {
-		param = "hostname"
-	}
+	param := identityParam(guest)
 	deleted := slices.Contains(deletedBy(c), param)
 	if !deleted && !c.Params.Has(param) {
 		return false
@@ -42,16 +39,57 @@ func (g *Gateway) refuseNewIdentity(w http.ResponseWriter, r *http.Request, c ca
 	return true
 }
 
-// statesIdentity reports whether a value of hostname or smbios1 has a guest's name or UUID.
-func statesIdentity(value string, id bin.Identity) bool {
-	if id.Type == op.LXC {
-		return value == id.Name
+// carryKeep makes a keep cover the identity that a call gives its guest. It answers the call and returns false if it can't.
+func (g *Gateway) carryKeep(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target) bool {
+	if g.cfg.CarryKeep == nil {
+		return true
 	}
-	uuid := ""
-	for option := range strings.SplitSeq(value, ",") {
-		if stated, ok := strings.CutPrefix(option, "uuid="); ok {
-			uuid = stated
+	param := identityParam(*at.Guest)
+	values := slices.Clone(c.Params[param])
+	if slices.Contains(deletedBy(c), param) {
+		values = append(values, "")
+	}
+	// The guest may already differ from its keep in this value, and only be known by those that the call changes.
+	err := g.cfg.CarryKeep(r.Context(), at, func(id bin.Identity) bin.Identity { return id })
+	for _, value := range values {
+		if err == nil && len(value) <= maxIdentityValue {
+			err = g.cfg.CarryKeep(r.Context(), at, func(id bin.Identity) bin.Identity { return withValue(id, value) })
 		}
 	}
-	return strings.EqualFold(uuid, id.SMBIOSUUID)
+	if err != nil {
+		ReplyError(w, c.Format, http.StatusInternalServerError,
+			"writ can't make sure that a keep still covers this guest: "+err.Error()+"; nothing was done, try again", nil)
+	}
+	return err == nil
+}
+
+// maxIdentityValue is longer than any hostname or smbios1 that the host accepts.
+const maxIdentityValue = 4096
+
+func identityParam(guest op.Guest) string {
+	if guest.Type == op.LXC {
+		return "hostname"
+	}
+	return "smbios1"
+}
+
+// withValue returns an identity after hostname or smbios1 was set to a value.
+func withValue(id bin.Identity, value string) bin.Identity {
+	if id.Type == op.LXC {
+		id.Name = strings.TrimSpace(value)
+		return id
+	}
+	id.SMBIOSUUID = ""
+	for option := range strings.SplitSeq(value, ",") {
+		if stated, ok := strings.CutPrefix(option, "uuid="); ok {
+			id.SMBIOSUUID = strings.ToLower(strings.TrimSpace(stated))
+		}
+	}
+	return id
+}
+
+// statesIdentity reports whether a value of hostname or smbios1 has a guest's name or UUID.
+func statesIdentity(value string, id bin.Identity) bool {
+	next := withValue(id, value)
+	return next.Name == id.Name && strings.EqualFold(next.SMBIOSUUID, id.SMBIOSUUID)
 }

@@ -109,7 +109,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		return
 	}
 	if changes {
-		if g.refuseNewIdentity(w, r, c, *at.Guest) {
+		if g.refuseNewIdentity(w, r, c, *at.Guest) || !g.carryKeep(w, r, c, at) {
 			return
 		}
 		g.awaitNewGuest(r.Context(), at.Guest.VMID)

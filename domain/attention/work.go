@@ -39,6 +39,10 @@ var (
 	Recording         = Work{"record the changes that pass the gateway", "Check the disk of serve.proxmox_changes. " + seeLog, false}
 	Tracing           = Work{"send traces", "Check the collector at tracing.endpoint. The next operation tries again", false}
 	ReadingClients    = Work{"reload the gateway's clients", "Correct the file. The earlier clients stay in force", false}
+	Adopting          = Work{
+		"list every guest that was in the recycle bin at the restore",
+		"Remove the cause, or remove the guest's protection and writ's line in its notes", true,
+	}
 )
 
 const seeLog = "See the service's log: journalctl -u writ"

@@ -140,14 +140,14 @@ func KeptSince(ctx context.Context, from journal.Ledger, request op.Nonce) ([]Gu
 }
 
 // WithEvent returns the guests and volumes whose streams have an event of a type after a cursor. It reads all events of such
-// streams since then.
+// streams since then. An empty type matches every event.
 func WithEvent(ctx context.Context, from journal.Ledger, typ string, after eventstore.Cursor) ([]Guest, error) {
 	var streams []string
 	for e, err := range from.ReadAll(ctx, after, eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
 		if err != nil {
 			return nil, err
 		}
-		if stream := string(e.Stream); e.Type == typ && IsStream(stream) {
+		if stream := string(e.Stream); (typ == "" || e.Type == typ) && IsStream(stream) {
 			streams = append(streams, stream)
 		}
 	}

@@ -126,6 +126,7 @@ func (g *Guest) followDetach(e Event) error {
 		g.Began.Fingerprint.Config = e.Config
 	case *Kept, *Vanished:
 		g.Detaching = nil
+	case *KeepCarried:
 	case *Replaced: // the new order waits until the detach has ended
 	default:
 		if began != nil {

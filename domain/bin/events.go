@@ -38,7 +38,7 @@ func NewEvents() []Event {
 	return []Event{
 		new(Ordered), new(Replaced), new(Began), new(Unchanged), new(DayCame), new(DayMoved), new(Stranded), new(Released),
 		new(Interrupted), new(Failed), new(Destroyed), new(Kept), new(MarksRemoved), new(Vanished),
-		new(DetachBegan), new(DetachEnded),
+		new(DetachBegan), new(DetachEnded), new(KeepCarried),
 	}
 }
 

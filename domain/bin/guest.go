@@ -208,6 +208,8 @@ func (g *Guest) applyToOrder(e Event) error {
 			g.addKeep(Keep{Identity: id, Revision: g.Events, At: e.At, By: e.By, Reason: e.Reason})
 		}
 		g.Revoked = g.Events
+	case *KeepCarried:
+		return g.carryKeep(e)
 	case *MarksRemoved:
 		g.Left = e
 		if e.Identity.Type != "" {

@@ -45,7 +45,7 @@ func transitions() fsm.Events {
 		}
 		return e
 	}
-	return fsm.Events{
+	all := fsm.Events{
 		on(TypeOrdered, StateEntering, StateNone, StateKept, StateGone),
 		on(TypeReplaced, StateEntering, StateEntering, StateWaiting, StateDue, StateStranded),
 		on(TypeBegan, StateWaiting, StateEntering),
@@ -71,6 +71,10 @@ func transitions() fsm.Events {
 		on(TypeMarksRemoved, StateKept, StateLeaving),
 		on(TypeVanished, StateGone, StateEntering, StateWaiting, StateDue, StateStranded, StateLeaving, StateKept),
 	}
+	for _, s := range States() {
+		all = append(all, on(TypeKeepCarried, s, s))
+	}
+	return all
 }
 
 type edge struct {

@@ -27,7 +27,7 @@ func (e *Engine) readBeforeWipe(ctx context.Context, doc signedop.Document) (r j
 	if keeping {
 		return r, errors.New("a guest is being kept")
 	}
-	all, err := bin.WithEvent(ctx, e.cfg.Store, bin.TypeOrdered, eventstore.Cursor{})
+	all, err := bin.WithEvent(ctx, e.cfg.Store, "", eventstore.Cursor{})
 	if err != nil {
 		return r, err
 	}

@@ -266,6 +266,12 @@ var features = append([]Feature{
 	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{
 		{typ: bin.TypeOrdered},
 	}},
+	{"carried-keep", AfterSixthRelease, "a keep that was carried over a restore, or to a guest's new hostname or UUID", []mark{
+		{typ: bin.TypeKeepCarried},
+	}},
+	{"adopted-guest", AfterSixthRelease, "a guest that the recycle bin has adopted after a restore", []mark{
+		value(op.TypeStarted, "submitted_by", bin.ByRestore),
+	}},
 	{"lifted-keep", AfterFourthRelease, "a standing order that lists guests under kept", []mark{inStandingOrder("kept")}},
 	{"standing-undo", AfterFifthRelease, "a policy with standing_undo, a standing order with undo, or a removal under it", append(
 		inDocument(func(d signedop.Document) bool { return d.StandingOrder != "" && d.SetAside != "" }),

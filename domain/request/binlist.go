@@ -79,6 +79,9 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) (all []Recycled,
 			return nil, 0, err
 		}
 	}
+	brief, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	_ = d.SettleRestore(brief) // status lists a failure
 	return d.listBin(ctx, by, d.recordSuccess)
 }
 

@@ -91,6 +91,7 @@ type Config struct {
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
 // methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
+	restore   restoreProgress
 	cfg       Config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
@@ -147,6 +148,7 @@ func NewDesk(cfg Config) (*Desk, error) {
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
 		batches:       make(map[op.Digest]time.Time),
 	}
+	d.restore.lock = make(chan struct{}, 1)
 	d.keeper = d.newKeeper()
 	return d, nil
 }

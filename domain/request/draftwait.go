@@ -28,6 +28,10 @@ type draftWait struct {
 // draftWait decides how the guest of a new request waits, or refuses the request. The terms come from the request's role.
 func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
 	w, undo := draftWait{wait: spec.In}, terms.Undo()
+	if by.Name == bin.ByRestore && undo == 0 {
+		return w, refused(reasonNotNow, "", "no rule of the policy has undo for it")
+	}
+	seen.Protection = seen.Protection && !bin.AdoptsMarks(by.Name, seen)
 	waits := undo > 0 || (spec.In > 0 && canWait(in))
 	if !waits && in.Class != op.GuestDestroy {
 		return w, nil

@@ -99,7 +99,7 @@ const (
 	byExpiry = "(expiry)"
 	byRun    = "(run)"
 	// byRestore doesn't count as a keep: a guest that waits is stranded.
-	byRestore = "(restore)"
+	byRestore = bin.ByRestore
 )
 
 // endIfDue ends a request if the record of its op demands that, and returns both. While the op can still be

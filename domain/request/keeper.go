@@ -95,3 +95,19 @@ func (o guestOrder) Void(ctx context.Context, epoch uint64, by, reason string) e
 	}
 	return o.desk.void(ctx, o.history.Made.Nonce, by, reason)
 }
+
+// CarryKeep must succeed before a guest's identity changes, so that a keep goes on covering the guest. change returns the
+// identity that the guest will have. The record comes first, because the host's answer can get lost. A standby may call it.
+func (d *Desk) CarryKeep(ctx context.Context, at op.Target, change func(bin.Identity) bin.Identity) error {
+	g, err := d.keeper.Load(ctx, bin.StreamOf(at))
+	if err != nil || len(g.Keeps) == 0 {
+		return err
+	}
+	seen, err := d.keeper.ReadGuestBriefly(ctx, at)
+	if err != nil {
+		return err
+	}
+	return bin.CarryKeep(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, at.Guest.VMID, func(g bin.Guest) *bin.KeepCarried {
+		return g.KeepToCarry(seen, change(bin.IdentityOf(seen)))
+	})
+}

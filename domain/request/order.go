@@ -119,6 +119,8 @@ func (d *Desk) whyHeld(ctx context.Context, h History, g bin.Guest) (*obsolete, 
 func (h History) replacedIn(g bin.Guest) *obsolete {
 	sameStay := h.inBin() && h.Order.SetAside == g.Order.SetAside
 	switch own := g.Request == h.Made.Nonce; {
+	case own && h.Made.AskedBy == byRestore && g.State == bin.StateWaiting:
+		return &obsolete{byRestore, adoptedReason}
 	case !h.hasWait() || g.State == bin.StateNone, own && g.State != bin.StateGone:
 		return nil
 	case own:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -122,8 +123,19 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 // Freeze stops all standing orders at once. Signed ops continue. Each freeze must be ended by people,
 // even if another one preceded it.
 func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
+	return d.freeze(ctx, d.epoch(), by, reason)
+}
+
+// FreezeLedger is [Desk.Freeze] for a ledger without a running service.
+func FreezeLedger(ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, by, reason string) error {
+	d := &Desk{cfg: Config{Identity: who, Store: store, Book: NewBook(store, clock), Clock: clock}}
+	_, err := d.freeze(ctx, 0, by, reason)
+	return err
+}
+
+func (d *Desk) freeze(ctx context.Context, epoch uint64, by, reason string) (Freeze, error) {
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
-		return &Frozen{Header: d.header(d.epoch(), r.at), Freeze: r.lastFreezeNumber() + 1, By: by, Reason: reason}, nil
+		return &Frozen{Header: d.header(epoch, r.at), Freeze: r.lastFreezeNumber() + 1, By: by, Reason: reason}, nil
 	})
 	if err == nil {
 		err = journal.ConfirmOpen(ctx, d.cfg.Store)

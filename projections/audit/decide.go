@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -213,6 +214,9 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 			w.find(ExpectationUnmet, ev, e.OpID, expected, "it was not protected, so it was kept")
 		}
 		seen.Protection = false // writ removes it right before the request
+	}
+	if e.Class == op.GuestSetAside && s.op.Started.SubmittedBy == bin.ByRestore {
+		seen.Protection = false // it is from a stay that a restore has lost
 	}
 	for _, u := range launch.Unmet(s.allowed.Document().Expect, s.op.Started.Intent, seen) {
 		w.find(ExpectationUnmet, ev, e.OpID, u.Expected, u.Found)

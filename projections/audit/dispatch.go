@@ -172,6 +172,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.outsideEvent(e)
 	case stream == feature.Stream:
 		w.featureEvent(e)
+	case stream == bin.RestoreStream:
+		if w.follow(e) {
+			decode[bin.MarksFound](w.tally, e, bin.TypeMarksFound)
+		}
 	case stream == hostversion.Stream:
 		w.releaseEvent(e)
 	case stream == gate.PolicyStream:
@@ -232,7 +236,7 @@ func ours(typ string) bool {
 		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,
-		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut:
+		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut, bin.TypeMarksFound:
 		return true
 	}
 	ofOrder := decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ)

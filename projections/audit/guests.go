@@ -84,6 +84,14 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 		bad(Contradiction, "an event that can follow", e.Type+": "+err.Error())
 		return
 	}
+	if carried, ok := ev.(*bin.KeepCarried); ok { // which needs no leader
+		g.keptAt[uint64(e.Revision)] = e.Position
+		if stay := g.state.Order.SetAside; stay != "" && carried.Keep == nil {
+			s := a.bin.guest(stay)
+			s.keptBy = append(s.keptBy, bin.ByRestore)
+		}
+		return
+	}
 	if h := ev.Head(); a.main.checkLed(e, h.Agent, h.Instance, h.Epoch) {
 		a.waits.writers[leaderTerm{h.Agent, h.Epoch}] = true
 	}

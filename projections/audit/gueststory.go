@@ -110,6 +110,8 @@ func guestWords(g bin.Guest, ev bin.Event) string {
 		return fmt.Sprintf("The order of %s was carried out.", name)
 	case *bin.Kept:
 		return fmt.Sprintf("%s kept %s, which bars every earlier writ: %s.", e.By, name, e.Reason)
+	case *bin.KeepCarried:
+		return fmt.Sprintf("The keep of %s was carried over: %s.", name, e.Text())
 	case *bin.DetachBegan:
 		return fmt.Sprintf("The protection of %s was lifted, so that %s could detach %s.", name, e.By, strings.Join(e.Volumes, ", "))
 	case *bin.DetachEnded:

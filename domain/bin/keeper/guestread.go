@@ -121,6 +121,7 @@ func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 	case g.State == bin.StateLeaving || g.State == bin.StateKept:
 		return host.QuickObstacles(op.Intent{Class: op.GuestKeep, Target: g.Order.Target}, seen)
 	case g.InBin() && g.State != bin.StateDue:
+		seen.Protection = seen.Protection && !g.HasLostMarks(seen)
 		return host.QuickObstacles(MarkIntent(g.Order.Target), seen)
 	}
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts

@@ -54,6 +54,9 @@ func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 
 // unmet returns why the op must not be launched on the target as it was observed.
 func (j *Job) unmet(seen op.Observed) op.Obstacles {
+	if j.sub.Intent.Class == op.GuestSetAside && bin.AdoptsMarks(j.sub.SubmittedBy, seen) {
+		seen.Protection = false
+	}
 	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
 	if j.run.guestRecord.Kept != "" {
 		why = append(why, op.Obstaclef("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+

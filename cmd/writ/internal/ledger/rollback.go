@@ -1,19 +1,25 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/feature"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // LostAttempts is UnknownAttempts without those that people have accepted as lost before.
@@ -26,14 +32,46 @@ func LostAttempts(ctx context.Context, l *Ledger, was leader.Provenance, host *p
 	})
 }
 
+// CompareWithHost finds out what the host knows and a copy of the ledger doesn't. It calls visit for each guest, unless that is nil.
+func CompareWithHost(
+	ctx context.Context, l *Ledger, host *proxmox.Host, visit func(op.Guest, inventory.GuestConfig),
+) (c restore.Comparison, _ error) {
+	was, err := leader.ReadProvenance(ctx, l)
+	if err != nil {
+		return c, err
+	}
+	lost, err := LostAttempts(ctx, l, was, host)
+	if err != nil {
+		return c, err
+	}
+	all, err := host.AllGuests(ctx)
+	if err != nil {
+		return c, err
+	}
+	slices.SortFunc(all, func(a, b inventory.Placement) int { return cmp.Compare(a.Guest.VMID, b.Guest.VMID) })
+	guests := make([]restore.Guest, len(all))
+	for i, p := range all {
+		read, err := host.ReadConfig(ctx, p.Node, p.Guest)
+		guests[i] = restore.Guest{Guest: p.Guest, Node: p.Node, Seen: read.Seen, Unread: err}
+		if visit != nil {
+			visit(p.Guest, read)
+		}
+	}
+	return restore.Compare(ctx, l, guests, lost)
+}
+
 // AcceptRollback records that an old copy of the ledger is the valid one, and returns its new audience.
-func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason string, lost []string) (string, error) {
+func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason string, since restore.Comparison) (string, error) {
 	var id [8]byte
 	_, _ = rand.Read(id[:])
 	accepted := op.RollbackAccepted{
-		Audience: hex.EncodeToString(id[:]), At: clock.System{}.Now(), By: console.UserName(), Reason: reason, Attempts: lost,
+		Audience: hex.EncodeToString(id[:]), At: clock.System{}.Now(), By: console.UserName(), Reason: reason, Attempts: since.Attempts,
 	}
 	if err := journal.RecordFork(ctx, l, journal.Forked{History: accepted.Audience, At: accepted.At}); err != nil {
+		return "", err
+	}
+	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: "accept-rollback"}
+	if err := since.Record(ctx, feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {}), clock.System{}, who); err != nil {
 		return "", err
 	}
 	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {

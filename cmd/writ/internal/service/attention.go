@@ -53,6 +53,7 @@ func (l look) sources() []attention.Source {
 		{About: "open requests", Read: l.requests},
 		{About: "the recycle bin", Read: l.bin},
 		{About: "disks that were left behind", Read: l.leftovers},
+		{About: "the guests that a restore has found", Read: l.restore, NeedsHost: true},
 		{About: "the policy", Read: l.policy},
 		{About: "the service's certificates", Read: l.ownCertificates},
 		{About: "the nodes' certificates", Read: l.untrustedNodes},

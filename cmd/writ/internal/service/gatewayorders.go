@@ -64,7 +64,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		return err != nil || all[vmid] != nil
 	}
 	return gateway.New(gateway.Config{
-		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
+		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher, CarryKeep: s.Desk.CarryKeep,
 		Harmless: &orders.ConditionChecker{
 			Host:        s.Host,
 			Book:        book,

@@ -40,6 +40,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
+	w.every(request.ReconcileEvery, func(ctx context.Context) { _ = s.Desk.SettleRestore(ctx) }) // look.restore lists a failure
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		err := s.Desk.Reconcile(ctx)
 		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {

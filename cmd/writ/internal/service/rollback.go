@@ -80,3 +80,13 @@ func (r rollbackChecks) announcedAt(ctx context.Context, credential string) (lea
 	n, at, found, err := r.service.views.announcedAttempts.By(ctx, credential)
 	return leader.Announcement{Nonce: n, Position: at}, found, err
 }
+
+func (l look) restore(ctx context.Context) ([]attention.Entry, error) {
+	if !l.askHost {
+		return nil, nil
+	}
+	if err := l.service.Desk.SettleRestore(ctx); err != nil {
+		return []attention.Entry{attention.Adopting.Failed(err)}, nil //nolint:nilerr // the entry has it
+	}
+	return nil, nil
+}

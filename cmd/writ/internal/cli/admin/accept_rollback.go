@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -35,8 +36,8 @@ doesn't know.
 
 This command records that people accept the copy as valid. The ledger gets a new audience, so all
 existing writs are void and nothing can run twice. What is still wanted needs new writs. Attempts
-that only the host remembers are recorded. The read models are deleted and rebuilt at the next
-start.
+that only the host remembers are recorded. Keeps, a freeze and retired keys stay in force if the
+host has their traces. The read models are deleted and rebuilt at the next start.
 
 First stop the service, and make sure that no other copy of the ledger is in use.`,
 		Args: console.NoArgs,
@@ -80,15 +81,20 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 	defer host.Close()
-	strangers, err := ledger.LostAttempts(ctx, store, was, host)
+	a.Say("Comparing the ledger with Proxmox VE.")
+	since, err := ledger.CompareWithHost(ctx, store, host, nil)
 	if err != nil {
 		return fmt.Errorf("without the host's answer another copy may still be in use: %w",
 			pvehost.Flags{Config: f.config}.Explain(err))
 	}
-	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: strangers}
+	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: since.Attempts}
 	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %s that this copy doesn't know.\n"+
 		"All writs that were signed for this audience become void.\n",
-		done.Ledger, done.Was, console.Count(len(strangers), "attempt", "attempts"))
+		done.Ledger, done.Was, console.Count(len(since.Attempts), "attempt", "attempts"))
+	for _, g := range since.KeptSince {
+		a.Say("Guest %d was kept after this copy was made, and stays kept.", g.VMID)
+	}
+	console.PrintWarnings(a.Err, since.Warnings())
 	if !f.yes {
 		ok, err := a.Confirm(ctx, "Accept this copy as the valid one?")
 		if err != nil {
@@ -99,10 +105,13 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
+	if err := policychange.RetireAgain(c.Policy.Path, since.Retired); err != nil {
+		return err
+	}
 	if err := service.DeleteViews(c.Store.Views); err != nil {
 		return err
 	}
-	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, strangers); err != nil {
+	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, since); err != nil {
 		return err
 	}
 	return a.Show(done, func(w io.Writer) {

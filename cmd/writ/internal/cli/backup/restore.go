@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -29,6 +30,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 const restoreLong = `Restores writ from a file of writ backup, after its machine or disk was lost. Install writ first,
@@ -306,9 +308,15 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	}
 	defer host.Close()
 	r.Say("Comparing the ledger with Proxmox VE.")
-	guests, err := r.compare(ctx, store, host)
+	var guests []hostGuest
+	since, err := ledger.CompareWithHost(ctx, store, host, func(g op.Guest, c inventory.GuestConfig) {
+		guests = append(guests, hostGuest{g, c})
+	})
 	if err != nil {
 		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
+	}
+	if err := errors.Join(r.listChanges(ctx, store, since), policychange.RetireAgain(r.conf.Policy.Path, since.Retired)); err != nil {
+		return err
 	}
 	self, err := r.chooseSelf(ctx, guests)
 	if err != nil {
@@ -328,7 +336,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 		return err
 	}
 	reason := "restored the backup of " + backupTime(r.backup.MadeAt)
-	r.result.Audience, err = ledger.AcceptRollback(ctx, store, r.conf, reason, r.result.Attempts)
+	r.result.Audience, err = ledger.AcceptRollback(ctx, store, r.conf, reason, since)
 	return err
 }
 

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -10,9 +11,12 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // A restoreResult is the output of restore.
@@ -65,6 +69,36 @@ func (g restoredGuest) String() string {
 		return fmt.Sprintf("%s on %s: %s", g.Guest, g.Node, g.Problem)
 	}
 	return fmt.Sprintf("%s (%s) on %s", g.Guest, g.Name, g.Node)
+}
+
+func restoredGuests(guests []restore.Guest) (all []restoredGuest) {
+	for _, g := range guests {
+		listed := restoredGuest{Guest: guestRef(g.Guest), Node: g.Node, Name: g.Seen.Name}
+		if g.Unread != nil {
+			listed.Problem = g.Unread.Error()
+		}
+		all = append(all, listed)
+	}
+	return all
+}
+
+// listChanges lists what has happened since the backup, and the requests that the service closes at its start.
+func (r *restoration) listChanges(ctx context.Context, store *ledger.Ledger, since restore.Comparison) error {
+	r.result.Attempts = since.Attempts
+	r.result.Stranded, r.result.KeptSince = restoredGuests(since.Stranded), restoredGuests(since.KeptSince)
+	r.result.UnknownMarks, r.result.Unread = restoredGuests(since.UnknownMarks), restoredGuests(since.Unread)
+	r.result.Warnings = append(r.result.Warnings, since.Warnings()...)
+	open, err := request.OpenInLedger(ctx, store)
+	for _, n := range open {
+		if h, err := request.Load(ctx, store, n); err != nil {
+			r.warn("request %s can't be read, and can't run either: %v", n.Short(), err)
+		} else if r.Now().Before(h.Order.ExpiresAt) {
+			r.result.Closed = append(r.result.Closed, closedRequest{
+				ID: n.Short(), Class: h.Order.Class, Target: h.Order.Target.String(), RequestedBy: h.Made.RequestedBy,
+			})
+		}
+	}
+	return err
 }
 
 // A validAccess is a key or a token that the restored service accepts.
@@ -139,14 +173,13 @@ func (r restoreResult) text(out io.Writer) {
 	w := console.SafeWriter{W: out}
 	fmt.Fprintf(w, "\nRestored ledger %s as of %s. Its audience is %s.\n", r.Ledger, backupTime(r.MadeAt), r.Audience)
 	fmt.Fprintln(w, "Earlier writs and standing orders are void, and all browsers are signed out.\n"+
-		"The ledger lacks what was destroyed, kept or frozen since. Before you sign a\n"+
-		"standing order again, check that it covers no guest that was kept.")
+		"The ledger lacks what was destroyed since.")
 	printList(w, "These requests are closed. Make them again if they are still wanted:", r.Closed)
 	printList(w, "These guests were waiting. They stay until you keep them or request them again:", r.Stranded)
-	printList(w, "These guests were kept after the backup, and stay:", r.KeptSince)
+	printList(w, "These guests were kept after the backup. They stay kept:", r.KeptSince)
 	printList(w, "These guests have the marks of the recycle bin, but aren't in the restored ledger.\n"+
-		"writ never destroys them automatically. Remove their protection and writ's line in\n"+
-		"their notes. Then use them, or remove them again:", r.UnknownMarks)
+		"writ never destroys them automatically. Once the service runs, writ bin lists them,\n"+
+		"and you can keep them or request them again:", r.UnknownMarks)
 	printList(w, "These guests could not be checked for the marks of the recycle bin:", r.Unread)
 	printList(w, "These keys are valid. If you revoked one after the backup, do that again:", r.Keys)
 	printList(w, "These tokens are valid. If you revoked one after the backup, do that again:", r.Tokens)

@@ -1,0 +1,123 @@
+package bin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A keep must survive a new identity of its guest, and a restore of writ.
+
+// TypeKeepCarried is the type of KeepCarried.
+const TypeKeepCarried = "KeepCarried"
+
+// ByRestore is the name under which the service acts after a restore. Its voids don't count as keeps.
+const ByRestore = "(restore)"
+
+// KeepCarried applies an earlier keep to a guest's identity. It can follow any event, and doesn't change the state.
+type KeepCarried struct {
+	Header
+
+	Guest    op.Guest `json:"guest"`
+	Identity Identity `json:"identity,omitzero"` // empty if the guest couldn't be read, so any guest is covered
+	// Keep is the revision of that keep. It is nil if a restore has lost the keep, and only the host has its trace.
+	Keep *uint64 `json:"keep,omitzero"`
+}
+
+// Type implements Event.
+func (*KeepCarried) Type() string { return TypeKeepCarried }
+
+// Text describes the event for people.
+func (e *KeepCarried) Text() string {
+	if e.Keep == nil {
+		return "it was kept after the backup from which writ was restored"
+	}
+	return "its keep also covers its new hostname or UUID"
+}
+
+func (g *Guest) carryKeep(e *KeepCarried) error {
+	if GuestStream(e.Guest.VMID) != g.Stream {
+		return errors.New("it is about another guest")
+	}
+	keep := Keep{Revision: g.Events, At: e.At, By: ByRestore, Reason: e.Text()}
+	if e.Keep != nil {
+		i := slices.IndexFunc(g.Keeps, func(k Keep) bool { return k.Revision == *e.Keep })
+		if i < 0 {
+			return errors.New("it names no keep of the guest")
+		}
+		keep = g.Keeps[i] // with its revision, so the orders since then stay valid
+	}
+	keep.Identity, keep.Gone = e.Identity, false
+	g.addKeep(keep)
+	slices.SortStableFunc(g.Keeps, func(a, b Keep) int { return cmp.Compare(a.Revision, b.Revision) })
+	if g.State == StateNone { // no order names the guest
+		g.Order.Target, g.Order.Identity = op.Target{Guest: &e.Guest}, e.Identity
+	}
+	return nil
+}
+
+// KeepToCarry returns the event that must be on record before a guest gets another identity; nil if it needs none. A keep covers
+// a container while its hostname is the same, and a machine while its UUID is. So the guest's other values may change freely.
+func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
+	keep := Covering(g.Keeps, IdentityOf(seen))
+	if keep == nil || !seen.Found {
+		return nil
+	}
+	isEnough := func(k Keep) bool {
+		was := k.Identity
+		sameUID := was.UID != "" && was.UID == next.UID
+		sameValue := was.SMBIOSUUID == next.SMBIOSUUID && (was.Type == op.QEMU || was.Name == next.Name)
+		isOriginal := !k.Gone && was.UID == "" // a restored copy is only known by its MAC addresses
+		return k.Revision >= keep.Revision && k.Covers(next) && (sameUID || (sameValue && isOriginal))
+	}
+	if slices.ContainsFunc(g.Keeps, isEnough) {
+		return nil
+	}
+	return &KeepCarried{Guest: op.Guest{Type: seen.Type, VMID: seen.VMID}, Identity: next, Keep: new(keep.Revision)}
+}
+
+// CarryKeep appends the event that decide returns, if any. The event only bars orders, so its writer needn't lead.
+func CarryKeep(
+	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, vmid int, decide func(Guest) *KeepCarried,
+) error {
+	_, err := journal.New(store, clock, guestStream(GuestStream(vmid))).Update(ctx, func(g Guest) (journal.Event, error) {
+		e := decide(g)
+		if e == nil {
+			return nil, nil
+		}
+		e.Header = Header{Request: g.Request, Agent: who.Site.Agent, Instance: who.Instance, At: clock.Now().UTC()}
+		return e, nil
+	})
+	return err
+}
+
+// RestoreStream holds what restores have found on the host.
+const RestoreStream = "restores"
+
+// TypeMarksFound is the type of MarksFound.
+const TypeMarksFound = "MarksFound"
+
+// MarksFound lists the guests that have the marks of the recycle bin, although a restored ledger lacks their removal.
+type MarksFound struct {
+	Guests []op.Target `json:"guests"`
+	At     time.Time   `json:"at"`
+}
+
+// Type implements journal.Event.
+func (*MarksFound) Type() string { return TypeMarksFound }
+
+// AdoptsMarks reports whether a guest's protection is no obstacle to marking it, because a stay that a restore has lost set it.
+func AdoptsMarks(askedBy string, seen op.Observed) bool {
+	return askedBy == ByRestore && seen.InBin != ""
+}
+
+// HasLostMarks reports whether a guest still has the marks that its order is to adopt.
+func (g Guest) HasLostMarks(seen op.Observed) bool {
+	return AdoptsMarks(g.Order.AskedBy, seen) && !g.hasBinNote(seen)
+}

@@ -1,0 +1,131 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A restored ledger lacks the guests that were removed after its backup. The desk adopts each one with a request of its own, and
+// voids that request once the guest is on record. The guest is then stranded, so people can keep it or request it again.
+
+const (
+	adoptedReason = "it was removed after the backup from which writ was restored"
+	// adoptPause is the pause after a failure. Each try can read every guest of the cluster.
+	adoptPause = time.Minute
+)
+
+// restoreProgress is the result of the last try of SettleRestore.
+type restoreProgress struct {
+	lock    chan struct{} // holds one element while a caller uses the other fields
+	done    bool
+	failure error
+	retryAt time.Time
+}
+
+// SettleRestore brings the recycle bin up to date after a restore, and returns why it still lacks a guest. Only the leader does
+// anything. A restore needs a restart, so one success lasts for the process.
+func (d *Desk) SettleRestore(ctx context.Context) error {
+	epoch, halted := d.acceptingEpoch()
+	if neverRestored := d.cfg.Identity.Site.Ledger == string(d.cfg.Store.LedgerID()); neverRestored || halted != nil {
+		return nil //nolint:nilerr // status lists a halt
+	}
+	p := &d.restore
+	select {
+	case p.lock <- struct{}{}:
+		defer func() { <-p.lock }()
+	case <-ctx.Done():
+		return errors.New("writ is still comparing the recycle bin with Proxmox VE")
+	}
+	if p.done || d.cfg.Clock.Now().Before(p.retryAt) {
+		return p.failure
+	}
+	if err := d.initTermBriefly(ctx, epoch); err != nil {
+		return err
+	}
+	d.strandRestored(ctx, epoch)
+	p.failure = d.adoptMarked(ctx, epoch)
+	if ctx.Err() == nil {
+		p.done, p.retryAt = p.failure == nil, d.cfg.Clock.Now().Add(adoptPause)
+	}
+	return p.failure
+}
+
+// strandRestored voids the orders from before the restore now, so that no list promises to destroy their guests.
+func (d *Desk) strandRestored(ctx context.Context, epoch uint64) {
+	for _, n := range d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.hasWait }) {
+		if h, err := d.load(ctx, n); err == nil && h.State == StateOpen && d.predatesRestore(h) {
+			_ = d.reconcileWaiting(ctx, epoch, h) // Reconcile tries again
+		}
+	}
+}
+
+func (d *Desk) adoptMarked(ctx context.Context, epoch uint64) error {
+	rec, recorded, err := journal.NewAppender(d.cfg.Store, bin.RestoreStream).Head(ctx)
+	if err != nil || !recorded {
+		return err
+	}
+	found, err := op.DecodeAs(rec.Type, rec.Data, new(bin.MarksFound))
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, target := range found.Guests {
+		if err := d.adopt(ctx, epoch, target, found.At); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", target, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (d *Desk) adopt(ctx context.Context, epoch uint64, target op.Target, foundAt time.Time) error {
+	g, err := d.keeper.Load(ctx, bin.StreamOf(target))
+	if err != nil || g.State.Active() || g.OrderedAt.After(foundAt) {
+		return err
+	}
+	seen, err := d.keeper.ReadGuestBriefly(ctx, target)
+	inUse := !seen.Protection || (seen.Status == "running" && seen.Lock != "backup")
+	if err != nil || seen.InBin == "" || inUse {
+		return err
+	}
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: target.Guest}}
+	if seen.HAManaged {
+		in.Params.Purge = new(true) // the host refuses the destroy otherwise
+	}
+	// A tool's guest isn't given back when its request expires. But a tool's request for a kept guest would wait for an approval.
+	by := Caller{Name: bin.ByRestore, Owner: "writ-restore", Tool: bin.Covering(g.Keeps, bin.IdentityOf(seen)) == nil}
+	r, err := d.Make(ctx, by, Spec{Intent: in, Reason: adoptedReason})
+	if err != nil {
+		return err
+	}
+	h, err := d.load(ctx, r.Nonce)
+	if err != nil || h.State != StateOpen {
+		return err
+	}
+	return d.reconcileWaiting(ctx, epoch, h)
+}
+
+// OpenInLedger returns the requests that have no end on record. It reads all requests, so it is for commands without a service.
+func OpenInLedger(ctx context.Context, ledger journal.Ledger) ([]op.Nonce, error) {
+	open := make(map[op.Nonce]bool)
+	for e, err := range ledger.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
+		if err != nil {
+			return nil, err
+		}
+		n, isRequest := NonceOfStream(string(e.Stream))
+		if isRequest && (e.Type == TypeMade || e.Type == TypeApproved) {
+			open[n] = true
+		} else {
+			delete(open, n)
+		}
+	}
+	return slices.Sorted(maps.Keys(open)), nil
+}
