@@ -120,7 +120,8 @@ type Entry struct {
 	// NeedsHost leaves the entry out while the host doesn't answer or has no quorum, because that explains it.
 	NeedsHost bool
 
-	unread bool // it stands for a source that has failed
+	unread       bool // it stands for a source that has failed
+	onlyExplains bool // it is no problem by itself
 }
 
 // A Source finds the entries about one topic.
@@ -176,6 +177,9 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 	}
 	if has(all, Host, Quorum) {
 		all = slices.DeleteFunc(all, func(e Entry) bool { return e.NeedsHost })
+	}
+	if !slices.ContainsFunc(all, func(e Entry) bool { return !e.onlyExplains && e.Kind.Level() != Suggestion }) {
+		all = slices.DeleteFunc(all, func(e Entry) bool { return e.onlyExplains })
 	}
 	kinds := Kinds()
 	slices.SortStableFunc(all, func(a, b Entry) int {

@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-const compareWithBackup = "Run writ audit verify, and compare the ledger with a backup"
+const runAudit = "Run writ audit verify, which names the cause"
 
 // triesOfGuest is how often a guest's step must fail to be listed. The pauses between those tries add up to over half a minute.
 const triesOfGuest = 4
@@ -56,8 +56,8 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 	if unreadable > 0 {
 		all = append(all, Entry{
 			Kind: Unknown, Subject: "corrupt guests", Edition: fmt.Sprint(unreadable), View: "bin", Notify: IfLasting,
-			Text:   count(unreadable, "guest has", "guests have") + " a damaged record, and may be in the recycle bin",
-			Remedy: compareWithBackup,
+			Text:   count(unreadable, "guest has", "guests have") + " an unreadable record, and may be in the recycle bin",
+			Remedy: runAudit,
 		})
 	}
 	return all

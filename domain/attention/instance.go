@@ -77,6 +77,18 @@ func OfMissingTrace(cause error) Entry {
 	return e
 }
 
+// OfNewerLedger lists a ledger that a newer version has written. People may have gone back on purpose, so [Collect] only keeps
+// the entry if it may explain another one.
+func OfNewerLedger(newer error) []Entry {
+	if newer == nil {
+		return nil
+	}
+	return []Entry{{
+		Kind: Unknown, Subject: "newer ledger", Notify: IfLasting, onlyExplains: true,
+		Text: "Some records may be unreadable, because " + newer.Error(), Remedy: "Upgrade writ. Don't restore a backup for this",
+	}}
+}
+
 // OfRelease suggests a rehearsal until one has passed on the host's new release.
 func OfRelease(h hostversion.History) []Entry {
 	if !h.RehearsalDue() {

@@ -61,7 +61,7 @@ func OfDamagedRequests(damaged int) []Entry {
 	}
 	return []Entry{{
 		Kind: Unknown, Subject: "corrupt requests", Edition: fmt.Sprint(damaged), View: "record", Notify: IfLasting,
-		Text:   count(damaged, "request has", "requests have") + " a damaged record, which no list shows",
-		Remedy: compareWithBackup,
+		Text:   count(damaged, "request has", "requests have") + " an unreadable record, which no list shows",
+		Remedy: runAudit,
 	}}
 }

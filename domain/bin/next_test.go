@@ -212,7 +212,8 @@ func TestNextInEverySituation(t *testing.T) {
 		})
 	}
 	for _, typ := range bin.WaitEventTypes() {
-		if byCallers := typ == bin.TypeOrdered || typ == bin.TypeReplaced || typ == bin.TypeDetachBegan; recorded[typ] == byCallers {
+		byCallers := slices.Contains([]string{bin.TypeOrdered, bin.TypeReplaced, bin.TypeDetachBegan, bin.TypeKeepCarried}, typ)
+		if recorded[typ] == byCallers {
 			t.Errorf("Next records %s: %t", typ, recorded[typ])
 		}
 	}

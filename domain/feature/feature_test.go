@@ -2,6 +2,7 @@ package feature_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -233,5 +234,15 @@ func TestOrderForOwnSnapshotsIsAFeature(t *testing.T) {
 	made, _ := json.Marshal(map[string][]byte{"envelope": order})
 	if got := feature.Of(standing.TypeMade, made); !slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "own-snapshots" }) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestCheckKnownNamesNewerVersion(t *testing.T) {
+	used := []feature.Used{{Feature: "fence"}, {Feature: "time-travel", Since: "9.0"}}
+	if err := feature.CheckKnown(used[:1]); err != nil {
+		t.Error(err)
+	}
+	if err := feature.CheckKnown(used); err == nil || !strings.Contains(err.Error(), `a newer writ ("9.0")`) {
+		t.Errorf("got %v", err)
 	}
 }

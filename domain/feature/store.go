@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,6 +46,22 @@ func On(ctx context.Context, store eventstore.Reader) ([]Used, error) {
 		all = append(all, u)
 	}
 	return all, nil
+}
+
+// IsKnown reports whether this version can read the feature.
+func (u Used) IsKnown() bool {
+	return slices.ContainsFunc(features, func(f Feature) bool { return f.Name == u.Feature })
+}
+
+// CheckKnown returns an error if a newer version has used a feature that this one lacks.
+func CheckKnown(used []Used) error {
+	for _, u := range slices.Backward(used) {
+		if !u.IsKnown() {
+			return fmt.Errorf("a newer writ (%.60q) has written this ledger, and this version can't read its feature %.60q",
+				u.Since, u.Feature)
+		}
+	}
+	return nil
 }
 
 // recordTimeout is how long an event waits until its feature is recorded. An op must not miss its launch for this, as the

@@ -221,7 +221,9 @@ func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error
 func (s Stream[S]) apply(f *folded[S], rec op.Record, tail op.Tail) error {
 	state, err := s.Fold(f.state, rec)
 	if err != nil {
-		return &op.CorruptStreamError{Stream: s.Name, Revision: rec.Revision, Why: fmt.Sprintf("%s: %v", rec.Type, err)}
+		return &op.CorruptStreamError{
+			Stream: s.Name, Revision: rec.Revision, Why: fmt.Sprintf("%s: %v", rec.Type, err), Newer: op.IsOfNewerVersion(err),
+		}
 	}
 	f.state, f.tail = state, tail
 	return nil
@@ -236,7 +238,7 @@ func (s Stream[S]) redact(err error) error {
 	if errors.As(err, &corrupt) {
 		return &op.CorruptStreamError{
 			Stream: Redacted(s.Nonce, errors.New(corrupt.Stream)), Revision: corrupt.Revision,
-			Why: Redacted(s.Nonce, errors.New(corrupt.Why)),
+			Why: Redacted(s.Nonce, errors.New(corrupt.Why)), Newer: corrupt.Newer,
 		}
 	}
 	return errors.New(Redacted(s.Nonce, err))

@@ -144,18 +144,22 @@ func TailAfter(rec Record) (Tail, error) {
 	return Tail{Next: rec.Revision + 1, Last: rec.ID, Chain: meta.Chain}, nil
 }
 
-// A CorruptStreamError means that no version of this program can have written the stream. Such an operation
+// A CorruptStreamError means that this version of the program can't have written the stream. Such an operation
 // is never run, and never repaired silently.
 type CorruptStreamError struct {
 	Stream   string
 	Revision uint64
 	Why      string
+	Newer    bool // the event is intact, and a newer version has written it
 }
 
 func (e *CorruptStreamError) Error() string {
 	name := clip(e.Stream)
 	if n, ok := strings.CutPrefix(e.Stream, StreamPrefix); ok {
 		name = StreamPrefix + Nonce(n).Short()
+	}
+	if e.Newer {
+		return fmt.Sprintf("a newer writ has written stream %s at revision %d, so upgrade this one: %s", name, e.Revision, e.Why)
 	}
 	return fmt.Sprintf("stream %s corrupt at revision %d: %s", name, e.Revision, e.Why)
 }

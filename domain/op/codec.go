@@ -48,7 +48,7 @@ func Decode(typ string, data []byte) (Event, error) {
 		return nil, fmt.Errorf("%w %q", ErrUnknownEvent, clip(typ))
 	}
 	if err := Unmarshal(data, e); err != nil {
-		return nil, fmt.Errorf("%s: %s", typ, clipError(err))
+		return nil, newDecodeError(typ, err)
 	}
 	return e, nil
 }
@@ -61,11 +61,31 @@ func DecodeAs[E interface{ Type() string }](typ string, data []byte, events ...E
 			continue
 		}
 		if err := Unmarshal(data, e); err != nil {
-			return none, fmt.Errorf("%s: %s", typ, clipError(err))
+			return none, newDecodeError(typ, err)
 		}
 		return e, nil
 	}
 	return none, fmt.Errorf("%w %q", ErrUnknownEvent, clip(typ))
+}
+
+// A decodeError has a short text, and keeps its cause.
+type decodeError struct {
+	text  string
+	cause error
+}
+
+func newDecodeError(typ string, err error) error {
+	return &decodeError{typ + ": " + clipError(err), err}
+}
+
+func (e *decodeError) Error() string { return e.text }
+
+func (e *decodeError) Unwrap() error { return e.cause }
+
+// IsOfNewerVersion reports whether an event can't be decoded because this version lacks its type, or one of its members. Check the
+// event's chain hash first, because damage can look the same.
+func IsOfNewerVersion(err error) bool {
+	return errors.Is(err, ErrUnknownEvent) || errors.Is(err, json.ErrUnknownName)
 }
 
 // clipError limits the length of an error, which may quote a member's name as long as the event.

@@ -97,7 +97,7 @@ func (o *Op) ApplyDecoded(d DecodedRecord) error {
 		return err
 	}
 	corrupt := func(why string) error {
-		return &CorruptStreamError{Stream: stream, Revision: rec.Revision, Why: why}
+		return &CorruptStreamError{Stream: stream, Revision: rec.Revision, Why: why, Newer: IsOfNewerVersion(d.err)}
 	}
 	if d.err != nil {
 		return corrupt(d.err.Error())

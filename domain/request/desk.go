@@ -91,13 +91,13 @@ type Config struct {
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
 // methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
-	restore   restoreProgress
 	cfg       Config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
 	newest    atomic.Uint64 // position of the newest event that this process has appended
 
 	initLock chan struct{} // holds one element while initTerm runs
+	restore  restoreProgress
 
 	mu          sync.Mutex // guards what follows
 	epoch       uint64     // of the term to which the cache belongs; 0: none

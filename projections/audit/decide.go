@@ -24,12 +24,12 @@ const (
 
 // Why decisions can't be repeated. Programs read these texts: they are members of the report.
 const (
-	notRerunPolicy    = "the policy that decided is damaged on record, or was replaced many times before"
+	notRerunPolicy    = "the policy that decided is unreadable on record, or was replaced many times before"
 	notRerunFacts     = "the facts of that moment are not on record, and those of the claim do not decide"
 	notRerunEnvelope  = "a refused writ is on record as a digest only"
 	notRerunUnclaimed = "the claim itself could not be confirmed"
 	notRerunRecycling = "the request that it belongs to is not among these events"
-	notRerunStanding  = "the standing order under which a program ordered it is damaged on record"
+	notRerunStanding  = "the standing order under which a program ordered it is unreadable on record"
 )
 
 // checkClaim repeats the decision about a claim.

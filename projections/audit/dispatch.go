@@ -49,6 +49,7 @@ type auditor struct {
 	prepared              prepared // of the present event
 	alarms, policyChanges Highlights
 	instances             instanceSet // those that events of standbys name
+	newer                 []string    // see Report.NewerFeatures
 
 	policies    chain
 	ledgerChain chain

@@ -79,6 +79,7 @@ func TestAuditAddsUpChangesOfSeveralInstances(t *testing.T) {
 	r := newRecord(t)
 	r.policy("100-199")
 	r.takeOver("first")
+	r.takeOver("accept-rollback") // a command, which has no changes
 	r.takeOver("second")
 	r.seal(change.Digest([]byte(second[2])))
 	for name, c := range map[string]struct {

@@ -30,7 +30,9 @@ func decode[T any](t *tally, e *eventstore.Recorded, typ string) (v T, ok bool) 
 // featureEvent checks a record of a feature that older versions can't read.
 func (w *opsAuditor) featureEvent(e *eventstore.Recorded) {
 	if w.follow(e) {
-		decode[feature.Used](w.tally, e, feature.TypeUsed)
+		if used, ok := decode[feature.Used](w.tally, e, feature.TypeUsed); ok && !used.IsKnown() {
+			w.newer = append(w.newer, SafeLine(used.Feature))
+		}
 	}
 }
 

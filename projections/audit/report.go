@@ -22,6 +22,8 @@ type Report struct {
 	Stopped  string `json:"stopped,omitempty"`
 	// Sound reports whether the audit is complete and has no findings.
 	Sound bool `json:"sound"`
+	// NewerFeatures lists the features of a newer version that the ledger names. Their events cause findings in this version.
+	NewerFeatures []string `json:"newer_features,omitempty"`
 	// Seals is nil without Options.Seals: then nothing shows that the record is whole.
 	Seals *Seals `json:"seals"`
 
@@ -208,7 +210,7 @@ func (a *auditor) report(source string) *Report {
 		Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
 		InFlight: append([]InFlight{}, inFlight[:min(len(inFlight), a.limit)]...), cut: a.cut,
 		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
-		instances: a.instancesOnRecord(),
+		instances: a.instancesOnRecord(), NewerFeatures: a.newer,
 	}
 	if a.today != nil {
 		slices.SortFunc(t.today.refused, func(x, y TodayRefused) int { return cmp.Compare(x.Position, y.Position) })

@@ -98,7 +98,7 @@ func headline(o *op.Op, sound bool) string {
 		}
 	}
 	if !sound {
-		return what + ": its record is damaged, so nothing proves the events after the damage"
+		return what + ": its record is unreadable, so nothing proves the events after the damage"
 	}
 	switch o.State {
 	case op.StateSucceeded:
@@ -225,7 +225,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	}
 	p, err := gate.Compile(l.Policy, e.PolicySerial)
 	if err != nil {
-		return text, append(details, fmt.Sprintf("decided by policy %d, which is damaged on record", e.PolicySerial))
+		return text, append(details, fmt.Sprintf("decided by policy %d, which is unreadable on record", e.PolicySerial))
 	}
 	if e.Standing != nil || e.Class.Recycles() { // that also depended on other records
 		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))

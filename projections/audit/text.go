@@ -26,6 +26,9 @@ func (r *Report) Verdict() string {
 		return fmt.Sprintf("SOUND: %s, and all of them hold", plural(r.Counts.Events, "event", "events"))
 	case n == 0:
 		return fmt.Sprintf("NOT READ TO THE END: nothing was found in the first %s", plural(r.Counts.Events, "event", "events"))
+	case len(r.NewerFeatures) > 0: // which the ledger only claims, so the findings stay
+		return fmt.Sprintf("NOT CHECKED: a newer writ has written this ledger, so audit it with that version. This one has %s",
+			plural(uint64(n), "finding", "findings"))
 	}
 	return fmt.Sprintf("NOT SOUND: %s in %s", plural(uint64(n), "finding", "findings"), plural(r.Counts.Events, "event", "events"))
 }
@@ -39,14 +42,17 @@ func plural(n uint64, one, many string) string {
 
 // OpRows counts the ops by state.
 func (r *Report) OpRows() []Row {
-	o := r.Counts.Ops
+	o, unread := r.Counts.Ops, "damaged"
+	if len(r.NewerFeatures) > 0 {
+		unread = "unreadable for this version"
+	}
 	rows := []Row{
 		{"succeeded", fmt.Sprint(o.Succeeded)},
 		{"failed with an effect, or an unknown one", fmt.Sprint(o.Failed)},
 		{"failed with effect none", fmt.Sprint(o.FailedClean)},
 		{"voided", fmt.Sprint(o.Voided)},
 		{"in flight", fmt.Sprint(o.InFlight)},
-		{"damaged", fmt.Sprint(o.Damaged)},
+		{unread, fmt.Sprint(o.Damaged)},
 	}
 	return append(withoutZeros(rows), Row{"all ops", fmt.Sprint(o.Total)})
 }

@@ -94,7 +94,7 @@ export const unknownRow = o => row({
   about: o.corrupt ? fullStop(o.corrupt) : [
     unknownText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
   ],
-  state: o.corrupt ? 'Record damaged' : 'Outcome unknown',
+  state: o.corrupt ? 'Record unreadable' : 'Outcome unknown',
   small: o.resolutions?.length > 0 ? `${o.resolutions[0].signed_by.length} of ${o.resolutions[0].needed} signed` : time(o.since),
 });
 

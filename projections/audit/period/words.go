@@ -198,7 +198,7 @@ func (row *Operation) State() string {
 	case Unsettled:
 		return "Not ended"
 	case Damaged:
-		return "Record damaged"
+		return "Record unreadable"
 	case Unknown:
 	}
 	return "Unknown"

@@ -97,7 +97,7 @@ export async function show(place, _params, context) {
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide' },
         unreadable > 0 && element('p', { key: 'unreadable' },
-          stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} a damaged record`),
+          stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
         keep.said(),
         again.said(),

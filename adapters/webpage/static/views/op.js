@@ -109,7 +109,7 @@ function leadOf(op, waiting, request) {
 }
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),
-  element('div', {}, element('h2', {}, item.corrupt ? 'Its record is damaged' : 'The outcome is unknown'),
+  element('div', {}, element('h2', {}, item.corrupt ? 'Its record is unreadable' : 'The outcome is unknown'),
     element('p', {},
       item.corrupt ? fullStop(item.corrupt) : [
         'writ can’t find out what happened. ', element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it'),

@@ -124,7 +124,7 @@ function alarmsOf({ halted, halted_remedy: remedy, ops, fenced }) {
   return [
     halted && ['Nothing can run now', `${fullStop(halted)} ${fullStop(remedy ?? '')}`],
     ...ops.filter(o => o.corrupt)
-    .map(o => [`The record of an operation on ${targetText(o)} is damaged`, fullStop(o.corrupt), o.nonce && `#/op/${o.nonce}`]),
+    .map(o => [`The record of an operation on ${targetText(o)} is unreadable`, fullStop(o.corrupt), o.nonce && `#/op/${o.nonce}`]),
     ...fenced.filter(g => g.left_to_people)
     .map(g => [`Remove the protection of ${targetText(g)} yourself`, fullStop(g.detail), `#/op/${g.nonce}`]),
   ].filter(Boolean);

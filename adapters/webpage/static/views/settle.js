@@ -84,7 +84,7 @@ export async function show(place, [nonce, handedOn], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)),
-          element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : unknownText(item))),
+          element('p', { class: 'lead' }, item.corrupt ? 'Its record is unreadable.' : unknownText(item))),
         !state.draft && known(),
         sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
           element('ol', { class: 'list checks' },
@@ -119,7 +119,7 @@ export async function show(place, [nonce, handedOn], context) {
   function choices() {
     if (item.corrupt || !item.revision) {
       return element('p', { key: 'no' },
-        item.corrupt ? `It can’t be settled, because its record is damaged: ${plain(item.corrupt)}`
+        item.corrupt ? `It can’t be settled, because its record is unreadable: ${plain(item.corrupt)}`
           : 'Nothing was sent to Proxmox VE yet. It ends on its own, and there is nothing to settle.');
     }
     if (roles.length === 0) return element('p', { key: 'no' }, 'The policy has no role that settles operations (resolve: true).');

@@ -33,5 +33,5 @@ func TestBinWithUnreadableGuestIsNotEmpty(t *testing.T) {
 	alice := startSite(t, emptyPolicy, "alice").signsIn("alice")
 	alice.meets(`if (path === '/v1/bin') return Response.json({guests: [], storages: [], unreadable: 1}); return real(path, options)`)
 	alice.goes("#/bin")
-	alice.sees("What is in the recycle bin is unknown", "One guest has a damaged record")
+	alice.sees("What is in the recycle bin is unknown", "One guest has an unreadable record")
 }

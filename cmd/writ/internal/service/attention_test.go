@@ -74,7 +74,7 @@ func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
 		junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "GuestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
 		_, err = s.service.Store.Append(s.t.Context(), stream, eventstore.At(head.Revision), junk)
 		s.must(err)
-		want("1 guest has a damaged record")
+		want("1 guest has an unreadable record")
 	})
 }
 

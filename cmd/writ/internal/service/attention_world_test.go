@@ -26,5 +26,5 @@ func TestRequestWithCorruptStreamNeedsAttention(t *testing.T) {
 	if _, err := w.Service.Store.Append(t.Context(), stream, eventstore.At(0), junk); err != nil {
 		t.Fatal(err)
 	}
-	want("1 request has a damaged record")
+	want("1 request has an unreadable record")
 }

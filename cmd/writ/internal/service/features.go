@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/journal"
@@ -18,7 +19,9 @@ func (p enginePart) openFeatures(ctx context.Context, who journal.Identity) even
 	for _, u := range used {
 		names = append(names, u.Feature)
 	}
-	switch {
+	switch newer := feature.CheckKnown(used); {
+	case newer != nil:
+		s.opts.Log.Warn("upgrade this instance", "err", newer)
 	case err != nil: // no reason to keep ops waiting
 		s.opts.Log.Warn("can't check whether older versions can read this ledger", "err", err)
 	case len(names) == 0:
@@ -29,4 +32,9 @@ func (p enginePart) openFeatures(ctx context.Context, who journal.Identity) even
 	return feature.NewStore(s.Store, who, clock.System{}.Now, func(f *feature.Feature) {
 		s.opts.Log.Warn("from here on older versions can't read all of this ledger: see docs/upgrade.md", "feature", f.Name, "what", f.What)
 	})
+}
+
+func (l look) features(ctx context.Context) ([]attention.Entry, error) {
+	used, err := feature.On(ctx, l.service.Store)
+	return attention.OfNewerLedger(feature.CheckKnown(used)), err
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,16 +13,19 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/attempts"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -189,6 +193,58 @@ func TestAcceptedLedgerLeavesTracesOfLostKeeps(t *testing.T) {
 		}
 		if _, _, others, err := c.Host.Access.OwnTokens(t.Context(), c.background.began); err != nil || others != nil {
 			t.Errorf("doctor: got %q, %v; want no foreign tokens", others, err)
+		}
+	})
+}
+
+func TestFreezeHoldsAndStatusWarnsUntilItsTraceIsWritten(t *testing.T) {
+	t.Parallel()
+	s := newLoadSite(t, 2, "")
+	s.nodes = []string{"pve1", "pve2"}
+	s.inBubble(t, func(t *testing.T) {
+		s.must(s.service.started.start(t.Context(), &s.service.vetoes, standingPart{s.service}))
+		listed := func() []attention.Entry {
+			sleep(2 * time.Minute)
+			all, err := look{service: s.service}.vetoes(t.Context())
+			s.must(err)
+			return all
+		}
+		wantEntries(t, listed())
+		setQuorum := func(quorate bool) {
+			for _, node := range s.nodes {
+				s.must(s.sim.Node(node, pvesim.NodeControl{Quorate: &quorate}))
+			}
+		}
+		setQuorum(false)
+		_, err := s.service.StandingDesk.Freeze(t.Context(), "alice", "strange deletes")
+		s.must(err)
+		wantEntries(t, listed(), "no trace on Proxmox VE yet")
+		setQuorum(true)
+		wantEntries(t, listed())
+		if !strings.Contains(s.sim.UserConfig(), "!k-standing-r0-") {
+			t.Error("the host has no trace of the freeze")
+		}
+	})
+}
+
+func TestLedgerOfNewerVersionIsNotCalledDamaged(t *testing.T) {
+	t.Parallel()
+	withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+		c := copyWith(rawEvent{feature.Stream, feature.TypeUsed, `{"feature":"time-travel"}`},
+			rawEvent{"guest-105", "GuestTravelled", `{}`}, rawEvent{"guest-106", bin.TypeOrdered, `{"year":1}`})
+		_, newType := bin.Load(t.Context(), c.Store, "guest-105")
+		_, newMember := bin.Load(t.Context(), c.Store, "guest-106")
+		report, err := audit.Verify(t.Context(), audit.NewStoreReader(c.Store), audit.Options{})
+		c.w.must(err)
+		sources := []attention.Source{{Read: look{service: c.Service}.features}}
+		wantEntries(t, attention.Collect(t.Context(), sources))
+		sources = append(sources, attention.Source{Read: func(context.Context) ([]attention.Entry, error) {
+			return attention.OfBin(nil, 2, time.Time{}), nil
+		}})
+		for _, said := range []any{newType, newMember, fmt.Sprint(report.Verdict(), report.OpRows()), attention.Collect(t.Context(), sources)} {
+			if text := fmt.Sprint(said); !strings.Contains(text, "a newer writ") || strings.Contains(text, "damaged") {
+				t.Errorf("got %s", text)
+			}
 		}
 	})
 }

@@ -222,7 +222,9 @@ func (dr *doctor) checkFeatures(ctx context.Context, store *ledger.Ledger) {
 	for _, u := range used {
 		texts = append(texts, fmt.Sprintf("%s, since %s", u.What, console.Time(u.At)))
 	}
-	switch {
+	switch newer := feature.CheckKnown(used); {
+	case newer != nil:
+		dr.diagnosis.add(Warn, check, "upgrade writ", "%v", newer)
 	case err != nil:
 		dr.diagnosis.add(Fail, check, "writ audit verify", "%v", err)
 	case len(texts) == 0:

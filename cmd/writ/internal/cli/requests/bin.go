@@ -58,7 +58,7 @@ func emptyBinText(partial bool) string {
 }
 
 func unreadableText(guests int) string {
-	return console.Count(guests, "guest has", "guests have") + " a damaged record, and may be in the recycle bin. " +
+	return console.Count(guests, "guest has", "guests have") + " an unreadable record, and may be in the recycle bin. " +
 		"See writ audit verify"
 }
 

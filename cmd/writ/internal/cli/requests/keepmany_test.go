@@ -95,8 +95,8 @@ func TestKeepGoesOnAfterFailure(t *testing.T) {
 
 func TestKeepBySelectionSaysWhatItCouldNotSee(t *testing.T) {
 	for want, list := range map[string]requests.RecycledList{
-		"lacks the scope read":         {Partial: true},
-		"1 guest has a damaged record": {Unreadable: 1},
+		"lacks the scope read":             {Partial: true},
+		"1 guest has an unreadable record": {Unreadable: 1},
 	} {
 		routes := morningRoutes()
 		whole, _ := routes["GET /v1/bin"].(requests.RecycledList)

@@ -120,7 +120,7 @@ func TestRequestsShowThePresentNodeOfAGuestThatWaits(t *testing.T) {
 func TestBinWithUnreadableGuestIsNotEmpty(t *testing.T) {
 	var text strings.Builder
 	binText(&text, requests.RecycledList{Unreadable: 1})
-	if got := text.String(); !strings.Contains(got, "1 guest has a damaged record") || strings.Contains(got, "empty") {
+	if got := text.String(); !strings.Contains(got, "1 guest has an unreadable record") || strings.Contains(got, "empty") {
 		t.Errorf("got:\n%s", got)
 	}
 }

@@ -31,7 +31,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 		return fmt.Errorf("nothing was removed: read the recycle bin: %w", err)
 	}
 	if list.Unreadable > 0 {
-		a.Say("Warning: %s a damaged record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
+		a.Say("Warning: %s an unreadable record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
 			console.Count(list.Unreadable, "guest has", "guests have"))
 	}
 	if len(list.Guests) == 0 {
