@@ -71,6 +71,9 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 		r.Changes = &a.counts
 	}
 	r.ChangesOf = changesOf(a.records, r.instances)
+	if signOfGateway := len(a.records) > 0 || len(r.sealedChanges) > 0 || r.Counts.Clients > 0; !signOfGateway && len(r.instances) == 1 {
+		r.ChangesOf.Missing = []string{} // the report still says that no changes are included
+	}
 	if err != nil {
 		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
 		r.Sound = false

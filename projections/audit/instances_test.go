@@ -105,3 +105,15 @@ func TestAuditAddsUpChangesOfSeveralInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestAuditMissesNoChangesOfLoneInstanceWithoutGateway(t *testing.T) {
+	r := newRecord(t)
+	r.takeOver("first")
+	if got := verifyWithChanges(t, r, nil).ChangesOf; len(got.Missing) != 0 {
+		t.Errorf("without a gateway: got %+v", got)
+	}
+	r.seal(change.Digest([]byte("a change")))
+	if got := verifyWithChanges(t, r, nil).ChangesOf; len(got.Missing) != 1 {
+		t.Errorf("with a sealed change: got %+v", got)
+	}
+}

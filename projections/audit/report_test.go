@@ -281,7 +281,7 @@ func TestWhyOfDamagedOp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(s.Findings) != 1 || s.Findings[0].Kind != audit.Altered || len(s.Steps) != 4 || !strings.Contains(s.Headline, "damaged") {
+	if len(s.Findings) != 1 || s.Findings[0].Kind != audit.Altered || len(s.Steps) != 4 || !strings.Contains(s.Headline, "unreadable") {
 		t.Errorf("got %+v, want one finding and all four steps", s)
 	}
 }

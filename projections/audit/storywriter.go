@@ -98,7 +98,7 @@ func headline(o *op.Op, sound bool) string {
 		}
 	}
 	if !sound {
-		return what + ": its record is unreadable, so nothing proves the events after the damage"
+		return what + ": its record is unreadable, so nothing proves the later events"
 	}
 	switch o.State {
 	case op.StateSucceeded:
