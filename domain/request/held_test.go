@@ -289,3 +289,16 @@ func TestStartRightAfterTheRequestCountsWhateverTheClockDoes(t *testing.T) {
 		})
 	}
 }
+
+func TestStorageDisabledAfterTheReleaseStopsTheDestroy(t *testing.T) {
+	inWeekWorld(t, func(_ *testing.T, w *world) {
+		w.recycle()
+		w.host.OnLook = func() {
+			if w.guest().State == bin.StateDestroying {
+				w.host.Change(105, func(g *op.Observed) { g.Stays = op.VolumeProblems{{Volume: g.Volumes[0], Why: "it is disabled"}} })
+			}
+		}
+		w.passHours(51)
+		w.wantState(bin.StateStranded, "would stay behind")
+	})
+}

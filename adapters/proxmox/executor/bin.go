@@ -26,8 +26,14 @@ func (h *Launcher) openBin(ctx context.Context, t Attempt, p *tokenIssuer) error
 	}
 	if err := openBin(ctx, h.Connection, t); err != nil {
 		p.discard(ctx)
+		err = fmt.Errorf("the protection of the guest in the recycle bin could not be removed: %w", err)
+		// Only a guest that is still protected gets another attempt. Otherwise people may just have removed the protection to keep
+		// it, and closeBin would hide that.
+		if sameConfig(api.ReadAgain(ctx), h.Cluster, t) == nil {
+			return host.Unreached(err)
+		}
 		h.closeBin(ctx, t, p.log) // the write may have taken effect
-		return host.Definite(fmt.Errorf("the protection of the guest in the recycle bin could not be removed: %w", err))
+		return host.Definite(err)
 	}
 	return nil
 }

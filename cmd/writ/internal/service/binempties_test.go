@@ -59,6 +59,17 @@ func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
 	}
 }
 
+func TestDestroyIsRetriedIfTheHostRefusesToLiftTheProtection(t *testing.T) {
+	onDiskSite(t, "twice", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		s.inject(cluster.Fault{Kind: "answer", Status: 500, Reason: "unable to write", Method: "PUT", Path: onPVE1 + "/config", Times: 2})
+		sleep(diskUndo + 5*time.Second)
+		s.wantProtection(true)
+		s.wantOnItsDay("")
+	})
+}
+
 func TestApproversCanAgreeToLeaveADiskBehind(t *testing.T) {
 	onDiskSite(t, "with a new request", func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1")
