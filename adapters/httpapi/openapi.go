@@ -3,6 +3,7 @@ package httpapi
 import (
 	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 func openAPIConfig(version string) huma.Config {
@@ -50,6 +52,15 @@ func openAPIConfig(version string) huma.Config {
 func (a *API) serveOpenAPI() {
 	doc := a.API.OpenAPI()
 	completeOperations(doc)
+	doc.Webhooks = map[string]*huma.PathItem{"notice": {Post: &huma.Operation{
+		OperationID: "notice", Summary: "A notice to a recipient of the type webhook", Tags: []string{"requests"},
+		Description: "It is signed as Standard Webhooks specifies. A repetition has the same Webhook-Id.",
+		Security:    []map[string][]string{{}},
+		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
+			"application/json": {Schema: doc.Components.Schemas.Schema(reflect.TypeFor[notice.Webhook](), true, "")},
+		}},
+		Responses: map[string]*huma.Response{"2XX": {Description: "The recipient has accepted the notice."}},
+	}}}
 	schemas := doc.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")

@@ -2,7 +2,13 @@ package httpapi_test
 
 import (
 	"context"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -16,4 +22,42 @@ func (*fakeDesk) WithPrefix(context.Context, string) ([]op.Nonce, error) { retur
 
 func (*fakeDesk) Preview(context.Context, *gate.Policy) ([]request.StatusChange, error) {
 	return nil, nil
+}
+
+// A movingDesk has an order that waits for 10 seconds, runs for 10 more, and ends.
+type movingDesk struct {
+	*fakeDesk
+	began time.Time
+}
+
+func (d movingDesk) Status(_ context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+	phases := []request.Phase{request.PhaseWaiting, request.PhaseRunning, request.PhaseEnded}
+	return request.Status{Nonce: n, Phase: phases[min(2, time.Since(d.began)/(10*time.Second))]}, nil
+}
+
+func (movingDesk) WithPrefix(_ context.Context, prefix string) ([]op.Nonce, error) {
+	return []op.Nonce{op.Nonce(prefix) + nonce, op.Nonce(prefix+prefix) + nonce}, nil
+}
+
+func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		s := newSite(t, func(c *httpapi.Config) { c.Requests = movingDesk{c.Requests.(*fakeDesk), began} })
+		ask := func(query string, want request.Phase, second time.Duration) string {
+			t.Helper()
+			o := decode[requests.Order](t, s.do(get("/v1/orders/"+string(nonce)+query)))
+			if at := time.Since(began).Truncate(time.Second); o.Phase != want || at != second*time.Second {
+				t.Errorf("%s: got %s after %s, want %s in second %d", query, o.Phase, at, want, second)
+			}
+			return o.Version
+		}
+		first := ask("", request.PhaseWaiting, 0)
+		ask("?wait=3s", request.PhaseWaiting, 3)
+		ask("?wait=1m&seen="+first, request.PhaseRunning, 10)
+		ask("?wait=1m&seen="+first, request.PhaseRunning, 10)
+		ask("?wait=1m", request.PhaseEnded, 20)
+		for _, bad := range []string{"abc", "12345678", string(nonce) + "?wait=1h"} { // too short, ambiguous, too long
+			wantStatus(t, s.do(get("/v1/orders/"+bad)), http.StatusUnprocessableEntity)
+		}
+	})
 }

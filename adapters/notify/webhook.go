@@ -33,26 +33,8 @@ func Webhook(address, secret string, cas *x509.CertPool, now func() time.Time) (
 	return &webhook{poster: p, signer: signer, now: now}, nil
 }
 
-// A webhookBody has the structure that the specification recommends.
-type webhookBody struct {
-	Type      string      `json:"type"`
-	Timestamp time.Time   `json:"timestamp"` // when it happened
-	Data      webhookData `json:"data"`
-}
-
-type webhookData struct {
-	Title   string            `json:"title"`
-	Text    string            `json:"text"`
-	Link    string            `json:"link,omitempty"`
-	Urgent  bool              `json:"urgent"`
-	Details map[string]string `json:"details,omitempty"`
-}
-
 func (w *webhook) Send(ctx context.Context, n notice.Notice) error {
-	body, err := json.Marshal(webhookBody{
-		Type: string(n.Kind), Timestamp: n.At.UTC(),
-		Data: webhookData{Title: n.Title, Text: n.Text, Link: n.Link, Urgent: n.Urgent(), Details: n.Details},
-	}, json.Deterministic(true))
+	body, err := json.Marshal(n.Webhook(), json.Deterministic(true))
 	if err != nil {
 		return &notice.RefusedError{Why: "it can't be encoded as JSON: " + err.Error()}
 	}

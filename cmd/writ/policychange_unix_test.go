@@ -229,6 +229,14 @@ func TestRequestInAnothersNameRecordsTheLogin(t *testing.T) {
 	m.do("approve 105 --yes --key "+key, 0)
 }
 
+func TestPreviewNamesRequestsThatLeaveTheScope(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	m := newTeam(t)
+	m.do("request 105 --reason retired", 0)
+	m.edit("100-999999999", "200-999999999")
+	m.do("setup --recycle-bin 15d --load-draft yes", 2, "the gate will refuse it", "will be stranded")
+}
+
 func TestLongerRecycleBinRequestsGuestsAgain(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)

@@ -257,7 +257,7 @@ func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 		t.Errorf("one more person ends nothing:\n%s", said)
 	}
 	said := s.do("invite ben --second-person yes", 0, "These standing orders will end", "signed by alice",
-		"its standing order ends. The guest will be stranded", "role owner can no longer be met")
+		"The guest will be stranded", "role owner can no longer be met")
 	if strings.Contains(said, "role operator can no longer be met") {
 		t.Errorf("ben will approve as operator:\n%s", said)
 	}

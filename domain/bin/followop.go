@@ -65,7 +65,7 @@ func WasFencedOff(o *op.Op) bool {
 // interruption returns the event for a released order that can be tried again.
 func (g Guest) interruption(l Look) *Interrupted {
 	if attempted := l.Op.Failed != nil && l.Op.Attempt >= g.Attempt; attempted {
-		return &Interrupted{Reason: "its operation could not start yet, and is tried again: " + l.Op.Failed.Message}
+		return &Interrupted{Reason: "its operation could not start yet, and is tried again: " + l.Op.Failed.Cause()}
 	}
 	return &Interrupted{Reason: cmp.Or(l.Failure, "its operation was not submitted yet")}
 }

@@ -185,8 +185,11 @@ func (d *delivery) build(ctx context.Context, makers []builder) (all []Notice, _
 		if err != nil {
 			return nil, err
 		}
-		if d.needs(n) {
-			all = append(all, *n)
+		if !d.needs(n) {
+			continue
+		}
+		if now, holds := d.update(ctx, *n); holds {
+			all = append(all, now)
 		}
 	}
 	return all, nil

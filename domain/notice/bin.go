@@ -59,7 +59,7 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 			"asked_by": w.AskedBy, "by_agent": strconv.FormatBool(w.ByAgent),
 			"state": string(w.Wait.State), "day": w.Wait.Day.UTC().Format(time.RFC3339),
 		},
-		view: view,
+		Nonce: w.Nonce, view: view, ofWait: true,
 	}
 }
 
@@ -86,7 +86,7 @@ func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
 	n := &Notice{
 		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At, Title: nameOf(d) + " was kept, and won't be destroyed",
 		Text:    Plain(e.Reason) + "\nIf it should still go, request that again.",
-		Details: requestDetails(r, d), view: "request/" + string(r.Nonce), alsoFor: Alarm,
+		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}
 	n.Details["state"] = string(bin.StateKept)
 	if r.HasLapsed() {

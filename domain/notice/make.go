@@ -50,7 +50,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), shortNonce(r.Nonce)))
 	return &Notice{
 		ID: waitingID(r), Kind: RequestWaiting, At: r.MadeAt,
-		Title: title, Text: strings.Join(lines, "\n"), Details: requestDetails(r, d),
+		Title: title, Text: strings.Join(lines, "\n"), Details: requestDetails(r, d), Nonce: r.Nonce,
 		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...), member: m,
 	}
 }
@@ -76,14 +76,15 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	}
 	d.Class, d.Target = h.Class, h.Target
 	n := &Notice{
-		ID: "op-" + h.OpID + "-ended", At: h.At,
-		Details: map[string]string{"op": h.OpID, "class": string(h.Class), "target": h.Target.String()},
+		ID: "op-" + h.OpID + "-ended", At: h.At, Nonce: h.Nonce,
+		Details: map[string]string{"op": h.OpID, "request": h.Nonce.Short(), "class": string(h.Class), "target": h.Target.String()},
 		view:    "op/" + string(h.Nonce),
 	}
 	switch e := e.(type) {
 	case *op.Succeeded:
 		n.Kind, n.Title = OpSucceeded, outcomeText(d, "was")
 		if len(e.Residue) > 0 {
+			n.Title += ", but disks were left behind"
 			n.Text = "Proxmox VE left behind: " + strings.Join(e.Residue, ", ")
 			break
 		}
@@ -93,7 +94,7 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 		verb := map[op.Effect]string{op.EffectNone: "was not", op.EffectPartial: "was only partly"}[e.Effect]
 		n.Kind = OpFailed
 		n.Title = outcomeText(d, cmp.Or(verb, "may have been"))
-		n.Text = Plain(e.Message)
+		n.Text, n.cause = Plain(e.Message), Plain(e.Cause())
 		n.Details["effect"] = string(e.Effect)
 	default:
 		return nil
@@ -141,10 +142,11 @@ func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, s
 		title = outcomeText(d, "may have been")
 	}
 	return Notice{
-		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since,
+		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since, Nonce: n,
 		Title:   title,
 		Text:    capitalize(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + shortNonce(n),
-		Details: map[string]string{"op": opID}, view: "op/" + string(n), people: append([]string{}, resolvers...),
+		Details: map[string]string{"op": opID, "request": n.Short()},
+		view:    "op/" + string(n), people: append([]string{}, resolvers...),
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // A Kind says what a notice is about. Webhooks contain it.
@@ -18,25 +21,27 @@ type Kind string
 
 // The kinds.
 const (
-	RequestWaiting Kind = "request.waiting" // people can sign
-	RequestExpired Kind = "request.expired" // its op never ran
-	OpSucceeded    Kind = "op.succeeded"    // a signed op has succeeded
-	OpFailed       Kind = "op.failed"       // a signed op has failed, perhaps after a part of its effect
-	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
-	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
-	Alarm          Kind = "alarm"           // something needs attention, such as a destroy without an op
-	AlarmCleared   Kind = "alarm.cleared"   // the cause of an alarm is gone; only for recipients of that alarm
-	PolicyChanged  Kind = "policy.changed"  // every recipient gets it
-	HostChanged    Kind = "host.changed"    // the host runs another major or minor version
-	Seal           Kind = "seal"            // the daily one, for recipients that name this kind
-	Test           Kind = "test"            // sent by hand, or to a recipient that has lost a notice
+	RequestWaiting  Kind = "request.waiting"  // people can sign
+	RequestExpired  Kind = "request.expired"  // its op never ran
+	OpSucceeded     Kind = "op.succeeded"     // a signed op has succeeded
+	OpFailed        Kind = "op.failed"        // a signed op has failed, perhaps after a part of its effect
+	GuestRecycled   Kind = "guest.recycled"   // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
+	GuestKept       Kind = "guest.kept"       // for programs, and for recipients that name this kind
+	RequestDeclined Kind = "request.declined" // the same
+	OpUnresolved    Kind = "op.unresolved"    // people have to find out how an op ended
+	Alarm           Kind = "alarm"            // something needs attention, such as a destroy without an op
+	AlarmCleared    Kind = "alarm.cleared"    // the cause of an alarm is gone; only for recipients of that alarm
+	PolicyChanged   Kind = "policy.changed"   // every recipient gets it
+	HostChanged     Kind = "host.changed"     // the host runs another major or minor version
+	Seal            Kind = "seal"             // the daily one, for recipients that name this kind
+	Test            Kind = "test"             // sent by hand, or to a recipient that has lost a notice
 )
 
 // Kinds returns the kinds that a recipient can choose.
 func Kinds() []Kind {
 	return []Kind{
 		RequestWaiting, RequestExpired, OpSucceeded, OpFailed, GuestRecycled,
-		OpUnresolved, Alarm, PolicyChanged, HostChanged, Seal,
+		OpUnresolved, Alarm, PolicyChanged, HostChanged, Seal, GuestKept, RequestDeclined,
 	}
 }
 
@@ -50,6 +55,9 @@ type Notice struct {
 	Link  string // where to look; empty if there is no page
 	// Details are for programs.
 	Details map[string]string
+	// Nonce names the order that it is about, if any. Status is that order's when the notice is sent; nil if it can't be read.
+	Nonce  op.Nonce
+	Status *request.Status
 
 	view   string   // the web page's view to link to; empty: the first one
 	people []string // who can act on it; nil: it concerns everybody
@@ -62,6 +70,10 @@ type Notice struct {
 	alsoFor Kind
 	// repeats is the id of a notice that says the same. People who got that one don't get this one.
 	repeats string
+	// ofWait: it describes the present state of a waiting guest, so it is wrong once the guest has left.
+	ofWait bool
+	// cause is the text of a failed op without the advice to order it again.
+	cause string
 }
 
 // Urgent reports whether a person has to act.

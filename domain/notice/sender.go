@@ -11,6 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -48,6 +50,10 @@ type Config struct {
 	Page string
 	// Make returns the notice of an event, if there is one and it still matters, or nil.
 	Make func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
+	// MakeStep is Make for [OfStep] and [OfDecline]. Recipients that want its notice get that instead. Optional.
+	MakeStep func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
+	// Status reads the status of an order. Optional.
+	Status func(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
 	// End returns the end of the ledger.
 	End func(ctx context.Context) (eventstore.Cursor, error)
 	// Streams selects the events for Make.
@@ -214,7 +220,7 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 	d.reading = &i.at
 	defer func() { d.reading = nil }()
 	if i.event != nil {
-		if err := d.sendOrHold(ctx, func(ctx context.Context) (*Notice, error) { return d.cfg.Make(ctx, *i.event) }); err != nil {
+		if err := d.sendOrHold(ctx, func(ctx context.Context) (*Notice, error) { return d.noticeOf(ctx, *i.event) }); err != nil {
 			return err
 		}
 		d.unsaved++

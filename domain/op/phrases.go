@@ -50,10 +50,16 @@ func Unexpected(member, signed, found string) Obstacle {
 // NothingSent follows the cause in the message of an op that failed before its launch. Advice may follow it.
 const NothingSent = "; nothing was sent"
 
-// Cause returns the message without NothingSent and the advice after it.
+// The advice that ends the message of an attempt without an effect. It is wrong while the service itself tries the order again.
+const (
+	AdviceOrderAgain   = "Order it again if you still want it"
+	AdviceDeliverAgain = "Deliver the writ again"
+)
+
+// Cause returns the message without NothingSent and without advice.
 func (e *Failed) Cause() string {
 	cause, _, _ := strings.Cut(e.Message, NothingSent)
-	return cause
+	return strings.TrimSuffix(strings.TrimSuffix(cause, ". "+AdviceOrderAgain), ". "+AdviceDeliverAgain)
 }
 
 // SoItWasKept is in the reason with which the service voids the order of a guest that is in use again.

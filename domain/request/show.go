@@ -226,7 +226,7 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 // addWait adds the wait of the request's guest. People who keep the guest learn what it may have lost.
 func (d *Desk) addWait(ctx context.Context, r *Request, g bin.Guest) {
 	r.Wait = d.keeper.WaitOf(ctx, g)
-	if kept := g.State == bin.StateKept || g.State == bin.StateLeaving; kept && r.Status != nil && r.Status.Damage != nil {
+	if r.Status != nil && r.Status.GuestKept() && r.Status.Damage != nil {
 		r.Wait.Why += "; " + r.Status.Damage.String()
 		r.Wait.Remark = strings.TrimPrefix(r.Wait.Remark+"; "+r.Status.Damage.String(), "; ")
 	}

@@ -53,15 +53,6 @@ const (
 	OutcomeCanceled  Outcome = "canceled" // by the service, for another reason
 )
 
-// StatusWords returns all phases and outcomes.
-func StatusWords() []string {
-	return []string{
-		string(PhasePreparing), string(PhaseWaiting), string(PhaseRunning), string(PhaseStranded), string(PhaseEnded),
-		string(OutcomeSucceeded), string(OutcomeFailed), string(OutcomeKept), string(OutcomeDeclined), string(OutcomeReplaced),
-		string(OutcomeExpired), string(OutcomeRefused), string(OutcomeVanished), string(OutcomeCanceled),
-	}
-}
-
 // A Status says where an order is. An order is everything under one nonce: a call at the gateway, a request, the wait of its guest,
 // and an op. [StatusOf] computes the status for all readers. Its JSON is published, in the HTTP API and in webhooks.
 type Status struct {
@@ -106,6 +97,9 @@ func (s Status) Is(word string) bool { return word == string(s.Phase) || word ==
 
 // IsOver reports whether the order has ended, or is stranded.
 func (s Status) IsOver() bool { return s.Phase == PhaseEnded || s.Phase == PhaseStranded }
+
+// GuestKept reports whether the order's wait has ended with a keep, perhaps under a newer order.
+func (s Status) GuestKept() bool { return s.Guest == bin.StateKept || s.Guest == bin.StateLeaving }
 
 // Version returns a text that changes with the status. It ignores a RunsAt that only follows the clock.
 func (s Status) Version() string {

@@ -111,7 +111,7 @@ func (in *Streams) addWait(s *Status) {
 	if g.Left != nil {
 		s.Guest = bin.StateKept // even if it has vanished since
 	}
-	if s.Guest == bin.StateKept || s.Guest == bin.StateLeaving {
+	if s.GuestKept() {
 		s.KeptBy = callerOrNone(in.keep().By)
 	}
 	if i := slices.Index(g.Replaced, s.Nonce); i >= 0 {
@@ -177,7 +177,7 @@ func (in *Streams) endByWait(s *Status) bool {
 		s.end(OutcomeReplaced, at, "a newer request replaces it")
 	case g.Request == "":
 		return false
-	case s.Guest == bin.StateKept || s.Guest == bin.StateLeaving || beingKept:
+	case s.GuestKept() || beingKept:
 		k := in.keep()
 		s.end(OutcomeKept, k.At, k.Reason)
 		s.EndedBy = callerOrNone(k.By)

@@ -72,6 +72,23 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 	return nil, nil //nolint:nilnil // no notification
 }
 
+// StepOf is notice.Config.MakeStep.
+func (f Ledger) StepOf(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
+	if n, ok := request.NonceOfStream(string(e.Stream)); ok && e.Type == request.TypeWithdrawn {
+		return f.noticeOfRequest(ctx, n, notice.OfDecline)
+	}
+	if !slices.Contains([]string{bin.TypeBegan, bin.TypeDayMoved, bin.TypeStranded, bin.TypeFailed, bin.TypeKept}, e.Type) {
+		return nil, nil //nolint:nilnil // no notification
+	}
+	event, err := bin.Decode(e.Type, e.Data)
+	if err != nil {
+		return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
+	}
+	return f.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
+		return notice.OfStep(event, r, d)
+	})
+}
+
 // undoOf returns the undo of a standing order; 0 if there is none, or it can't be read.
 func undoOf(ctx context.Context, book *standing.Book, order op.Nonce) time.Duration {
 	if order == "" {

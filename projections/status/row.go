@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -129,6 +130,9 @@ func (r *row) follow(rec projections.Event) {
 		r.UPID = e.UPID
 	case *op.Succeeded:
 		r.Effect = e.Evidence.Effect
+		if len(e.Residue) > 0 {
+			r.Message = text.Clip("left behind: "+strings.Join(e.Residue, ", "), maxMessage)
+		}
 	case *op.Failed:
 		r.Effect = e.Effect
 		r.Kind = e.Kind

@@ -42,8 +42,5 @@ export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
 // isAboutBackups reports whether a gap in a plan may hide backups.
 export const isAboutBackups = gap => gap.what.startsWith('backups');
 
-// saysKept reports whether the service ended an operation with this reason because it kept the guest.
-export const saysKept = (reason = '') => reason.includes('so it was kept');
-
 // isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
 export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');

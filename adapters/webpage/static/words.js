@@ -3,7 +3,7 @@
 import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
-import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, saysKept } from './phrases.js';
+import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
 import { rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
 
@@ -69,23 +69,34 @@ export function newsText(op, unknown = false) {
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText(op))} was protected`;
   if (op.state === 'voided' && isKept(op)) return `${sentence(targetText(op))} was kept`;
+  if (isRetried(op)) return `${what} was not ${how} yet`;
   return {
     succeeded: `${what} was ${how}`,
-    voided: `${what} will not be ${how}`,
+    voided: `${orderText(op)}: ${endOf(op).news}`,
     approved: `${what} will be ${how}`,
     failed: { none: `${what} was not ${how}`, partial: `${what} was only partly ${how}` }[op.effect] ?? `${what} was ${how}, with errors`,
   }[op.state] ?? `${what} is being ${how}`;
 }
 
-// isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again. Only
-// the newest request for a guest has its recorded state. An AI agent's request only makes a guest wait with an approval.
-export function isKept(op) {
-  if (!op.set_aside) return false;
-  if (op.wait) return ['leaving', 'kept'].includes(op.wait.state);
-  const neverWaited = op.by_agent && op.approvals?.length === 0;
-  if (op.at_once || neverWaited) return false;
-  return Boolean(op.ended_by) || saysKept(op.detail ?? op.why);
-}
+// How an order that never ran has ended, by its status. These speak of the request: another one can still destroy the target.
+const ends = {
+  kept: { word: 'Kept' },
+  declined: { word: 'Declined', news: 'the request was declined' },
+  replaced: { word: 'Replaced', news: 'the request was replaced' },
+  expired: { word: 'Expired', news: 'the request expired' },
+  refused: { word: 'Refused', news: 'the request was refused' },
+  canceled: { word: 'Canceled', news: 'the request was canceled' },
+  vanished: { word: 'Vanished', news: 'it was already gone' },
+  stranded: { word: 'Stranded', news: 'the request can’t run any more' },
+};
+
+const endOf = ({ status }) => ends[status?.outcome ?? status?.phase] ?? { word: 'Ended', news: 'the request has ended' };
+
+// isKept reports whether an order ended because its guest was kept.
+export const isKept = op => endOf(op) === ends.kept;
+
+// isRetried reports whether an attempt couldn't start, and the order still stands.
+export const isRetried = op => op.state === 'failed' && op.status?.phase === 'waiting';
 
 function isUnknown(op) {
   const effectUnknown = op.state === 'failed' && op.effect === 'unknown';
@@ -97,12 +108,13 @@ export function outcomeOf(op, unknown = false) {
   if (unknown || isUnknown(op)) return { word: 'Unknown', sign: 'unknown', colour: 'look' };
   if (isBlocked(op)) return { word: 'Blocked', sign: 'shield', colour: 'safe' };
   if (op.state === 'voided' && isKept(op)) return { word: 'Kept', sign: 'kept', colour: 'safe' };
+  if (isRetried(op)) return { word: 'Waiting', sign: 'running', colour: 'quiet' };
   return {
     succeeded: recycling[op.class]?.is ?? {
       word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet',
     },
     failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
-    voided: { word: op.ended_by ? 'Declined' : 'Ended', sign: 'withdrawn', colour: 'quiet' },
+    voided: { word: endOf(op).word, sign: 'withdrawn', colour: 'quiet' },
   }[op.outcome === 'withdrawn' ? 'voided' : op.state] ?? { word: 'Running', sign: 'running', colour: 'quiet' };
 }
 
@@ -161,6 +173,7 @@ export function interruptionOf({ class: name, plan: { stops } }) {
 // name that the guest had when people signed.
 export function whyText(op, before) {
   if (op.state === 'voided') return op.ended_by ? quotedReason(op.detail) : fullStop(op.detail ?? '');
+  if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (isBlocked(op)) {
     if (obstaclesIn(op.detail).some(isAnotherGuest)) {

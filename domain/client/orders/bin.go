@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/text"
@@ -18,67 +16,45 @@ import (
 // waits that long. The task then never changes, whatever happens to the guest, like a task of the host.
 
 // clientView returns a task as its client sees it.
-func (d *Desk) clientView(ctx context.Context, t Task) Task {
-	at, err := d.recycledAt(ctx, t)
-	switch {
-	case err != nil:
-		return Task{Order: t.Order, Phase: Running} // as in task
-	case at.IsZero():
+func (t Task) clientView() Task {
+	if t.recycledAt.IsZero() {
 		return t
 	}
-	t = Task{Order: t.Order, recycled: true}
-	t.end(OK, at)
-	return t
+	return Task{Order: t.Order, Phase: Ended, Exit: OK, EndAt: t.recycledAt, recycled: true}
 }
 
-// recycledAt returns when an order has put its guest into the recycle bin; zero if it hasn't.
-func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
-	o := t.Order
-	if o.Intent.Class != op.GuestDestroy || o.Needless || t.untried {
-		return time.Time{}, nil
+// clientTask returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.
+func (d *Desk) clientTask(ctx context.Context, o *client.Order) Task {
+	if t := d.cachedProgress(o).task.clientView(); t.recycled {
+		return t
 	}
-	d.mu.Lock()
-	at, known := d.recycled[o.Nonce]
-	d.mu.Unlock()
-	if known {
-		return at, nil
+	return d.task(ctx, o).clientView()
+}
+
+// Recycled reports whether the task has ended with its guest in the recycle bin.
+func (t Task) Recycled() bool { return t.recycled }
+
+// KeptNote returns a few words for the row of a task whose guest was kept after it went into the recycle bin; "" for other tasks.
+func (d *Desk) KeptNote(ctx context.Context, t Task) (string, error) {
+	if !t.recycled {
+		return "", nil
 	}
-	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
+	p, err := d.progressOf(ctx, t.Order)
+	return p.keptNote, err
+}
+
+func keptNote(s request.Status) string {
+	fate := ", not destroyed"
+	if s.Damage != nil {
+		fate = ", but half destroyed: see the log"
+	}
 	switch {
-	case errors.Is(err, request.ErrNotFound):
-		known = host.Succeeded(t.Exit) // under a standing order
-	case err != nil:
-		return at, err
-	case r.SetAside == "" || r.AtOnce:
-		known = true
-	default:
-		stay, err := bin.LoadStay(ctx, d.cfg.Store, r.SetAside)
-		if err != nil {
-			return at, err
-		}
-		g, err := d.loadGuest(ctx, o.Intent.Target.Owner())
-		if err != nil {
-			return at, err
-		}
-		// The guest's stream hides it from its tool, and records the marks a moment after the stay does.
-		entering := g.Order.SetAside == r.SetAside && g.State == bin.StateEntering && !g.Removed()
-		known = stay.SetAside != nil && !entering
-		if known {
-			at = stay.SetAside.At
-		}
-		if known && at.Before(o.At) {
-			at = o.At // it was there already
-		}
+	case !s.GuestKept():
+		return ""
+	case s.KeptBy == "":
+		return "kept" + fate
 	}
-	if known {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if len(d.recycled) >= maxDone {
-			clear(d.recycled)
-		}
-		d.recycled[o.Nonce] = at
-	}
-	return at, nil
+	return "kept by " + personOf(s.KeptBy) + fate
 }
 
 // binRefusal returns a refusal that says where a guest is, if it is in the recycle bin.
@@ -127,17 +103,6 @@ func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string
 		return "", nil //nolint:nilerr // it is kept, and the page shows whether it is protected
 	}
 	return cmp.Or(r.Wait.Remark, "writ is removing the protection"), nil
-}
-
-// clientTask returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.
-func (d *Desk) clientTask(ctx context.Context, o *client.Order) Task {
-	d.mu.Lock()
-	recycled := !d.recycled[o.Nonce].IsZero()
-	d.mu.Unlock()
-	if recycled {
-		return d.clientView(ctx, Task{Order: o})
-	}
-	return d.clientView(ctx, d.task(ctx, o))
 }
 
 // stateOf describes the recorded state of a request's guest.

@@ -82,6 +82,12 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	for _, line := range lines {
 		log = append(log, text.Minute(line.at)+": "+line.text)
 	}
+	if s := r.Status; s != nil && s.GuestKept() && s.Damage != nil {
+		if !reader.SeesGuests { // as in describe
+			s.Damage.Finding = "check them before you use it"
+		}
+		log = append(log, s.Damage.String())
+	}
 	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
 		log = append(log, "the guest has left the recycle bin since")
 	}

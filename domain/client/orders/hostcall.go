@@ -264,19 +264,6 @@ func takenBy(c op.Call, v op.VolumeSeen) string {
 	return ""
 }
 
-// waitingText describes a task whose request is open.
-func (d *Desk) waitingText(t *Task, r request.Request) {
-	t.Phase = Waiting
-	if r.StandingOrder != "" {
-		return // it only waits for its guest to enter the recycle bin
-	}
-	t.Waits = d.WaitsFor(r.Nonce)
-	t.awaitsCall = t.Order.Intent.About().SubmittedByCaller && r.Missing == ""
-	if t.awaitsCall {
-		t.Waits = "approved: do the same again to carry it out"
-	}
-}
-
 // whenItRuns is for the log of a task that waits for approval.
 func whenItRuns(in op.Intent) string {
 	if in.About().SubmittedByCaller {

@@ -83,7 +83,7 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 			if ended = e.Kind != op.KindInterrupted; ended {
 				log = append(log, LastLine(e.Message))
 			} else {
-				log = append(log, e.Message)
+				log = append(log, e.Cause())
 			}
 		}
 	}

@@ -121,26 +121,19 @@ type Desk struct {
 	cancel     context.CancelFunc
 	active     sync.WaitGroup
 
-	mu   sync.Mutex
-	busy map[op.Nonce]chan struct{} // orders that are being prepared; closed at the end
-	done map[op.Nonce]Task          // tasks that have done what was ordered, which stays so
-	// recycled says when orders have put their guests into the recycle bin; zero: never.
-	recycled map[op.Nonce]time.Time
-	origins  map[op.Nonce]origin
-	stays    map[op.Nonce]stay
-	past     map[op.Nonce]pastOrder
+	mu      sync.Mutex
+	busy    map[op.Nonce]chan struct{} // orders that are being prepared; closed at the end
+	settled map[op.Nonce]progress      // see progressOf
+	origins map[op.Nonce]origin
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
 func NewDesk(ctx context.Context, cfg Config) *Desk {
 	d := &Desk{
-		cfg:      cfg,
-		busy:     make(map[op.Nonce]chan struct{}),
-		done:     make(map[op.Nonce]Task),
-		recycled: make(map[op.Nonce]time.Time),
-		origins:  make(map[op.Nonce]origin),
-		stays:    make(map[op.Nonce]stay),
-		past:     make(map[op.Nonce]pastOrder),
+		cfg:     cfg,
+		busy:    make(map[op.Nonce]chan struct{}),
+		settled: make(map[op.Nonce]progress),
+		origins: make(map[op.Nonce]origin),
 	}
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d
@@ -224,7 +217,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		return Task{}, err
 	}
 	if t.Phase == Waiting {
-		if t := d.clientView(ctx, t); t.recycled && by.Page && w.obstacle != nil {
+		if t := t.clientView(); t.recycled && by.Page && w.obstacle != nil {
 			return Task{}, w.obstacle // the page shows nothing for a task that it already lists
 		} else if t.recycled {
 			return t, nil

@@ -22,7 +22,9 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/viewtest"
 )
 
 const ledgerID = "3f9c2ab41d6e4a70"
@@ -116,11 +118,24 @@ func (w *world) Order(_ context.Context, a standing.ClientOp) (job.Answer, error
 	if w.covers != nil {
 		return job.Answer{}, w.covers
 	}
-	w.applied[a.Nonce] = true
+	w.apply(a.Nonce)
 	return job.Answer{Outcome: job.InFlight, Nonce: a.Nonce}, nil
 }
 
-func (w *world) Make(_ context.Context, _ request.Caller, a request.Spec) (request.Request, error) {
+// apply records that an op has succeeded.
+func (w *world) apply(n op.Nonce) {
+	if w.applied[n] {
+		return
+	}
+	w.applied[n] = true
+	s, now := viewtest.NewStory(w.t, w.store, n), time.Now().UTC()
+	s.At(now).Started()
+	s.At(now).Launching()
+	s.At(now).Running("UPID:1")
+	s.At(now).Succeeded()
+}
+
+func (w *world) Make(_ context.Context, by request.Caller, a request.Spec) (request.Request, error) {
 	time.Sleep(w.takes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -139,6 +154,9 @@ func (w *world) Make(_ context.Context, _ request.Caller, a request.Spec) (reque
 	}
 	if why := a.Means(seen); why != "" {
 		return request.Request{}, &request.RefusedError{Why: why}
+	}
+	if _, made := w.asked[a.Nonce]; !made {
+		requesttest.NewStory(w.t, w.store, a.Nonce).At(time.Now().UTC()).Made(by.Name, by.Name)
 	}
 	w.asked[a.Nonce] = a
 	return request.Request{}, nil
@@ -522,7 +540,7 @@ func TestALateVolumeDeleteWaitsForPeople(t *testing.T) {
 				w.t.Fatal(err)
 			}
 			for n := range w.asked {
-				w.applied[n] = true
+				w.apply(n)
 			}
 		}, runs: true},
 	} {

@@ -98,7 +98,7 @@ func (d *Desk) originOf(ctx context.Context, n op.Nonce) (origin, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.origins) >= maxDone {
+	if len(d.origins) >= maxCached {
 		clear(d.origins)
 	}
 	d.origins[n] = o

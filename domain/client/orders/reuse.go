@@ -64,7 +64,7 @@ func (d *Desk) otherUse(
 		if !endsUse || o.Nonce == current {
 			continue
 		}
-		earlier, err := d.pastOf(ctx, o)
+		earlier, err := d.progressOf(ctx, o)
 		if err != nil {
 			return nil, unavailable("an earlier call can't be read: %v; nothing was done", err)
 		}

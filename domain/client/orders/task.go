@@ -1,7 +1,6 @@
 package orders
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/text"
@@ -51,6 +48,8 @@ type Task struct {
 	awaitsCall bool
 	// recycled: it has ended with its guest in the recycle bin.
 	recycled bool
+	// recycledAt is when the order put its guest there; zero if it hasn't.
+	recycledAt time.Time
 	// untried: it has reached neither people nor a standing order.
 	untried bool
 	// namesOthers: see NamesOthers.
@@ -97,7 +96,7 @@ func (d *Desk) Task(ctx context.Context, clientName, upid string) (Task, error) 
 	case o == nil:
 		return Task{}, ErrNoTask
 	}
-	return d.clientView(ctx, d.task(ctx, o)), nil
+	return d.clientTask(ctx, o), nil
 }
 
 // Tasks returns the orders of a client, the newest first, except those that came to nothing.
@@ -108,8 +107,8 @@ func (d *Desk) Tasks(ctx context.Context, clientName string, most int) ([]Task, 
 	}
 	var tasks []Task
 	for _, o := range all {
-		if t := d.task(ctx, o); t.Phase != Preparing || d.isPreparing(o.Nonce) {
-			tasks = append(tasks, d.clientView(ctx, t))
+		if t := d.clientTask(ctx, o); t.Phase != Preparing || d.isPreparing(o.Nonce) {
+			tasks = append(tasks, t)
 		}
 	}
 	return tasks, nil
@@ -130,107 +129,10 @@ func (d *Desk) TasksWith(ctx context.Context, clientName string, is func(upid st
 	return tasks, nil
 }
 
-// task returns an order's state from the records of its op and its request. If they can't be read,
-// the task counts as running: otherwise the client would order again.
-func (d *Desk) task(ctx context.Context, o *client.Order) Task {
-	d.mu.Lock()
-	t, known := d.done[o.Nonce]
-	d.mu.Unlock()
-	if known {
-		return t
-	}
-	t = d.readTask(ctx, o)
-	if host.Succeeded(t.Exit) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if len(d.done) >= maxDone {
-			clear(d.done) // they are read again
-		}
-		d.done[o.Nonce] = t
-	}
-	return t
-}
-
-// maxDone bounds the tasks that are remembered as done: lists of tasks are asked for every few
-// seconds.
-const maxDone = 10_000
-
-func (d *Desk) readTask(ctx context.Context, o *client.Order) Task {
-	t := Task{Order: o, Phase: Running}
-	if o.Needless {
-		t.end(OK, o.At)
-		return t
-	}
-	a := d.cfg.Engine.Status(ctx, o.Nonce)
-	switch a.Outcome { //nolint:exhaustive // the others are answers to a submission
-	case job.Unknown:
-		return d.taskWithoutOp(ctx, t)
-	case job.Unavailable, job.Corrupt:
-	case job.Succeeded, job.AlreadyApplied:
-		exit := OK
-		if host.Succeeded(a.ExitStatus) {
-			exit = a.ExitStatus
-		}
-		t.end(exit, a.Since)
-	case job.Failed:
-		if a.Failure.Kind == op.KindInterrupted {
-			if r := d.taskWithoutOp(ctx, t); r.Phase == Waiting {
-				return r // it is tried again
-			}
-		}
-		t.end(a.Detail, a.Since)
-		t.namesOthers = namesOthers(a.Failure.Kind, a.Failure.Evidence)
-		t.untouched = a.Failure.Effect == op.EffectNone
-		if t.untouched && !o.Intent.About().SubmittedByCaller { // which needs a new approval
-			t.attempts = a.Attempt
-			r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
-			if err == nil && r.State == request.StateSubmitted { // or else a standing order had let it run
-				t.approved = r.ExpiresAt
-			}
-		}
-	case job.Voided:
-		if r := d.taskWithoutOp(ctx, t); r.Phase == Ended {
-			return r // which knows who has refused it
-		}
-		t.end(a.Detail, a.Since)
-		t.Until = a.Since.Add(rememberRefusal)
-	}
-	return t
-}
-
 func (t *Task) end(exit string, at time.Time) {
 	t.Phase = Ended
 	t.Exit = exit
 	t.EndAt = at
-}
-
-// taskWithoutOp returns the state of an order that has no op yet.
-func (d *Desk) taskWithoutOp(ctx context.Context, t Task) Task {
-	// While an order is being judged again, its old refusal doesn't count. Ask first, as the judgement may end in a request.
-	isRefused := t.Order.Refused != nil && !d.isPreparing(t.Order.Nonce)
-	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: t.Order.Client, ReadsAll: true}, t.Order.Nonce)
-	t.untried = errors.Is(err, request.ErrNotFound)
-	switch {
-	case t.untried && isRefused:
-		t.end(t.Order.Refused.Why, t.Order.Refused.At)
-		t.Until = t.Order.Refused.Until
-	case t.untried:
-		t.Phase = Preparing
-	case err != nil, r.State == request.StateSubmitted:
-	case r.State == request.StateOpen:
-		d.waitingText(&t, r)
-	case r.State == request.StateExpired:
-		t.end("it was not approved in time", r.EndedAt)
-	case r.EndedBy == t.Order.Client: // the client may order again
-		t.end(personOf(r.EndedBy)+" withdrew the request", r.EndedAt)
-	default:
-		if r.SetAside != "" && r.State == request.StateWithdrawn {
-			r.Why = reasonOfKeep(r.Why)
-		}
-		t.end(withReason("refused by "+cmp.Or(r.EndedBy, "writ"), r.Why), r.EndedAt)
-		t.Until = r.EndedAt.Add(rememberRefusal)
-	}
-	return t
 }
 
 // Withdraw withdraws an order that waits for approval. Ops that have begun can't be stopped.

@@ -157,12 +157,12 @@ func (j *Job) pause(first, most time.Duration, again Command) Command {
 // retryAdvice tells people what to do after an attempt without an effect.
 func (j *Job) retryAdvice() string {
 	if j.op.Started != nil && (j.op.Started.Keyless || j.op.Started.Standing != nil) {
-		return "Order it again if you still want it"
+		return op.AdviceOrderAgain
 	}
 	if j.sub.Intent.About().SubmittedByCaller {
 		return "Repeat the call"
 	}
-	return "Deliver the writ again"
+	return op.AdviceDeliverAgain
 }
 
 func (j *Job) finish(a Answer) Command {

@@ -7,7 +7,7 @@ import { decodeObstacle, differenceOf } from '../phrases.js';
 import { unknownText } from '../rows.js';
 import { withReadersTimes } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
-import { capital, fullStop, isBlocked, isKept, named, newsText, plain, targetText, whyText } from '../words.js';
+import { capital, fullStop, isBlocked, isKept, isRetried, named, newsText, plain, targetText, whyText } from '../words.js';
 
 const over = ['succeeded', 'failed', 'voided'];
 
@@ -29,7 +29,7 @@ export async function show(place, [nonce], context) {
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
     draw(op, waiting);
     if (op.state === 'succeeded') verify(() => draw(op, waiting));
-    return !over.includes(op.state);
+    return !over.includes(op.state) || isRetried(op);
   });
 
   // verify asks once whether the backup that is left is intact: a Proxmox Backup Server knows.
@@ -47,13 +47,10 @@ export async function show(place, [nonce], context) {
     const started = events.find(e => e.type === 'OpStarted')?.data;
     const failed = events.findLast(e => e.type === 'OpFailed')?.data;
     const op = {
-      class: request?.class,
-      target: request?.target,
-      name: request?.name,
-      set_aside: request?.set_aside,
-      ended_by: request ? request.ended_by : events.find(e => e.type === 'OpVoided')?.data?.voided_by,
-      wait: request?.wait,
-      at_once: request?.at_once,
+      class: answer.status?.class,
+      target: answer.status?.target,
+      name: answer.status?.name,
+      ended_by: answer.status?.ended_by,
       ...answer,
       params: started?.intent?.params,
       kind: failed?.kind,

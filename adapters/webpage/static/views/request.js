@@ -125,7 +125,9 @@ export async function show(place, [nonce], context) {
   function asked() {
     return {
       headline: approved()
-        ? stay ? `${targetText(request)} is in the recycle bin` : newsText({ ...request, state: 'approved' })
+        ? stay ? `${targetText(request)} is in the recycle bin`
+          : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
+          : newsText({ ...request, state: 'approved' })
         : { withdrawn: newsText({ ...request, state: 'voided' }),
           expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
       lead: [
@@ -135,7 +137,7 @@ export async function show(place, [nonce], context) {
             request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
         approved() && [
           `${haveApproved()} `,
-          stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
+          stay ? request.status?.will_run && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
         ],
         request.state !== 'open' ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
           : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,

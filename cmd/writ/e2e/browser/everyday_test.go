@@ -95,7 +95,7 @@ func (s *site) sayingNoIsEasy(bob *person) {
 	bob.clicks("Decline")
 	bob.looks("decline")
 	bob.clicks("Decline for good")
-	bob.sees("runner-0 will not be destroyed", "bob declined it")
+	bob.sees("runner-0: the request was declined", "bob declined it")
 	bob.seesNo("no reason given")
 
 	bob.isOnAPhone()
@@ -142,5 +142,5 @@ func (s *site) activityShowsRefusedAttempts(bob *person) {
 	bob.looks("activity")
 	bob.open("/#/ops//refused")
 	bob.sees("A sign-in failed")
-	bob.seesNo("will not be destroyed")
+	bob.seesNo("the request was declined")
 }

@@ -39,7 +39,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	alice.clicks("Decline")
 	alice.fills("Reason", "Wrong machine.")
 	alice.clicks("Decline for good")
-	alice.sees("mail-1 will not be destroyed")
+	alice.sees("mail-1: the request was declined")
 	s.losesRequests("*")
 	s.signs(alice.asksWhy(106, "OPS-129"), alice)
 
@@ -47,7 +47,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	alice.sees("Was cache-2 destroyed?", "payments-db was protected",
 		"The request was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
 	alice.goes("#/ops")
-	alice.sees("Five operations this week, one blocked", "cache-2 may have been destroyed", "mail-1 will not be destroyed")
+	alice.sees("Five operations this week, one blocked", "cache-2 may have been destroyed", "mail-1: the request was declined")
 	alice.looks("activity")
 	if bars := get[int](alice, `document.querySelectorAll('.plot rect').length`); bars != 4 { // withdrawn ones never ran
 		t.Errorf("the chart has %d bars, want one for each outcome", bars)

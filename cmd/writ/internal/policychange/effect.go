@@ -2,6 +2,7 @@ package policychange
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -10,10 +11,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -131,69 +130,30 @@ func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.Policy
 	if err != nil {
 		return err
 	}
-	ended, err := c.findEndedOrders(ctx, e, open, after, now)
-	e.Requests, e.Stranded = affectedRequests(before, after.Document(), open, ended, now)
-	e.Requests = append(e.Requests, releasedGuests(before, after.Document(), open, now)...)
-	return err
+	return errors.Join(c.findEndedOrders(ctx, e, after, now), c.findAffectedRequests(ctx, e, open, before, after.Document()))
 }
 
-// releasedGuests names the waiting guests that the policy may be holding back, if their role gets weaker or gains a signer. The
-// service only lists the signatures that count now, so it is unknown which ones count again.
-func releasedGuests(before, after gate.PolicyDocument, open []requests.OpRequest, now time.Time) (lines []string) {
-	for i := range open {
-		r := &open[i]
-		if r.Wait == nil || bin.State(r.Wait.State) == bin.StateStranded {
-			continue
-		}
-		was, is := before.Roles[r.Role], after.Roles[r.Role]
-		gainsKey := func(holder string) bool {
-			return slices.ContainsFunc(after.People[holder].Keys, func(k gate.Key) bool {
-				old, had := before.People[holder].Key(k.Fingerprint())
-				counted := had && slices.Contains(was.Holders, holder) && config.WhyKeyDoesNotCount(now, old) == ""
-				return !counted && config.WhyKeyDoesNotCount(now, k) == ""
-			})
-		}
-		guest := fmt.Sprintf("%.8s  %s of %s: ", r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name))
-		switch {
-		case r.Missing != "" && (is.DemandsLessThan(was) || slices.ContainsFunc(is.Holders, gainsKey)):
-			lines = append(lines, guest+"if earlier approvals are enough now, its wait ends without another one")
-		case r.SetAside != "" && is.MayWaiveBackupOf(was):
-			lines = append(lines, guest+"it may no longer wait for a backup that was demanded after its removal")
-		}
-	}
-	return lines
-}
-
-// findEndedOrders returns the nonces of the standing orders that the policy in force accepts, and the changed one doesn't. It
-// adds those to the effect, and the orders that allow more afterwards.
-func (c *Change) findEndedOrders(
-	ctx context.Context, e *Effect, open []requests.OpRequest, after *gate.Policy, now time.Time,
-) (ended []string, err error) {
+// findEndedOrders adds the standing orders that the changed policy ends, and those that allow more afterwards.
+func (c *Change) findEndedOrders(ctx context.Context, e *Effect, after *gate.Policy, now time.Time) error {
 	var list requests.StandingList
 	if err := c.service.Get(ctx, "/v1/standing", &list); err != nil {
-		return nil, err
+		return err
 	}
 	for _, o := range list.StandingOrders {
-		// An order that was renewed counts as expired, but its guests still rely on it.
-		hasGuests := slices.ContainsFunc(open, func(r requests.OpRequest) bool { return orderOf(&r) == o.Nonce })
 		state := standing.State(o.State)
-		isOver := state == standing.StateVoid || state == standing.StateExpired
-		if isOver && !hasGuests {
+		if state == standing.StateVoid || state == standing.StateExpired {
 			continue
 		}
 		if err := c.service.Get(ctx, "/v1/standing/"+o.Nonce, &o); err != nil {
-			return ended, err
+			return err
 		}
 		signed, err := signedop.ParseStandingOrder(o.Envelope)
 		if err != nil {
-			return ended, err
+			return err
 		}
 		change := gate.ChangeOfStandingOrder(now, c.inForce, after, signed)
-		if change != nil && change.Ends {
-			ended = append(ended, o.Nonce)
-		}
 		switch {
-		case change == nil || isOver:
+		case change == nil:
 		case !change.Ends:
 			e.Weaker = append(e.Weaker, fmt.Sprintf("Standing order %.8s of %s allows more: %s. "+
 				"To prevent that, first run: writ standing void %.8[1]s --reason TEXT", o.Nonce, o.Client, change.What))
@@ -202,7 +162,7 @@ func (c *Change) findEndedOrders(
 				o.Nonce, o.Client, strings.Join(o.SignedBy, " and "), change.What))
 		}
 	}
-	return ended, nil
+	return nil
 }
 
 // Print describes the effect for people. It prints nothing if there is none.

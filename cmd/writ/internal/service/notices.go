@@ -51,7 +51,7 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: collectors{s}.endOfLedger,
 		Streams: feed.NoticeStreams(),
 		Make:    n.ofEvent, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
-		Tracker: &s.watch.tracker,
+		Tracker: &s.watch.tracker, MakeStep: s.feed().StepOf, Status: s.Desk.Status,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
 	w.run(func(ctx context.Context) {

@@ -29,6 +29,5 @@ test('the phrases that the service writes', () => {
   for (const note of written.ownerUnknown) assert.equal(phrases.isOwnerUnknown({ note: `any words; ${note}` }), true);
   assert.equal(phrases.missingIn({ note: `${written.without}scsi1; any words` }), 'scsi1');
   assert.equal(phrases.isAboutBackups({ what: `${written.gap}anywhere` }), true);
-  assert.equal(phrases.saysKept(`any words, ${written.kept}`), true);
   assert.deepEqual([written.service, 'alice', '(ops)@pve'].map(phrases.isCaller), [false, true, true]);
 });

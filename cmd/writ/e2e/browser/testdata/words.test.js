@@ -42,8 +42,8 @@ test('what becomes of an operation', () => {
     [locked, 'Roll back web-3 to “before”', 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
     [{ ...back, state: 'succeeded' }, 'Roll back web-3 to “before”', 'web-3 was rolled back to “before”', 'Rolled back', ''],
     [{ ...cut, state: 'succeeded' }, 'Delete snapshot “old” of container 200', 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
-    [{ ...destroy, state: 'voided', ended_by: 'bob', detail: 'Wrong machine.' }, 'Destroy web-3', 'web-3 will not be destroyed', 'Declined', '“Wrong machine.”'],
-    [{ ...destroy, state: 'voided', ended_by: 'bob', detail: 'no reason given' }, 'Destroy web-3', 'web-3 will not be destroyed', 'Declined', ''],
+    [{ ...destroy, state: 'voided', status: { outcome: 'declined' }, ended_by: 'bob', detail: 'Wrong machine.' }, 'Destroy web-3', 'Destroy web-3: the request was declined', 'Declined', '“Wrong machine.”'],
+    [{ ...destroy, state: 'voided', status: { outcome: 'declined' }, ended_by: 'bob', detail: 'no reason given' }, 'Destroy web-3', 'Destroy web-3: the request was declined', 'Declined', ''],
     [{ ...destroy, state: 'failed', effect: 'partial', detail: 'the cluster is not quorate' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'The cluster has no quorum.'],
   ]) {
     assert.equal(orderText(op), order);
@@ -57,15 +57,15 @@ test('what becomes of an operation', () => {
     assert.equal(outcomeOf(op).word, word);
   }
   assert.equal(outcomeOf({ ...vm, class: 'guest-set-aside', state: 'failed', effect: 'none', outcome: 'withdrawn' }).word, 'Ended');
-  // A withdrawn request keeps a guest that was in the recycle bin, unless that was gone.
+  // Only the status says what became of an order that hasn't run.
   const stay = { ...destroy, state: 'voided', set_aside: '1f2e3d4c5b6a79880716253443526170' };
   for (const [how, news, word] of [
-    [{ ended_by: 'alice', detail: 'it is needed' }, 'web-3 was kept', 'Kept'],
-    [{ detail: 'web-3 is in use again, so it was kept' }, 'web-3 was kept', 'Kept'],
-    [{ ended_by: 'alice', at_once: true }, 'web-3 will not be destroyed', 'Declined'],
-    [{ ended_by: 'alice', by_agent: true, approvals: [] }, 'web-3 will not be destroyed', 'Declined'],
-    [{ ended_by: 'alice', wait: { state: 'gone' } }, 'web-3 will not be destroyed', 'Declined'],
-    [{ detail: 'web-3 was destroyed outside writ' }, 'web-3 will not be destroyed', 'Ended'],
+    [{ status: { outcome: 'kept' } }, 'web-3 was kept', 'Kept'],
+    [{ status: { outcome: 'declined' } }, 'Destroy web-3: the request was declined', 'Declined'],
+    [{ status: { outcome: 'replaced' } }, 'Destroy web-3: the request was replaced', 'Replaced'],
+    [{ status: { phase: 'stranded' } }, 'Destroy web-3: the request can’t run any more', 'Stranded'],
+    [{ state: 'failed', effect: 'none', status: { phase: 'waiting' } }, 'web-3 was not destroyed yet', 'Waiting'],
+    [{ ended_by: 'alice' }, 'Destroy web-3: the request has ended', 'Ended'],
   ]) {
     assert.equal(newsText({ ...stay, ...how }), news);
     assert.equal(outcomeOf({ ...stay, ...how }).word, word);

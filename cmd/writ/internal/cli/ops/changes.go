@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,9 @@ Other changes that were made at the host's own address aren't recorded.`,
 					continue
 				}
 				value := flag.Value.String()
+				if name == "outcome" && !slices.Contains(outcomes, value) && slices.Contains(ops.StatusWords(), value) {
+					name = "state" // the list shows these words in place of withdrawn
+				}
 				if known := map[string][]string{"state": listStates, "outcome": outcomes}[name]; known != nil {
 					if err := checkWords(name, strings.Split(value, ","), known); err != nil {
 						return err
@@ -198,8 +202,8 @@ func activityRow(item ops.ActivityItem) string {
 			what += ": " + console.Plain(o.Detail)
 		}
 		outcome := o.Outcome
-		if outcome == "withdrawn" {
-			outcome = voidedWord(o)
+		if outcome == "withdrawn" && o.State == "voided" && o.Status != nil {
+			outcome = o.Status.Word()
 		}
 		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), outcome, what)
 	}

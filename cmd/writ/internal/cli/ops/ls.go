@@ -2,7 +2,6 @@ package ops
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -19,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/text"
 )
 
 // listFlags are the filters of ops ls. The service applies them: see ops.Filter and status.Query.
@@ -103,9 +101,9 @@ it, but not filters by class, guest, node or signer.`,
 	return cmd
 }
 
-var listStates = []string{
+var listStates = append([]string{
 	"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt",
-}
+}, ops.StatusWords()...)
 
 // query returns the query of the request to the service.
 func (l *listFlags) query(now time.Time) (url.Values, error) {
@@ -161,14 +159,8 @@ func pointInTime(typed string, now time.Time) (string, error) {
 	if typed == "" {
 		return "", nil
 	}
-	if ago, err := text.ParseDuration(typed); err == nil && ago >= 0 {
-		return now.Add(-ago).UTC().Format(time.RFC3339Nano), nil
-	}
-	at, ok := gate.ParseTime(typed)
-	if !ok {
-		return "", errors.New("not a time such as 2026-11-23 or 2026-11-23T09:00:00Z, nor a span such as 24h or 7d")
-	}
-	return at.Format(time.RFC3339Nano), nil
+	at, err := gate.ParseTimeOrAge(typed, now)
+	return at.Format(time.RFC3339Nano), err
 }
 
 // unknownList is printed instead of an empty list that lags behind the ledger.
@@ -192,20 +184,20 @@ func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {
 	console.PrintMore(w, list.Next)
 }
 
-func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
+func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 	t := console.NewTable(w)
 	head := "ID\tCLASS\tTARGET\tSTATE\tBEGAN\tDETAIL"
 	if inFlight {
 		head = "ID\tCLASS\tTARGET\tSTATE\tFOR\tWHY"
 	}
 	fmt.Fprintln(t, head)
-	for _, o := range ops {
+	for _, o := range items {
 		state := o.State
 		switch {
 		case o.Corrupt != "":
 			state = "corrupt"
-		case o.State == "voided":
-			state = voidedWord(&o)
+		case o.Status != nil && slices.Contains(ops.StatusWords(), o.Status.Word()):
+			state, o.Detail = o.Status.Word(), o.Status.Why
 		case o.State == "failed":
 			state += ", effect " + o.Effect
 		}
@@ -218,15 +210,4 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 			when, console.OneLine(console.Plain(o.Detail)))
 	}
 	_ = t.Flush()
-}
-
-// voidedWord returns what people did to an op that can't run any more, as the page and notices call it.
-func voidedWord(o *ops.OpItem) string {
-	switch {
-	case o.SetAside != "" && (o.EndedBy != "" || op.SaysKept(o.Detail)):
-		return "kept"
-	case o.EndedBy == "":
-		return "ended" // by the service
-	}
-	return "declined"
 }

@@ -51,6 +51,12 @@ func opText(w io.Writer, o ops.Op) {
 		}
 	}
 	row("id", o.NonceShort)
+	if s := o.Status; s != nil && o.Target == nil && s.Class != "" { // it was voided before it began
+		o.Class, o.Target, o.Name = string(s.Class), new(ops.TargetOf(s.Target)), s.Name
+	}
+	if o.Status != nil && o.Status.Word() != o.State {
+		row("status", apiclient.StatusText(o.Status))
+	}
 	row("state", fmt.Sprintf("%s since %s", o.State, console.ExactTime(o.Since)))
 	row("what", cmp.Or(console.OneLine(o.Title), o.Class))
 	if o.Target != nil {

@@ -49,6 +49,8 @@ func statusOf(r requests.OpRequest) string {
 		return guest + "The request is " + r.State + "."
 	case stateOf(r) == bin.StateStranded:
 		return guest + "The request can't run any more. People have to keep the guest, or it must be requested again."
+	case r.Status != nil && r.Status.Blocked:
+		return guest + "The request can't run: " + short(r.Status.Why, maxText)
 	case needsApproval(r) && r.Wait == nil:
 		return guest + "Nothing happens until people approve the request."
 	case needsApproval(r):

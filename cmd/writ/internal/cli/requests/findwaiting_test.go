@@ -4,9 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 )
@@ -25,15 +23,5 @@ func TestKeepNeverGuessesAmongWaitingGuests(t *testing.T) {
 	}
 	if g, err := findWaiting(t.Context(), c, "db"); err != nil || g.VMID != 101 {
 		t.Errorf("one that waits: got %v, %v, want 101", g, err)
-	}
-}
-
-func TestUnapprovedRequestOfAnAgentIsDeclinedNotKept(t *testing.T) {
-	r := requests.OpRequest{State: "withdrawn", EndedBy: "ben", SetAsideAt: time.Now(), ByAgent: true}
-	if got := stateWord(&r); got != "declined" {
-		t.Errorf("without approval: got %s", got)
-	}
-	if r.Approvals = make([]requests.Approval, 1); stateWord(&r) != kept {
-		t.Errorf("with one: got %s", stateWord(&r))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -115,7 +116,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
-			fmt.Fprintln(w, console.Plain(wait.Why)) // also lists what is missing
+			fmt.Fprintln(w, console.Plain(strings.TrimPrefix(wait.Why, reason+"; "))) // also lists what is missing
 		} else if wait == nil && r.Why != reason {
 			fmt.Fprintln(w, console.Plain(r.Why))
 		}
@@ -125,6 +126,9 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. "+
 			"Don't remove the protection: writ removes its marks then.\n",
 			name, console.Time(wait.ProtectedUntil))
+		if r.Status != nil && r.Status.Damage != nil {
+			fmt.Fprintln(w, r.Status.Damage)
+		}
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
 			"writ goes on trying to remove them. Keep it again to try now.\n", name, console.Plain(wait.Why))

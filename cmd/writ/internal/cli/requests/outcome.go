@@ -118,32 +118,42 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 	return apiclient.OpOutcome{Code: console.ExitInFlight}
 }
 
-// awaitRequest waits until a request and its operation have ended, or ctx ends. It survives
-// restarts of the service.
+// awaitRequest waits until a request and its operation have ended, or ctx ends.
 func awaitRequest(
 	ctx context.Context, c *apiclient.Client, r *requests.OpRequest, wait func(context.Context, time.Duration) error,
 ) (*requests.OpRequest, error) {
-	pause := 250 * time.Millisecond
-	for away := time.Duration(0); opOf(r).Code == console.ExitInFlight; {
-		if wait(ctx, pause) != nil {
-			return r, console.ErrInterrupted
-		}
+	err := poll(ctx, wait, func() bool { return opOf(r).Code == console.ExitInFlight }, func() error {
 		next, err := c.Request(ctx, op.Nonce(r.Nonce))
+		if err == nil {
+			r = &next
+		}
+		return err
+	})
+	return r, err
+}
+
+// poll calls read for as long as goesOn is true. It survives restarts of the service.
+func poll(ctx context.Context, wait func(context.Context, time.Duration) error, goesOn func() bool, read func() error) error {
+	pause := 250 * time.Millisecond
+	for away := time.Duration(0); goesOn(); {
+		if wait(ctx, pause) != nil {
+			return console.ErrInterrupted
+		}
+		err := read()
 		var p *route.Problem
 		switch {
 		case err == nil:
-			r = &next
 			away = 0
 			pause = min(2*pause, 2*time.Second)
 			continue
 		case ctx.Err() != nil:
-			return r, console.ErrInterrupted
+			return console.ErrInterrupted
 		case errors.As(err, &p) && apiclient.ExitCodeOfProblem(p) != console.ExitTryAgain,
 			apiclient.ExitCodeOfError(err) != console.ExitTryAgain, away > 10*time.Minute:
-			return r, err
+			return err
 		}
 		pause = min(2*pause, 15*time.Second)
 		away += pause
 	}
-	return r, nil
+	return nil
 }

@@ -31,7 +31,7 @@ one with read sees all.`,
 
 func newRequestsLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
-	var state, cursor string
+	var state, guest, cursor string
 	var all bool
 	var limit int
 	cmd := &cobra.Command{
@@ -40,7 +40,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			if err := console.OneOf(cmd, "all", "state"); err != nil {
 				return err
 			}
-			if err := console.NotEmpty(cmd, "state", "cursor", "limit"); err != nil {
+			if err := console.NotEmpty(cmd, "state", "guest", "cursor", "limit"); err != nil {
 				return err
 			}
 			query := url.Values{}
@@ -50,6 +50,9 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			if limit != 0 {
 				query.Set("limit", strconv.Itoa(limit))
 			}
+			if guest != "" {
+				query.Set("guest", guest)
+			}
 			if cursor != "" {
 				query.Set("cursor", cursor)
 			}
@@ -58,6 +61,10 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 				return err
 			}
 			list, err := c.Requests(cmd.Context(), query)
+			for err == nil && len(list.Requests) == 0 && list.Next != "" { // an empty page isn't always the last one
+				query.Set("cursor", list.Next)
+				list, err = c.Requests(cmd.Context(), query)
+			}
 			if err != nil {
 				return err
 			}
@@ -66,7 +73,8 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 	}
 	asof.Register(a.Console, cmd, &f, asof.Guests)
 	fl := cmd.Flags()
-	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state: open, submitted, withdrawn, expired")
+	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state, such as submitted, kept, declined or expired")
+	fl.StringVar(&guest, "guest", "", "only those for the guest with this name or VMID")
 	fl.BoolVar(&all, "all", false, "in every state")
 	fl.IntVar(&limit, "limit", 0, "the most requests to list, up to 200 (default 50)")
 	fl.StringVar(&cursor, "cursor", "", "continue after the previous page")
@@ -83,8 +91,10 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
 			state := stateWord(&r)
-			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept {
+			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept && state != r.Wait.State {
 				state += ", " + r.Wait.State
+			} else if r.Status != nil && r.Status.Blocked {
+				state += ", can't run"
 			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
 				state += ", runs from " + console.Time(day)
 			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {

@@ -44,19 +44,32 @@ type status struct {
 
 func newStatusCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
+	var wait string
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show whether all is well, what needs you, and the recycle bin",
+		Use: "status [ID]", Short: "Show whether all is well, what needs you, and the recycle bin",
 		Long: `Shows on one screen whether all is well, which requests wait for your approval, and what is in the
 recycle bin. writ doctor checks the installation more closely.
 
+With an id, it shows the status of that order, and can wait for its next change or its end.
+
 Exit codes:
   0  all is well: a Remove would work, and notices arrive. Requests may wait
-  1  something needs attention, or the service could not be asked`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+  1  something needs attention, or the service could not be asked
+
+Exit codes with an id:
+  0  it has succeeded
+  1  the service could not be asked, or doesn't know the order
+  3  it is waiting or running
+  5  it has ended without running, or is stranded
+  7  it has failed`,
+		Args: func(_ *cobra.Command, args []string) error { return checkOrderArgs(args, wait) },
+		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
 				return err
+			}
+			if len(args) == 1 {
+				return a.showOrder(cmd.Context(), c, args[0], wait)
 			}
 			s, err := readStatus(cmd.Context(), c)
 			if err != nil {
@@ -69,6 +82,8 @@ Exit codes:
 		},
 	}
 	f.Register(cmd)
+	cmd.Flags().StringVar(&wait, "wait", "", "with an id: wait for the next change, or for the end (change, end)")
+	console.Complete(cmd, "wait", []string{untilChange, untilEnd})
 	return cmd
 }
 
@@ -270,6 +285,9 @@ func (s *status) binText(w io.Writer) {
 		}
 		if bin.State(g.Wait.State) == bin.StateDue && g.Why != "" {
 			fate = "is overdue" // the list of problems says why
+		}
+		if g.Status != nil && g.Status.Blocked {
+			fate = "can't be destroyed: see writ bin"
 		}
 		if g.OutcomeUnknown {
 			fate = "has an unknown outcome"

@@ -26,7 +26,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
 	}
 	switch day := dayOf(r); {
-	case r.Wait != nil && bin.State(r.Wait.State) == bin.StateStranded:
+	case r.Wait != nil && bin.State(r.Wait.State) == bin.StateStranded, r.Status != nil && r.Status.Blocked:
 	case r.AtOnce:
 		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
 	case day.After(r.MadeAt):
@@ -44,30 +44,12 @@ func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefor
 
 const kept = "kept"
 
-// stateWord returns a request's state as the page and notices call it. On record, a keep and a decline are both withdrawals.
+// stateWord returns a request's state. On record, a keep, a decline and many other ends are withdrawals, so the status names those.
 func stateWord(r *requests.OpRequest) string {
-	switch {
-	case r.State != "withdrawn":
-		return r.State
-	case wasKept(r):
-		return kept
-	case r.EndedBy == "":
-		return "ended" // by the service
+	if r.State == string(request.StateWithdrawn) && r.Status != nil {
+		return r.Status.Word()
 	}
-	return "declined"
-}
-
-// wasKept reports whether a withdrawn request ended because its guest was kept.
-func wasKept(r *requests.OpRequest) bool {
-	if r.Wait != nil {
-		state := bin.State(r.Wait.State)
-		return state == bin.StateKept || state == bin.StateLeaving
-	}
-	// The guest has had a newer request since, so only this request's own record is left.
-	// Requests of agents, and those to destroy at once, only become the guest's order with an approval.
-	wasOrder := !r.AtOnce && (!r.ByAgent || len(r.Approvals) > 0)
-	leftBin := !r.SetAsideAt.IsZero() && !r.GuestInBin
-	return r.EndedBy != "" && wasOrder && leftBin
+	return r.State
 }
 
 // stateText names the recorded state of a request's wait, and explains it.

@@ -1,0 +1,105 @@
+package notice
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// update adds the status of its order to a notice that is about to be sent, and reports whether the notice still holds.
+func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) {
+	if n.Nonce == "" || d.cfg.Status == nil {
+		return n, true
+	}
+	s, err := d.cfg.Status(ctx, request.Caller{ReadsAll: true}, n.Nonce)
+	if n.cause != "" && (err != nil || s.Outcome != request.OutcomeFailed) {
+		n.Text = n.cause // a reader who is asked to order it again believes that the target is safe
+	}
+	if err != nil {
+		return n, true // one damaged order must not hold back the alarms behind it
+	}
+	n.Status = &s
+	switch {
+	case n.ofWait && (s.GuestKept() || s.ReplacedBy != ""):
+		return n, false
+	case n.Kind == OpFailed && !s.IsOver():
+		n.Title += " yet"
+		n.Text += "\nwrit tries again by itself. To prevent that: writ decline " + shortNonce(n.Nonce)
+	case n.Kind == GuestKept && s.Damage != nil:
+		n.Text += "\n" + capitalize(s.Damage.String())
+	case s.Blocked:
+		n.Text = "As things stand, it can't run: " + Plain(s.Why) + "\n" + n.Text
+	}
+	return n, true
+}
+
+// noticeOf returns the recipient's notice of an event, or nil.
+func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice, error) {
+	wants := func(k Kind) bool {
+		return (d.to.Program && d.to.gets(k)) || (k != GuestRecycled && slices.Contains(d.to.Kinds, k))
+	}
+	usual, err := d.cfg.Make(ctx, e)
+	if err != nil || d.cfg.MakeStep == nil || !slices.ContainsFunc([]Kind{GuestRecycled, GuestKept, RequestDeclined}, wants) {
+		return usual, err
+	}
+	if n, err := d.cfg.MakeStep(ctx, e); err != nil || (n != nil && wants(n.Kind)) {
+		return n, err
+	}
+	return usual, nil
+}
+
+// OfStep returns the notice of an event of a waiting guest, however the guest has fared since; nil if the event has none. Notices of the
+// present state miss a guest that comes and goes between two reads. Both have the same id, so programs get only one of them.
+func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
+	at := e.Head().At
+	w := waitingTarget{r, d.Target, nameOf(d)}
+	w.Wait = &request.Wait{State: bin.StateStranded, At: at, Day: r.RunsAt}
+	var n *Notice
+	switch e := e.(type) {
+	case *bin.Kept:
+		return ofEnd(GuestKept, r, d, at, w.name+" was kept", e.By, e.Reason)
+	case *bin.Began:
+		if r.SetAside == "" || r.AtOnce {
+			return nil
+		}
+		r.Wait = &request.Wait{State: bin.StateWaiting, At: at, Day: e.Day}
+		n = &OfRecycled(request.Recycled{Request: r, Guest: *d.Target.Guest, Node: e.Node, Name: d.Expect.Name, Cause: d.Reason}, at)[0]
+	case *bin.DayMoved:
+		w.Wait = &request.Wait{State: bin.StateWaiting, At: at, Day: e.Day, Cause: e.Cause, Why: e.Reason}
+	case *bin.Stranded:
+		w.Wait.Cause, w.Wait.Why = e.Cause, e.Reason
+	case *bin.Failed:
+		w.Wait.Cause, w.Wait.Why = bin.StrandedFailed, e.Reason
+	default:
+		return nil
+	}
+	if n = cmp.Or(n, w.delayNotice(at)); n != nil {
+		n.ofWait = false
+	}
+	return n
+}
+
+// OfDecline returns the notice that a caller has declined a request; nil if none has.
+func OfDecline(r request.Request, d signedop.Document) *Notice {
+	if s := r.Status; s != nil && s.Outcome == request.OutcomeDeclined {
+		return ofEnd(RequestDeclined, r, d, s.EndedAt, IntentText(d)+": the request was declined", s.EndedBy, s.Why)
+	}
+	return nil
+}
+
+func ofEnd(kind Kind, r request.Request, d signedop.Document, at time.Time, title, by, reason string) *Notice {
+	if bin.IsCaller(by) {
+		title += " by " + by
+	}
+	return &Notice{
+		ID: fmt.Sprintf("request-%s-%d-%s", r.Nonce.Short(), r.MadeAt.Unix(), kind), Kind: kind, At: at, Title: title, Text: Plain(reason),
+		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce),
+	}
+}
