@@ -3,9 +3,13 @@ package httpapi_test
 import (
 	"context"
 	"net/http"
+	"os"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
@@ -60,4 +64,22 @@ func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
 			wantStatus(t, s.do(get("/v1/orders/"+bad)), http.StatusUnprocessableEntity)
 		}
 	})
+}
+
+func TestExamplesInTheManualMatchTheirSchemas(t *testing.T) {
+	page, err := os.ReadFile("../../docs/http.md")
+	examples, names := regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1), []string{"Order", "Webhook"}
+	if err != nil || len(examples) != len(names) {
+		t.Fatalf("got %d examples, %v", len(examples), err)
+	}
+	schemas := document(t, newSite(t).api).Components.Schemas
+	for i, name := range names {
+		var example any
+		var result huma.ValidateResult
+		err := op.Unmarshal(examples[i][1], &example)
+		huma.Validate(schemas, schemas.Map()[name], huma.NewPathBuffer(nil, 0), huma.ModeReadFromServer, example, &result)
+		if err != nil || len(result.Errors) > 0 {
+			t.Errorf("%s: %v, %v", name, err, result.Errors)
+		}
+	}
 }
