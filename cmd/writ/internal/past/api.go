@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/keyuse"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
@@ -77,7 +78,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	desk, err := request.NewDesk(request.Config{
 		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
 		Requests: requests.New(asked.Runner, l.store), Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
-		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly,
+		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt,
 		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
 			if err := statuses.build(); err != nil {
 				return nil, err
@@ -107,6 +108,12 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
 		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now,
+		Leftovers: &leftover.Book{List: func(ctx context.Context) ([]leftover.Disk, error) {
+			if err := statuses.build(); err != nil {
+				return nil, err
+			}
+			return status.New(statuses.Runner).Leftovers(ctx, l.store)
+		}},
 	})
 	if err == nil {
 		l.handler = api.Handler()

@@ -44,6 +44,8 @@ func want(t *testing.T, code int, text string, args ...string) string {
 	return said
 }
 
+const sample = "../../../../../projections/audit/testdata/export.ndjson"
+
 const ledgerID = "3f9c2ab41d6e4a70"
 
 // linesOf returns the lines of an export with events such as "alarms 09:00", on 1 May 2020. Their positions are 10, 20 and so
@@ -62,14 +64,19 @@ func linesOf(t *testing.T, events ...string) (lines []string) {
 		if tails[stream] = tail; stream == "shop" {
 			rec.Metadata = []byte("{}")
 		}
-		line, err := json.Marshal(map[string]any{
-			"position": 10 * (i + 1), "stream": stream, "revision": rec.Revision, "id": rec.ID.String(), "type": rec.Type,
-			"recorded_at": time.Date(1999-i, 1, 1, 0, 0, 0, 0, time.UTC), "data": rec.Data, "metadata": rec.Metadata,
-		})
-		sitetest.NoError(t, err)
-		lines = append(lines, string(line)+"\n")
+		lines = append(lines, lineOf(t, i, stream, rec))
 	}
 	return lines
+}
+
+func lineOf(t *testing.T, i int, stream string, rec op.Record) string {
+	t.Helper()
+	line, err := json.Marshal(map[string]any{
+		"position": 10 * (i + 1), "stream": stream, "revision": rec.Revision, "id": rec.ID.String(), "type": rec.Type,
+		"recorded_at": time.Date(1999-i, 1, 1, 0, 0, 0, 0, time.UTC), "data": rec.Data, "metadata": rec.Metadata,
+	})
+	sitetest.NoError(t, err)
+	return string(line) + "\n"
 }
 
 // exportOf adds the header and a matching manifest.
@@ -164,8 +171,7 @@ func TestSavedExportAnswersOrNamesTheCause(t *testing.T) {
 }
 
 func TestRecoveryQueueOfAnExport(t *testing.T) {
-	const export = "../../../../../projections/audit/testdata/export.ndjson"
-	data, err := os.ReadFile(export)
+	data, err := os.ReadFile(sample)
 	sitetest.NoError(t, err)
 	for line := range bytes.Lines(data) {
 		var e struct {
@@ -174,10 +180,32 @@ func TestRecoveryQueueOfAnExport(t *testing.T) {
 		}
 		if sitetest.NoError(t, json.Unmarshal(line, &e)); e.Type == op.TypeLaunching {
 			id := strings.TrimPrefix(e.Stream, op.StreamPrefix)[:8]
-			want(t, 0, "(0s)", "recovery", "show", id, "--export", export, "--as-of", fmt.Sprint("position:", e.Position))
-			want(t, 1, "no op in flight", "recovery", "show", id, "--export", export)
+			want(t, 0, "(0s)", "recovery", "show", id, "--export", sample, "--as-of", fmt.Sprint("position:", e.Position))
+			want(t, 1, "no op in flight", "recovery", "show", id, "--export", sample)
 			return
 		}
 	}
 	t.Fatal("the sample has no launch")
+}
+
+func TestBinOfAnExportListsDisksThatWereLeftBehind(t *testing.T) {
+	data, err := os.ReadFile(sample)
+	sitetest.NoError(t, err)
+	var lines []string
+	var tail op.Tail
+	for line := range strings.Lines(string(data)) { // the sample's first op, with a disk that stays
+		var e struct {
+			Stream, Type string
+			Data         []byte
+		}
+		if sitetest.NoError(t, json.Unmarshal([]byte(line), &e)); !strings.HasPrefix(e.Stream, op.StreamPrefix) || len(lines) == 4 {
+			continue
+		}
+		e.Data = bytes.Replace(e.Data, []byte(`"exit_status"`), []byte(`"residue":["tank:vm-105-disk-1"],"exit_status"`), 1)
+		var rec op.Record
+		rec, tail, err = tail.Seal(ledgerID, e.Stream, strings.TrimPrefix(e.Stream, op.StreamPrefix), e.Type, e.Data)
+		sitetest.NoError(t, err)
+		lines = append(lines, lineOf(t, len(lines), e.Stream, rec))
+	}
+	want(t, 0, "Left behind: tank:vm-105-disk-1", "bin", "--export", writtest.File(t, "export", exportOf(lines...)))
 }
