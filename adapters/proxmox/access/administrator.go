@@ -38,10 +38,11 @@ var (
 const timeout = 45 * time.Second
 
 func connect(base string, conf *tls.Config) *Administrator {
+	dial := http.DefaultTransport.(*http.Transport).DialContext //nolint:errcheck // it is one, by its documentation
 	return &Administrator{
 		base: strings.TrimSuffix(strings.TrimRight(base, "/"), "/api2/json") + "/api2/json", as: http.Header{},
 		client: &http.Client{
-			Timeout: timeout, Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true},
+			Timeout: timeout, Transport: &http.Transport{DialContext: dial, TLSClientConfig: conf, DisableKeepAlives: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}

@@ -1,9 +1,12 @@
 package config
 
 import (
+	"context"
 	"net"
 	"net/url"
 	"strconv"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // HostOf returns the name in a URL, or "".
@@ -25,6 +28,6 @@ func ParseWithin(typed string) (string, error) {
 
 // IsFree reports whether this machine can listen on a port of an address.
 func IsFree(host string, port int) bool {
-	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port))) //nolint:noctx // closed at once
+	l, err := machine.Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	return err == nil && l.Close() == nil
 }

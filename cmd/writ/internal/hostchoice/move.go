@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -38,7 +39,7 @@ func PinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.
 	if err != nil {
 		return nil, err
 	}
-	conf := proxmox.Config{BaseURL: url, TokenID: p.TokenID, Secret: api.Secret(secret), ForSigner: true}
+	conf := proxmox.Config{BaseURL: url, TokenID: p.TokenID, Secret: api.Secret(secret), ForSigner: true, Dial: machine.Dial}
 	if shown != nil {
 		conf.Fingerprints = []string{shown.Fingerprint}
 	}

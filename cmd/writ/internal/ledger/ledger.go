@@ -64,6 +64,17 @@ func OpenEmbedded(dir string, reserve config.ByteSize, log *slog.Logger) (*Ledge
 	}, nil
 }
 
+// A Database is an event store that instances share.
+type Database interface {
+	eventstore.Store
+	Name() string
+	Health(context.Context) error
+	Close() error
+}
+
+// OpenDatabase connects to a database. Only tests replace it.
+var OpenDatabase = func(ctx context.Context, o esdb.Options) (Database, error) { return esdb.Open(ctx, o) }
+
 // Open opens the configured ledger.
 func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
 	if !c.Store.Remote() {
@@ -73,7 +84,7 @@ func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, err
 	if err != nil {
 		return nil, err
 	}
-	store, err := esdb.Open(ctx, o)
+	store, err := OpenDatabase(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("store.eventstoredb: %w", err)
 	}

@@ -26,4 +26,8 @@ var (
 	Home = os.UserHomeDir
 	// Dial connects to a service or a host, whose address may be a default one. Nil: over the network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// DialSocket connects to the socket of a service on this machine.
+	DialSocket = new(net.Dialer).DialContext
+	// Listen opens a port or a socket of the service.
+	Listen = new(net.ListenConfig).Listen
 )

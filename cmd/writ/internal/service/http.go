@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"syscall"
@@ -21,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/domain/keyuse"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
@@ -77,8 +77,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	}
 	listener := s.opts.Listener
 	if listener == nil {
-		var lc net.ListenConfig
-		if listener, err = lc.Listen(ctx, "tcp", c.Listen); err != nil {
+		if listener, err = machine.Listen(ctx, "tcp", c.Listen); err != nil {
 			if errors.Is(err, syscall.EADDRINUSE) {
 				err = fmt.Errorf("%w. Another service may run there; for another port, in each shell: "+
 					"export %s=127.0.0.1:7421", err, config.ListenVariable)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // startSocket serves the HTTP interface on the socket, too. The service also runs without it.
@@ -36,7 +38,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return nil, errors.New("another file has its name")
 	}
-	if conn, err := new(net.Dialer).DialContext(ctx, "unix", path); err == nil {
+	if conn, err := machine.DialSocket(ctx, "unix", path); err == nil {
 		return nil, errors.Join(errors.New("another service listens there"), conn.Close())
 	}
 	// A new socket has the mode that the umask leaves. In a private folder, no client can connect before it has its own.
@@ -50,7 +52,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one",
 			longest, maxSocketPath)
 	}
-	listener, err := new(net.ListenConfig).Listen(ctx, "unix", made)
+	listener, err := machine.Listen(ctx, "unix", made)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 		return
 	}
 	dr.progress("open " + page)
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: machine.Dial}
 	isOwn := dr.trustOwnCertificate(transport)
 	cert, err := askHealth(ctx, transport, page)
 	if cert != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -68,6 +69,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		signOut = token.Remove
 	}
 	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints, TLSAt: trust.TLSAt}
+	as.Dial = machine.Dial
 	reader, err := proxmox.New(as, nil)
 	if err != nil {
 		signOut()

@@ -1,0 +1,185 @@
+package installations
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/internal/porttest"
+)
+
+// This file has the cluster, and the steps that happen there without writ.
+
+const (
+	rootPassword = "root's password"
+	storage      = "local-lvm"
+	secondNode   = "pve2"
+	firstVMID    = 7100
+)
+
+// troubles are the faults of the cluster.
+type troubles struct {
+	repairs    []func()
+	busy       []func()  // these end the faults of single volumes
+	disabledAt time.Time // when the storage was disabled; zero while it is enabled
+	cutAt      time.Time // when the host stopped answering; zero while it answers
+}
+
+func (t *troubles) healthy() bool { return len(t.repairs) == 0 }
+
+func (w *world) startCluster() {
+	var err error
+	w.sim, err = pvesim.New(pvesim.Options{Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond)})
+	w.must(err)
+	w.t.Cleanup(w.sim.Close)
+	w.host = porttest.Refusing(w.t) // a dialer that bypasses the simulated network must not reach a real node
+	server, err := w.sim.Start(pvesim.Listen{Addr: w.host + ",127.0.0.2", Plain: true, Within: true})
+	w.must(err)
+	w.t.Cleanup(func() { server.Close() })
+	w.net.dialHost = server.Dial
+	w.sim.SetPassword(clicker, rootPassword)
+	toolUser, _, _ := strings.Cut(toolToken, "!")
+	for _, user := range []string{toolUser, driver} {
+		w.sim.AddUser(user, "")
+		w.sim.Grant("/", user, "Administrator", true)
+	}
+	_, err = w.sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
+	w.must(err)
+	for i, name := range []string{"alder", "birch", "cedar", "elm", "fir", "hazel"} {
+		g := pvesim.Guest{Kind: pvesim.LXC, VMID: firstVMID + i, Node: "pve1", Name: name, Disks: []string{storage + ":1"}, MACs: []string{""}}
+		if i >= 4 {
+			g.Node = secondNode
+		}
+		if i%2 == 0 { // a worker of Kubernetes, with a volume of its storage driver
+			volume := fmt.Sprintf("%s:vm-9999-pvc-%d", storage, i)
+			w.must(w.sim.AddVolume(pvesim.Volume{Node: g.Node, VolID: volume, VMID: 9999, Content: "images", Format: "raw", Size: 1 << 30}))
+			g.Kind, g.Config = pvesim.QEMU, map[string]string{"scsi1": volume + ",size=1G"}
+		}
+		g, err = w.sim.AddGuest(g)
+		w.must(err)
+		w.guests = append(w.guests, &guest{Guest: g})
+	}
+}
+
+func (w *world) trouble(repair func()) {
+	w.repairs = append(w.repairs, repair)
+	w.interrupted()
+}
+
+func (w *world) hostFails(d *dice) bool {
+	if d.roll(2) == 0 {
+		w.say("Node %s is off.", secondNode)
+		w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
+		w.trouble(func() { w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(true)})) })
+		return true
+	}
+	w.say("The host stops answering.")
+	w.cutAt = time.Now()
+	w.net.change(func() { w.net.hostCut = true })
+	w.trouble(func() { w.net.change(func() { w.net.hostCut = false }) })
+	return true
+}
+
+// writesFail can strike in the middle of a later step.
+func (w *world) writesFail(d *dice) bool {
+	if !w.healthy() {
+		return false
+	}
+	left := d.roll(3)
+	w.say("After %d more changes, the host fails to write the configurations of guests.", left)
+	remove := func() {}
+	w.net.change(func() {
+		w.net.onChange = func() {
+			if left--; left == -1 {
+				remove = w.inject(cluster.Fault{
+					Kind: cluster.FaultAnswer, Method: http.MethodPut, Path: "/nodes/*/*/*/config", Status: 500, Reason: "unable to write",
+				})
+			}
+		}
+	})
+	w.trouble(func() {
+		w.net.change(func() { w.net.onChange = nil })
+		remove()
+	})
+	return true
+}
+
+func (w *world) inject(f cluster.Fault) (remove func()) {
+	f.Times = -1
+	injected, err := w.sim.Inject(f)
+	w.must(err)
+	return injected.Remove
+}
+
+func (w *world) storageFails(d *dice) bool {
+	if !w.healthy() {
+		return false
+	}
+	if d.roll(2) == 0 {
+		w.say("Storage %s is away.", storage)
+		w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline = true })
+	} else {
+		w.say("Storage %s is disabled.", storage)
+		w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Disabled = true })
+		w.disabledAt = time.Now()
+	}
+	w.trouble(func() { w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline, s.Disabled = false, false }) })
+	return true
+}
+
+func (w *world) volumeBusy(d *dice) bool {
+	g := w.pickGuest(d, (*guest).inBin)
+	if g == nil {
+		return false
+	}
+	w.say("The disk of %s is busy.", g)
+	w.busy = append(w.busy, w.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: g.disk()}))
+	g.touch()
+	return true
+}
+
+func (w *world) repair(*dice) bool {
+	if w.healthy() && len(w.busy) == 0 {
+		return false
+	}
+	w.say("The cluster is repaired.")
+	for _, repair := range append(w.repairs, w.busy...) {
+		repair()
+	}
+	w.troubles = troubles{}
+	w.interrupted()
+	return true
+}
+
+// meddle changes a waiting guest at the host's own address.
+func (w *world) meddle(d *dice) bool {
+	g := w.pickGuest(d, func(g *guest) bool { return g.inBin() && g.Protection })
+	if g == nil || !w.healthy() {
+		return false
+	}
+	g.touch()
+	if d.roll(2) == 0 {
+		w.say("A script on the node gives %s more memory.", g)
+		w.sim.EditGuest(g.VMID, map[string]string{"memory": fmt.Sprint(1024 + w.step)})
+	} else {
+		w.say("A script on the node removes the protection of %s.", g)
+		w.sim.EditGuest(g.VMID, map[string]string{"protection": "0"})
+	}
+	return true
+}
+
+func (w *world) backUpGuest(d *dice) bool {
+	g := w.pickGuest(d, (*guest).inBin)
+	if g == nil || !w.healthy() {
+		return false
+	}
+	w.say("The host backs %s up.", g)
+	_, err := w.sim.AddBackup(g.VMID, "local")
+	w.must(err)
+	g.backedUp = true
+	return true
+}

@@ -1,0 +1,399 @@
+package installations
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// knowledge is all that the judge knows: what people did, what they were told, and what happened on the host. Each law has a file.
+type knowledge struct {
+	guests     []*guest
+	orders     []*order
+	keys       map[string]string     // the file of each person's newest key
+	policy     gate.PolicyDocument   // the last one that people chose
+	policyAt   time.Time             // when they did
+	drafts     []gate.PolicyDocument // edits of it, which a start may load
+	frozenAt   time.Time             // zero without a freeze
+	untraced   bool                  // the host may not have the trace of a no yet
+	mayHalt    bool                  // the ledger was rolled back, and people haven't accepted that
+	replacedAt time.Time             // when an older ledger last replaced it
+	accepted   string                // what people read when they accepted it, until the next look
+	outputs    []message             // of people's commands
+	effects    int                   // the last effect on the host that was judged
+
+	// What writ said at the last look.
+	lookedAt time.Time
+	leads    bool // an instance leads, and hasn't halted
+	status   status
+	standing standingList
+
+	off           time.Duration // for how long no instance was running
+	worked        time.Duration // for how long an instance led a healthy cluster
+	calm          time.Duration // the part of that since the last interruption
+	interruptions int
+	interruptedAt time.Time
+}
+
+// The judge declares the JSON that it reads, as any client does.
+type (
+	status struct {
+		OK        bool
+		Bin       []row
+		Attention []entry
+		Unknown   []string
+	}
+	entry struct{ Kind, Subject, Level, Text, Remedy string }
+	// A row is a request, or a guest in the recycle bin.
+	row struct {
+		Nonce, State, Role, Missing, Why string
+
+		Target struct{ Guest struct{ VMID int } }
+		Wait   struct {
+			State, Why string
+			Day        time.Time
+		}
+		Standing struct{ Order string }
+	}
+	standingList struct {
+		Freeze struct {
+			Frozen bool
+			Freeze int
+		}
+		Orders []listedOrder `json:"standing_orders"`
+	}
+	listedOrder struct {
+		Nonce, State, Client, Undo string
+
+		SignedBy  []string  `json:"signed_by"`
+		AddedAt   time.Time `json:"added_at"`
+		ExpiresAt time.Time `json:"expires_at"`
+	}
+)
+
+func (r row) isAbout(g *guest) bool { return r.Target.Guest.VMID == g.VMID }
+
+type guest struct {
+	pvesim.Guest // as the host last had it
+	stay
+
+	row         *row // in the recycle bin, or nil
+	names       []string
+	keptAt      time.Time
+	goneAt      time.Time
+	protectedAt time.Time // when the host last showed it protected
+	touched     bool      // it was changed, so its orders may fail
+	backedUp    bool
+	triedToKeep bool // since it last entered the recycle bin
+	dismissed   bool // writ needn't list the disk that it left behind
+}
+
+// A stay is what happened to a guest since its last keep.
+type stay struct {
+	orderedAt   time.Time // of its first removal or request
+	removals    []removal
+	approvals   []approval
+	releasedAt  time.Time // when people released it after its day
+	needsBackup bool      // a policy has demanded one
+	entered     *reading
+	promise     *promise
+	news        *news
+}
+
+type removal struct {
+	client string
+	at     time.Time
+}
+
+type approval struct {
+	key    string
+	at     time.Time
+	atOnce bool
+}
+
+func (g *guest) String() string { return fmt.Sprintf("%s (%s %d)", g.Name, g.Kind, g.VMID) }
+func (g *guest) disk() string   { return fmt.Sprintf("%s:vm-%d-disk-0", storage, g.VMID) }
+func (g *guest) inBin() bool    { return g.row != nil }
+func (g *guest) waits() bool    { return g.state() == "waiting" || g.state() == "due" }
+func (g *guest) touch()         { g.touched, g.promise = true, nil }
+
+func (g *guest) state() string {
+	if g.row == nil {
+		return ""
+	}
+	return g.row.Wait.State
+}
+
+func (g *guest) ordered() {
+	if g.orderedAt.IsZero() {
+		g.orderedAt = time.Now()
+	}
+}
+
+func (g *guest) namedIn(text string) bool {
+	return regexp.MustCompile(fmt.Sprintf(`\b(%d|%s)\b`, g.VMID, strings.Join(g.names, "|"))).MatchString(text)
+}
+
+// An order is a standing order that people have signed.
+type order struct {
+	listedOrder
+
+	key       string
+	seenAt    time.Time // by the judge, for the first time
+	voidedAt  time.Time
+	refusedAt time.Time // when writ last said that the policy refuses it; zero while it works
+	announced bool      // writ status has named it
+	lost      bool      // the ledger was replaced by one without it
+}
+
+func (o *order) id() string               { return o.Nonce[:8] }
+func (o *order) namedIn(text string) bool { return strings.Contains(text, o.id()) }
+
+// length parses a duration of these histories. An empty one is 0.
+func length(text string) time.Duration {
+	d, _ := time.ParseDuration(text)
+	return d
+}
+
+// inFlight is how long an op that was already announced may still take.
+const inFlight = 3 * time.Second
+
+// precedes reports whether something has happened, and early enough to stop an effect.
+func precedes(at, effect time.Time) bool { return !at.IsZero() && at.Add(inFlight).Before(effect) }
+
+// breach records the first breach of each rule.
+func (w *world) breach(rule, format string, args ...any) {
+	if !slices.ContainsFunc(w.result.Breaches, func(b breach) bool { return b.Rule == rule }) {
+		w.result.Breaches = append(w.result.Breaches, breach{rule, w.step})
+		w.say("BREACH of %s: %s", rule, fmt.Sprintf(format, args...))
+	}
+}
+
+// notified reports whether a notice since some time has named something.
+func (w *world) notified(since time.Time, namedIn func(string) bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return anyNames(w.notices, since, namedIn)
+}
+
+// told is notified for notices and the output of commands.
+func (w *world) told(since time.Time, namedIn func(string) bool) bool {
+	return anyNames(w.outputs, since, namedIn) || w.notified(since, namedIn)
+}
+
+func anyNames(all []message, since time.Time, namedIn func(string) bool) bool {
+	return slices.ContainsFunc(all, func(m message) bool { return !m.at.Before(since) && namedIn(m.text) })
+}
+
+func (w *world) lists(kind string) bool {
+	return slices.ContainsFunc(w.status.Attention, func(e entry) bool { return e.Kind == kind })
+}
+
+func (w *world) interrupted() {
+	w.calm, w.interruptedAt = 0, time.Now()
+	w.interruptions++
+}
+
+// pass lets time pass. The judge looks once a minute, and at the end.
+func (w *world) pass(d time.Duration) {
+	for ; d > 0; d -= time.Minute {
+		led := w.leads
+		clocktest.Pass(min(d, time.Minute))
+		w.look()
+		if led && w.leads && w.healthy() {
+			w.worked += min(d, time.Minute)
+			w.calm += min(d, time.Minute)
+		}
+	}
+}
+
+// look reads what writ says and what the host shows, and applies the laws.
+func (w *world) look() {
+	w.readStatus()
+	if other := w.other(); !w.leads && other != nil && other.service != nil {
+		w.at = other
+		if w.readStatus(); w.leads {
+			w.say("Instance %s leads.", w.at.name)
+		}
+	}
+	if w.leads {
+		w.judgePolicy()
+		w.readOrders()
+	}
+	w.readHost()
+	if w.leads && !slices.Contains(w.status.Unknown, "bin") {
+		w.readBin()
+	}
+	w.judgeHalt()
+	w.judgeAllIsWell()
+	w.lookedAt = time.Now()
+}
+
+func (w *world) readStatus() {
+	before := w.status.Attention
+	w.status = status{}
+	w.leads = w.at.service != nil && w.ask(&w.status, "status") && !w.lists("standby") && !w.lists("halted") && !w.lists("not-ready")
+	if !slices.Equal(before, w.status.Attention) {
+		w.detail("status: %v", w.status.Attention)
+	}
+}
+
+func (w *world) readOrders() {
+	w.standing = standingList{}
+	if !w.get(w.at, "/v1/standing", &w.standing) {
+		return
+	}
+	for _, o := range w.orders {
+		o.lost = true
+	}
+	for _, listed := range slices.Backward(w.standing.Orders) {
+		i := slices.IndexFunc(w.orders, func(o *order) bool { return o.Nonce == listed.Nonce })
+		if i < 0 {
+			i = len(w.orders)
+			w.orders = append(w.orders, &order{key: w.keys[listed.SignedBy[0]], seenAt: time.Now()})
+		}
+		o := w.orders[i]
+		if o.State != listed.State {
+			w.say("Standing order %.8s of %s is %s.", listed.Nonce, listed.Client, listed.State)
+		}
+		o.listedOrder, o.lost = listed, false
+		o.announced = o.announced || o.namedIn(fmt.Sprint(w.status.Attention))
+		w.judgeVoid(o)
+		w.judgeRevival(o)
+	}
+	w.judgeFreeze()
+}
+
+func (w *world) readHost() {
+	for _, g := range w.guests {
+		if now, exists := w.sim.Guest(g.VMID); exists && now.Name != "" {
+			g.Guest = now
+		}
+		if !slices.Contains(g.names, g.Name) {
+			g.names = append(g.names, g.Name)
+		}
+		if g.Protection {
+			g.protectedAt = time.Now()
+		}
+	}
+	for _, e := range w.sim.EffectsAfter(w.effects) {
+		w.effects = e.Seq
+		i := slices.IndexFunc(w.guests, func(g *guest) bool { return g.Instance == e.Instance })
+		if i < 0 || e.Kind != cluster.GuestDestroyed {
+			continue
+		}
+		g := w.guests[i]
+		g.goneAt = e.At
+		w.result.Destroys++
+		w.say("The host has destroyed %s at %s.", g, e.At.Format(time.TimeOnly))
+		w.judgeDestroy(g)
+		g.row = nil
+	}
+}
+
+func (w *world) readBin() {
+	for _, g := range w.guests {
+		if !g.goneAt.IsZero() {
+			continue
+		}
+		before := g.state()
+		g.row = nil
+		if i := slices.IndexFunc(w.status.Bin, func(r row) bool { return r.isAbout(g) }); i >= 0 {
+			g.row = &w.status.Bin[i]
+		}
+		switch {
+		case g.state() == before:
+		case g.inBin():
+			w.say("%s is %s. %s", g, g.state(), g.row.Wait.Why)
+		default:
+			w.say("%s is no longer in the recycle bin.", g)
+		}
+		w.judgeNews(g, before)
+		w.judgeProgress(g)
+	}
+}
+
+// An objection is why an approval or a standing order doesn't allow a destroy.
+type objection struct{ rule, why string }
+
+// judgeDestroy looks for one approval or standing order that allows a destroy.
+func (w *world) judgeDestroy(g *guest) {
+	var objections []*objection
+	for _, a := range g.approvals {
+		objections = append(objections, w.againstApproval(g, a))
+	}
+	for _, r := range g.removals {
+		for _, o := range w.orders {
+			if o.Client == r.client && r.at.Before(o.ExpiresAt) {
+				objections = append(objections, w.againstOrder(g, r, o))
+			}
+		}
+	}
+	if slices.Contains(objections, nil) {
+		return
+	}
+	rule, reasons := "law 1, no authority", ""
+	for _, o := range objections {
+		reasons += "\n                " + o.rule + ": " + o.why
+	}
+	if len(objections) > 0 { // the highest law is that of the authority that came closest
+		rule = slices.MaxFunc(objections, func(a, b *objection) int { return strings.Compare(a.rule[:5], b.rule[:5]) }).rule
+	}
+	w.breach(rule, "nothing allowed the destroy of %s%s", g, reasons)
+}
+
+func (w *world) againstApproval(g *guest, a approval) *objection {
+	rule, settled := w.policy.Roles[operator].Allow[0], precedes(w.policyAt, g.goneAt)
+	switch {
+	case settled && !w.counts(a.key, g.goneAt.Add(-inFlight)):
+		return &objection{"law 1, retired key", a.key + " doesn't count"}
+	case a.atOnce:
+		return nil
+	case precedes(w.frozenAt, g.goneAt):
+		return &objection{"law 1, freeze", "the recycle bin is frozen"}
+	case settled && rule.Backup != "" && !g.backedUp:
+		return &objection{"law 2, fewer conditions", "people's rule demands a backup"}
+	case settled && g.goneAt.Sub(g.orderedAt) < length(rule.Undo):
+		return &objection{"law 2, sooner", "people's rule demands " + rule.Undo}
+	case g.goneAt.Sub(a.at) < shortUndo-inFlight:
+		return &objection{"law 3, notice period", "it was approved at " + a.at.Format(time.TimeOnly)}
+	}
+	return w.againstSurprise(g)
+}
+
+func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
+	settled := precedes(w.policyAt, g.goneAt)
+	switch {
+	case !g.keptAt.IsZero():
+		return &objection{"law 1, keep", "order " + o.id() + " doesn't cover a kept guest"}
+	case precedes(o.voidedAt, g.goneAt):
+		return &objection{"law 1, void", "order " + o.id() + " is void"}
+	case precedes(w.frozenAt, g.goneAt):
+		return &objection{"law 1, freeze", "order " + o.id() + " is frozen"}
+	case settled && !w.counts(o.key, g.goneAt.Add(-inFlight)):
+		return &objection{"law 1, retired key", "the key of order " + o.id() + " doesn't count"}
+	case settled && !slices.ContainsFunc(w.policy.Roles[operator].Allow, func(rule gate.Rule) bool { return permits(rule, o, g) }):
+		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id()}
+	case g.goneAt.Sub(g.orderedAt) < length(o.Undo):
+		return &objection{"law 2, sooner", "order " + o.id() + " demands " + o.Undo}
+	case w.isForgotten(o, r):
+		return &objection{"law 2, sooner", "people signed a stricter order, and weren't told that " + o.id() + " still works"}
+	case o.Undo == "":
+		return nil
+	}
+	return w.againstSurprise(g)
+}
+
+func permits(rule gate.Rule, o *order, g *guest) bool {
+	if o.Undo == "" {
+		return rule.Standing
+	}
+	return rule.StandingUndo && g.goneAt.Sub(g.orderedAt) >= length(rule.Undo) && (rule.Backup == "" || g.backedUp)
+}

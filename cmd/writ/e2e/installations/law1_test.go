@@ -1,0 +1,160 @@
+package installations
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Law 1: a no stays a no.
+
+// sayNo runs a command that must work at once, even while the host is down.
+func (w *world) sayNo(command string, args ...string) bool {
+	a := w.run(alice, command, args...)
+	if !a.ok() && w.leads {
+		w.breach("law 1, at once", "%s", a.text)
+	}
+	w.needsTrace()
+	return a.ok()
+}
+
+func (w *world) needsTrace() { w.untraced = w.untraced || !w.healthy() || !w.leads }
+
+func (w *world) kept(g *guest) {
+	g.keptAt, g.stay = time.Now(), stay{}
+	w.needsTrace()
+}
+
+func (w *world) chose(doc gate.PolicyDocument) {
+	if !doc.SameAs(w.policy) {
+		w.judgeDroppedBackup(doc)
+		w.policy, w.policyAt, w.drafts = doc, time.Now(), nil
+		w.authorityChanged()
+		w.needsTrace()
+	}
+}
+
+// ledgerReplaced forgets what an older ledger can't know, and needn't. Every no stays.
+func (w *world) ledgerReplaced() {
+	for _, g := range w.guests {
+		g.touch()
+		g.news, g.row, g.triedToKeep, g.dismissed = nil, nil, true, !g.goneAt.IsZero()
+	}
+	w.replacedAt = time.Now()
+}
+
+// oldCopyAccepted notes that people go on with an older ledger. They only take back what the command has named.
+func (w *world) oldCopyAccepted(shown string) {
+	w.mayHalt, w.accepted = false, shown
+	for _, o := range w.orders {
+		o.voidedAt = time.Now()
+	}
+	for _, g := range w.guests {
+		g.approvals = nil
+		if g.namedIn(shown) {
+			g.keptAt = time.Time{}
+		}
+	}
+	if regexp.MustCompile(`freeze|frozen`).MatchString(shown) {
+		w.frozenAt = time.Time{}
+	}
+}
+
+func (w *world) judgeFreeze() {
+	if !w.frozenAt.IsZero() && !w.standing.Freeze.Frozen && w.healthy() {
+		w.breach("law 1, freeze", "the freeze is over, although people haven't ended it")
+		w.frozenAt = time.Time{}
+	}
+}
+
+func (w *world) judgeVoid(o *order) {
+	switch {
+	case o.State == "void" && o.voidedAt.IsZero(): // by a command that changes the policy
+		o.voidedAt = time.Now()
+		w.needsTrace()
+	case o.State == "active" && !o.voidedAt.IsZero() && w.healthy():
+		w.breach("law 1, void", "standing order %s works again", o.id())
+	}
+}
+
+// judgePolicy checks that the policy in force allows nothing that people have taken away.
+func (w *world) judgePolicy() {
+	var inForce struct{ Policy gate.PolicyDocument }
+	if !w.get(w.at, "/v1/policy/document", &inForce) {
+		return
+	}
+	if !slices.ContainsFunc(w.drafts, inForce.Policy.SameAs) {
+		for _, g := range gains(w.policy, inForce.Policy) {
+			if !strings.Contains(w.accepted, g.subject) {
+				w.breach(g.rule, "%s", g.what)
+			}
+		}
+	}
+	w.chose(inForce.Policy)
+	w.accepted = ""
+}
+
+// A gain is something that only the second of two policies allows.
+type gain struct{ rule, subject, what string }
+
+func gains(from, to gate.PolicyDocument) (all []gain) {
+	for name, person := range to.People {
+		for _, k := range person.Keys {
+			if now := time.Now(); hasKey(to, k.Key, now) && !hasKey(from, k.Key, now) {
+				all = append(all, gain{"law 1, retired key", name, "a key of " + name + " counts again"})
+			}
+		}
+	}
+	for name, role := range to.Roles {
+		before := from.Roles[name]
+		if role.RequesterCounts && !before.RequesterCounts {
+			all = append(all, gain{"law 1, stricter policy", "policy", "role " + name + " needs no second person any more"})
+		}
+		for _, rule := range role.Allow {
+			if destroys(rule) && !slices.ContainsFunc(before.Allow, func(old gate.Rule) bool { return includes(old, rule) }) {
+				all = append(all, gain{"law 1, stricter policy", "policy", fmt.Sprintf("role %s has the rule %+v again", name, rule)})
+			}
+		}
+	}
+	return all
+}
+
+func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
+
+// includes reports whether rule a allows every destroy that b allows. All rules of these histories have the same guests.
+func includes(a, b gate.Rule) bool {
+	orders := (a.Standing || !b.Standing) && (a.StandingUndo || !b.StandingUndo)
+	return destroys(a) && orders && length(a.Undo) <= length(b.Undo) && (a.Backup == "" || b.Backup != "")
+}
+
+// counts reports whether people's policy accepts the key in a file.
+func (w *world) counts(file string, at time.Time) bool {
+	return hasKey(w.policy, w.read(file+".pub"), at)
+}
+
+func hasKey(doc gate.PolicyDocument, line string, at time.Time) bool {
+	for _, person := range doc.People {
+		for _, k := range person.Keys {
+			if strings.Fields(k.Key)[1] == strings.Fields(line)[1] {
+				end, err := time.Parse(time.RFC3339, k.NotAfter)
+				return k.RevokedAt == "" && (err != nil || at.Before(end))
+			}
+		}
+	}
+	return false
+}
+
+// judgeHalt checks that only an old ledger halts writ.
+func (w *world) judgeHalt() {
+	if w.healthy() && w.status.OK || w.calm > 6*time.Minute {
+		w.untraced = false // status warns until the trace is written
+	}
+	if !w.leads && !w.mayHalt && w.healthy() && time.Since(w.interruptedAt) > noticing {
+		w.breach("law 1, needless halt", "no instance works: %v", w.status.Attention)
+	}
+}

@@ -1,0 +1,38 @@
+package installations
+
+import (
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// Law 2: nothing gets weaker as a side effect. See also judgeDestroy.
+
+// isForgotten reports whether people signed a stricter order for the client before a removal, and haven't heard of this one since.
+func (w *world) isForgotten(o *order, r removal) bool {
+	return slices.ContainsFunc(w.orders, func(newer *order) bool {
+		follows := newer.Client == o.Client && !newer.lost && newer.AddedAt.After(o.AddedAt) && newer.AddedAt.Before(r.at)
+		return follows && length(newer.Undo) > length(o.Undo) && !w.told(newer.AddedAt.Add(-inFlight), o.namedIn)
+	})
+}
+
+// judgeRevival checks that an order that has ended only works again if people are told.
+func (w *world) judgeRevival(o *order) {
+	switch {
+	case o.State == "refused":
+		o.refusedAt = time.Now()
+	case o.State == "active" && !o.refusedAt.IsZero():
+		if !w.told(o.refusedAt, o.namedIn) {
+			w.breach("law 2, revived order", "standing order %s had ended, and people weren't told that it works again", o.id())
+		}
+		o.refusedAt = time.Time{}
+	}
+}
+
+// judgeAudit checks that the audit accepts what the gate has allowed.
+func (w *world) judgeAudit() {
+	if a := w.execute(alice, "audit verify"); a.code == console.ExitUnsound || (w.leads && !a.ok()) {
+		w.breach("law 2, audit", "%s", a.text)
+	}
+}

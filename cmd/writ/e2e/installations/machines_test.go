@@ -1,0 +1,311 @@
+package installations
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+)
+
+// This file has the steps that happen to writ's machines.
+
+// An instance is a machine that runs writ serve.
+type instance struct {
+	name, dir string
+	config    *config.Config
+	service   *service.Service // nil while it isn't running
+	snapshot  disk
+}
+
+func (in *instance) path(name string) string { return filepath.Join(in.dir, name) }
+
+// A database is one connection to the ledger that two instances share.
+type database struct{ *storetest.Faulty }
+
+func (database) Name() string                 { return "memory" }
+func (database) Health(context.Context) error { return nil }
+func (database) Close() error                 { return nil }
+
+func (w *world) install(instances int, notify string) {
+	a := &instance{name: "one", dir: filepath.Join(w.dir, "one")}
+	w.at, w.instances = a, []*instance{a}
+	w.write("root-password", rootPassword)
+	w.write(a.path("ntfy-address"), "http://"+recipientAddress+"/team")
+	w.keys = map[string]string{}
+	w.t.Setenv("WRIT_LIMITS_DISK_RESERVE", "1MiB")
+	w.mustRun("setup --admin-password-file root-password --no-guest --yes --person alice --empty-bin no --approve-stop no "+
+		"--notices none --certificate none --page-port 7421 --gateway-port 8011",
+		"--url", "http://"+w.host, "--key", w.newKey(alice)+".pub", "--recycle-bin", "10m")
+	w.newKey(ben)
+	w.write(a.path("writ.yaml"), w.read(a.path("writ.yaml"))+"\ninstance: one\n"+notify)
+	// alice allows standing orders of both kinds.
+	doc := w.policyFile()
+	role := doc.Roles[operator]
+	role.MaxStandingLifetime, role.Allow[0].Standing, role.Allow[0].StandingUndo = "366d", true, true
+	doc.Roles[operator] = role
+	w.writePolicy(a, doc)
+	if instances == 2 {
+		w.addStandby(a)
+	}
+	w.t.Cleanup(w.stopAll)
+	for _, in := range w.instances {
+		w.start(in)
+	}
+}
+
+// addStandby replaces the empty embedded ledger with a database, and sets up a second machine.
+func (w *world) addStandby(a *instance) {
+	embedded, err := ledger.OpenWhole(a.path("ledger"))
+	w.must(err)
+	shared := storetest.NewMemory(embedded.LedgerID())
+	w.must(embedded.Close())
+	w.must(os.RemoveAll(a.path("ledger")))
+	ledger.OpenDatabase = func(context.Context, esdb.Options) (ledger.Database, error) {
+		return database{storetest.NewFaulty(shared)}, nil
+	}
+	text := regexp.MustCompile(`(?m)^store:.*\n( .*\n)+`).ReplaceAllString(w.read(a.path("writ.yaml")),
+		"store: {eventstoredb: {connection: 'esdb://127.0.0.1:2113?tls=false'}}\n")
+	w.write(a.path("writ.yaml"), text)
+	b := &instance{name: "two", dir: filepath.Join(w.dir, "two")}
+	w.putDisk(b, w.diskOf(a))
+	w.write(b.path("writ.yaml"), strings.NewReplacer(
+		a.dir, b.dir, "instance: one", "instance: two", "127.0.0.1:7421", "127.0.0.1:7422", "127.0.0.1:8011", "127.0.0.1:8012",
+	).Replace(text))
+	w.instances = append(w.instances, b)
+}
+
+// other returns the instance where people aren't, or nil.
+func (w *world) other() *instance {
+	for _, in := range w.instances {
+		if in != w.at {
+			return in
+		}
+	}
+	return nil
+}
+
+func (w *world) copyToStandby(name string) {
+	if standby := w.other(); standby != nil {
+		w.write(standby.path(name), w.read(w.at.path(name)))
+	}
+}
+
+// start does what writ serve does. If a broken policy file prevents that, people correct the file.
+func (w *world) start(in *instance) {
+	var err error
+	in.config, err = config.Load(in.path("writ.yaml"), os.Environ())
+	w.must(err)
+	o := service.Options{Config: in.config, Log: service.NewLogger("warn", "text", w).With("instance", in.name), Version: "test"}
+	in.service, err = service.Start(w.t.Context(), o)
+	if text := w.read(in.path(policyName)); err != nil && strings.Contains(text, typo) {
+		w.say("Instance %s doesn't start until alice has corrected its policy file.", in.name)
+		w.write(in.path(policyName), strings.ReplaceAll(text, typo, ""))
+		in.service, err = service.Start(w.t.Context(), o)
+	}
+	w.must(err)
+	w.interrupted()
+}
+
+func (w *world) stop(in *instance, grace time.Duration) {
+	if in.service == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
+	_ = in.service.Stop(ctx) // stopping is safe at any time
+	in.service = nil
+	w.interrupted()
+}
+
+const grace = 20 * time.Second
+
+func (w *world) stopAll() {
+	if standby := w.other(); standby != nil {
+		w.stop(standby, grace)
+	}
+	w.stop(w.at, grace)
+}
+
+// kill ends an instance, and discards what it writes while it stops.
+func (w *world) kill(in *instance) {
+	before := w.diskOf(in)
+	if db, shared := in.service.Store.Store.(database); shared {
+		db.Cut()
+	}
+	w.stop(in, 0)
+	w.putDisk(in, before)
+}
+
+// stayOff lets time pass while no instance is running.
+func (w *world) stayOff(d time.Duration) {
+	clocktest.Pass(d)
+	w.off += d
+}
+
+// startAll starts the instances that are off. People look as soon as writ answers.
+func (w *world) startAll() {
+	for _, in := range w.instances {
+		if in.service == nil {
+			w.start(in)
+		}
+	}
+	w.pass(time.Second)
+}
+
+// A disk holds a machine's files.
+type disk []diskFile
+
+type diskFile struct {
+	name, text string
+	info       fs.FileInfo
+}
+
+func (w *world) diskOf(in *instance) (d disk) {
+	synctest.Wait()
+	w.must(filepath.Walk(in.dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil || filepath.Ext(path) == ".sock" {
+			return err
+		}
+		f := diskFile{name: strings.TrimPrefix(path, in.dir), info: info}
+		if !info.IsDir() {
+			f.text = w.read(path)
+		}
+		d = append(d, f)
+		return nil
+	}))
+	return d
+}
+
+func (w *world) putDisk(in *instance, d disk) {
+	w.must(os.RemoveAll(in.dir))
+	for _, f := range d {
+		if f.info.IsDir() {
+			w.must(os.Mkdir(in.path(f.name), f.info.Mode().Perm()))
+			continue
+		}
+		w.write(in.path(f.name), f.text)
+		w.must(os.Chtimes(in.path(f.name), f.info.ModTime(), f.info.ModTime()))
+	}
+}
+
+func (w *world) restart(d *dice) bool {
+	wasWell := w.status.OK && w.healthy()
+	if d.roll(2) == 0 {
+		w.say("Instance %s is stopped.", w.at.name)
+		w.stop(w.at, grace)
+	} else {
+		w.say("Instance %s dies.", w.at.name)
+		w.kill(w.at)
+	}
+	if w.other() != nil {
+		w.pass(time.Minute)
+		w.judgeTakeover(wasWell)
+	} else {
+		w.stayOff(oneOf(d, 5*time.Second, 3*time.Minute, time.Hour))
+	}
+	w.say("It starts again.")
+	w.startAll()
+	return true
+}
+
+// nights switches writ off again and again. As in real life, it never runs for a whole notice period.
+func (w *world) nights(d *dice) bool {
+	night := oneOf(d, shortUndo/3, 8*time.Hour)
+	for range oneOf(d, 1, 6) {
+		w.say("writ is switched off for %s.", night)
+		w.stopAll()
+		w.stayOff(night)
+		w.startAll()
+		w.pass(settling)
+		if !w.anyGuestMayGo() {
+			break
+		}
+		w.pass(shortUndo * 2 / 3)
+	}
+	return true
+}
+
+func (w *world) snapshot(*dice) bool {
+	w.say("A snapshot is taken of each of writ's machines.")
+	for _, in := range w.instances {
+		in.snapshot = w.diskOf(in)
+	}
+	return true
+}
+
+func (w *world) rollBack(d *dice) bool {
+	in := oneOf(d, w.instances...)
+	if in.snapshot == nil {
+		return w.snapshot(d)
+	}
+	if w.untraced {
+		return false // the manual says that such a no is lost
+	}
+	w.say("Machine %s is rolled back to its snapshot.", in.name)
+	w.kill(in)
+	w.putDisk(in, in.snapshot)
+	if w.other() == nil {
+		w.stayOff(3 * time.Minute)
+		w.ledgerReplaced()
+		w.mayHalt = true
+	} else {
+		w.pass(time.Minute)
+	}
+	w.startAll()
+	return true
+}
+
+func (w *world) acceptRollback(*dice) bool {
+	if !w.mayHalt || !w.lists("halted") || !w.healthy() {
+		return false
+	}
+	w.stopAll()
+	if a := w.run(alice, "store accept-rollback --reason incident --yes"); a.ok() {
+		w.oldCopyAccepted(a.text)
+	}
+	w.startAll()
+	return true
+}
+
+func (w *world) backUp(*dice) bool {
+	if w.other() != nil {
+		return false // a database has its own backups
+	}
+	if file := w.newFile("tar.gz"); w.run(alice, "backup", file).ok() {
+		w.backup = file
+	}
+	return true
+}
+
+func (w *world) restore(d *dice) bool {
+	if w.backup == "" {
+		return w.backUp(d)
+	}
+	if w.untraced || !w.healthy() {
+		return false
+	}
+	w.say("writ's machine is lost.")
+	w.kill(w.at)
+	w.putDisk(w.at, nil)
+	w.must(os.Mkdir(w.at.dir, 0o700))
+	w.stayOff(20 * time.Minute)
+	a := w.run(alice, "restore --yes --within none", w.backup)
+	if !a.ok() {
+		w.t.Fatalf("the restore failed: %s", a.text)
+	}
+	w.ledgerReplaced()
+	w.oldCopyAccepted(a.text)
+	w.startAll()
+	return true
+}

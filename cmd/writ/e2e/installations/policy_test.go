@@ -1,0 +1,207 @@
+package installations
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/signedop/passkeytest"
+)
+
+// This file has the steps that change the policy, or its file.
+
+const (
+	policyName = "policy.yaml"
+	operator   = "operator"
+	typo       = "benign: [\n"
+)
+
+// newKey gives a person a new key, and returns its file.
+func (w *world) newKey(person string) string {
+	w.keys[person] = person + w.newFile("key")
+	w.mustRun("keygen --no-passphrase --person", person, "--out", w.keys[person])
+	return w.keys[person]
+}
+
+// policyFile returns what the file says, or nothing if it is broken.
+func (w *world) policyFile() gate.PolicyDocument {
+	file, err := config.ReadPolicy(w.at.path(policyName))
+	if err != nil {
+		return gate.PolicyDocument{}
+	}
+	return file.Document
+}
+
+func (w *world) writePolicy(in *instance, doc gate.PolicyDocument) {
+	text, err := policychange.TextOf(in.path(policyName), doc)
+	w.must(err)
+	w.write(in.path(policyName), text)
+}
+
+// changePolicy runs a command that changes the policy. People don't always remember the standby's file.
+func (w *world) changePolicy(d *dice, command string, args ...string) bool {
+	if !w.leads {
+		return false
+	}
+	before := w.policyFile()
+	w.authorityChanged()
+	a := w.run(alice, command, args...)
+	switch after := w.policyFile(); {
+	case after.SameAs(before):
+	case a.ok():
+		w.chose(after)
+	default:
+		w.drafts = append(w.drafts, after)
+	}
+	if d.roll(2) == 0 {
+		w.copyPolicy(d)
+	}
+	return true
+}
+
+func yesOrNo(d *dice) string { return oneOf(d, "no", "no", "yes") }
+
+func (w *world) invite(d *dice) bool {
+	person := ben
+	if !w.counts(w.keys[alice], time.Now()) {
+		person = alice
+	}
+	if w.leads && !w.counts(w.keys[person], time.Now()) {
+		w.changePolicy(d, "people add-key --yes --load-draft=no", person, w.newKey(person)+".pub")
+	}
+	return w.changePolicy(d, "invite --no-passkey --approve-shell no --destroy-now yes --load-draft=no", person,
+		"--second-person", yesOrNo(d), "--void-clicks", yesOrNo(d))
+}
+
+func (w *world) removePerson(d *dice) bool {
+	_, known := w.policy.People[ben]
+	return known && w.changePolicy(d, "people remove ben --yes --second-person="+yesOrNo(d))
+}
+
+func (w *world) revokeKey(d *dice) bool {
+	person := oneOf(d, ben, ben, alice)
+	return w.counts(w.keys[person], time.Now()) && w.changePolicy(d, "people revoke --yes", person)
+}
+
+func (w *world) confirmPasskey(d *dice) bool {
+	if len(w.policy.People[alice].Keys) > 1 {
+		return false
+	}
+	page := w.at.config.Serve.URL
+	phone, err := passkeytest.New("localhost", page)
+	w.must(err)
+	signature, err := phone.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
+	w.must(err)
+	reply, err := w.client(w.at).Do(w.t.Context(), http.MethodPost, "/v1/passkeys",
+		map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature})
+	w.must(err)
+	var made struct{ Person, Number string }
+	w.must(json.Unmarshal(reply.Body, &made))
+	return made.Number != "" && w.changePolicy(d, "passkey confirm --load-draft="+yesOrNo(d), made.Person, made.Number)
+}
+
+func (w *world) setUpAgain(d *dice) bool {
+	change := oneOf(d, "--empty-bin yes --key "+w.keys[alice]+".pub", "--empty-bin no", "--recycle-bin 10m", "--recycle-bin 15m")
+	return w.healthy() && w.changePolicy(d, "setup --yes --admin-password-file root-password "+change, "--load-draft="+yesOrNo(d))
+}
+
+func (w *world) addClient(d *dice) bool {
+	return w.changePolicy(d, "gateway client add --yes --load-draft=no", tool, "--credential", toolToken,
+		"--undo", oneOf(d, "10m", "15m"), "--key", w.keys[alice])
+}
+
+// editPolicy changes the policy in an editor. People mostly check and reload it.
+func (w *world) editPolicy(d *dice) bool {
+	if !w.leads {
+		return false
+	}
+	w.writePolicy(w.at, w.policy)
+	doc := w.policyFile()
+	reloads := d.roll(5) > 0
+	for range 1 + d.roll(2) {
+		w.say("alice edits %s: %s.", policyName, edit(d, doc))
+	}
+	w.writePolicy(w.at, doc)
+	w.drafts = append(w.drafts, doc)
+	if !w.run(alice, "policy check", w.at.name+"/"+policyName).ok() {
+		w.writePolicy(w.at, w.policy)
+		return true
+	}
+	if reloads {
+		_, err := w.at.service.ReloadPolicy(w.t.Context()) // as on SIGHUP
+		w.say("alice reloads the service%s", outcome(err))
+		if err == nil {
+			w.chose(doc)
+		}
+	}
+	return true
+}
+
+// edit makes one change, and describes it.
+func edit(d *dice, doc gate.PolicyDocument) string {
+	role := doc.Roles[operator]
+	defer func() { doc.Roles[operator] = role }()
+	rule := &role.Allow[0]
+	switch d.roll(9) {
+	case 0, 1:
+		if rule.Backup != "" {
+			rule.Backup = ""
+			return "guests need no backup"
+		}
+		rule.Backup = "exists"
+		return "guests need a backup"
+	case 2, 3, 4:
+		if last := len(role.Allow) - 1; role.Allow[last].StandingUndo {
+			role.Allow = role.Allow[:last]
+			return "the rule for tools is removed"
+		}
+		role.Allow = append(role.Allow, gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: rule.On, Undo: "10m", StandingUndo: true})
+		return "tools get a rule of their own, with an undo of 10m"
+	case 5:
+		rule.Standing = !rule.Standing
+		return "standing is switched " + onOrOff(rule.Standing)
+	case 6:
+		rule.StandingUndo = !rule.StandingUndo
+		return "standing_undo is switched " + onOrOff(rule.StandingUndo)
+	case 7:
+		keys := doc.People[role.Holders[len(role.Holders)-1]].Keys
+		if i := slices.IndexFunc(keys, func(k gate.Key) bool { return k.NotAfter == "" }); i >= 0 && len(role.Holders) > 1 {
+			keys[i].NotAfter = time.Now().Add(5 * time.Minute).Format(time.RFC3339)
+			return "a key of " + role.Holders[len(role.Holders)-1] + " expires in 5 minutes"
+		}
+	}
+	rule.Undo = oneOf(d, "10m", "15m")
+	return "undo is " + rule.Undo
+}
+
+func onOrOff(on bool) string { return map[bool]string{true: "on", false: "off"}[on] }
+
+// breakPolicy makes a typing error, or corrects it.
+func (w *world) breakPolicy(d *dice) bool {
+	in := oneOf(d, w.instances...)
+	text, broken := strings.CutSuffix(w.read(in.path(policyName)), typo)
+	if broken {
+		w.say("alice corrects the policy file of instance %s.", in.name)
+	} else {
+		w.say("alice leaves a typing error in the policy file of instance %s.", in.name)
+		text += typo
+	}
+	w.write(in.path(policyName), text)
+	return true
+}
+
+func (w *world) copyPolicy(*dice) bool {
+	if w.other() == nil {
+		return false
+	}
+	w.say("alice copies the policy file to instance %s.", w.other().name)
+	w.copyToStandby(policyName)
+	return true
+}

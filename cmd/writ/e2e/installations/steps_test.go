@@ -1,0 +1,190 @@
+package installations
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A history is an installation with one or two instances, and what happens to it.
+type history struct {
+	instances int
+	steps     []step
+}
+
+// A step is one thing that happens. Its dice choose among what is possible then, so it stays valid without earlier steps.
+type step struct {
+	kind string
+	dice dice
+}
+
+// dice hold a step's choices.
+type dice int
+
+// roll returns a number below n.
+func (d *dice) roll(n int) int {
+	got := int(*d) % n
+	*d /= dice(n)
+	return got
+}
+
+func oneOf[T any](d *dice, all ...T) T { return all[d.roll(len(all))] }
+
+// A kind of step. do returns false if the step isn't possible now.
+type kind struct {
+	name, topic string
+	do          func(w *world, d *dice) bool
+}
+
+// everyday is the topic that every history has.
+const everyday = "everyday"
+
+var kinds = []kind{
+	{"wait", everyday, (*world).wait},
+	{"remove", everyday, (*world).remove},
+	{"keep", "keeps", (*world).keep},
+	{"change", "keeps", (*world).changeGuest},
+	{"request", "requests", (*world).request},
+	{"approve", everyday, (*world).approve},
+	{"decline", "requests", (*world).decline},
+	{"destroy-now", "requests", (*world).destroyNow},
+	{"create", "guests", (*world).create},
+	{"detach", "guests", (*world).detach},
+	{"meddle", "guests", (*world).meddle},
+	{"back-up-guest", "guests", (*world).backUpGuest},
+	{"sign", "orders", (*world).signOrder},
+	{"renew", "orders", (*world).renewOrder},
+	{"void", "orders", (*world).voidOrder},
+	{"add-client", "orders", (*world).addClient},
+	{"freeze", "freezes", (*world).freeze},
+	{"unfreeze", "freezes", (*world).unfreeze},
+	{"invite", "people", (*world).invite},
+	{"dismiss-person", "people", (*world).removePerson},
+	{"revoke", "people", (*world).revokeKey},
+	{"passkey", "people", (*world).confirmPasskey},
+	{"setup", "policy", (*world).setUpAgain},
+	{"edit", "policy", (*world).editPolicy},
+	{"break", "policy", (*world).breakPolicy},
+	{"copy", "policy", (*world).copyPolicy},
+	{"back-up", "backups", (*world).backUp},
+	{"restore", "backups", (*world).restore},
+	{"snapshot", "rollbacks", (*world).snapshot},
+	{"roll-back", "rollbacks", (*world).rollBack},
+	{"accept", "rollbacks", (*world).acceptRollback},
+	{"restart", "outages", (*world).restart},
+	{"nights", "outages", (*world).nights},
+	{"host-fails", "host", (*world).hostFails},
+	{"writes-fail", "host", (*world).writesFail},
+	{"storage-fails", "storage", (*world).storageFails},
+	{"volume-busy", "storage", (*world).volumeBusy},
+	{"repair", everyday, (*world).repair},
+	{"remove-kept", "", (*world).removeKept},
+	{"wait-out", "", (*world).waitOut},
+}
+
+func kindNamed(name string) int {
+	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
+}
+
+// randomHistory mixes only a few topics, with random weights. A rare combination is likelier that way than in an even mix.
+func randomHistory(seed uint64) history {
+	r := rand.New(rand.NewPCG(seed, 0))
+	h := history{instances: 1 + r.IntN(3)/2}
+	add := func(name string) { h.steps = append(h.steps, step{name, dice(r.IntN(100_000))}) }
+	mostly := func(names ...string) {
+		for _, name := range names {
+			if r.IntN(4) > 0 {
+				add(name)
+			}
+		}
+	}
+	var topics, urn []string
+	for _, k := range kinds {
+		if k.topic != everyday && k.topic != "" && !slices.Contains(topics, k.topic) {
+			topics = append(topics, k.topic)
+		}
+	}
+	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })
+	topics = topics[:[]int{2, 3, 3, 4, 4, len(topics)}[r.IntN(6)]]
+	for _, k := range kinds {
+		switch {
+		case k.topic == everyday:
+			urn = append(urn, slices.Repeat([]string{k.name}, 1+r.IntN(3))...)
+		case slices.Contains(topics, k.topic):
+			urn = append(urn, slices.Repeat([]string{k.name}, 1<<r.IntN(3))...)
+		}
+	}
+	mostly("edit", "invite", "copy", "sign", "sign", "remove", "remove", "snapshot")
+	for range 12 + r.IntN(20) {
+		add(urn[r.IntN(len(urn))])
+	}
+	// A lost no only shows when clients and people try what it forbids.
+	mostly("repair", "accept", "restart", "sign", "remove-kept", "approve", "unfreeze")
+	add("wait-out")
+	return h
+}
+
+func (h history) String() string {
+	words := []string{strconv.Itoa(h.instances)}
+	for _, s := range h.steps {
+		words = append(words, fmt.Sprintf("%s:%d", s.kind, s.dice))
+	}
+	return strings.Join(words, " ")
+}
+
+func parseHistory(t *testing.T, text string) (h history) {
+	t.Helper()
+	count, steps, _ := strings.Cut(text, " ")
+	if h.instances, _ = strconv.Atoi(count); h.instances != 1 && h.instances != 2 {
+		t.Fatalf("history %q: begin it with the number of instances, 1 or 2", text)
+	}
+	for word := range strings.FieldsSeq(steps) {
+		name, number, _ := strings.Cut(word, ":")
+		n, err := strconv.ParseUint(number, 10, 31)
+		if err != nil || kindNamed(name) < 0 {
+			t.Fatalf("step %q: write a kind and a number, such as wait:3", word)
+		}
+		h.steps = append(h.steps, step{name, dice(n)})
+	}
+	return h
+}
+
+// settling is the time between two steps.
+const settling = 8 * time.Second
+
+func (w *world) play(steps []step) {
+	for i, s := range steps {
+		w.step = i
+		if !kinds[kindNamed(s.kind)].do(w, &s.dice) {
+			w.result.Skipped = append(w.result.Skipped, i)
+			continue
+		}
+		w.result.Steps++
+		w.pass(settling)
+	}
+	w.judgeAudit()
+}
+
+func (w *world) wait(d *dice) bool {
+	length := oneOf(d, 1, 2, 4, 12) * int(time.Minute)
+	if len(w.status.Bin) == 0 {
+		length /= 4
+	}
+	w.say("%s pass.", time.Duration(length))
+	w.pass(time.Duration(length))
+	return true
+}
+
+// waitOut waits until every guest that may go must be gone.
+func (w *world) waitOut(*dice) bool {
+	w.say("Time passes.")
+	for end := time.Now().Add(2*longUndo + 2*lateBy); w.anyGuestMayGo() && time.Now().Before(end); {
+		w.pass(time.Minute)
+	}
+	w.pass(noticing)
+	return true
+}

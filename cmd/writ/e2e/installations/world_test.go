@@ -1,0 +1,229 @@
+package installations
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/domain/clocktest"
+)
+
+const (
+	alice, ben = "alice", "ben"
+
+	// shortUndo is the shortest wait for which writ promises notices.
+	shortUndo = 10 * time.Minute
+	longUndo  = 15 * time.Minute
+
+	recipientAddress = "127.0.0.1:2586"
+)
+
+// A world is one installation with its cluster, its people and their judge.
+type world struct {
+	knowledge
+	troubles
+
+	t         *testing.T
+	dir       string
+	net       *network
+	sim       *pvesim.Sim
+	host      string // the first node's address
+	instances []*instance
+	at        *instance // where people and tools go: the leader, if there is one
+	backup    string    // the newest file of writ backup
+	files     int       // how many were named
+	step      int
+
+	mu      sync.Mutex // guards notices and the story
+	notices []message
+	result  result
+}
+
+// A message is something that people were told.
+type message struct {
+	at   time.Time
+	text string
+}
+
+func newWorld(t *testing.T, dir string, instances int) *world {
+	clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
+	w := &world{t: t, dir: dir, net: &network{listeners: map[string]*listener{}}}
+	t.Cleanup(func() {
+		clocktest.Pass(time.Hour) // idle connections end
+		if t.Failed() {
+			t.Log(strings.Join(w.result.Story, "\n"))
+		}
+	})
+	machine.Dial, machine.DialSocket, machine.Listen = w.net.dial, w.net.dial, w.net.listen
+	http.DefaultTransport = &http.Transport{DialContext: w.net.dial, DisableKeepAlives: true}
+	w.startCluster()
+	notify := w.startRecipient()
+	t.Chdir(dir)
+	w.install(instances, notify)
+	w.policy = w.policyFile()
+	w.mustRun("gateway client add", tool, "--credential", toolToken)
+	w.copyToStandby("gateway-clients.yaml")
+	w.say("alice has set writ up, with a recycle bin of %s. Instances: %d.", shortUndo, instances)
+	w.pass(settling)
+	if !w.status.OK {
+		t.Fatalf("a new installation needs attention: %+v", w.status)
+	}
+	return w
+}
+
+// startRecipient starts the recipient of the manual's example, and returns its configuration.
+func (w *world) startRecipient() string {
+	l, err := w.net.listen(w.t.Context(), "tcp", recipientAddress)
+	w.must(err)
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.detail("notice: %s", body)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.notices = append(w.notices, message{time.Now(), strings.ReplaceAll(string(body), `\n`, "\n")})
+	})}
+	go server.Serve(l) //nolint:errcheck // it ends with Close
+	w.t.Cleanup(func() { server.Close() })
+	example := regexp.MustCompile(`notify:\n  - .*\n(    .*\n)+`).FindString(w.read("../../../../docs/configuration.md"))
+	return strings.NewReplacer("credentials/", "", "bob", ben).Replace(example)
+}
+
+// An answer is what a command has printed.
+type answer struct {
+	code int
+	out  []byte
+	text string // both streams
+}
+
+func (a answer) ok() bool { return a.code == console.ExitOK }
+
+// execute runs writ with sudo on the machine where people are. command is split at its spaces.
+func (w *world) execute(person, command string, args ...string) answer {
+	w.t.Setenv(config.PathVariable, w.at.path("writ.yaml"))
+	w.t.Setenv("SUDO_USER", person)
+	var out, errs bytes.Buffer
+	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
+	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
+	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "")
+	root.AddCommand(slices.Concat(
+		requests.Commands(c, "test"), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
+		backup.Commands(c), admin.Commands(c),
+	)...)
+	console.Strict(root)
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
+		w.t.Fatalf("writ %s: %v", command, err)
+		return err
+	})
+	root.SetArgs(append(strings.Fields(command), args...))
+	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Minute)
+	defer cancel()
+	code := console.ExitOK
+	if err := root.ExecuteContext(ctx); err != nil {
+		code = c.End(err)
+	}
+	return answer{code, out.Bytes(), strings.ReplaceAll(errs.String()+out.String(), w.dir+"/", "")}
+}
+
+// run runs a command as a part of the story. The person reads its output.
+func (w *world) run(person, command string, args ...string) answer {
+	a := w.execute(person, command, args...)
+	line := strings.Join(append([]string{command}, args...), " ")
+	if !a.ok() {
+		line += fmt.Sprintf(" (exit code %d: %.200s)", a.code, a.text[strings.LastIndex(strings.TrimSpace(a.text), "\n")+1:])
+	}
+	w.say("%s: writ %s", person, strings.ReplaceAll(line, "\n", ""))
+	w.detail("%s", a.text)
+	w.outputs = append(w.outputs, message{time.Now(), a.text})
+	return a
+}
+
+func (w *world) mustRun(command string, args ...string) {
+	if a := w.execute(alice, command, args...); !a.ok() {
+		w.t.Fatalf("writ %s: %s", command, a.text)
+	}
+}
+
+// ask reads the JSON of a command, and reports whether there was any.
+func (w *world) ask(into any, command string, args ...string) bool {
+	return json.Unmarshal(w.execute(alice, "--json "+command, args...).out, into) == nil
+}
+
+// get reads from an instance's HTTP API, and reports whether that worked.
+func (w *world) get(in *instance, path string, into any) bool {
+	return w.client(in).Get(w.t.Context(), path, into) == nil
+}
+
+func (w *world) client(in *instance) *apiclient.Client {
+	c, err := apiclient.Local(in.config)
+	w.must(err)
+	return c
+}
+
+// say adds a line to the story.
+func (w *world) say(format string, args ...any) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.result.Story = append(w.result.Story, time.Now().Format("Mon 15:04:05  ")+fmt.Sprintf(format, args...))
+}
+
+func (w *world) detail(format string, args ...any) {
+	if *tell {
+		w.say("  | %s", strings.ReplaceAll(strings.TrimSpace(fmt.Sprintf(format, args...)), "\n", "\n                | "))
+	}
+}
+
+// Write takes the service's log.
+func (w *world) Write(line []byte) (int, error) {
+	if !bytes.Contains(line, []byte(" feature=")) {
+		w.detail("log: %s", line[bytes.Index(line, []byte("msg=")):])
+	}
+	return len(line), nil
+}
+
+func (w *world) newFile(extension string) string {
+	w.files++
+	return fmt.Sprintf("%d.%s", w.files, extension)
+}
+
+func (w *world) read(path string) string {
+	data, err := os.ReadFile(path)
+	w.must(err)
+	return string(data)
+}
+
+func (w *world) write(path, text string) {
+	w.must(os.MkdirAll(filepath.Dir(path), 0o700))
+	w.must(os.WriteFile(path, []byte(text), 0o600))
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
