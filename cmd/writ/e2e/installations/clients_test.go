@@ -122,7 +122,7 @@ func (w *world) create(*dice) bool {
 	w.say("%s creates guest %d%s", tool, vmid, outcome(err))
 	clocktest.Pass(time.Second)
 	if g, made := w.sim.Guest(vmid); made {
-		w.guests = append(w.guests, &guest{Guest: g})
+		w.guests = append(w.guests, &guest{Guest: g, isTools: true})
 	}
 	return true
 }

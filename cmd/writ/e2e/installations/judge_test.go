@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // knowledge is all that the judge knows: what people did, what they were told, and what happened on the host. Each law has a file.
@@ -90,6 +91,7 @@ type guest struct {
 	goneAt      time.Time
 	protectedAt time.Time // when the host last showed it protected
 	touched     bool      // it was changed, so its orders may fail
+	isTools     bool      // the tool has created it
 	backedUp    bool
 	triedToKeep bool // since it last entered the recycle bin
 	dismissed   bool // writ needn't list the disk that it left behind
@@ -146,6 +148,7 @@ type order struct {
 	listedOrder
 
 	key       string
+	onlyOwn   bool
 	seenAt    time.Time // by the judge, for the first time
 	voidedAt  time.Time
 	refusedAt time.Time // when writ last said that the policy refuses it; zero while it works
@@ -153,6 +156,7 @@ type order struct {
 	lost      bool      // the ledger was replaced by one without it
 }
 
+func (o *order) covers(g *guest) bool     { return !o.onlyOwn || g.isTools }
 func (o *order) id() string               { return o.Nonce[:8] }
 func (o *order) namedIn(text string) bool { return strings.Contains(text, o.id()) }
 
@@ -257,7 +261,7 @@ func (w *world) readOrders() {
 		i := slices.IndexFunc(w.orders, func(o *order) bool { return o.Nonce == listed.Nonce })
 		if i < 0 {
 			i = len(w.orders)
-			w.orders = append(w.orders, &order{key: w.keys[listed.SignedBy[0]], seenAt: time.Now()})
+			w.orders = append(w.orders, &order{key: w.keys[listed.SignedBy[0]], seenAt: time.Now(), onlyOwn: w.termsOf(listed).Only.Own})
 		}
 		o := w.orders[i]
 		if o.State != listed.State {
@@ -269,6 +273,15 @@ func (w *world) readOrders() {
 		w.judgeRevival(o)
 	}
 	w.judgeFreeze()
+}
+
+// termsOf returns what people have signed.
+func (w *world) termsOf(o listedOrder) signedop.StandingOrder {
+	var whole struct{ Envelope []byte }
+	w.get(w.at, "/v1/standing/"+o.Nonce, &whole)
+	signed, err := signedop.ParseStandingOrder(whole.Envelope)
+	w.must(err)
+	return signed.Unverified()
 }
 
 func (w *world) readHost() {
@@ -331,7 +344,7 @@ func (w *world) judgeDestroy(g *guest) {
 	}
 	for _, r := range g.removals {
 		for _, o := range w.orders {
-			if o.Client == r.client && r.at.Before(o.ExpiresAt) {
+			if o.Client == r.client && o.covers(g) && r.at.Before(o.ExpiresAt) {
 				objections = append(objections, w.againstOrder(g, r, o))
 			}
 		}
@@ -383,7 +396,7 @@ func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
 		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id()}
 	case g.goneAt.Sub(g.orderedAt) < length(o.Undo):
 		return &objection{"law 2, sooner", "order " + o.id() + " demands " + o.Undo}
-	case w.isForgotten(o, r):
+	case w.isForgotten(o, g, r):
 		return &objection{"law 2, sooner", "people signed a stricter order, and weren't told that " + o.id() + " still works"}
 	case o.Undo == "":
 		return nil

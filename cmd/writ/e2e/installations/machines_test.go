@@ -212,7 +212,7 @@ func (w *world) restart(d *dice) bool {
 		w.pass(time.Minute)
 		w.judgeTakeover(wasWell)
 	} else {
-		w.stayOff(oneOf(d, 5*time.Second, 3*time.Minute, time.Hour))
+		w.stayOff(oneOf(d, 5*time.Second, 3*time.Minute, 2*time.Hour, 2*time.Hour))
 	}
 	w.say("It starts again.")
 	w.startAll()

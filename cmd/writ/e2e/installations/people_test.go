@@ -119,7 +119,7 @@ func (w *world) decline(d *dice) bool {
 
 func (w *world) signOrder(d *dice) bool {
 	terms := fmt.Sprintf("{client: %s, classes: [guest-destroy], on: {vmids: [100-9000]}, limits: [{ops: %d, per: 1h}]%s}",
-		w.pickClient(d), oneOf(d, 20, 20, 2), oneOf(d, ", undo: 10m", ", undo: 10m", ", undo: 15m", ", undo: 15m", ""))
+		w.pickClient(d), oneOf(d, 20, 20, 2), oneOf(d, ", undo: 10m", ", undo: 10m", ", undo: 10m", ", undo: 15m", ""))
 	person, file := w.pickPerson(d), w.newFile("standing")
 	w.write("terms.yaml", terms)
 	w.say("%s writes terms.yaml: %s", person, terms)

@@ -125,7 +125,7 @@ func (w *world) editPolicy(d *dice) bool {
 	w.writePolicy(w.at, w.policy)
 	doc := w.policyFile()
 	reloads := d.roll(5) > 0
-	for range 1 + d.roll(2) {
+	for range 1 + d.roll(3) {
 		w.say("alice edits %s: %s.", policyName, edit(d, doc))
 	}
 	w.writePolicy(w.at, doc)

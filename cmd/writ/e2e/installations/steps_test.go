@@ -36,8 +36,8 @@ func oneOf[T any](d *dice, all ...T) T { return all[d.roll(len(all))] }
 
 // A kind of step. do returns false if the step isn't possible now.
 type kind struct {
-	name, topic string
-	do          func(w *world, d *dice) bool
+	name, topics string
+	do           func(w *world, d *dice) bool
 }
 
 // everyday is the topic that every history has.
@@ -46,36 +46,36 @@ const everyday = "everyday"
 var kinds = []kind{
 	{"wait", everyday, (*world).wait},
 	{"remove", everyday, (*world).remove},
-	{"keep", "keeps", (*world).keep},
+	{"keep", "keeps backups rollbacks", (*world).keep},
 	{"change", "keeps", (*world).changeGuest},
-	{"request", "requests", (*world).request},
+	{"request", "requests policy", (*world).request},
 	{"approve", everyday, (*world).approve},
 	{"decline", "requests", (*world).decline},
 	{"destroy-now", "requests", (*world).destroyNow},
 	{"create", "guests", (*world).create},
-	{"detach", "guests", (*world).detach},
+	{"detach", "guests host", (*world).detach},
 	{"meddle", "guests", (*world).meddle},
 	{"back-up-guest", "guests", (*world).backUpGuest},
 	{"sign", "orders", (*world).signOrder},
 	{"renew", "orders", (*world).renewOrder},
-	{"void", "orders", (*world).voidOrder},
+	{"void", "orders rollbacks", (*world).voidOrder},
 	{"add-client", "orders", (*world).addClient},
-	{"freeze", "freezes", (*world).freeze},
+	{"freeze", "freezes rollbacks", (*world).freeze},
 	{"unfreeze", "freezes", (*world).unfreeze},
 	{"invite", "people", (*world).invite},
-	{"dismiss-person", "people", (*world).removePerson},
+	{"remove-person", "people", (*world).removePerson},
 	{"revoke", "people", (*world).revokeKey},
 	{"passkey", "people", (*world).confirmPasskey},
 	{"setup", "policy", (*world).setUpAgain},
-	{"edit", "policy", (*world).editPolicy},
-	{"break", "policy", (*world).breakPolicy},
+	{"edit", "policy requests", (*world).editPolicy},
+	{"break", "policy outages", (*world).breakPolicy},
 	{"copy", "policy", (*world).copyPolicy},
 	{"back-up", "backups", (*world).backUp},
 	{"restore", "backups", (*world).restore},
 	{"snapshot", "rollbacks", (*world).snapshot},
 	{"roll-back", "rollbacks", (*world).rollBack},
 	{"accept", "rollbacks", (*world).acceptRollback},
-	{"restart", "outages", (*world).restart},
+	{"restart", "outages policy people", (*world).restart},
 	{"nights", "outages", (*world).nights},
 	{"host-fails", "host", (*world).hostFails},
 	{"writes-fail", "host", (*world).writesFail},
@@ -94,7 +94,7 @@ func kindNamed(name string) int {
 func randomHistory(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 0))
 	h := history{instances: 1 + r.IntN(3)/2}
-	add := func(name string) { h.steps = append(h.steps, step{name, dice(r.IntN(100_000))}) }
+	add := func(name string) { h.steps = append(h.steps, step{name, dice(r.IntN(1_000_000))}) }
 	mostly := func(names ...string) {
 		for _, name := range names {
 			if r.IntN(4) > 0 {
@@ -102,23 +102,19 @@ func randomHistory(seed uint64) history {
 			}
 		}
 	}
-	var topics, urn []string
-	for _, k := range kinds {
-		if k.topic != everyday && k.topic != "" && !slices.Contains(topics, k.topic) {
-			topics = append(topics, k.topic)
-		}
-	}
+	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage")
 	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })
-	topics = topics[:[]int{2, 3, 3, 4, 4, len(topics)}[r.IntN(6)]]
+	topics = topics[:[]int{1, 2, 2, 3, 4, len(topics)}[r.IntN(6)]]
+	var urn []string
 	for _, k := range kinds {
 		switch {
-		case k.topic == everyday:
+		case k.topics == everyday:
 			urn = append(urn, slices.Repeat([]string{k.name}, 1+r.IntN(3))...)
-		case slices.Contains(topics, k.topic):
+		case slices.ContainsFunc(topics, func(topic string) bool { return strings.Contains(k.topics, topic) }):
 			urn = append(urn, slices.Repeat([]string{k.name}, 1<<r.IntN(3))...)
 		}
 	}
-	mostly("edit", "invite", "copy", "sign", "sign", "remove", "remove", "snapshot")
+	mostly("edit", "invite", "copy", "sign", "sign", "remove", "back-up", "remove", "snapshot")
 	for range 12 + r.IntN(20) {
 		add(urn[r.IntN(len(urn))])
 	}
