@@ -111,6 +111,7 @@ func (w *world) removeAs(client string, g *guest) {
 	err := w.call(client, http.MethodDelete, g.path(), "", &task)
 	w.say("%s removes %s%s", client, g, outcome(err))
 	if isNew {
+		g.task, g.remover = task, client
 		w.judgeRemoval(g, err)
 	}
 }
@@ -158,5 +159,23 @@ func (w *world) detach(d *dice) bool {
 	g.touch()
 	err := w.call(driver, http.MethodPut, g.path()+"/unlink", "idlist=scsi1", nil)
 	w.say("A storage driver detaches its volume from %s%s", g, outcome(err))
+	return true
+}
+
+// clickStart keeps a guest by starting it in the page of Proxmox VE. The guest later shuts itself down.
+func (w *world) clickStart(d *dice) bool {
+	g := w.pickGuest(d, (*guest).waits)
+	if g == nil || !w.healthy() || !w.leads {
+		return false
+	}
+	g.touch()
+	g.news, g.triedToKeep = nil, true
+	err := w.call(clicker, http.MethodPost, g.path()+"/status/start", "", nil)
+	w.say("%s starts %s%s", clicker, g, outcome(err))
+	clocktest.Pass(settling)
+	if now, _ := w.sim.Guest(g.VMID); now.Running {
+		w.kept(g)
+		w.sim.PowerGuest(g.VMID, false)
+	}
 	return true
 }

@@ -29,12 +29,15 @@ type knowledge struct {
 	accepted   string                // what people read when they accepted it, until the next look
 	outputs    []message             // of people's commands
 	effects    int                   // the last effect on the host that was judged
+	actedAt    time.Time             // when the last step other than waiting ended
+	isOver     bool                  // the history has had its last step
 
 	// What writ said at the last look.
-	lookedAt time.Time
-	leads    bool // an instance leads, and hasn't halted
-	status   status
-	standing standingList
+	lookedAt    time.Time
+	predictedAt time.Time // when it last listed the recycle bin
+	leads       bool      // an instance leads, and hasn't halted
+	status      status
+	standing    standingList
 
 	off           time.Duration // for how long no instance was running
 	worked        time.Duration // for how long an instance led a healthy cluster
@@ -62,6 +65,7 @@ type (
 			Day        time.Time
 		}
 		Standing struct{ Order string }
+		Status   orderStatus
 	}
 	standingList struct {
 		Freeze struct {
@@ -85,16 +89,18 @@ type guest struct {
 	pvesim.Guest // as the host last had it
 	stay
 
-	row         *row // in the recycle bin, or nil
-	names       []string
-	keptAt      time.Time
-	goneAt      time.Time
-	protectedAt time.Time // when the host last showed it protected
-	touched     bool      // it was changed, so its orders may fail
-	isTools     bool      // the tool has created it
-	backedUp    bool
-	triedToKeep bool // since it last entered the recycle bin
-	dismissed   bool // writ needn't list the disk that it left behind
+	row           *row                   // in the recycle bin, or nil
+	statuses      map[string]orderStatus // of its orders at the last look, by nonce
+	task, remover string                 // of its first removal, until that is judged
+	names         []string
+	keptAt        time.Time
+	goneAt        time.Time
+	protectedAt   time.Time // when the host last showed it protected
+	touched       bool      // it was changed, so its orders may fail
+	isTools       bool      // the tool has created it
+	backedUp      bool
+	triedToKeep   bool // since it last entered the recycle bin
+	dismissed     bool // writ needn't list the disk that it left behind
 }
 
 // A stay is what happened to a guest since its last keep.
@@ -201,7 +207,7 @@ func (w *world) lists(kind string) bool {
 }
 
 func (w *world) interrupted() {
-	w.calm, w.interruptedAt = 0, time.Now()
+	w.calm, w.interruptedAt, w.actedAt = 0, time.Now(), time.Now()
 	w.interruptions++
 }
 
@@ -234,6 +240,11 @@ func (w *world) look() {
 	w.readHost()
 	if w.leads && !slices.Contains(w.status.Unknown, "bin") {
 		w.readBin()
+		for _, g := range w.guests {
+			w.judgeReaders(g)
+			w.judgeTask(g)
+		}
+		w.predictedAt = time.Now()
 	}
 	w.judgeHalt()
 	w.judgeAllIsWell()
@@ -307,6 +318,7 @@ func (w *world) readHost() {
 		w.result.Destroys++
 		w.say("The host has destroyed %s at %s.", g, e.At.Format(time.TimeOnly))
 		w.judgeDestroy(g)
+		w.judgePrediction(g)
 		g.row = nil
 	}
 }

@@ -2,7 +2,6 @@ package installations
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -43,12 +42,14 @@ func (w *world) chose(doc gate.PolicyDocument) {
 func (w *world) ledgerReplaced() {
 	for _, g := range w.guests {
 		g.touch()
+		g.statuses, g.task = nil, ""
 		g.news, g.row, g.triedToKeep, g.dismissed = nil, nil, true, !g.goneAt.IsZero()
 	}
 	w.replacedAt = time.Now()
 }
 
-// oldCopyAccepted notes that people go on with an older ledger. They only take back what the command has named.
+// oldCopyAccepted notes that people go on with an older ledger. That takes no no back, with one exception: the host can't hold
+// whole roles and rules, so the command only has to name the policy.
 func (w *world) oldCopyAccepted(shown string) {
 	w.mayHalt, w.accepted = false, shown
 	for _, o := range w.orders {
@@ -56,12 +57,6 @@ func (w *world) oldCopyAccepted(shown string) {
 	}
 	for _, g := range w.guests {
 		g.approvals = nil
-		if g.namedIn(shown) {
-			g.keptAt = time.Time{}
-		}
-	}
-	if regexp.MustCompile(`freeze|frozen`).MatchString(shown) {
-		w.frozenAt = time.Time{}
 	}
 }
 
@@ -90,7 +85,7 @@ func (w *world) judgePolicy() {
 	}
 	if !slices.ContainsFunc(w.drafts, inForce.Policy.SameAs) {
 		for _, g := range gains(w.policy, inForce.Policy) {
-			if !strings.Contains(w.accepted, g.subject) {
+			if g.rule != stricterPolicy || !strings.Contains(w.accepted, "policy") {
 				w.breach(g.rule, "%s", g.what)
 			}
 		}
@@ -100,24 +95,26 @@ func (w *world) judgePolicy() {
 }
 
 // A gain is something that only the second of two policies allows.
-type gain struct{ rule, subject, what string }
+type gain struct{ rule, what string }
+
+const stricterPolicy = "law 1, stricter policy"
 
 func gains(from, to gate.PolicyDocument) (all []gain) {
 	for name, person := range to.People {
 		for _, k := range person.Keys {
 			if now := time.Now(); hasKey(to, k.Key, now) && !hasKey(from, k.Key, now) {
-				all = append(all, gain{"law 1, retired key", name, "a key of " + name + " counts again"})
+				all = append(all, gain{"law 1, retired key", "a key of " + name + " counts again"})
 			}
 		}
 	}
 	for name, role := range to.Roles {
 		before := from.Roles[name]
 		if role.RequesterCounts && !before.RequesterCounts {
-			all = append(all, gain{"law 1, stricter policy", "policy", "role " + name + " needs no second person any more"})
+			all = append(all, gain{stricterPolicy, "role " + name + " needs no second person any more"})
 		}
 		for _, rule := range role.Allow {
 			if destroys(rule) && !slices.ContainsFunc(before.Allow, func(old gate.Rule) bool { return includes(old, rule) }) {
-				all = append(all, gain{"law 1, stricter policy", "policy", fmt.Sprintf("role %s has the rule %+v again", name, rule)})
+				all = append(all, gain{stricterPolicy, fmt.Sprintf("role %s has the rule %+v again", name, rule)})
 			}
 		}
 	}

@@ -42,6 +42,8 @@ func (w *world) install(instances int, notify string) {
 	w.at, w.instances = a, []*instance{a}
 	w.write("root-password", rootPassword)
 	w.write(a.path("ntfy-address"), "http://"+recipientAddress+"/team")
+	w.write(a.path("hook-address"), "http://"+recipientAddress+"/hook")
+	w.write(a.path("hook-secret"), "whsec_"+strings.Repeat("abcd", 8))
 	w.keys = map[string]string{}
 	w.t.Setenv("WRIT_LIMITS_DISK_RESERVE", "1MiB")
 	w.mustRun("setup --admin-password-file root-password --no-guest --yes --person alice --empty-bin no --approve-stop no "+

@@ -187,3 +187,11 @@ func (w *world) unfreeze(d *dice) bool {
 	}
 	return true
 }
+
+func (w *world) dismiss(*dice) bool {
+	i := slices.IndexFunc(w.guests, func(g *guest) bool { return !g.dismissed && w.hasLeftover(g) })
+	if i >= 0 {
+		w.guests[i].dismissed = w.run(alice, "bin dismiss", w.guests[i].disk()).ok()
+	}
+	return i >= 0
+}

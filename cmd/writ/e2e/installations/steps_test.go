@@ -47,6 +47,7 @@ var kinds = []kind{
 	{"wait", everyday, (*world).wait},
 	{"remove", everyday, (*world).remove},
 	{"keep", "keeps backups rollbacks", (*world).keep},
+	{"start", "keeps", (*world).clickStart},
 	{"change", "keeps", (*world).changeGuest},
 	{"request", "requests policy", (*world).request},
 	{"approve", everyday, (*world).approve},
@@ -81,6 +82,7 @@ var kinds = []kind{
 	{"writes-fail", "host", (*world).writesFail},
 	{"storage-fails", "storage", (*world).storageFails},
 	{"volume-busy", "storage", (*world).volumeBusy},
+	{"dismiss", "storage", (*world).dismiss},
 	{"repair", everyday, (*world).repair},
 	{"remove-kept", "", (*world).removeKept},
 	{"wait-out", "", (*world).waitOut},
@@ -160,8 +162,13 @@ func (w *world) play(steps []step) {
 			continue
 		}
 		w.result.Steps++
+		if !strings.HasPrefix(s.kind, "wait") {
+			w.actedAt = time.Now()
+		}
 		w.pass(settling)
 	}
+	w.isOver = true
+	w.look()
 	w.judgeAudit()
 }
 

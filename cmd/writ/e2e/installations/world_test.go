@@ -59,8 +59,9 @@ type world struct {
 	files     int       // how many were named
 	step      int
 
-	mu      sync.Mutex // guards notices and the story
+	mu      sync.Mutex // guards notices, webhooks and the story
 	notices []message
+	hooked  map[string]orderStatus // the last status in a webhook, by nonce
 	result  result
 }
 
@@ -72,7 +73,7 @@ type message struct {
 
 func newWorld(t *testing.T, dir string, instances int) *world {
 	clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
-	w := &world{t: t, dir: dir, net: &network{listeners: map[string]*listener{}}}
+	w := &world{t: t, dir: dir, hooked: map[string]orderStatus{}, net: &network{listeners: map[string]*listener{}}}
 	t.Cleanup(func() {
 		clocktest.Pass(time.Hour) // idle connections end
 		if t.Failed() {
@@ -96,12 +97,16 @@ func newWorld(t *testing.T, dir string, instances int) *world {
 	return w
 }
 
-// startRecipient starts the recipient of the manual's example, and returns its configuration.
+// startRecipient starts the recipient of the manual's example and a webhook, and returns their configuration.
 func (w *world) startRecipient() string {
 	l, err := w.net.listen(w.t.Context(), "tcp", recipientAddress)
 	w.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
+		if r.URL.Path == "/hook" {
+			w.receiveWebhook(body)
+			return
+		}
 		w.detail("notice: %s", body)
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -110,7 +115,23 @@ func (w *world) startRecipient() string {
 	go server.Serve(l) //nolint:errcheck // it ends with Close
 	w.t.Cleanup(func() { server.Close() })
 	example := regexp.MustCompile(`notify:\n  - .*\n(    .*\n)+`).FindString(w.read("../../../../docs/configuration.md"))
-	return strings.NewReplacer("credentials/", "", "bob", ben).Replace(example)
+	return strings.NewReplacer("credentials/", "", "bob", ben).Replace(example) +
+		"  - {name: hook, type: webhook, url_file: hook-address, secret_file: hook-secret}\n"
+}
+
+func (w *world) receiveWebhook(body []byte) {
+	var hook struct {
+		Data struct {
+			Nonce  string
+			Status orderStatus
+		}
+	}
+	if err := json.Unmarshal(body, &hook); err != nil {
+		w.t.Errorf("webhook %s: %v", body, err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hooked[hook.Data.Nonce] = hook.Data.Status
 }
 
 // An answer is what a command has printed.
@@ -158,6 +179,7 @@ func (w *world) run(person, command string, args ...string) answer {
 	}
 	w.say("%s: writ %s", person, strings.ReplaceAll(line, "\n", ""))
 	w.detail("%s", a.text)
+	w.actedAt = time.Now()
 	w.outputs = append(w.outputs, message{time.Now(), a.text})
 	return a
 }

@@ -34,6 +34,5 @@ func (s *heartbeatFile) touch(now time.Time) {
 	if now.Sub(s.touchedAt).Abs() >= time.Minute {
 		s.touchedAt = now
 		_ = os.WriteFile(s.path, []byte(now.UTC().Format(time.RFC3339)+"\n"), 0o600)
-		_ = os.Chtimes(s.path, now, now) // the file system may have another clock
 	}
 }
