@@ -109,6 +109,9 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
 		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now,
 		Leftovers: &leftover.Book{List: func(ctx context.Context) ([]leftover.Disk, error) {
+			if !l.hasResidue {
+				return nil, nil // this saves building the slowest view
+			}
 			if err := statuses.build(); err != nil {
 				return nil, err
 			}

@@ -1,6 +1,7 @@
 package past
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,7 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	if l.IsEnd {
 		l.store.add(s, e, at)
 		l.Moment = Moment{e.Position, at.UTC()}
+		l.hasResidue = l.hasResidue || (e.Type == op.TypeSucceeded && bytes.Contains(e.Data, []byte(`"residue"`)))
 		if e.Type == op.TypeTookOver {
 			l.agent = strings.TrimPrefix(string(e.Stream), op.AgentStream(""))
 		}

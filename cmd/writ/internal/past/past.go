@@ -32,13 +32,14 @@ type Ledger struct {
 	// Warnings are reasons why the service may have known more at that time.
 	Warnings []string
 
-	agent    string // that took over last
-	store    *store
-	views    *pebbleviews.Store
-	newMeter func(verb string) *console.ProgressMeter
-	running  sync.WaitGroup
-	handler  http.Handler
-	prepare  map[string][]func() error // what the routes below /v1/TOPIC need first
+	agent      string // that took over last
+	hasResidue bool   // an op may have left disks behind
+	store      *store
+	views      *pebbleviews.Store
+	newMeter   func(verb string) *console.ProgressMeter
+	running    sync.WaitGroup
+	handler    http.Handler
+	prepare    map[string][]func() error // what the routes below /v1/TOPIC need first
 }
 
 // storeName appears in cursors.
@@ -71,7 +72,7 @@ func Load(
 		err = (&loader{Ledger: l, wanted: wanted}).load(ctx, src)
 	}
 	if err == nil {
-		l.views, err = pebbleviews.Open(filepath.Join(dir, "views"), pebbleviews.Options{})
+		l.views, err = pebbleviews.Open(filepath.Join(dir, "views"), pebbleviews.Options{MemTableBytes: 32 << 20}) // fewer compactions
 	}
 	if err == nil {
 		err = l.assemble(ctx)
