@@ -233,7 +233,7 @@ func TestPreviewNamesRequestsThatLeaveTheScope(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	m.do("request 105 --reason retired", 0)
-	m.edit("100-999999999", "200-999999999")
+	m.edit("[100-199]}, undo", "[150-199]}, undo")
 	m.do("setup --recycle-bin 15d --load-draft yes", 2, "the gate will refuse it", "will be stranded")
 }
 

@@ -32,7 +32,7 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 	case n.Kind == OpFailed && !s.IsOver():
 		n.Title += " yet"
 		n.Text += "\nwrit tries again by itself. To prevent that: writ decline " + shortNonce(n.Nonce)
-	case n.Kind == GuestKept && s.Damage != nil:
+	case n.Kind != OpFailed && s.GuestKept() && s.Damage != nil:
 		n.Text += "\n" + capitalize(s.Damage.String())
 	case s.Blocked:
 		n.Text = "As things stand, it can't run: " + Plain(s.Why) + "\n" + n.Text

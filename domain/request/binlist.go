@@ -121,6 +121,9 @@ func (d *Desk) listBin(
 			RemovedBy: g.RemovedBy,
 		}
 		r.Node, r.Why = r.Wait.Node, r.Wait.Why
+		if r.Status != nil && r.Status.Blocked {
+			r.Why = cmp.Or(r.Why, r.Status.Why)
+		}
 		r.measure()
 		all = append(all, r)
 	}

@@ -72,6 +72,9 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 		}
 	}
 
+	run(w, "bin --state due", console.ExitOK, "No matching guest.")
+	run(w, "bin --guest 105", console.ExitOK, "if approved")
+
 	var waiting sync.WaitGroup
 	waiting.Go(func() { run(w, "status --wait end "+id, console.ExitRefused, "kept by bob: production") })
 	w.Sign(r)

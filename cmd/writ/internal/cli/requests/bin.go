@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -30,21 +31,36 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 	ls := &cobra.Command{
 		Use: "ls", Short: "List the guests in the recycle bin, the next to be destroyed first", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := console.NotEmpty(cmd, "state", "guest"); err != nil {
+				return err
+			}
+			query := url.Values{}
+			for _, name := range []string{"state", "guest"} {
+				if flag := cmd.Flag(name); flag.Changed {
+					query.Set(name, flag.Value.String())
+				}
+			}
 			c, err := f.Open()
 			if err != nil {
 				return err
 			}
-			list, err := c.Bin(cmd.Context())
-			if err != nil {
+			var list requests.RecycledList
+			if err := c.Get(cmd.Context(), "/v1/bin?"+query.Encode(), &list); err != nil {
 				return err
 			}
 			return a.Show(list, func(w io.Writer) {
+				if len(query) > 0 && len(list.Guests)+list.Unreadable == 0 {
+					fmt.Fprintln(w, "No matching guest.")
+					return
+				}
 				binText(w, list)
 				leftoversText(cmd.Context(), w, c)
 			})
 		},
 	}
 	asof.Register(a.Console, ls, &f, asof.Guests)
+	ls.Flags().String("state", "", "only guests in this state, such as waiting or stranded")
+	ls.Flags().String("guest", "", "only the guest with this name or VMID")
 	cmd.AddCommand(ls, newBinDestroyCmd(a), newBinDismissCmd(a))
 	return console.ListByDefault(cmd)
 }
@@ -114,6 +130,8 @@ func destroyed(g *requests.RecycledGuest, whereWhy string) string {
 		return "unknown: see writ recovery ls"
 	case state == bin.StateDestroying:
 		return "now"
+	case g.Status != nil && g.Status.Blocked:
+		return "no: see writ status " + g.Nonce[:8]
 	case g.Missing != "" && g.NoBackup:
 		return day + ", if approved and backed up"
 	case g.Missing != "":
