@@ -76,6 +76,9 @@ func TestEndAndRevivalOfStandingOrderAreAnnounced(t *testing.T) {
 	await("of terraform@pve!tf has ended")
 	wantListed(w, attention.Tool, "the policy rejects it")
 	change("standing: false", "standing: true")
+	wantListed(w, attention.Policy, "is a version that was replaced") // so only a reload puts it in force
+	_, err := w.Service.ReloadPolicy(t.Context())
+	sitetest.NoError(t, err)
 	await("of terraform@pve!tf allows more")
 	wantListed(w, attention.Tool, "")
 	w.NameClient("terraform")
