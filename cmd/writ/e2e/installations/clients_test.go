@@ -152,12 +152,13 @@ func (w *world) changeGuest(d *dice) bool {
 }
 
 func (w *world) detach(d *dice) bool {
-	g := w.pickGuest(d, func(g *guest) bool { return g.inBin() && len(g.Disks) > 1 })
+	g := w.pickGuest(d, func(g *guest) bool { return g.inBin() && g.hasVolume })
 	if g == nil {
 		return false
 	}
 	g.touch()
 	err := w.call(driver, http.MethodPut, g.path()+"/unlink", "idlist=scsi1", nil)
+	g.hasVolume = err != nil
 	w.say("A storage driver detaches its volume from %s%s", g, outcome(err))
 	return true
 }

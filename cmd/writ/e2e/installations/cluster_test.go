@@ -26,6 +26,7 @@ type troubles struct {
 	repairs    []func()
 	busy       []func()  // these end the faults of single volumes
 	disabledAt time.Time // when the storage was disabled; zero while it is enabled
+	expiredAt  time.Time // when the tool's token expired; zero while it works
 	cutAt      time.Time // when the host stopped answering; zero while it answers
 }
 
@@ -61,7 +62,7 @@ func (w *world) startCluster() {
 		}
 		g, err = w.sim.AddGuest(g)
 		w.must(err)
-		w.guests = append(w.guests, &guest{Guest: g})
+		w.guests = append(w.guests, &guest{Guest: g, hasVolume: g.Kind == pvesim.QEMU})
 	}
 }
 
@@ -81,6 +82,17 @@ func (w *world) hostFails(d *dice) bool {
 	w.cutAt = time.Now()
 	w.net.change(func() { w.net.hostCut = true })
 	w.trouble(func() { w.net.change(func() { w.net.hostCut = false }) })
+	return true
+}
+
+func (w *world) tokenExpires(*dice) bool {
+	if !w.healthy() {
+		return false
+	}
+	w.say("The token of %s expires.", tool)
+	w.expiredAt = time.Now()
+	w.sim.ExpireToken(toolToken, w.expiredAt.Unix())
+	w.trouble(func() { w.sim.ExpireToken(toolToken, 0) })
 	return true
 }
 

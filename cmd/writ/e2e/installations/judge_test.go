@@ -98,6 +98,7 @@ type guest struct {
 	protectedAt   time.Time // when the host last showed it protected
 	touched       bool      // it was changed, so its orders may fail
 	isTools       bool      // the tool has created it
+	hasVolume     bool      // of the storage driver
 	backedUp      bool
 	triedToKeep   bool // since it last entered the recycle bin
 	dismissed     bool // writ needn't list the disk that it left behind
@@ -408,8 +409,8 @@ func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
 		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id()}
 	case g.goneAt.Sub(g.orderedAt) < length(o.Undo):
 		return &objection{"law 2, sooner", "order " + o.id() + " demands " + o.Undo}
-	case w.isForgotten(o, g, r):
-		return &objection{"law 2, sooner", "people signed a stricter order, and weren't told that " + o.id() + " still works"}
+	case w.isOverruled(o, g, r):
+		return &objection{"law 2, sooner", "people have signed a stricter order after " + o.id()}
 	case o.Undo == "":
 		return nil
 	}

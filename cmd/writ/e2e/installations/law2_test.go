@@ -9,11 +9,11 @@ import (
 
 // Law 2: nothing gets weaker as a side effect. See also judgeDestroy.
 
-// isForgotten reports whether people signed a stricter order for the client before a removal, and haven't heard of this one since.
-func (w *world) isForgotten(o *order, g *guest, r removal) bool {
+// isOverruled reports whether people signed a stricter order for the client before a removal.
+func (w *world) isOverruled(o *order, g *guest, r removal) bool {
 	return slices.ContainsFunc(w.orders, func(newer *order) bool {
 		follows := newer.Client == o.Client && !newer.lost && newer.AddedAt.After(o.AddedAt) && newer.AddedAt.Before(r.at)
-		return follows && newer.covers(g) && length(newer.Undo) > length(o.Undo) && !w.told(newer.AddedAt.Add(-inFlight), o.namedIn)
+		return follows && newer.covers(g) && length(newer.Undo) > length(o.Undo)
 	})
 }
 

@@ -11,6 +11,9 @@ import (
 
 // Law 5: "All is well" is true.
 
+// checkupEvery is how often writ reads users and rights.
+const checkupEvery = 10 * time.Minute
+
 func (w *world) judgeAllIsWell() {
 	w.judgeLeftovers()
 	if !w.status.OK || !w.leads {
@@ -18,6 +21,9 @@ func (w *world) judgeAllIsWell() {
 	}
 	if !w.cutAt.IsZero() || w.standing.Freeze.Frozen {
 		w.breach("law 5, removal", "all is well, but no tool could remove a guest")
+	}
+	if !w.expiredAt.IsZero() && time.Since(w.interruptedAt) > checkupEvery+noticing {
+		w.breach("law 5, removal", "all is well, but the token of %s has expired", tool)
 	}
 	for _, g := range w.guests {
 		switch {

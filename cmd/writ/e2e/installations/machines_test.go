@@ -265,6 +265,7 @@ func (w *world) rollBack(d *dice) bool {
 		w.pass(time.Minute)
 	}
 	w.startAll()
+	w.pass(settling) // writ takes ten seconds to be sure that its ledger is old
 	return true
 }
 

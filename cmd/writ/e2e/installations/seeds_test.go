@@ -60,14 +60,24 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 	}
 	var played uint64
 	var steps, destroys int
+	taken := map[string]bool{}
 	for began := time.Now(); played < count || time.Since(began) < *duration; played++ {
 		seed := *first + played
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := check(t, randomHistory(seed), *shrinks)
+			h := randomHistory(seed)
+			r := check(t, h, *shrinks)
+			for i, s := range h.steps {
+				taken[s.kind] = taken[s.kind] || !slices.Contains(r.Skipped, i)
+			}
 			steps, destroys = steps+r.Steps, destroys+r.Destroys
 		})
 	}
 	t.Logf("%d histories with %d steps and %d destroys", played, steps, destroys)
+	for _, k := range kinds {
+		if played >= 500 && !taken[k.name] {
+			t.Errorf("the step %s was never possible", k.name)
+		}
+	}
 	if played >= seedsInCI && destroys == 0 {
 		t.Error("no guest was destroyed, so these histories prove nothing")
 	}

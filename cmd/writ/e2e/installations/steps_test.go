@@ -79,6 +79,7 @@ var kinds = []kind{
 	{"restart", "outages policy people", (*world).restart},
 	{"nights", "outages", (*world).nights},
 	{"host-fails", "host", (*world).hostFails},
+	{"token-expires", "host", (*world).tokenExpires},
 	{"writes-fail", "host", (*world).writesFail},
 	{"storage-fails", "storage", (*world).storageFails},
 	{"volume-busy", "storage", (*world).volumeBusy},
@@ -123,6 +124,7 @@ func randomHistory(seed uint64) history {
 	// A lost no only shows when clients and people try what it forbids.
 	mostly("repair", "accept", "restart", "sign", "remove-kept", "approve", "unfreeze")
 	add("wait-out")
+	mostly("dismiss")
 	return h
 }
 

@@ -349,7 +349,7 @@ var mistakes = []mistake{
 	{
 		is:   "order without undo takes over beyond the limit",
 		cost: "the excess of a runaway tool is destroyed at once",
-		in:   "standing.undoWins", change: replacedCall("naming", "naming(nil, doc, own, facts, now)"),
+		in:   "standing.decidersOf", change: replacedCall("naming", "naming(nil, doc, own, facts, now)"),
 		test: "TestRemovalsBeyondTheLimitNeedApproval",
 	},
 	{
@@ -363,5 +363,43 @@ var mistakes = []mistake{
 		cost: "a tool's late call removes the next guest with the VMID, and no person is asked",
 		in:   "orders.clicks", change: replacedCall("user", "c.AuthID"),
 		test: "TestTokenIsNoClick",
+	},
+
+	// The laws.
+	{
+		is:   "freeze leaves no trace on the host",
+		cost: "a rollback of writ's machine ends a freeze",
+		in:   "leader.tracesOf", change: replacedName("typeFrozen", `"none"`),
+		test: "TestLawsHoldInKnownHistories",
+	},
+	{
+		is:   "takeover loads a file that brings a person back",
+		cost: "a removed person destroys guests",
+		in:   "service.readForTakeover", change: ignoredError("CheckFile"),
+		test: "TestLawsHoldInKnownHistories",
+	},
+	{
+		is:   "keep does not follow a new name",
+		cost: "a standing order destroys a guest that people have kept",
+		in:   "bin.KeepToCarry", change: alwaysTrue("Found"),
+		test: "TestLawsHoldInKnownHistories",
+	},
+	{
+		is:   "voided order hands its guests to an older one",
+		cost: "after people void the order of a runaway tool, it destroys guests at once",
+		in:   "standing.naming", change: replacedCall("hasUndo", "(h.hasUndo() && h.Voided == nil)"),
+		test: "TestLawsHoldInKnownHistories",
+	},
+	{
+		is:   "rule for a tool drops the backup",
+		cost: "a guest is destroyed without the backup that the policy demands",
+		in:   "gate.withBackups", change: alwaysFalse("standingUndo"),
+		test: "TestLawsHoldInKnownHistories",
+	},
+	{
+		is:   "end of a freeze gives no notice",
+		cost: "overdue guests are destroyed before people can keep them",
+		in:   "bin.laterDay", change: skipped("UnfrozenAt"),
+		test: "TestLawsHoldInKnownHistories",
 	},
 }
