@@ -16,21 +16,22 @@ import (
 
 // knowledge is all that the judge knows: what people did, what they were told, and what happened on the host. Each law has a file.
 type knowledge struct {
-	guests     []*guest
-	orders     []*order
-	keys       map[string]string     // the file of each person's newest key
-	policy     gate.PolicyDocument   // the last one that people chose
-	policyAt   time.Time             // when they did
-	drafts     []gate.PolicyDocument // edits of it, which a start may load
-	frozenAt   time.Time             // zero without a freeze
-	untraced   bool                  // the host may not have the trace of a no yet
-	mayHalt    bool                  // the ledger was rolled back, and people haven't accepted that
-	replacedAt time.Time             // when an older ledger last replaced it
-	accepted   string                // what people read when they accepted it, until the next look
-	outputs    []message             // of people's commands
-	effects    int                   // the last effect on the host that was judged
-	actedAt    time.Time             // when the last step other than waiting ended
-	isOver     bool                  // the history has had its last step
+	guests      []*guest
+	orders      []*order
+	keys        map[string]string     // the file of each person's newest key
+	policy      gate.PolicyDocument   // the last one that people chose
+	policyAt    time.Time             // when they did
+	drafts      []gate.PolicyDocument // edits of it, which a start may load
+	frozenAt    time.Time             // zero without a freeze
+	untraced    bool                  // the host may not have the trace of a no yet
+	lostChanges bool                  // a machine has lost its gateway's changes, and the database still has their seals
+	mayHalt     bool                  // the ledger was rolled back, and people haven't accepted that
+	replacedAt  time.Time             // when an older ledger last replaced it
+	accepted    string                // what people read when they accepted it, until the next look
+	outputs     []message             // of people's commands
+	effects     int                   // the last effect on the host that was judged
+	actedAt     time.Time             // when the last step other than waiting ended
+	isOver      bool                  // the history has had its last step
 
 	// What writ said at the last look.
 	lookedAt    time.Time
@@ -141,6 +142,7 @@ func (g *guest) state() string {
 }
 
 func (g *guest) ordered() {
+	g.task = "" // it belongs to an earlier order
 	if g.orderedAt.IsZero() {
 		g.orderedAt = time.Now()
 	}

@@ -1,10 +1,9 @@
 package installations
 
 import (
+	"encoding/json"
 	"slices"
 	"time"
-
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // Law 2: nothing gets weaker as a side effect. See also judgeDestroy.
@@ -32,7 +31,14 @@ func (w *world) judgeRevival(o *order) {
 
 // judgeAudit checks that the audit accepts what the gate has allowed.
 func (w *world) judgeAudit() {
-	if a := w.execute(alice, "audit verify"); a.code == console.ExitUnsound || (w.leads && !a.ok()) {
+	var report struct{ Findings []map[string]any }
+	a := w.execute(alice, "--json audit verify")
+	if err := json.Unmarshal(a.out, &report); w.leads && (err != nil || a.ok() != (len(report.Findings) == 0)) {
 		w.breach("law 2, audit", "%s", a.text)
+	}
+	for _, f := range report.Findings {
+		if f["kind"] != "seal-differs" || !w.lostChanges {
+			w.breach("law 2, audit", "%v", f)
+		}
 	}
 }

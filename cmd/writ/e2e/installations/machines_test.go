@@ -262,6 +262,7 @@ func (w *world) rollBack(d *dice) bool {
 		w.ledgerReplaced()
 		w.mayHalt = true
 	} else {
+		w.lostChanges = true
 		w.pass(time.Minute)
 	}
 	w.startAll()

@@ -221,7 +221,7 @@ var mistakes = []mistake{
 	{
 		is:   "late approval does not move the day",
 		cost: "the guest is destroyed sooner than its approver was told",
-		in:   "bin.laterDay", change: alwaysFalse("approvedLate"),
+		in:   "bin.laterDay", change: skipped("ApprovedAt"),
 		test: "TestNoDestroyComesAsASurprise",
 	},
 	{
