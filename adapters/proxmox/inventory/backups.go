@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
@@ -46,12 +47,18 @@ func (cl *Cluster) BackupsOf(
 		case err != nil:
 			miss(err.Error())
 		default:
-			for _, at := range s.nodesToAsk(node, state) {
-				rows, why := cl.backupsOn(ctx, s, at, state, vmid, sees)
-				if why != "" {
-					unseen = append(unseen, Unsearched{fmt.Sprintf("on storage %s of node %s", s.Name, at), why})
+			nodes := s.nodesToAsk(node, state)
+			rows, why := make([][]ListedBackup, len(nodes)), make([]string, len(nodes))
+			var readers sync.WaitGroup
+			for i, at := range nodes {
+				readers.Go(func() { rows[i], why[i] = cl.backupsOn(ctx, s, at, state, vmid, sees) })
+			}
+			readers.Wait()
+			for i, at := range nodes {
+				if why[i] != "" {
+					unseen = append(unseen, Unsearched{fmt.Sprintf("on storage %s of node %s", s.Name, at), why[i]})
 				}
-				found = append(found, rows...)
+				found = append(found, rows[i]...)
 			}
 		}
 	}
