@@ -175,7 +175,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if spec.In > 0 || r.doc.SetAside != "" {
 		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
 		// until then.
-		if err := d.cfg.Engine.CheckClock(host.WithLook(ctx, spec.look)); err != nil {
+		if err := d.cfg.Engine.CheckClock(host.WithLook(ctx, spec.look.OrNew(head.At))); err != nil {
 			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
 		}
 	}

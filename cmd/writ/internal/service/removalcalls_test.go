@@ -79,10 +79,10 @@ func (w *watchedRemoval) passDay() []string {
 	return log[max(0, slices.Index(log, bin.TypeDayCame)-2):]
 }
 
-func watchRemoval(t *testing.T, test func(*testing.T, *watchedRemoval)) {
+func watchRemoval(t *testing.T, test func(*testing.T, *watchedRemoval), otherNodes ...string) {
 	t.Helper()
 	w := &watchedRemoval{ciSite: newCISite(t, 2)}
-	w.pace.Start = quickDestroy
+	w.pace.Start, w.nodes = quickDestroy, append(w.nodes, otherNodes...)
 	w.wrap = func(s eventstore.Store) eventstore.Store { w.Store = s; return w }
 	w.onRequest = func(r pvesim.Request) {
 		w.note(r.Method + " " + strings.TrimPrefix(strings.TrimPrefix(r.Path, "/api2/json"), "/nodes/pve1"))
@@ -130,18 +130,38 @@ func wantInOrder(t *testing.T, log []string, lines ...string) {
 	}
 }
 
+func wantCalls(t *testing.T, log []string, most int, end string) {
+	t.Helper()
+	wantInOrder(t, log, end)
+	calls := slices.DeleteFunc(log, func(line string) bool { return !strings.Contains(line, " /") })
+	if t.Logf("%d calls until %s", len(calls), end); len(calls) > most {
+		t.Errorf("want at most %d:\n%s", most, strings.Join(calls, "\n"))
+	}
+}
+
+// Folders on one file system may be one storage under several names, so each of them is listed.
+func TestRemovalCostsFewCallsWithTwoNodesAndThreeFolders(t *testing.T) {
+	t.Parallel()
+	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+		w.sim.EditStorage("local", func(s *pvesim.Storage) { s.Content = append(s.Content, "images") })
+		for _, name := range []string{"second", "third"} {
+			w.sim.AddStorage(pvesim.Storage{ID: name, Type: "dir", Path: "/srv/" + name, Content: []string{"images"}})
+		}
+		w.sim.DestroyGuest(firstInBin)
+		_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin, Node: "pve1", Name: "ci", Disks: []string{"local:1"}})
+		w.must(err)
+		log := w.remove()[1:]
+		wantInOrder(t, log, "GET /storage/third/content", "GET /nodes/pve2/storage/local/content")
+		wantCalls(t, log, 45, bin.TypeBegan)
+		wantCalls(t, w.passDay(), 65, op.TypeSucceeded)
+	}, "pve2")
+}
+
 func TestRemovalCostsFewCalls(t *testing.T) {
 	t.Parallel()
 	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
-		wantCalls := func(log []string, most int, end string) {
-			wantInOrder(t, log, end)
-			calls := slices.DeleteFunc(log, func(line string) bool { return !strings.Contains(line, " /") })
-			if t.Logf("%d calls until %s", len(calls), end); len(calls) > most {
-				t.Errorf("want at most %d:\n%s", most, strings.Join(calls, "\n"))
-			}
-		}
-		wantCalls(w.remove()[1:], 35, bin.TypeBegan) // without the tool's own read
-		wantCalls(w.passDay(), 50, op.TypeSucceeded)
+		wantCalls(t, w.remove()[1:], 35, bin.TypeBegan) // without the tool's own read
+		wantCalls(t, w.passDay(), 50, op.TypeSucceeded)
 	})
 }
 
