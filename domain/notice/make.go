@@ -82,6 +82,9 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	}
 	switch e := e.(type) {
 	case *op.Succeeded:
+		if d.StandingOrder != "" && d.SetAside == "" && h.Class == op.GuestDestroy { // no other notice names this removal
+			n.alsoFor = RequestWaiting
+		}
 		n.Kind, n.Title = OpSucceeded, outcomeText(d, "was")
 		if len(e.Residue) > 0 {
 			n.Title += ", but disks were left behind"

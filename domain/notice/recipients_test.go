@@ -20,7 +20,12 @@ func TestReadersOfRequestsAndAlarmsHearWhatNoPersonChose(t *testing.T) {
 	kept := func(cause bin.Cause) *Notice {
 		return OfKeep(&bin.Kept{Cause: cause}, request.Request{}, signedop.Document{Class: op.GuestDestroy, Target: op.Target{Guest: &guest}})
 	}
-	for _, n := range []Notice{inBin(bin.StateWaiting), inBin(bin.StateStranded), *kept(bin.KeptStarted), *kept(bin.KeptUnprotected)} {
+	done := new(op.Succeeded)
+	done.Class, done.Target = op.GuestDestroy, op.Target{Guest: &guest}
+	for _, n := range []Notice{
+		*OfOp(done, signedop.Document{StandingOrder: "order"}),
+		inBin(bin.StateWaiting), inBin(bin.StateStranded), *kept(bin.KeptStarted), *kept(bin.KeptUnprotected),
+	} {
 		kinds := []Kind{RequestWaiting, Alarm}
 		if !(Recipient{Kinds: kinds, People: []string{"alice"}}).wants(n) {
 			t.Errorf("people miss %q", n.Title)

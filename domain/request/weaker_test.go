@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -85,5 +86,19 @@ func TestShortOrderNeedsNoBackupOfALongerRule(t *testing.T) {
 		if w.passHours(3); w.host.See(105).Found {
 			t.Error("the guest is still there")
 		}
+	})
+}
+
+func TestRuleForAToolWaivesNoBackupThatIsDemandedLater(t *testing.T) {
+	inUndoWorld(t, func(_ *testing.T, w *world) {
+		w.addOrder()
+		w.remove(105)
+		role := w.policy.Roles["operator"]
+		role.Allow[0].Backup = gate.BackupExists
+		role.Allow = append(role.Allow, gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: role.Allow[0].On, Undo: "1h", StandingUndo: true})
+		w.policy.Roles["operator"] = role
+		w.enforce(w.service)
+		w.passHours(15)
+		w.wantState(bin.StateDue, "backed up")
 	})
 }

@@ -266,7 +266,11 @@ func (a *advance) gatherTerms(now time.Time) {
 	case g.Began != nil:
 		facts = g.Began.Facts
 	}
-	a.terms = TermsOf(a.policy, a.request.Document(), facts, g.Day.Sub(now))
+	doc, wait := a.request.Document(), g.Day.Sub(now)
+	if doc.StandingOrder != "" { // otherwise another tool's shorter rule would take over as the day nears
+		wait = max(wait, g.Terms.Undo())
+	}
+	a.terms = TermsOf(a.policy, doc, facts, wait)
 }
 
 // carryOut takes a step, and adds its result to the look.
