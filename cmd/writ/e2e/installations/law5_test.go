@@ -30,7 +30,7 @@ func (w *world) judgeAllIsWell() {
 		case !g.goneAt.IsZero():
 		case g.waits() && g.orderedAt.IsZero():
 			w.breach("law 5, kept guest waits", "all is well, but %s is listed as waiting, although people have kept it", g)
-		case g.waits() && !g.Protection && time.Since(g.protectedAt) > time.Minute+noticing:
+		case g.waits() && !g.Protection && time.Since(g.protectedAt) > noticing:
 			w.breach("law 5, unprotected", "all is well, but %s is waiting without protection", g)
 		case !g.inBin() && g.Protection && w.calm > noticing && !g.orderedAt.IsZero() && g.orderedAt.Before(w.replacedAt):
 			w.breach("law 5, unlisted guest", "all is well, but %s has the marks of the recycle bin, and isn't listed", g)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
@@ -50,6 +52,11 @@ func (w *world) changePolicy(d *dice, command string, args ...string) bool {
 	if !w.leads {
 		return false
 	}
+	if d.roll(6) == 5 && w.other() == nil {
+		w.say("The service is stopped during the next command.")
+		w.stopAll()
+		defer w.startAll()
+	}
 	before := w.policyFile()
 	w.authorityChanged()
 	a := w.run(alice, command, args...)
@@ -87,7 +94,9 @@ func (w *world) removePerson(d *dice) bool {
 
 func (w *world) revokeKey(d *dice) bool {
 	person := oneOf(d, ben, ben, alice)
-	return w.counts(w.keys[person], time.Now()) && w.changePolicy(d, "people revoke --yes", person)
+	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(w.read(w.keys[person] + ".pub")))
+	w.must(err)
+	return w.counts(w.keys[person], time.Now()) && w.changePolicy(d, "people revoke --yes", person, ssh.FingerprintSHA256(key))
 }
 
 func (w *world) confirmPasskey(d *dice) bool {
