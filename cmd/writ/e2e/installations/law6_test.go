@@ -17,6 +17,7 @@ type orderStatus struct {
 	WaitsFor string    `json:"waits_for"`
 	WillRun  bool      `json:"will_run"`
 	RunsAt   time.Time `json:"runs_at"`
+	EndedAt  time.Time `json:"ended_at"`
 }
 
 func (s orderStatus) String() string {
@@ -63,7 +64,9 @@ func (w *world) judgeReaders(g *guest) {
 }
 
 func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
-	says := map[string]orderStatus{}
+	var printed orderStatus
+	w.ask(&printed, "status", nonce[:8])
+	says := map[string]orderStatus{"writ status": printed}
 	var shown, op row
 	var lists struct{ Guests, Requests []row }
 	w.ask(&lists, "bin ls")
@@ -95,6 +98,10 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	w.mu.Unlock()
 	if hooked.Outcome != "" && hooked.Outcome != "failed" && hooked.Outcome != want.Outcome && w.replacedAt.IsZero() {
 		w.breach("law 6, readers differ", "of order %.8s of %s, a webhook has said %s, and its status says %s", nonce, g, hooked, want)
+	}
+	isAnnounced := want.Outcome == "succeeded" || want.Outcome == "kept"
+	if isAnnounced && hooked.Outcome == "" && w.replacedAt.IsZero() && min(w.calm, time.Since(want.EndedAt)) > noticing {
+		w.breach("law 6, webhook", "no webhook has said that order %.8s of %s is %s", nonce, g, want)
 	}
 }
 

@@ -61,7 +61,7 @@ type world struct {
 
 	mu      sync.Mutex // guards notices, webhooks and the story
 	notices []message
-	hooked  map[string]orderStatus // the last status in a webhook, by nonce
+	hooked  map[string]orderStatus // the last outcome in a webhook, by nonce
 	result  result
 }
 
@@ -131,7 +131,9 @@ func (w *world) receiveWebhook(body []byte) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.hooked[hook.Data.Nonce] = hook.Data.Status
+	if hook.Data.Status.Outcome != "" {
+		w.hooked[hook.Data.Nonce] = hook.Data.Status
+	}
 }
 
 // An answer is what a command has printed.
