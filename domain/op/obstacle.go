@@ -31,6 +31,16 @@ func Obstaclef(field, format string, args ...any) Obstacle {
 	return Obstacle{Field: field, Text: fmt.Sprintf(format, args...)}
 }
 
+// Because returns an obstacle that is about no field. An empty text means that there is no obstacle.
+func Because(text string) Obstacle { return Obstacle{Text: text} }
+
+// Becausef is like Because, with a formatted text.
+func Becausef(format string, args ...any) Obstacle { return Obstaclef("", format, args...) }
+
+// Exists reports whether o is an obstacle. A check that finds none returns the zero value. A check that returns an error
+// has proved nothing, so callers must handle the error too.
+func (o Obstacle) Exists() bool { return o != Obstacle{} }
+
 // On reports whether the obstacle is about one of these fields, or about a member of one.
 func (o Obstacle) On(fields ...string) bool {
 	return slices.ContainsFunc(fields, func(f string) bool { return o.Field == f || strings.HasPrefix(o.Field, f+".") })
