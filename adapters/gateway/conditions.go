@@ -32,10 +32,10 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		return
 	}
 	g.awaitNewGuest(r.Context(), about.Guest.VMID)
-	l, why, err := g.cfg.Harmless.Judge(r.Context(), who.Client, v.PassesIf)
+	l, why, err := g.cfg.Harmless.FindObstacle(r.Context(), who.Client, v.PassesIf)
 	var later *orders.UnavailableError
 	switch {
-	case err == nil && why == "":
+	case err == nil && !why.Exists():
 	case v.Kind == call.Orders && (err == nil || !v.Intent.About().SubmittedByCaller):
 		g.order(w, r, c, v)
 		return
@@ -57,7 +57,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.order(w, r, c, v)
 		return
 	default:
-		v.Why = g.whyUnmet(r, l, why)
+		v.Why = g.whyUnmet(r, l, why.String())
 		g.refuse(w, r, c, v)
 		return
 	}

@@ -26,8 +26,8 @@ func (g *Gateway) answerShell(w http.ResponseWriter, r *http.Request, c call.Cal
 	if topicOf(in) != class.Shell {
 		return false
 	}
-	if why := whyNoPerson(r, who); why != "" {
-		g.refuse(w, r, c, call.Verdict{Why: "a shell on a node is only for people who are signed in to the page, and " + why})
+	if why := whyNoPerson(r, who); why.Exists() {
+		g.refuse(w, r, c, call.Verdict{Why: "a shell on a node is only for people who are signed in to the page, and " + why.String()})
 		return true
 	}
 	switch policy, err := g.cfg.Policy(r.Context()); {
@@ -45,16 +45,16 @@ func (g *Gateway) answerShell(w http.ResponseWriter, r *http.Request, c call.Cal
 }
 
 // whyNoPerson returns why a caller counts as a tool; empty for a person in a browser.
-func whyNoPerson(r *http.Request, who Caller) string {
+func whyNoPerson(r *http.Request, who Caller) op.Obstacle {
 	switch {
 	case strings.Contains(who.AuthID, "!"):
-		return "this is an API token"
+		return op.Because("this is an API token")
 	case who.Client != who.AuthID:
-		return fmt.Sprintf("%s belongs to the tool %s: sign in as another user", who.AuthID, who.Client)
+		return op.Becausef("%s belongs to the tool %s: sign in as another user", who.AuthID, who.Client)
 	case !fromBrowser(r):
-		return "this call doesn't come from a browser"
+		return op.Because("this call doesn't come from a browser")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // missingTopicHint returns what to append to the refusal of a host-call whose topic no role grants; otherwise "".

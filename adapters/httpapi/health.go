@@ -114,8 +114,8 @@ func (a *API) Checks(ctx context.Context) map[string]bool {
 	for i, err := range runChecks(ctx, checks) {
 		failed[checks[i].Name] = err != nil
 	}
-	for name, why := range a.freeChecks() {
-		failed[name] = why != ""
+	for name, result := range a.freeChecks() {
+		failed[name] = result == failing
 	}
 	return failed
 }

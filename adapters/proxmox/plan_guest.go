@@ -171,8 +171,8 @@ func snapshotItem(row inventory.Snapshot) op.PlanItem {
 func (x *planner) loseVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
 	for _, volid := range slices.Sorted(maps.Keys(owned)) {
 		item := op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: owned[volid]}
-		if why := x.seen.Stays.Of(volid); why != "" {
-			item.Note += "; left behind: " + why
+		if why := op.Because(x.seen.Stays.Of(volid)); why.Exists() {
+			item.Note += "; left behind: " + why.String()
 			x.addRemaining(item)
 			continue
 		}

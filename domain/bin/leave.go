@@ -3,6 +3,8 @@ package bin
 import (
 	"cmp"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // lateMarks is how long after a keep a late copy of the write that marked the guest can still arrive. It would succeed, because
@@ -85,8 +87,8 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	if !marked {
 		return s, false
 	}
-	if why := cmp.Or(l.Failure, l.Halted, l.Guest.Obstacles.String()); why != "" {
-		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}
+	if why := op.Because(cmp.Or(l.Failure, l.Halted, l.Guest.Obstacles.String())); why.Exists() {
+		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why.String()}
 		if l.Failure == "" { // each failure is recorded, but a look is cheap, and people are waiting
 			s.At = l.Guest.At.Add(5 * time.Minute)
 		}

@@ -195,16 +195,16 @@ func (g Guest) daysCountFrom(l Look, now time.Time) time.Time {
 // mark puts the guest into the recycle bin.
 func (g Guest) mark(l Look, now time.Time) Step {
 	obstacles := l.Guest.Obstacles
-	why := cmp.Or(obstacles.String(), l.Failure)
+	why := op.Because(cmp.Or(obstacles.String(), l.Failure))
 	// Locks and failures can pass, so they hold the guest until its order expires.
 	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock)
 	// The op that wrote the line may still turn out to have succeeded. If people have settled it otherwise, it never will.
 	mayBeMarked := g.hasBinNote(l.Guest.Observed) && now.Sub(g.At) < checkEvery
 	switch {
-	case why == "":
+	case !why.Exists():
 		return Step{Do: Mark}
 	case passes || mayBeMarked:
-		return Step{Do: Hold, Why: g.Name() + " can't be put into the recycle bin yet: " + why, At: g.Order.ExpiresAt}
+		return Step{Do: Hold, Why: g.Name() + " can't be put into the recycle bin yet: " + why.String(), At: g.Order.ExpiresAt}
 	}
 	return record(g.strand(l, StrandedUnmarked, "%s can't be put into the recycle bin: %s", g.Name(), why))
 }

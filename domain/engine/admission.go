@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -15,34 +14,34 @@ import (
 
 // admit decides whether a job may claim its op now.
 func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
-	if why := e.reasonNotToClaim(); why != "" {
-		return job.Reserved{Closed: why}
+	if why := e.reasonNotToClaim(); why.Exists() {
+		return job.Reserved{Closed: why.String()}
 	}
-	t, why := e.elector.AwaitTerm(ctx)
-	if suspended := e.reasonNotToClaim(); suspended != "" {
+	t, why := e.elector.AwaitTermOrObstacle(ctx)
+	if suspended := e.reasonNotToClaim(); suspended.Exists() {
 		why = suspended
 	}
-	if why == "" {
+	if !why.Exists() {
 		why = e.recovery.whyFenced(l.job.Intent())
 	}
-	if why != "" {
-		return job.Reserved{Closed: why}
+	if why.Exists() {
+		return job.Reserved{Closed: why.String()}
 	}
 	return job.Reserved{OK: e.enqueue(l), Epoch: t.Epoch()}
 }
 
 // reasonNotToClaim returns why this instance takes no claims now; empty if it does.
-func (e *Engine) reasonNotToClaim() string {
+func (e *Engine) reasonNotToClaim() op.Obstacle {
 	if err := e.suspension.Suspended(); err != nil {
-		return "launching is stopped: " + err.Error()
+		return op.Because("launching is stopped: " + err.Error())
 	}
 	if room := e.cfg.RollbackDetection.CheckSpace; room != nil {
 		if err := room(); err != nil {
 			// Running ops can still end on record: they may use the reserve.
-			return fmt.Sprintf("the ledger is short of room: %v", err)
+			return op.Becausef("the ledger is short of room: %v", err)
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // enqueue takes a place in the queue of claimed ops; false if it is full.
@@ -92,10 +91,10 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if lock == nil && blocked == "" {
 		return e.termEnded()
 	}
-	if why := e.recovery.whyFenced(l.job.Intent()); why != "" && lock != nil {
+	if why := e.recovery.whyFenced(l.job.Intent()); why.Exists() && lock != nil {
 		// The op that had the target before has raised a fence.
 		e.targets.Unlock(lock)
-		return job.TargetLocked{NotNow: why}
+		return job.TargetLocked{NotNow: why.String()}
 	}
 	l.target = lock
 	return job.TargetLocked{Blocked: blocked}

@@ -124,8 +124,8 @@ func (e *Engine) pause(ctx context.Context, l *liveJob, c job.Pause) (job.Result
 
 func (e *Engine) readPolicy(ctx context.Context) job.PolicyRead {
 	// An instance that is about to lead enforces its policy first.
-	if _, why := e.elector.AwaitTerm(ctx); why != "" {
-		return job.PolicyRead{Err: errors.New(why)}
+	if _, why := e.elector.AwaitTermOrObstacle(ctx); why.Exists() {
+		return job.PolicyRead{Err: why.Err()}
 	}
 	p, err := e.cfg.Policies.Current(ctx)
 	return job.PolicyRead{Policy: p, Err: err}
@@ -190,8 +190,8 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 // launch sends the request. Only the adapter's own timeout ends it early, as the outcome of a canceled
 // request is unknown.
 func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
-	if why := e.elector.ReasonNotToSend(c.Epoch); why != "" {
-		return job.LaunchDone{NotSent: why}
+	if why := e.elector.ObstacleToSending(c.Epoch); why.Exists() {
+		return job.LaunchDone{NotSent: why.String()}
 	}
 	x := e.cfg.Executors[c.Announced.Class]
 	if x == nil {

@@ -212,8 +212,8 @@ func (e *Engine) Stop(ctx context.Context) error {
 // Protects returns why writ itself may be protecting a target, and when to try again, in one sentence for
 // people; empty if it isn't.
 func (e *Engine) Protects(t op.Target) string {
-	if why := e.recovery.whyProtected(t.Key()); why != "" {
-		return why
+	if why := e.recovery.whyProtected(t.Key()); why.Exists() {
+		return why.String()
 	}
 	if e.targets.Held(t.Key()) {
 		return "an operation is at work on the guest: try again when it has ended"
@@ -224,9 +224,9 @@ func (e *Engine) Protects(t op.Target) string {
 // WhileIdle calls do while no op has the target of an intent and no fence protects it. Otherwise it returns
 // the reason. A fence may rely on protection that others have set, which must stay then.
 func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
-	t, why := e.elector.AwaitTerm(ctx)
-	if why != "" {
-		return errors.New(why)
+	t, why := e.elector.AwaitTermOrObstacle(ctx)
+	if why.Exists() {
+		return why.Err()
 	}
 	select {
 	case <-t.Ready(): // the ops of earlier terms hold their targets by now
@@ -238,8 +238,8 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return errors.New(cmp.Or(blocked, "an op is at work on the guest"))
 	}
 	defer e.targets.Unlock(lock)
-	if why := e.recovery.whyFenced(in); why != "" {
-		return errors.New(why)
+	if why := e.recovery.whyFenced(in); why.Exists() {
+		return why.Err()
 	}
 	if t.Context().Err() != nil {
 		return errors.New("another instance leads by now")

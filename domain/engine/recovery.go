@@ -290,8 +290,8 @@ func (r *recovery) waiting() map[op.Nonce]string {
 	for n, f := range r.fences {
 		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later",
 			f.since.Add(r.cfg.Timing.LiftFence).UTC().Format(time.RFC3339))
-		if f.why != "" {
-			all[n] = "the guest stays protected; the last attempt to remove the protection failed: " + journal.FitText(f.why)
+		if f.why.Exists() {
+			all[n] = "the guest stays protected; the last attempt to remove the protection failed: " + journal.FitText(f.why.String())
 		}
 	}
 	return all

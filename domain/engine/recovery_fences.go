@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -18,7 +17,7 @@ type standingFence struct {
 	since        time.Time // when this process learned of it, in this term
 	protection   *op.Protection
 	retryAt      time.Time
-	why          string // the last try to lift it failed
+	why          op.Obstacle // the last try to lift it failed
 }
 
 // noteFenceLocked is called with the lock held.
@@ -118,27 +117,27 @@ func (r *recovery) protectedBy(o op.Op, f host.Fence) string {
 }
 
 // whyFenced returns why an op must wait until a fence on its target is released; empty if it needn't.
-func (r *recovery) whyFenced(in op.Intent) string {
+func (r *recovery) whyFenced(in op.Intent) op.Obstacle {
 	if !in.About().ChangesConfig {
-		return ""
+		return op.Obstacle{}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, stands := r.newestFenceLocked(in.Target.Key())
 	if !stands {
-		return ""
+		return op.Obstacle{}
 	}
-	return job.FencedUntil(last.opID, last.since.Add(r.cfg.Timing.LiftFence))
+	return op.Because(job.FencedUntil(last.opID, last.since.Add(r.cfg.Timing.LiftFence)))
 }
 
 // whyProtected returns why writ keeps a target protected, and when to try again, in one sentence for people;
 // empty if it doesn't.
-func (r *recovery) whyProtected(target string) string {
+func (r *recovery) whyProtected(target string) op.Obstacle {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, p := range r.parked {
 		if p.target == target {
-			return fmt.Sprintf("writ can't tell yet what has become of operation %s on this guest, "+
+			return op.Becausef("writ can't tell yet what has become of operation %s on this guest, "+
 				"and protects it until that is settled (writ recovery show %s): try again after that",
 				p.answer.OpID, n.Short())
 		}
@@ -147,12 +146,12 @@ func (r *recovery) whyProtected(target string) string {
 	due := last.since.Add(r.cfg.Timing.LiftFence)
 	switch {
 	case !stands:
-		return ""
+		return op.Obstacle{}
 	case r.cfg.Clock.Now().Before(due):
-		return fmt.Sprintf("writ protects the guest against a late request of operation %s until %s: "+
+		return op.Becausef("writ protects the guest against a late request of operation %s until %s: "+
 			"try again after that", last.opID, due.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("writ is about to remove its protection of the guest, which operation %s had needed: "+
+	return op.Becausef("writ is about to remove its protection of the guest, which operation %s had needed: "+
 		"try again in a minute", last.opID)
 }
 

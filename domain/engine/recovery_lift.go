@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -28,9 +27,9 @@ const (
 // launched and no other fence is raised meanwhile.
 func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFence) job.FenceLifted {
 	n := j.Op().Nonce
-	if why := r.engine.targets.WhyBlocked(j.Intent().Target.Key()); why != "" {
-		r.retryLiftAfter(n, liftRetry, why)
-		return job.FenceLifted{Err: errors.New(why)}
+	if why := r.engine.targets.whyBlocked(j.Intent().Target.Key()); why.Exists() {
+		r.retryLiftAfter(n, liftRetry, why.String())
+		return job.FenceLifted{Err: why.Err()}
 	}
 	if r.cfg.Timing.LiftFence == 0 {
 		return job.FenceLifted{Lifting: host.Lifting{
@@ -46,9 +45,9 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	// Another instance may take over right after this check. This one's write still only lifts a protection
 	// that is due, and only if the configuration is the one on record. But the successor may lift it first,
 	// launch, and fence again, with the same configuration. So the write must leave soon or never.
-	if why := r.engine.elector.ReasonNotToSend(c.Epoch); why != "" { //nolint:contextcheck // the check has its own timeout
-		r.retryLiftAfter(n, liftRetry, why)
-		return job.FenceLifted{Err: errors.New(why)}
+	if why := r.engine.elector.ObstacleToSending(c.Epoch); why.Exists() { //nolint:contextcheck // the check has its own timeout
+		r.retryLiftAfter(n, liftRetry, why.String())
+		return job.FenceLifted{Err: why.Err()}
 	}
 	dueHere, dueOnHost, alone := r.liftDue(n)
 	if wait := dueHere.Sub(r.cfg.Clock.Now()); wait > 0 {
@@ -111,7 +110,7 @@ func (r *recovery) retryLiftAfter(n op.Nonce, d time.Duration, why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if f, ok := r.fences[n]; ok {
-		f.retryAt, f.why = r.cfg.Clock.Now().Add(d), why
+		f.retryAt, f.why = r.cfg.Clock.Now().Add(d), op.Because(why)
 		r.fences[n] = f
 	}
 }

@@ -14,10 +14,10 @@ import (
 
 // mayStillAct raises a fence if needed, and returns why the attempt may still take effect; empty if it provably can't.
 // awaitListing allows the host time to list a new task. active means that the attempt's task is running.
-func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, awaitListing bool) (why string, active bool, raised job.Fenced) {
+func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, awaitListing bool) (why op.Obstacle, active bool, raised job.Fenced) {
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
 		t, why, active := r.checkTaskEnded(ctx, o.Running.UPID)
-		if why != "" {
+		if why.Exists() {
 			return why, active, raised
 		}
 		return r.childMayAct(ctx, o, t), false, raised
@@ -49,7 +49,7 @@ func (r *recovery) fenceBeforeSettling(ctx context.Context, h op.Header, o *op.O
 }
 
 // mayActDespiteFence is mayStillAct for an attempt behind a fence.
-func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fenced, awaitListing bool) (why string, active bool) {
+func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fenced, awaitListing bool) (why op.Obstacle, active bool) {
 	s := r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
 	pause := r.cfg.Timing.HostRetry
 	awaitListing = awaitListing && f.Err == nil && f.Fence.Confirmed
@@ -58,7 +58,7 @@ func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fence
 			break
 		}
 		if err := r.cfg.Clock.Wait(ctx, pause); err != nil {
-			return "the host had no time to list a task: " + journal.FitText(err.Error()), false
+			return op.Because("the host had no time to list a task: " + journal.FitText(err.Error())), false
 		}
 		pause = min(2*pause, r.cfg.Timing.HostRetryMax)
 		s = r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
@@ -72,58 +72,58 @@ func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fence
 	}
 	switch {
 	case f.Err != nil:
-		return "the fence could not be raised: " + journal.FitText(f.Err.Error()), false
+		return op.Because("the fence could not be raised: " + journal.FitText(f.Err.Error())), false
 	case !f.Fence.Confirmed:
-		return strings.Join(journal.FitLines(f.Fence.Reasons), "; "), false
+		return op.Because(strings.Join(journal.FitLines(f.Fence.Reasons), "; ")), false
 	case s.Err != nil:
-		return "the host could not be asked for its tasks: " + journal.FitText(s.Err.Error()), false
+		return op.Because("the host could not be asked for its tasks: " + journal.FitText(s.Err.Error())), false
 	case len(s.Search.UPIDs) > 0:
-		return "the host has a task that may belong to this attempt: " + strings.Join(journal.FitLines(s.Search.UPIDs), ", "), false
+		return op.Because("the host has a task that may belong to this attempt: " + strings.Join(journal.FitLines(s.Search.UPIDs), ", ")), false
 	case !s.Search.Complete:
 		// Even if the target is untouched: a forgotten task's worker may have been killed, and its child
 		// still be at work.
 		reasons := strings.Join(journal.FitLines(s.Search.Reasons), "; ")
-		return "the host's history of tasks does not reach far enough to say that none ran: " + reasons, false
+		return op.Because("the host's history of tasks does not reach far enough to say that none ran: " + reasons), false
 	}
 	return r.whyFenceFailed(ctx, o, f.Fence), false
 }
 
 // whyFenceFailed returns why a confirmed fence no longer holds; empty if it does. The protection goes with the
 // guest, and a request that the host had accepted would act on the next guest with that number.
-func (r *recovery) whyFenceFailed(ctx context.Context, o *op.Op, f host.Fence) string {
+func (r *recovery) whyFenceFailed(ctx context.Context, o *op.Op, f host.Fence) op.Obstacle {
 	p := r.probe(ctx, job.ProbeHost{Announced: job.AsFenced(o.Launching, &f)})
 	switch {
 	case p.Err != nil:
-		return "the target could not be read since it was fenced: " + journal.FitText(p.Err.Error())
+		return op.Because("the target could not be read since it was fenced: " + journal.FitText(p.Err.Error()))
 	case p.Finding.Evidence.Effect == op.EffectDone:
 		reasons := strings.Join(journal.FitLines(p.Finding.Evidence.Reasons), "; ")
-		return "the target was removed outside writ after it was fenced: " + reasons
+		return op.Because("the target was removed outside writ after it was fenced: " + reasons)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // checkTaskEnded returns a task, and why it isn't known to have ended.
-func (r *recovery) checkTaskEnded(ctx context.Context, upid string) (t host.Task, why string, active bool) {
+func (r *recovery) checkTaskEnded(ctx context.Context, upid string) (t host.Task, why op.Obstacle, active bool) {
 	t, err := r.cfg.Host.Task(ctx, upid)
 	switch {
 	case err != nil:
-		return t, "the host could not be asked about its task: " + journal.FitText(err.Error()), false
+		return t, op.Because("the host could not be asked about its task: " + journal.FitText(err.Error())), false
 	case t.Phase == host.TaskActive:
-		return t, "its task is running: " + journal.FitText(upid), true
+		return t, op.Because("its task is running: " + journal.FitText(upid)), true
 	case t.Phase != host.TaskEnded:
-		return t, "the host can't confirm that its task has ended", false
+		return t, op.Because("the host can't confirm that its task has ended"), false
 	}
-	return t, "", false
+	return t, op.Obstacle{}, false
 }
 
 // childMayAct returns what an ended task may have left running.
-func (r *recovery) childMayAct(ctx context.Context, o *op.Op, t host.Task) string {
+func (r *recovery) childMayAct(ctx context.Context, o *op.Op, t host.Task) op.Obstacle {
 	p := r.probe(ctx, job.ProbeHost{Announced: o.Launching, ExitStatus: journal.FitText(t.ExitStatus), Log: journal.FitLines(t.Log)})
 	switch {
 	case p.Err != nil:
-		return "the target could not be read: " + journal.FitText(p.Err.Error())
+		return op.Because("the target could not be read: " + journal.FitText(p.Err.Error()))
 	case p.Finding.MayStillAct:
-		return strings.Join(journal.FitLines(p.Finding.Evidence.Reasons), "; ")
+		return op.Because(strings.Join(journal.FitLines(p.Finding.Evidence.Reasons), "; "))
 	}
-	return ""
+	return op.Obstacle{}
 }

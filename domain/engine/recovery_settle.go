@@ -70,12 +70,12 @@ func (r *recovery) settleHeld(
 		// The task may prove the verdict wrong, and the next op on the target must not run beside it.
 		return conflict("the host is at work on it: %s. Wait for its end, or stop the task at the host; "+
 			"then look again and sign another resolution", why)
-	case why != "" && doc.Effect == op.EffectNone:
+	case why.Exists() && doc.Effect == op.EffectNone:
 		return conflict("effect: none can't be recorded while the attempt may still take effect: %s. "+
 			"Resolve it as unknown: the nonce stays spent, and a new writ can be signed", why)
-	case why != "":
+	case why.Exists():
 		// People decide. What may still act is fenced as far as possible.
-		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why)
+		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why.String())
 	}
 	events, fenced := verdictEvents(h, &o, doc, resolved), o.Fenced
 	if doc.Effect == op.EffectNone && o.State == op.StateLaunching {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -31,8 +30,8 @@ func (e *Engine) Leadership() LeadershipStatus {
 // AwaitLeadership waits until this instance leads. It fails if another one does, launching is suspended, or
 // ctx ends.
 func (e *Engine) AwaitLeadership(ctx context.Context) error {
-	if _, why := e.elector.AwaitTerm(ctx); why != "" {
-		return errors.New(why)
+	if _, why := e.elector.AwaitTermOrObstacle(ctx); why.Exists() {
+		return why.Err()
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // This file runs ops on one target one after another, in order of arrival, and limits how many run
@@ -64,9 +66,9 @@ func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *ta
 		l.Unlock(lock)
 		return nil, ""
 	}
-	if why := l.WhyBlocked(key); why != "" {
+	if why := l.whyBlocked(key); why.Exists() {
 		l.Unlock(lock)
-		return nil, why
+		return nil, why.String()
 	}
 	if !lock.joined { // all slots may be taken by shutdowns that hang
 		select {
@@ -80,9 +82,9 @@ func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *ta
 		l.Unlock(lock)
 		return nil, ""
 	}
-	if why := l.WhyBlocked(key); why != "" {
+	if why := l.whyBlocked(key); why.Exists() {
 		l.Unlock(lock)
-		return nil, why
+		return nil, why.String()
 	}
 	return lock, ""
 }
@@ -160,16 +162,16 @@ func (l *targetLocks) Unblock(key, blocker string) {
 	}
 }
 
-// WhyBlocked returns why a target is blocked, or "".
-func (l *targetLocks) WhyBlocked(key string) string {
+// whyBlocked returns why a target is blocked, if so.
+func (l *targetLocks) whyBlocked(key string) op.Obstacle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := l.blocked[key]
 	if len(all) == 0 {
-		return ""
+		return op.Obstacle{}
 	}
 	// The reason is recorded, so the choice must not depend on chance.
-	return all[slices.Min(slices.Collect(maps.Keys(all)))]
+	return op.Because(all[slices.Min(slices.Collect(maps.Keys(all)))])
 }
 
 // Held reports whether an op has locked the target, or waits for it.

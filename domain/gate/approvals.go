@@ -81,7 +81,7 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	}
 	sigs := p.judge(now, outcomes)
 	r := p.roles[t.role]
-	if r == nil || t.mayNot(r) != "" {
+	if r == nil || t.mayNot(r).Exists() {
 		_, _, why := p.approve(t, sigs)
 		return Approvals{Signatures: states(sigs, slices.Repeat([]worth{{Fault(RoleNotPermitted), why}}, len(sigs))), Missing: why}
 	}
@@ -142,8 +142,8 @@ func (p *Policy) canSign(now time.Time, r *role, person, requestedBy string, off
 func (p *Policy) Shortages(now time.Time) []string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
-		if why := p.shortage(now, p.roles[name], ""); why != "" {
-			all = append(all, why)
+		if why := p.shortage(now, p.roles[name], ""); why.Exists() {
+			all = append(all, why.String())
 		}
 	}
 	return all

@@ -76,8 +76,8 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	default:
 		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: no role of the policy allows %s", in.Class))
 	}
-	if why := site.signedTouchesSelf(in, facts); why != "" {
-		return RoleTerms{}, p.refuse(Self, why)
+	if why := site.signedTouchesSelf(in, facts); why.Exists() {
+		return RoleTerms{}, p.refuse(Self, why.String())
 	}
 	lacksSigners := func(r *role) int {
 		if r.others(r.holders, requestedBy) < r.quorum || r.others(r.signOffWeb, requestedBy) < r.offWeb {

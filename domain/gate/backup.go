@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -58,7 +57,7 @@ func (c *compiler) backup(path string, said Rule) BackupDemand {
 
 // lacksBackup returns the backup that a guest in the recycle bin still needs, and why. One rule must allow the destroy: its
 // days have passed, and its backup exists. So the least demand counts, as with undo.
-func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (least BackupDemand, why string) {
+func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (least BackupDemand, why op.Obstacle) {
 	for i, s := range r.rules {
 		onlyForPeople := doc.StandingOrder != "" && !s.standingUndo
 		if onlyForPeople || !slices.Contains(s.classes, doc.Class) || s.undo == 0 || now.Before(record.At.Add(s.undo)) {
@@ -69,10 +68,10 @@ func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts,
 		}
 		fault := backupFault(s.backup, doc, facts.Backup, record)
 		if fault == "" {
-			return BackupDemand{}, ""
+			return BackupDemand{}, op.Obstacle{}
 		}
-		if why == "" || s.backup.easier(least) {
-			least, why = s.backup, fmt.Sprintf("roles.%s.allow[%d] demands a backup (%s) that began after %s, "+
+		if !why.Exists() || s.backup.easier(least) {
+			least, why = s.backup, op.Becausef("roles.%s.allow[%d] demands a backup (%s) that began after %s, "+
 				"when the guest was put into the recycle bin: %s",
 				r.name, i, s.backup.Backup, stamp(record.At), fault)
 		}

@@ -66,8 +66,8 @@ func (p *Policy) permitBenign(site Site, a *Authenticated, facts op.Facts) Decis
 	if granted == "" {
 		return p.refuse(NotPermitted, why)
 	}
-	if why := site.touchesSelf(in.Class, in.Target, facts); why != "" {
-		return p.refuse(Self, why)
+	if why := site.touchesSelf(in.Class, in.Target, facts); why.Exists() {
+		return p.refuse(Self, why.String())
 	}
 	return Decision{Reason: Benign, Detail: granted, PolicySerial: p.Serial(), permitted: true}
 }

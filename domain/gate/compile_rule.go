@@ -14,14 +14,14 @@ import (
 
 // rule checks one rule of a role.
 func (c *compiler) rule(path string, said Rule) scope {
-	s := c.scope(path, said, func(class op.Class) string {
+	s := c.scope(path, said, func(class op.Class) op.Obstacle {
 		if class.Recycles() {
-			return "needs no rule: it belongs to a rule with undo (" + class.OrderedBy() + ")"
+			return op.Because("needs no rule: it belongs to a rule with undo (" + class.OrderedBy() + ")")
 		}
 		if class.Benign() {
-			return "is benign and needs no signed writ: allow it under benign"
+			return op.Because("is benign and needs no signed writ: allow it under benign")
 		}
-		return ""
+		return op.Obstacle{}
 	})
 	s.standing, s.standingUndo, s.backup = said.Standing, said.StandingUndo, c.backup(path, said)
 	if said.StandingUndo && said.Undo == "" {
@@ -44,14 +44,14 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 	} else {
 		r.callers = c.labels(path+".callers", said.Callers, checkCaller)
 	}
-	r.scope = c.scope(path, Rule{Classes: said.Classes, On: said.On, Only: said.Only}, func(class op.Class) string {
+	r.scope = c.scope(path, Rule{Classes: said.Classes, On: said.On, Only: said.Only}, func(class op.Class) op.Obstacle {
 		if class.Recycles() {
-			return "can't be submitted: use " + class.OrderedBy()
+			return op.Because("can't be submitted: use " + class.OrderedBy())
 		}
 		if !class.Benign() {
-			return "needs a signed writ: allow it in a role"
+			return op.Because("needs a signed writ: allow it in a role")
 		}
-		return ""
+		return op.Obstacle{}
 	})
 	return r
 }
@@ -59,7 +59,7 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 // scope checks the classes and targets of a rule. Misplaced returns why a class is not
 // allowed in it, if so. An empty list is an error even where the list is optional:
 // readers could take "none" for "any".
-func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) string) scope {
+func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) op.Obstacle) scope {
 	s := scope{classes: c.classes(path+".classes", said.Classes, misplaced)}
 	if !said.On.listsTargets() && said.On.Topics == nil {
 		c.problem(path+".on", "empty: grant targets by vmids, pools or storages")
@@ -80,7 +80,7 @@ func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) string
 	return s
 }
 
-func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Class) string) []op.Class {
+func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Class) op.Obstacle) []op.Class {
 	if len(classes) == 0 {
 		c.problem(path, "empty: name at least one class")
 	}
@@ -92,7 +92,7 @@ func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Cl
 		switch why := misplaced(class); {
 		case !class.Known():
 			c.problem(at, "%s is not one of %v", quote(string(class)), op.Orderable())
-		case why != "":
+		case why.Exists():
 			c.problem(at, "%s %s", class, why)
 		case slices.Contains(classes[:i], class):
 			c.problem(at, "%s is listed twice", class)

@@ -9,5 +9,5 @@ func (p *Policy) GrantsForTest(role string, c op.Class, t op.Target, f op.Facts)
 
 // TouchesSelfForTest runs Permit's check against writ itself.
 func (s Site) TouchesSelfForTest(c op.Class, t op.Target, f op.Facts) string {
-	return s.touchesSelf(c, t, f)
+	return s.touchesSelf(c, t, f).String()
 }

@@ -179,8 +179,8 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
 	}
-	if why := site.signedTouchesSelf(doc.Intent(), facts); why != "" {
-		return p.refuse(Self, why)
+	if why := site.signedTouchesSelf(doc.Intent(), facts); why.Exists() {
+		return p.refuse(Self, why.String())
 	}
 	if r, why := p.roles[doc.Role].checkUndo(now, doc, facts, a.setAside); r != "" {
 		return p.refuse(r, why)
@@ -212,41 +212,41 @@ func (p *Policy) authenticate(now time.Time, site Site, intent op.Intent, u *sig
 	if r != "" {
 		return refuse(r, why)
 	}
-	if why := mismatch(intent, doc.Intent()); why != "" {
-		return refuse(IntentMismatch, why)
+	if why := mismatch(intent, doc.Intent()); why.Exists() {
+		return refuse(IntentMismatch, why.String())
 	}
 	return doc, Decision{Reason: Signed, Signers: signers, Role: doc.Role, PolicySerial: p.Serial()}
 }
 
 // mismatch describes the first field in which the submitted intent differs from the
 // signed one; empty if there is none.
-func mismatch(asked, signed op.Intent) string {
+func mismatch(asked, signed op.Intent) op.Obstacle {
 	differ := func(field string, asked, signed any) string {
 		return fmt.Sprintf("intent.%s: %v was submitted, %v was signed: submit what the writ says, or sign another", field, asked, signed)
 	}
 	switch a, s := asked.Target.Guest, signed.Target.Guest; {
 	case asked.Class != signed.Class:
-		return differ("class", asked.Class, signed.Class)
+		return op.Because(differ("class", asked.Class, signed.Class))
 	case asked.Target.Node != signed.Target.Node:
-		return differ("target.node", quote(asked.Target.Node), quote(signed.Target.Node))
+		return op.Because(differ("target.node", quote(asked.Target.Node), quote(signed.Target.Node)))
 	case (a == nil) != (s == nil):
-		return differ("target", asked.Target, signed.Target)
+		return op.Because(differ("target", asked.Target, signed.Target))
 	case a != nil && a.Type != s.Type:
-		return differ("target.guest.type", quote(string(a.Type)), quote(string(s.Type)))
+		return op.Because(differ("target.guest.type", quote(string(a.Type)), quote(string(s.Type))))
 	case a != nil && a.VMID != s.VMID:
-		return differ("target.guest.vmid", a.VMID, s.VMID)
+		return op.Because(differ("target.guest.vmid", a.VMID, s.VMID))
 	case asked.Target.Volume != signed.Target.Volume:
-		return differ("target.volume", quote(asked.Target.Volume), quote(signed.Target.Volume))
+		return op.Because(differ("target.volume", quote(asked.Target.Volume), quote(signed.Target.Volume)))
 	case asked.Target.Disk != signed.Target.Disk:
-		return differ("target.disk", quote(asked.Target.Disk), quote(signed.Target.Disk))
+		return op.Because(differ("target.disk", quote(asked.Target.Disk), quote(signed.Target.Disk)))
 	// Any other field of a target.
 	case !asked.Target.Equal(signed.Target):
-		return differ("target", asked.Target, signed.Target)
+		return op.Because(differ("target", asked.Target, signed.Target))
 	}
 	if name := asked.Params.Differs(signed.Params); name != "" {
-		return differ("params."+name, given(asked.Params, name), given(signed.Params, name))
+		return op.Because(differ("params."+name, given(asked.Params, name), given(signed.Params, name)))
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // given formats one parameter.

@@ -60,9 +60,9 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 		}
 		not := s.except(facts)
 		if len(s.nodes) > 0 && call.Named["node"] == "" { // its target is just the node that answers
-			not = "only.nodes: the call is about the whole cluster"
+			not = op.Because("only.nodes: the call is about the whole cluster")
 		}
-		if not == "" {
+		if !not.Exists() {
 			return fmt.Sprintf("allow[%d] grants it by topic %s", i, call.Topic), ""
 		}
 		missed = append(missed, fmt.Sprintf("allow[%d]: %s", i, not))
@@ -74,35 +74,35 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 }
 
 // signedTouchesSelf is touchesSelf for an op that people sign. A host-call can reach more than its target.
-func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) string {
+func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) op.Obstacle {
 	if !in.About().CarriesCall {
 		return s.touchesSelf(in.Class, in.Target, facts)
 	}
 	call, err := in.Params.ParseCall()
 	if err != nil {
-		return err.Error()
+		return op.Because(err.Error())
 	}
 	if in.Target.Guest != nil {
 		facts.Storages = nil // as for other ops on a guest, which touch only its disks
 	} else if storage := call.Storage(); storage != "" {
 		facts.Storages = []string{storage}
 	}
-	if why := s.touchesSelf(in.Class, in.Target, facts); why != "" {
+	if why := s.touchesSelf(in.Class, in.Target, facts); why.Exists() {
 		return why
 	}
 	for _, g := range s.Self {
 		switch {
 		case call.Topic == class.ReplicationRemoval && slices.Contains(call.OtherGuests(), g.VMID):
-			return fmt.Sprintf("params.call: it deletes the copies of guest %d, which writ itself runs in: "+
+			return op.Becausef("params.call: it deletes the copies of guest %d, which writ itself runs in: "+
 				"do it on the node itself", g.VMID)
 		case slices.Contains(call.OtherGuests(), g.VMID):
-			return fmt.Sprintf("params.call: it affects guest %d, which writ itself runs in: leave that guest out", g.VMID)
+			return op.Becausef("params.call: it affects guest %d, which writ itself runs in: leave that guest out", g.VMID)
 		case call.StopsNode() && slices.Contains(facts.Guests, g.VMID):
-			return fmt.Sprintf("target.node: writ itself runs in guest %d on node %s: migrate that guest first", g.VMID, in.Target.Node)
+			return op.Becausef("target.node: writ itself runs in guest %d on node %s: migrate that guest first", g.VMID, in.Target.Node)
 		case call.IsJob() && call.Setting("mode") == "stop" && call.MayCover(g.VMID):
-			return fmt.Sprintf("params.form: the job may stop guest %d, which writ itself runs in: "+
+			return op.Becausef("params.form: the job may stop guest %d, which writ itself runs in: "+
 				"list its guests without that one", g.VMID)
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }

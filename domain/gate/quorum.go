@@ -85,8 +85,8 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 		return nil, RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s: sign in one of %s",
 			quote(t.role), quoteAll(slices.Sorted(maps.Keys(p.roles))))
 	}
-	if why := t.mayNot(r); why != "" {
-		return nil, RoleNotPermitted, why
+	if why := t.mayNot(r); why.Exists() {
+		return nil, RoleNotPermitted, why.String()
 	}
 	n := r.count(t.requestedBy, sigs)
 	switch {
@@ -151,7 +151,7 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			continue
 		}
 		fault, unfit := r.accepts(requestedBy, s)
-		countsOffWeb := s.state == Signed && unfit == "" && s.offWeb
+		countsOffWeb := s.state == Signed && !unfit.Exists() && s.offWeb
 		// A second signature of a person can still count as one off the web.
 		offWebToo := countsOffWeb && !t.offWeb[s.person] && len(t.offWeb) < r.offWeb
 		if countsOffWeb {
@@ -161,11 +161,11 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 		switch {
 		case s.state != Signed:
 			fault = Fault(s.state)
-			if unfit == "" && (t.lost[s.person] == "" || s.state == KeyRevoked) {
+			if !unfit.Exists() && (t.lost[s.person] == "" || s.state == KeyRevoked) {
 				t.lost[s.person] = s.state
 			}
-		case unfit != "":
-			note = unfit
+		case unfit.Exists():
+			note = unfit.String()
 		case slices.ContainsFunc(t.signers, func(o op.Signer) bool { return o.Person == s.person }):
 			note = s.person + " has signed already and counts once"
 			if !offWebToo {
@@ -221,18 +221,18 @@ func (p *Policy) hasKey(person string, is func(enrolled) bool) bool {
 
 // accepts returns why a person's signature does not count in the role, if so. It
 // ignores the state of the key.
-func (r *role) accepts(requestedBy string, s signature) (fault Fault, why string) {
+func (r *role) accepts(requestedBy string, s signature) (fault Fault, why op.Obstacle) {
 	switch {
 	case !slices.Contains(r.holders, s.person):
-		return NotAHolder, s.person + " does not hold the role"
+		return NotAHolder, op.Because(s.person + " does not hold the role")
 	case !r.requesterCounts && strings.EqualFold(s.person, requestedBy):
-		return SelfApproval, s.person + " is the requester, who does not count in this role without requester_counts"
+		return SelfApproval, op.Because(s.person + " is the requester, who does not count in this role without requester_counts")
 	case r.fido.Touch && !s.fido.Touch:
-		return NoTouch, s.person + " signed without a FIDO touch, which the role requires"
+		return NoTouch, op.Because(s.person + " signed without a FIDO touch, which the role requires")
 	case r.fido.PIN && !s.fido.PIN:
-		return NoPIN, s.person + " signed without a FIDO PIN, which the role requires"
+		return NoPIN, op.Because(s.person + " signed without a FIDO PIN, which the role requires")
 	}
-	return "", ""
+	return "", op.Obstacle{}
 }
 
 // keysOf returns the enrolled keys of signers.

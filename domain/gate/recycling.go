@@ -39,8 +39,8 @@ func (p *Policy) permitRecycling(site Site, a *Authenticated, facts op.Facts) De
 		if !granted {
 			return p.refuse(OutOfScope, fmt.Sprintf("target: no rule of role %s with undo lets it destroy %s", role, in.Target))
 		}
-		if why := site.touchesSelf(in.Class, in.Target, facts); why != "" {
-			return p.refuse(Self, why)
+		if why := site.touchesSelf(in.Class, in.Target, facts); why.Exists() {
+			return p.refuse(Self, why.String())
 		}
 		detail = fmt.Sprintf("roles.%s can have it destroyed after %s; requested by %s", role, undo, quote(a.caller))
 	}

@@ -91,8 +91,8 @@ func CheckResolution(now time.Time, p *Policy, site Site, r signedop.Resolution)
 	if !ok {
 		return RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s", quote(t.role))
 	}
-	if why := t.mayNot(role); why != "" {
-		return RoleNotPermitted, why
+	if why := t.mayNot(role); why.Exists() {
+		return RoleNotPermitted, why.String()
 	}
 	return p.checkPlaceAndTime(now, site, t)
 }

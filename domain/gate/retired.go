@@ -64,17 +64,22 @@ func (d PolicyDocument) hasKey(fingerprint string, now time.Time) bool {
 // A History is the recorded policies, oldest first.
 type History []Loaded
 
-// Outdated returns why a policy file would undo the change of another instance than the given one. The result completes "The file
+// LoadObstacle returns why a policy file would undo the change of another instance than the given one. The result completes "The file
 // ...", and is empty if it wouldn't. [History.CheckFile] also covers an instance's own changes.
-func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
+func (h History) LoadObstacle(file PolicyDocument, instance string, now time.Time) op.Obstacle {
 	byAnother := func(_ PolicyDocument, later Loaded) bool { return later.Instance != instance }
 	if err := h.checkFile(file, now, byAnother); err != nil {
-		return err.Why
+		return op.Because(err.Why)
 	}
 	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, byAnother) {
-		return "is an edit of a version that was replaced"
+		return op.Because("is an edit of a version that was replaced")
 	}
-	return ""
+	return op.Obstacle{}
+}
+
+// Outdated is like LoadObstacle, but returns the obstacle's text.
+func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
+	return h.LoadObstacle(file, instance, now).String()
 }
 
 // An OutdatedError means that a policy file would undo a change.

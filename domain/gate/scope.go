@@ -106,40 +106,40 @@ func (r *role) grants(c op.Class, t op.Target, facts op.Facts, by orderedBy) (gr
 }
 
 // grants returns by what the rule grants the target, or why it does not.
-func (s scope) grants(c op.Class, t op.Target, facts op.Facts) (by, not string) {
+func (s scope) grants(c op.Class, t op.Target, facts op.Facts) (by string, not op.Obstacle) {
 	if by, not = s.on(c, t, facts); by == "" {
 		return "", not
 	}
-	if not = s.except(facts); not != "" {
+	if not = s.except(facts); not.Exists() {
 		return "", not
 	}
-	return by, ""
+	return by, op.Obstacle{}
 }
 
 // on returns which item of the rule's On grants the target, or why none does. Missing
 // and unknown facts grant nothing.
-func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by, not string) {
+func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by string, not op.Obstacle) {
 	guest := t.Guest != nil && c.ActsOnGuest()
 	if guest {
 		for _, r := range s.vmids {
 			if r.contains(t.Guest.VMID) {
-				return "vmids " + r.String(), ""
+				return "vmids " + r.String(), op.Obstacle{}
 			}
 		}
 	}
 	if !facts.Found {
 		if len(s.vmids) > 0 && guest {
-			return "", fmt.Sprintf("vmid %d is not in %v, and the host has no such target, "+
+			return "", op.Becausef("vmid %d is not in %v, and the host has no such target, "+
 				"so no pool or storage can grant it", t.Guest.VMID, s.vmids)
 		}
-		return "", "the host has no such target, so no pool or storage can grant it"
+		return "", op.Because("the host has no such target, so no pool or storage can grant it")
 	}
 	if guest && facts.Pool != "" && slices.Contains(s.pools, facts.Pool) {
-		return "pool " + facts.Pool, ""
+		return "pool " + facts.Pool, op.Obstacle{}
 	}
 	other := slices.IndexFunc(facts.Storages, func(name string) bool { return !s.hasStorage(name) })
 	if len(facts.Storages) > 0 && other < 0 && facts.StoragesUnclear == "" {
-		return "storages " + strings.Join(facts.Storages, ", "), ""
+		return "storages " + strings.Join(facts.Storages, ", "), op.Obstacle{}
 	}
 	var misses []string
 	if guest && len(s.vmids) > 0 {
@@ -165,44 +165,44 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by, not string) {
 		}
 		misses = append(misses, miss)
 	}
-	return "", strings.Join(misses, ", ")
+	return "", op.Because(strings.Join(misses, ", "))
 }
 
 // except returns which item of the rule's Only excludes the target; empty if none.
-func (s scope) except(facts op.Facts) string {
+func (s scope) except(facts op.Facts) op.Obstacle {
 	if len(s.names) == 0 && len(s.tags) == 0 && len(s.nodes) == 0 {
-		return ""
+		return op.Obstacle{}
 	}
 	if !facts.Found {
-		return "the host has no such target, so its name, tags and node can't match only"
+		return op.Because("the host has no such target, so its name, tags and node can't match only")
 	}
 	if len(s.names) > 0 && !slices.ContainsFunc(s.names, func(n namePattern) bool { return n.matches(facts.Name) }) {
-		return fmt.Sprintf("only.names: its name %s matches none", quote(facts.Name))
+		return op.Becausef("only.names: its name %s matches none", quote(facts.Name))
 	}
 	for _, tag := range s.tags {
 		if !slices.Contains(facts.Tags, tag) {
-			return fmt.Sprintf("only.tags: %s is missing, it has %s", quote(tag), quoteAll(facts.Tags))
+			return op.Becausef("only.tags: %s is missing, it has %s", quote(tag), quoteAll(facts.Tags))
 		}
 	}
 	if len(s.nodes) > 0 && !slices.Contains(s.nodes, facts.Node) {
-		return fmt.Sprintf("only.nodes: it is on %s, not on %s", quote(facts.Node), quoteAll(s.nodes))
+		return op.Becausef("only.nodes: it is on %s, not on %s", quote(facts.Node), quoteAll(s.nodes))
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // touchesSelf describes how an op would touch writ's own guest or storage; empty if it
 // would not.
-func (s Site) touchesSelf(c op.Class, t op.Target, facts op.Facts) string {
+func (s Site) touchesSelf(c op.Class, t op.Target, facts op.Facts) op.Obstacle {
 	if t.Guest != nil && slices.ContainsFunc(s.Self, func(g op.Guest) bool { return g.VMID == t.Guest.VMID }) {
-		return fmt.Sprintf("target.guest.vmid: %d is the guest that writ itself runs in: do it by hand, with writ stopped", t.Guest.VMID)
+		return op.Becausef("target.guest.vmid: %d is the guest that writ itself runs in: do it by hand, with writ stopped", t.Guest.VMID)
 	}
 	if c.ActsOnGuest() {
-		return ""
+		return op.Obstacle{}
 	}
 	for _, name := range facts.Storages {
 		if slices.Contains(s.SelfStorages, name) {
-			return fmt.Sprintf("target: storage %s holds writ's own ledger: do it by hand, with writ stopped", quote(name))
+			return op.Becausef("target: storage %s holds writ's own ledger: do it by hand, with writ stopped", quote(name))
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }

@@ -13,7 +13,7 @@ func (r PowerRule) IsForShells() bool { return slices.ContainsFunc(r.Classes, is
 
 // shellRule checks a rule of without_approval that names host-call.
 func (c *compiler) shellRule(path string, rule Rule) {
-	c.policy.shells = append(c.policy.shells, c.scope(path, rule, func(op.Class) string { return "" }))
+	c.policy.shells = append(c.policy.shells, c.scope(path, rule, func(op.Class) op.Obstacle { return op.Obstacle{} }))
 	for i, topic := range rule.On.Topics {
 		if topic != class.Shell {
 			c.problem(fmt.Sprintf("%s.on.topics[%d]", path, i), "%s can't be listed here: only %s can", quote(string(topic)), class.Shell)

@@ -139,7 +139,7 @@ func (p *Policy) authenticateStanding(
 	if reason, why := p.checkUse(now, site, order, doc, u.Digest(), r.Uses); reason != "" {
 		return refuse(reason, "%s", why)
 	}
-	if why := mismatch(intent, doc.Intent()); why != "" {
+	if why := mismatch(intent, doc.Intent()); why.Exists() {
 		return refuse(IntentMismatch, "%s", why)
 	}
 	return doc, Decision{Reason: Standing, Signers: signers, Role: order.Role, PolicySerial: p.Serial()}
@@ -179,20 +179,20 @@ func (p *Policy) checkUse(
 	case !now.Before(doc.ExpiresAt):
 		return Expired, fmt.Sprintf("expires_at: the op had to begin by %s, now it is %s: order it again", stamp(doc.ExpiresAt), stamp(now))
 	}
-	if why := exceeded(order.Limits, uses[:at+1]); why != "" {
-		return LimitReached, why
+	if why := exceeded(order.Limits, uses[:at+1]); why.Exists() {
+		return LimitReached, why.String()
 	}
-	if why := notOwn(order, doc, uses[at]); why != "" {
-		return NotCovered, why
+	if why := notOwn(order, doc, uses[at]); why.Exists() {
+		return NotCovered, why.String()
 	}
-	if why := checkCooldown(doc, uses[:at+1]); why != "" {
-		return NotCovered, why
+	if why := checkCooldown(doc, uses[:at+1]); why.Exists() {
+		return NotCovered, why.String()
 	}
 	return "", ""
 }
 
 // exceeded describes the limit that the last use exceeds; empty if none.
-func exceeded(limits []signedop.Limit, uses []StandingUse) string {
+func exceeded(limits []signedop.Limit, uses []StandingUse) op.Obstacle {
 	last := uses[len(uses)-1].At
 	for _, l := range limits {
 		per, err := l.Period()
@@ -202,17 +202,17 @@ func exceeded(limits []signedop.Limit, uses []StandingUse) string {
 		}
 		switch {
 		case err != nil:
-			return "limits: " + err.Error()
+			return op.Because("limits: " + err.Error())
 		case n <= l.Ops:
 		case per == 0:
-			return fmt.Sprintf("limits: the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
+			return op.Becausef("limits: the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
 		default:
 			free := uses[len(uses)-1-l.Ops].At.Add(per + LaunchWithin)
-			return fmt.Sprintf("limits: the standing order is for %s in %s: the next is possible after %s",
+			return op.Becausef("limits: the standing order is for %s in %s: the next is possible after %s",
 				text.Count(l.Ops, "op", "ops"), l.Per, stamp(free))
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // Left returns how many more ops a limit allows now.
@@ -240,37 +240,37 @@ func countSince(uses []StandingUse, since time.Time) int {
 }
 
 // notOwn returns why the guest or snapshot is not the client's own, if the order covers only those.
-func notOwn(order signedop.StandingOrder, doc signedop.Document, use StandingUse) string {
+func notOwn(order signedop.StandingOrder, doc signedop.Document, use StandingUse) op.Obstacle {
 	if order.Only.OwnSnapshots && !use.OwnSnapshot {
-		return fmt.Sprintf("only.own_snapshots: no record shows that %s made this snapshot %s through the gateway",
+		return op.Becausef("only.own_snapshots: no record shows that %s made this snapshot %s through the gateway",
 			quote(order.Client), quote(doc.Params.Snapshot))
 	}
 	if !order.Only.Own {
-		return ""
+		return op.Obstacle{}
 	}
 	guest, err := doc.IdentityExpected()
 	switch {
 	case err != nil:
-		return fmt.Sprintf("only.own: the target can't be recognised as a guest of %s: %v", quote(order.Client), err)
+		return op.Becausef("only.own: the target can't be recognised as a guest of %s: %v", quote(order.Client), err)
 	case use.Made != nil && use.Made.Same(guest), slices.ContainsFunc(order.Guests, guest.Same):
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("only.own: guest %d was not made by %s or was replaced since, "+
+	return op.Becausef("only.own: guest %d was not made by %s or was replaced since, "+
 		"and the standing order doesn't list it", guest.VMID, quote(order.Client))
 }
 
 // checkCooldown returns an objection if the client recently destroyed another guest with the same
 // VMID.
-func checkCooldown(doc signedop.Document, uses []StandingUse) string {
+func checkCooldown(doc signedop.Document, uses []StandingUse) op.Obstacle {
 	use := uses[len(uses)-1]
 	guest, err := Destroyed(doc)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("the guest can't be distinguished from a later one with its VMID: %v", err)
+		return op.Becausef("the guest can't be distinguished from a later one with its VMID: %v", err)
 	case guest == nil:
-		return ""
+		return op.Obstacle{}
 	case use.Destroys == nil || !use.Destroys.Same(*guest):
-		return "the op was counted for another guest"
+		return op.Because("the op was counted for another guest")
 	}
 	before := use.DestroyedHere
 	recent := uses[len(uses)-countSince(uses, use.At.Add(-VMIDCooldown-LaunchWithin)) : len(uses)-1]
@@ -283,9 +283,9 @@ func checkCooldown(doc signedop.Document, uses []StandingUse) string {
 		}
 	}
 	if before.IsZero() || use.At.Sub(before) >= VMIDCooldown {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("target.guest.vmid: the client destroyed another guest with VMID %d within the last hour, "+
+	return op.Becausef("target.guest.vmid: the client destroyed another guest with VMID %d within the last hour, "+
 		"and may still mean that one", guest.VMID)
 }
 
@@ -296,8 +296,8 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 		return d
 	}
 	order := a.standing.Order.Unverified()
-	if why := p.roles[order.Role].checkStay(now, order, a.writ.UnverifiedDocument(), facts, a.setAside); why != "" {
-		return p.refuse(NotYetValid, why)
+	if why := p.roles[order.Role].checkStay(now, order, a.writ.UnverifiedDocument(), facts, a.setAside); why.Exists() {
+		return p.refuse(NotYetValid, why.String())
 	}
 	d.permitted = true
 	return d
@@ -322,8 +322,8 @@ func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts
 	if by == "" {
 		return p.refuse(OutOfScope, fmt.Sprintf("target: %s is not in the scope of the standing order: %s", doc.Target, not))
 	}
-	if why := site.touchesSelf(doc.Class, doc.Target, facts); why != "" {
-		return p.refuse(Self, why)
+	if why := site.touchesSelf(doc.Class, doc.Target, facts); why.Exists() {
+		return p.refuse(Self, why.String())
 	}
 	d.StandingOrder = order.Nonce
 	d.Use = 1 + indexOfUse(a.standing.Uses, doc.Nonce)

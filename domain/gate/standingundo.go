@@ -106,35 +106,40 @@ func latestExpiry(order signedop.StandingOrder, doc signedop.Document, counted t
 }
 
 // checkStay returns why a guest in the recycle bin must not be destroyed under a standing order yet; empty if it may.
-func (r *role) checkStay(now time.Time, order signedop.StandingOrder, doc signedop.Document, facts op.Facts, stay *op.SetAside) string {
+func (r *role) checkStay(now time.Time, order signedop.StandingOrder, doc signedop.Document, facts op.Facts, stay *op.SetAside) op.Obstacle {
 	switch {
 	case doc.SetAside == "":
-		return ""
+		return op.Obstacle{}
 	case stay == nil || stay.SetAside != doc.SetAside || stay.Guest != *doc.Target.Guest:
-		return "set_aside: the record doesn't say that this guest was put into the recycle bin"
+		return op.Because("set_aside: the record doesn't say that this guest was put into the recycle bin")
 	case now.Before(stay.At.Add(order.UndoTime())):
-		return fmt.Sprintf("set_aside: the guest was put into the recycle bin at %s, "+
+		return op.Becausef("set_aside: the guest was put into the recycle bin at %s, "+
 			"and the standing order only destroys it %s after that (undo)", stamp(stay.At), text.DurationInWords(order.UndoTime()))
 	case now.Before(doc.NotBefore):
-		return fmt.Sprintf("not_before: the guest's day is %s, now it is %s", stamp(doc.NotBefore), stamp(now))
+		return op.Becausef("not_before: the guest's day is %s, now it is %s", stamp(doc.NotBefore), stamp(now))
 	}
-	if _, why := r.lacksBackup(now, doc, facts, stay); why != "" {
-		return "backup: " + why
+	if _, why := r.lacksBackup(now, doc, facts, stay); why.Exists() {
+		return op.Because("backup: " + why.String())
 	}
-	return ""
+	return op.Obstacle{}
 }
 
-// WhyNotCovered returns why a standing order wouldn't let a guest be destroyed on its day, if the policy and the facts stay as
+// CoverageObstacle returns why a standing order wouldn't let a guest be destroyed on its day, if the policy and the facts stay as
 // they are; empty if it would. It is pure, and allows nothing.
-func WhyNotCovered(now time.Time, p *Policy, site Site, s Submission, facts op.Facts) string {
+func CoverageObstacle(now time.Time, p *Policy, site Site, s Submission, facts op.Facts) op.Obstacle {
 	a, d := Authenticate(now, p, site, s)
 	if a != nil && a.standing != nil {
 		d = p.coverStanding(now, site, a, facts)
 	}
 	if d.Reason == Standing {
-		return ""
+		return op.Obstacle{}
 	}
-	return cmp.Or(d.Detail, "it names no standing order")
+	return op.Because(cmp.Or(d.Detail, "it names no standing order"))
+}
+
+// WhyNotCovered is like CoverageObstacle, but returns the obstacle's text.
+func WhyNotCovered(now time.Time, p *Policy, site Site, s Submission, facts op.Facts) string {
+	return CoverageObstacle(now, p, site, s, facts).String()
 }
 
 // InStandingScope reports whether a standing order's terms name a guest. Made is the guest that the client made under the VMID;
@@ -145,5 +150,5 @@ func InStandingScope(order signedop.StandingOrder, doc signedop.Document, made *
 		return false
 	}
 	by, _ := scope.grants(doc.Class, doc.Target, facts)
-	return by != "" && notOwn(order, doc, StandingUse{Made: made}) == ""
+	return by != "" && !notOwn(order, doc, StandingUse{Made: made}).Exists()
 }

@@ -15,8 +15,8 @@ type terms struct {
 	role, requestedBy    string
 	audience             string
 	notBefore, expiresAt time.Time
-	mayNot               func(*role) string // why the role may not sign it; empty if it may
-	standing             bool               // it is a standing order, which may be valid for longer
+	mayNot               func(*role) op.Obstacle // why the role may not sign it; empty if it may
+	standing             bool                    // it is a standing order, which may be valid for longer
 }
 
 func termsOf(d *signedop.Document) terms {
@@ -24,11 +24,11 @@ func termsOf(d *signedop.Document) terms {
 	return terms{
 		noun: "writ", role: d.Role, requestedBy: d.RequestedBy, audience: d.Audience,
 		notBefore: d.NotBefore, expiresAt: d.ExpiresAt,
-		mayNot: func(r *role) string {
+		mayNot: func(r *role) op.Obstacle {
 			if r.allows(class) {
-				return ""
+				return op.Obstacle{}
 			}
-			return fmt.Sprintf("role: %s does not allow %s: sign in a role that does", r.name, class)
+			return op.Becausef("role: %s does not allow %s: sign in a role that does", r.name, class)
 		},
 	}
 }
@@ -37,11 +37,11 @@ func termsOfResolution(s signedop.Resolution) terms {
 	return terms{
 		noun: "resolution", role: s.Role, requestedBy: s.RequestedBy, audience: s.Audience,
 		notBefore: s.NotBefore, expiresAt: s.ExpiresAt,
-		mayNot: func(r *role) string {
+		mayNot: func(r *role) op.Obstacle {
 			if r.resolves {
-				return ""
+				return op.Obstacle{}
 			}
-			return fmt.Sprintf("role: %s may not resolve: sign in a role with resolve: true", r.name)
+			return op.Becausef("role: %s may not resolve: sign in a role with resolve: true", r.name)
 		},
 	}
 }
@@ -51,13 +51,13 @@ func termsOfStandingOrder(s signedop.StandingOrder, classes ...op.Class) terms {
 	return terms{
 		noun: "standing order", role: s.Role, requestedBy: s.RequestedBy, audience: s.Audience,
 		notBefore: s.NotBefore, expiresAt: s.ExpiresAt, standing: true,
-		mayNot: func(r *role) string {
+		mayNot: func(r *role) op.Obstacle {
 			for _, c := range classes {
 				if !r.allowsStanding(c, under(s)) {
-					return r.whyNoStanding(c, s)
+					return op.Because(r.whyNoStanding(c, s))
 				}
 			}
-			return ""
+			return op.Obstacle{}
 		},
 	}
 }
@@ -66,11 +66,11 @@ func termsOfUnfreeze(f signedop.Unfreeze) terms {
 	return terms{
 		noun: "end of the freeze", role: f.Role, requestedBy: f.RequestedBy, audience: f.Audience,
 		notBefore: f.NotBefore, expiresAt: f.ExpiresAt,
-		mayNot: func(r *role) string {
+		mayNot: func(r *role) op.Obstacle {
 			if r.unfreezes {
-				return ""
+				return op.Obstacle{}
 			}
-			return fmt.Sprintf("role: %s may not end a freeze: sign in a role with unfreeze: true", r.name)
+			return op.Becausef("role: %s may not end a freeze: sign in a role with unfreeze: true", r.name)
 		},
 	}
 }

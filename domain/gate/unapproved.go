@@ -31,11 +31,11 @@ func (c *compiler) powerRules(rules []PowerRule) {
 			c.shellRule(path, rule)
 			continue
 		}
-		c.policy.power = append(c.policy.power, c.scope(path, rule, func(class op.Class) string {
+		c.policy.power = append(c.policy.power, c.scope(path, rule, func(class op.Class) op.Obstacle {
 			if slices.Contains(PowerClasses(), class) {
-				return ""
+				return op.Obstacle{}
 			}
-			return fmt.Sprintf("can't be listed here: only %v can", PowerClasses())
+			return op.Becausef("can't be listed here: only %v can", PowerClasses())
 		}))
 	}
 }
@@ -48,7 +48,7 @@ func (p *Policy) MayPass(c op.Class) bool {
 // Passes reports whether a call with this intent needs no approval, by the present facts of its guest.
 func (p *Policy) Passes(site Site, in op.Intent, facts op.Facts) bool {
 	foundThere := facts.Found && facts.Node == in.Target.Node
-	if p == nil || !foundThere || site.touchesSelf(in.Class, in.Target, facts) != "" {
+	if p == nil || !foundThere || site.touchesSelf(in.Class, in.Target, facts).Exists() {
 		return false
 	}
 	passes := func(c op.Class) bool {

@@ -76,8 +76,8 @@ func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, r
 			"and role %s may only destroy it %s after that (undo)",
 			stamp(record.At), r.name, text.DurationInWords(undo))
 	}
-	if _, why := r.lacksBackup(now, doc, facts, record); why != "" {
-		return NotYetValid, "backup: " + why
+	if _, why := r.lacksBackup(now, doc, facts, record); why.Exists() {
+		return NotYetValid, "backup: " + why.String()
 	}
 	return "", ""
 }

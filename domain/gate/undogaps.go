@@ -31,8 +31,8 @@ func (p *Policy) UndoGaps() []UndoGap {
 	var gaps []UndoGap
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
 		for i, s := range p.roles[name].rules {
-			if why := p.destroysAtOnce(s); why != "" {
-				gaps = append(gaps, UndoGap{name, i, []op.Class{op.GuestDestroy}, why})
+			if why := p.destroysAtOnce(s); why.Exists() {
+				gaps = append(gaps, UndoGap{name, i, []op.Class{op.GuestDestroy}, why.String()})
 			}
 			others := slices.DeleteFunc(slices.Clone(s.classes), func(c op.Class) bool { return c == op.GuestDestroy || !takesData(c) })
 			if len(others) > 0 {
@@ -46,9 +46,9 @@ func (p *Policy) UndoGaps() []UndoGap {
 func takesData(c op.Class) bool { return class.Find(string(c), 0).Takes != class.TakesNothing }
 
 // destroysAtOnce returns why a rule lets guests skip the recycle bin; empty if it doesn't.
-func (p *Policy) destroysAtOnce(s scope) string {
+func (p *Policy) destroysAtOnce(s scope) op.Obstacle {
 	if !slices.Contains(s.classes, op.GuestDestroy) {
-		return ""
+		return op.Obstacle{}
 	}
 	var why []string
 	if s.undo == 0 {
@@ -60,7 +60,7 @@ func (p *Policy) destroysAtOnce(s scope) string {
 	if s.standing {
 		why = append(why, "standing orders without undo don't use the recycle bin")
 	}
-	return strings.Join(why, "; ")
+	return op.Because(strings.Join(why, "; "))
 }
 
 // undoRulesOverlapping names the rules with undo that may grant a guest that s grants too.

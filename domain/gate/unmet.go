@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // An UnmetRole is a role whose holders can't approve some or all requests.
@@ -26,11 +28,11 @@ func (p *Policy) UnmetRoles(now time.Time) []UnmetRole {
 	var all []UnmetRole
 	for _, name := range slices.Sorted(maps.Keys(p.roles)) {
 		r := p.roles[name]
-		if why := p.shortage(now, r, ""); why != "" {
-			all = append(all, UnmetRole{Role: name, Text: why, Everyone: true})
+		if why := p.shortage(now, r, ""); why.Exists() {
+			all = append(all, UnmetRole{Role: name, Text: why.String(), Everyone: true})
 			continue
 		}
-		stuck := slices.DeleteFunc(slices.Clone(r.holders), func(h string) bool { return p.shortage(now, r, h) == "" })
+		stuck := slices.DeleteFunc(slices.Clone(r.holders), func(h string) bool { return !p.shortage(now, r, h).Exists() })
 		if len(stuck) == 0 {
 			continue
 		}
@@ -48,7 +50,7 @@ func (p *Policy) UnmetRoles(now time.Time) []UnmetRole {
 }
 
 // shortage returns why a role can't reach its quorum for a requester; empty if it can.
-func (p *Policy) shortage(now time.Time, r *role, requestedBy string) string {
+func (p *Policy) shortage(now time.Time, r *role, requestedBy string) op.Obstacle {
 	able, offWeb := 0, 0
 	for _, h := range r.holders {
 		if p.canSign(now, r, h, requestedBy, false) {
@@ -60,10 +62,10 @@ func (p *Policy) shortage(now time.Time, r *role, requestedBy string) string {
 	}
 	switch {
 	case able < r.quorum:
-		return fmt.Sprintf("role %s requires %s, but %s a valid key", r.name, countPeople(r.quorum), holdersHave(able))
+		return op.Becausef("role %s requires %s, but %s a valid key", r.name, countPeople(r.quorum), holdersHave(able))
 	case offWeb < r.offWeb:
-		return fmt.Sprintf("role %s: %d must sign off the web, but %s a valid key for that, other than a passkey",
+		return op.Becausef("role %s: %d must sign off the web, but %s a valid key for that, other than a passkey",
 			r.name, r.offWeb, holdersHave(offWeb))
 	}
-	return ""
+	return op.Obstacle{}
 }

@@ -1,6 +1,7 @@
 package op
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,14 @@ func Becausef(format string, args ...any) Obstacle { return Obstaclef("", format
 // Exists reports whether o is an obstacle. A check that finds none returns the zero value. A check that returns an error
 // has proved nothing, so callers must handle the error too.
 func (o Obstacle) Exists() bool { return o != Obstacle{} }
+
+// Err returns the obstacle as an error, or nil if there is none.
+func (o Obstacle) Err() error {
+	if !o.Exists() {
+		return nil
+	}
+	return errors.New(o.String())
+}
 
 // On reports whether the obstacle is about one of these fields, or about a member of one.
 func (o Obstacle) On(fields ...string) bool {

@@ -161,8 +161,8 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 		}
 		why, unrecorded := d.whyShutdownFailed(ctx, h)
 		// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
-		if why != "" && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why) == nil) {
-			if err := d.void(ctx, n, bin.ByStop, why); err != nil {
+		if why.Exists() && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why.String()) == nil) {
+			if err := d.void(ctx, n, bin.ByStop, why.String()); err != nil {
 				return o, nil, err
 			}
 			continue

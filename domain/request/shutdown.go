@@ -3,7 +3,6 @@ package request
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -73,37 +72,37 @@ func (d *Desk) WouldRecycle(ctx context.Context, by Caller, spec Spec) (bool, er
 
 // whyShutdownFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still
 // can, or if the shutdown can't be read. Unrecorded reports that the shutdown has no request on record.
-func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why string, unrecorded bool) {
+func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacle, unrecorded bool) {
 	if h.Order.After == "" {
-		return "", false
+		return op.Obstacle{}, false
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
 	if err != nil || job.Stopped(&stop, h.Order.Target.Guest) {
-		return "", false
+		return op.Obstacle{}, false
 	}
 	var itsRequest History
 	if interrupted(&stop) || stop.State == op.Absent {
 		if itsRequest, err = Load(ctx, d.cfg.Store, h.Order.After); err != nil {
-			return "", false
+			return op.Obstacle{}, false
 		}
 	}
 	switch {
 	case interrupted(&stop): // it is retried while its request is open
 		if itsRequest.End != nil {
-			why = "the guest's shutdown could not start in time: make a new request"
+			why = op.Because("the guest's shutdown could not start in time: make a new request")
 		}
 	case stop.State == op.StateVoided:
-		why = "the guest's shutdown was withdrawn: " + stop.Voided.Reason
+		why = op.Because("the guest's shutdown was withdrawn: " + stop.Voided.Reason)
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
-		why = fmt.Sprintf("the guest's shutdown has failed: %s; "+
+		why = op.Becausef("the guest's shutdown has failed: %s; "+
 			"if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
 	case stop.State == op.StateSucceeded:
-		why = fmt.Sprintf("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
+		why = op.Becausef("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
 	case stop.State != op.Absent:
 	case itsRequest.State == StateExpired:
-		why = "the guest's shutdown was not approved in time"
+		why = op.Because("the guest's shutdown was not approved in time")
 	case itsRequest.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= shutdownRecordTimeout:
-		return shutdownNotRecorded, true
+		return op.Because(shutdownNotRecorded), true
 	}
 	return why, false
 }

@@ -286,8 +286,8 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 		if voided := recordOf(h, r).Voided; voided != "" {
 			return nil, notCovered("it was revoked " + voided + ": sign a new one")
 		}
-		if why := renewals.whyNoUse(h, d.cfg.Clock.Now()); why != "" {
-			return nil, notCovered(why)
+		if why := renewals.whyNoUse(h, d.cfg.Clock.Now()); why.Exists() {
+			return nil, notCovered(why.String())
 		}
 		if !d.cfg.Clock.Now().Before(terms.ExpiresAt) {
 			return nil, notCovered("it expired at " + terms.ExpiresAt.Format(time.RFC3339))
@@ -347,8 +347,8 @@ func (d *Desk) checkCovered(w candidate, doc signedop.Document, record gate.Stan
 		return notCovered(err.Error())
 	}
 	submission := gate.Submission{Intent: doc.Intent(), Envelope: raw, Caller: w.Client, Standing: &record}
-	if why := gate.WhyNotCovered(now, w.policy, d.cfg.Identity.Site, submission, w.facts); why != "" {
-		return notCovered(why)
+	if why := gate.CoverageObstacle(now, w.policy, d.cfg.Identity.Site, submission, w.facts); why.Exists() {
+		return notCovered(why.String())
 	}
 	// Otherwise the op would fail, and stay counted. The request desk has checked that a removal can begin.
 	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 && w.removal == nil {

@@ -2,7 +2,6 @@ package standing
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -58,11 +57,11 @@ func (l lineage) renewedBy() (order op.Nonce, from time.Time) {
 }
 
 // whyReplaced says that a later order has taken over; empty if none has.
-func (l lineage) whyReplaced(now time.Time) string {
+func (l lineage) whyReplaced(now time.Time) op.Obstacle {
 	if order, from := l.renewedBy(); order != "" && !now.Before(from) {
-		return "standing order " + order.Short() + " has replaced it"
+		return op.Because("standing order " + order.Short() + " has replaced it")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // left returns how many more ops a limit of an order allows. A limit without a period only includes the orders that were still in
@@ -78,8 +77,8 @@ func (l lineage) left(h History, limit signedop.Limit, now time.Time) int {
 }
 
 // whyNoUse returns why its lineage keeps an order from taking one more op; empty if it doesn't. The gate only sees one order.
-func (l lineage) whyNoUse(h History, now time.Time) string {
-	if why := l.whyReplaced(now); why != "" {
+func (l lineage) whyNoUse(h History, now time.Time) op.Obstacle {
+	if why := l.whyReplaced(now); why.Exists() {
 		return why
 	}
 	limits := h.Order.Unverified().Limits
@@ -87,10 +86,10 @@ func (l lineage) whyNoUse(h History, now time.Time) string {
 		return gate.Left(limit, h.Uses, now) > 0 && l.left(h, limit, now) == 0
 	}
 	if i := slices.IndexFunc(limits, usedUp); i >= 0 {
-		return fmt.Sprintf("limits: its %s used up, with those under the standing order that it renews",
+		return op.Becausef("limits: its %s used up, with those under the standing order that it renews",
 			text.Count(limits[i].Ops, "op is", "ops are"))
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // lockRenewals takes Desk.renewing if an order is renewable.

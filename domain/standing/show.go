@@ -122,8 +122,8 @@ func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, 
 		s.State, s.Why = StateVoid, "taken back "+record.Voided
 	case !now.Before(doc.ExpiresAt):
 		s.State, s.Why = StateExpired, "expired at "+doc.ExpiresAt.Format(time.RFC3339)
-	case renewals.whyReplaced(now) != "":
-		s.State, s.Why = StateExpired, renewals.whyReplaced(now)
+	case renewals.whyReplaced(now).Exists():
+		s.State, s.Why = StateExpired, renewals.whyReplaced(now).String()
 	case record.Frozen != "":
 		s.State, s.Why = StateFrozen, "all standing orders are frozen "+record.Frozen
 	case unknown != nil:
@@ -160,7 +160,7 @@ func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *g
 			continue
 		}
 		renewals, _ := b.lineageOf(ctx, r, h) // after an error, a replaced order is named too
-		if renewals.whyReplaced(at) != "" {
+		if renewals.whyReplaced(at).Exists() {
 			continue
 		}
 		verb := "allows more"

@@ -201,8 +201,8 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 		w.notRerun[notRerunUnclaimed]++
 		return
 	}
-	if why := launch.RequestMismatch(s.op.Started, e); why != "" {
-		w.find(RequestDiffers, ev, e.OpID, "a request for what was ordered", why)
+	if why := launch.CompareRequest(s.op.Started, e); why.Exists() {
+		w.find(RequestDiffers, ev, e.OpID, "a request for what was ordered", why.String())
 	}
 	seen := e.Observed
 	if seen.NodeTime == 0 { // left out where the node's clock agreed with the service's
@@ -228,8 +228,8 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 	}
 	if doc := s.allowed.Document(); doc.SetAside != "" && !doc.AtOnce {
 		rules := rulesFor(doc, p.policy.Document().Roles[doc.Role].Allow)
-		if why := unbacked(rules, w.setAside(s.writ), e.Observed, e.Facts.Backup); why != "" {
-			w.find(ExpectationUnmet, ev, e.OpID, "a guest that was backed up in the recycle bin, as the policy demands", why)
+		if why := unbacked(rules, w.setAside(s.writ), e.Observed, e.Facts.Backup); why.Exists() {
+			w.find(ExpectationUnmet, ev, e.OpID, "a guest that was backed up in the recycle bin, as the policy demands", why.String())
 		}
 	}
 	site := w.snapshot.site(e.Agent)

@@ -97,14 +97,14 @@ func readHeader(l *lineReader) (h exportHeader, err error) {
 	why := reencoded(start)
 	line, err := l.next()
 	if bytes.HasSuffix(line, []byte("\r")) {
-		why = "its line ends were changed to those of Windows" + copyAgain
+		why = op.Because("its line ends were changed to those of Windows" + copyAgain)
 	}
 	badLine := errors.Is(err, io.EOF) || errors.Is(err, errLineCutOff) || errors.Is(err, errLineTooLong)
 	switch {
 	case err != nil && !badLine:
 		return h, fmt.Errorf("read an export: %w", err)
-	case why != "":
-		return h, errors.New("read an export: " + why)
+	case why.Exists():
+		return h, errors.New("read an export: " + why.String())
 	case err != nil || !bytes.HasPrefix(line, []byte(`{"writ_export":`)):
 		return h, errors.New("read an export: the first line is not a header of writ audit export")
 	}
@@ -123,22 +123,22 @@ const copyAgain = "; copy it again, as a binary file, or write it with --out FIL
 
 // reencoded describes a change of encoding that an export's first bytes reveal. Digests are over bytes, so a sound ledger
 // would seem damaged.
-func reencoded(start []byte) string {
+func reencoded(start []byte) op.Obstacle {
 	switch {
 	case bytes.HasPrefix(start, []byte("\xff\xfe")), bytes.HasPrefix(start, []byte("\xfe\xff")):
-		return "it was saved in UTF-16, as PowerShell does" + copyAgain
+		return op.Because("it was saved in UTF-16, as PowerShell does" + copyAgain)
 	case bytes.HasPrefix(start, []byte("\ufeff")):
-		return "an editor has added a byte-order mark" + copyAgain
+		return op.Because("an editor has added a byte-order mark" + copyAgain)
 	case bytes.HasPrefix(start, []byte("\x1f\x8b")), bytes.HasPrefix(start, []byte("\x28\xb5\x2f\xfd")):
-		return "it is compressed: unpack it first (gzip -dc FILE | writ audit verify --export -, or zstd -dc)"
+		return op.Because("it is compressed: unpack it first (gzip -dc FILE | writ audit verify --export -, or zstd -dc)")
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("\xfd7zXZ")), bytes.HasPrefix(start, []byte("BZh")):
-		return "it is a ZIP, XZ or BZIP2 file: unpack it first"
+		return op.Because("it is a ZIP, XZ or BZIP2 file: unpack it first")
 	case bytes.HasPrefix(start, []byte(`{"kind":`)):
-		return "it holds the changes that passed the gateway; the ledger is in the file without -changes"
+		return op.Because("it holds the changes that passed the gateway; the ledger is in the file without -changes")
 	case bytes.Contains(start, []byte(`"writ_export"`)) && !headerForm.Match(start):
-		return "an editor or another program has reformatted it" + copyAgain
+		return op.Because("an editor or another program has reformatted it" + copyAgain)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // Name implements Reader.

@@ -250,7 +250,7 @@ func (w *opsAuditor) isHeld(s *opState, doc signedop.Document) bool {
 		return false
 	}
 	isGone := g.ended > g.ordered || g.state.Order.Identity.Other(bin.IdentityOf(s.op.Launching.Observed))
-	return !isGone && w.olderThan(s, doc, g.orderedAt, g.ordered) != ""
+	return !isGone && w.olderThan(s, doc, g.orderedAt, g.ordered).Exists()
 }
 
 // checkKeeps reports a launch that takes data from a kept guest, by an order that the keep has barred. An older version
@@ -265,8 +265,8 @@ func (w *opsAuditor) checkKeeps(ev *eventstore.Recorded, s *opState, doc signedo
 			if w.standing.orders[doc.StandingOrder].lifts(doc, k.At, g.keptAt[k.Revision]) {
 				continue
 			}
-			if why := w.olderThan(s, doc, k.At, g.keptAt[k.Revision]); why != "" && k.Covers(bin.IdentityOf(seen)) {
-				report(k, why)
+			if why := w.olderThan(s, doc, k.At, g.keptAt[k.Revision]); why.Exists() && k.Covers(bin.IdentityOf(seen)) {
+				report(k, why.String())
 				return
 			}
 		}
@@ -282,26 +282,26 @@ func (w *opsAuditor) checkKeeps(ev *eventstore.Recorded, s *opState, doc signedo
 	if g := w.waits.streams[bin.GuestStream(owner)]; g != nil && len(g.state.Keeps) > 0 {
 		k := g.state.Keeps[len(g.state.Keeps)-1]
 		switch why := w.olderThan(s, doc, k.At, g.keptAt[k.Revision]); {
-		case why == "" || k.Gone || g.ended > g.keptAt[k.Revision]:
+		case !why.Exists() || k.Gone || g.ended > g.keptAt[k.Revision]:
 		case doc.StandingOrder != "":
 			w.notRerun[notRerunOwner]++
 		default:
-			report(k, why)
+			report(k, why.String())
 		}
 	}
 }
 
 // olderThan returns why an op's order counts as older than a keep or a wait; empty if it doesn't.
-func (w *opsAuditor) olderThan(s *opState, doc signedop.Document, keptAt time.Time, kept eventstore.Position) string {
+func (w *opsAuditor) olderThan(s *opState, doc signedop.Document, keptAt time.Time, kept eventstore.Position) op.Obstacle {
 	switch r := w.asked[doc.Nonce]; {
 	case doc.StandingOrder != "":
-		return "one that a program gave under standing order " + doc.StandingOrder.Short()
+		return op.Because("one that a program gave under standing order " + doc.StandingOrder.Short())
 	case r != nil && r.made < kept:
-		return "one that was requested before"
+		return op.Because("one that was requested before")
 	case s.first < kept:
-		return "one that was first submitted before"
+		return op.Because("one that was first submitted before")
 	case r == nil && !doc.OrderedAt().After(keptAt):
-		return "one that was signed at " + stamp(doc.OrderedAt())
+		return op.Because("one that was signed at " + stamp(doc.OrderedAt()))
 	}
-	return ""
+	return op.Obstacle{}
 }

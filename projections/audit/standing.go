@@ -114,22 +114,22 @@ func guestTaken(doc signedop.Document) *signedop.GuestIdentity {
 
 // overLimit describes how the last of some ops exceeds the signed limits; empty if it doesn't. It shares no code with the
 // gate, which could have the same mistake.
-func overLimit(limits []signedop.Limit, times []time.Time) string {
+func overLimit(limits []signedop.Limit, times []time.Time) op.Obstacle {
 	last := times[len(times)-1]
 	for _, l := range limits {
 		n := len(times)
 		if l.Per != "" {
 			per, err := l.Period()
 			if err != nil {
-				return err.Error()
+				return op.Because(err.Error())
 			}
 			n = countWithin(times, last, per)
 		}
 		if n > l.Ops {
-			return strings.TrimSpace(fmt.Sprintf("%d ops %s", n, inWords(l.Per)))
+			return op.Because(strings.TrimSpace(fmt.Sprintf("%d ops %s", n, inWords(l.Per))))
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // countWithin counts the sorted times that are less than a period before the last one.
@@ -154,20 +154,20 @@ func limitWords(limits []signedop.Limit) string {
 
 // notOwn describes a guest that isn't the client's own, if the order is only for those; empty if it is allowed.
 // checkStanding compares the evidence with the client's record.
-func notOwn(terms signedop.StandingOrder, doc signedop.Document, own *standing.OwnEvidence) string {
+func notOwn(terms signedop.StandingOrder, doc signedop.Document, own *standing.OwnEvidence) op.Obstacle {
 	g := doc.Target.Guest
 	switch {
 	case !terms.Only.Own:
-		return ""
+		return op.Obstacle{}
 	case g == nil:
-		return "no guest"
+		return op.Because("no guest")
 	}
 	is := func(id signedop.GuestIdentity) bool { return expectsGuest(doc, id) }
 	madeByClient := own != nil && own.Stream == client.Stream(terms.Client) && is(own.Guest)
 	if madeByClient || slices.ContainsFunc(terms.Guests, is) {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("%s %d, but the record shows neither", g.Type, g.VMID)
+	return op.Becausef("%s %d, but the record shows neither", g.Type, g.VMID)
 }
 
 // expectsGuest reports whether a document is for a guest that a standing order lists.
@@ -201,14 +201,14 @@ func (o *standingOrder) lifts(doc signedop.Document, keptAt time.Time, kept even
 
 // exceeding describes a target that a standing order isn't for, by the facts right before the launch; empty if it is. It
 // shares no code with the gate, which could have the same mistake.
-func exceeding(terms signedop.StandingOrder, t op.Target, f op.Facts) string {
+func exceeding(terms signedop.StandingOrder, t op.Target, f op.Facts) op.Obstacle {
 	switch {
 	case !inScope(terms, t, f):
-		return fmt.Sprintf("%s, in pool %q and on %v", t, f.Pool, f.Storages)
+		return op.Becausef("%s, in pool %q and on %v", t, f.Pool, f.Storages)
 	case !passesFilters(terms, f):
-		return fmt.Sprintf("%s of name %q with tags %v on node %s", t, f.Name, f.Tags, f.Node)
+		return op.Becausef("%s of name %q with tags %v on node %s", t, f.Name, f.Tags, f.Node)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // inScope reports whether a standing order covers a target by its pool, its VMID or all of its storages.

@@ -47,8 +47,8 @@ func (w *opsAuditor) opUnderStanding(ev *eventstore.Recorded, s *opState) {
 		if u != nil {
 			u.announce, u.at = ev.Position, s.op.Launching.At
 		}
-		if why := exceeding(terms, started.Target, withSeen(s.op.Launching.Facts, started.Intent, s.op.Launching.Observed)); why != "" {
-			exceeds("a target that the standing order is for", why)
+		if why := exceeding(terms, started.Target, withSeen(s.op.Launching.Facts, started.Intent, s.op.Launching.Observed)); why.Exists() {
+			exceeds("a target that the standing order is for", why.String())
 		}
 		if !damaged {
 			w.checkDays(ev, s, terms)
@@ -143,8 +143,8 @@ func (a *auditor) checkStanding() {
 		times := make([]time.Time, 0, len(sent))
 		for _, u := range sent {
 			times = append(times, u.at)
-			if over := overLimit(terms.Limits, times); over != "" {
-				exceeds(u, limitWords(terms.Limits), over+" launched")
+			if over := overLimit(terms.Limits, times); over.Exists() {
+				exceeds(u, limitWords(terms.Limits), over.String()+" launched")
 			}
 		}
 	}
@@ -343,10 +343,10 @@ func (a *auditor) standingUsed(
 	if !ev.At.Before(terms.ExpiresAt) || ev.At.Before(terms.NotBefore.Add(-gate.MaxClockSkew)) {
 		exceeds(fmt.Sprintf("ops from %s until %s", stamp(terms.NotBefore), stamp(terms.ExpiresAt)), "one counted at "+stamp(ev.At))
 	}
-	if over := overLimit(terms.Limits, s.times); over != "" {
-		exceeds(limitWords(terms.Limits), over+" counted")
-	} else if over := s.overRenewedLimit(); over != "" {
-		exceeds(limitWords(terms.Limits), over)
+	if over := overLimit(terms.Limits, s.times); over.Exists() {
+		exceeds(limitWords(terms.Limits), over.String()+" counted")
+	} else if over := s.overRenewedLimit(); over.Exists() {
+		exceeds(limitWords(terms.Limits), over.String())
 	}
 	if expected, found := skipsBin(terms, doc, ev.At); expected != "" {
 		exceeds(expected, found)
@@ -358,7 +358,7 @@ func (a *auditor) standingUsed(
 	if terms.Only.OwnSnapshots && !use.OwnSnapshot {
 		exceeds("a snapshot that the client has made", "another one")
 	}
-	if why := notOwn(terms, doc, ev.Own); why != "" {
-		exceeds("a guest that the client has made, or that the order lists", why)
+	if why := notOwn(terms, doc, ev.Own); why.Exists() {
+		exceeds("a guest that the client has made, or that the order lists", why.String())
 	}
 }

@@ -59,15 +59,15 @@ func (s *standingOrders) renewedUses(terms signedop.StandingOrder) (times []time
 
 // overRenewedLimit describes how an order's newest use exceeds a limit for a period, together with the uses of the orders that it
 // renews; empty if it doesn't.
-func (o *standingOrder) overRenewedLimit() string {
+func (o *standingOrder) overRenewedLimit() op.Obstacle {
 	last := o.times[len(o.times)-1]
 	for _, l := range o.order.Unverified().Limits {
 		per, _ := l.Period()
 		if n := countWithin(o.renewed, last, per) + countWithin(o.times, last, per); per > 0 && n > l.Ops {
-			return fmt.Sprintf("%d ops %s counted, with those of the order that it renews", n, inWords(l.Per))
+			return op.Becausef("%d ops %s counted, with those of the order that it renews", n, inWords(l.Per))
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // rulesFor returns the rules of a role that can apply to a document for the recycle bin.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/retention"
 )
 
@@ -13,17 +14,17 @@ import (
 // Jobs have no digest, so a change by others between the look and the call is overwritten.
 func changesJob(m matched) Verdict {
 	return m.dependsOnRetention(func(h Host, change retention.Change) Verdict {
-		stops := func(job retention.Settings) string {
+		stops := func(job retention.Settings) op.Obstacle {
 			if node := change.MayStopOn(job); node != "" {
-				return cmp.Or(stopsGuests(job), "mode: missing, and the default of node "+node+" may stop guests: use mode=snapshot")
+				return cmp.Or(stopsGuests(job), op.Because("mode: missing, and the default of node "+node+" may stop guests: use mode=snapshot"))
 			}
 			return stopsGuests(job)
 		}
 		why := stops(change.New)
 		switch {
-		case why != "" && (why != stops(change.Old) || change.SelectsMore()):
+		case why.Exists() && (why != stops(change.Old) || change.SelectsMore()):
 			return refuse("%s", why)
-		case why != "" && change.SwitchesOn(), change.Tightens():
+		case why.Exists() && change.SwitchesOn(), change.Tightens():
 			return m.hostCall()
 		}
 		return m.judgeAddedGuests(h, change)
@@ -58,13 +59,13 @@ func (m matched) judgeAddedGuests(h Host, change retention.Change) Verdict {
 	return Verdict{Kind: Passes}
 }
 
-// stopsGuests returns the objection to a backup that stops guests or other backups, or "".
-func stopsGuests(backup map[string]string) string {
+// stopsGuests returns the objection to a backup that stops guests or other backups.
+func stopsGuests(backup map[string]string) op.Obstacle {
 	switch mode, stop := backup["mode"], backup["stop"]; {
 	case stop != "" && stop != "0":
-		return "stop: it cancels running backups: leave it out"
+		return op.Because("stop: it cancels running backups: leave it out")
 	case mode != "" && mode != "snapshot" && mode != "suspend":
-		return "mode=" + clip(mode) + " stops the guest: use mode=snapshot"
+		return op.Because("mode=" + clip(mode) + " stops the guest: use mode=snapshot")
 	}
-	return ""
+	return op.Obstacle{}
 }

@@ -25,7 +25,9 @@ func (c Call) BulkStart() (start BulkStart, ok bool) {
 	case c.Path != "/cluster/bulk-action/guest/start":
 		return start, false
 	}
-	if start.Listed, start.Refusal = m.listedGuests(); start.Node == "localhost" && len(start.Listed) == 0 {
+	listed, why := m.listedGuests()
+	start.Listed, start.Refusal = listed, why.String()
+	if start.Node == "localhost" && len(start.Listed) == 0 {
 		start.Refusal = notLocalhost
 	}
 	return start, true

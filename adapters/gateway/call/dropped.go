@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Some calls become ops that have only a part of their parameters. The host never sees the others, so the gateway must refuse what
@@ -62,17 +64,17 @@ var (
 	}
 )
 
-// invalidDropped returns why the host would refuse a parameter that an op drops, or "".
-func (m matched) invalidDropped() string {
+// invalidDropped returns why the host would refuse a parameter that an op drops, if so.
+func (m matched) invalidDropped() op.Obstacle {
 	s := droppedParams[m.row]
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
 		check := s.checks[name]
 		switch {
 		case check != nil && check(m.Params.Get(name)) != "":
-			return name + ": " + check(m.Params.Get(name))
+			return op.Because(name + ": " + check(m.Params.Get(name)))
 		case check == nil && s.others != nil && !slices.Contains(s.others, name):
-			return clip(name) + ": this call has no such parameter"
+			return op.Because(clip(name) + ": this call has no such parameter")
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }

@@ -1,6 +1,10 @@
 package call
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/op"
+)
 
 // Judge decides on a call. Calls that aren't in the table are refused: a newer host may have them.
 func Judge(c Call) Verdict {
@@ -26,7 +30,7 @@ func (m matched) judge(judge rule) Verdict {
 	invalid := m.invalidDropped() // first, as rules may remove parameters
 	v := judge(m)
 	switch {
-	case invalid == "" || v.Kind == Passes:
+	case !invalid.Exists() || v.Kind == Passes:
 		return v
 	case v.Depends == nil:
 		return refuse("%s", invalid)
@@ -65,12 +69,12 @@ func refused(why string) rule {
 }
 
 // An objection returns why a call is refused and what to do instead, or an empty string.
-type objection func(matched) string
+type objection func(matched) op.Obstacle
 
 func passesUnless(objections ...objection) rule {
 	return func(m matched) Verdict {
 		for _, object := range objections {
-			if why := object(m); why != "" {
+			if why := object(m); why.Exists() {
 				return refuse("%s", why)
 			}
 		}

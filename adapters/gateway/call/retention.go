@@ -35,7 +35,7 @@ func (m matched) editsUnknown(h Host) (Verdict, error) {
 
 // addsStorage needs approval if the storage or a job will prune there: its folder may already hold backups.
 func addsStorage(m matched) Verdict {
-	if why := formatsBase(m); why != "" {
+	if why := formatsBase(m); why.Exists() {
 		return refuse("%s", why)
 	}
 	return m.dependsOnRetention(m.judgeStorage)
@@ -43,7 +43,7 @@ func addsStorage(m matched) Verdict {
 
 // changesStorage needs approval if the storage will keep fewer backups, or show other ones.
 func changesStorage(m matched) Verdict {
-	if why := losesKey(m); why != "" {
+	if why := losesKey(m); why.Exists() {
 		return refuse("%s", why)
 	}
 	return m.dependsOnRetention(m.judgeStorage)

@@ -189,7 +189,7 @@ var driveName = regexp.MustCompile(`^(?:scsi|virtio|sata|ide|efidisk|tpmstate|un
 // changesGuest passes unless it deletes a disk with data, or removes a protection that people or writ have set. writ's
 // fences hold back late requests.
 func changesGuest(m matched) Verdict {
-	if why := deletesDisk(m); why != "" {
+	if why := deletesDisk(m); why.Exists() {
 		return refuse("%s", why)
 	}
 	var all []orders.Condition
@@ -233,21 +233,21 @@ func destroysDisk(name string) string {
 
 // deletesDisk returns an objection to deleting a disk. Detaching one is allowed. The same call deletes a detached disk,
 // which is named unusedN. Force only matters for disks that are attached (qemu-server API2/Qemu.pm#update_vm_api).
-func deletesDisk(m matched) string {
+func deletesDisk(m matched) op.Obstacle {
 	for _, param := range []string{"delete", "idlist"} {
 		for _, name := range m.list(param) {
 			switch {
 			case detached.MatchString(name) && param == "delete":
 			case detached.MatchString(name):
-				return destroysDisk(name)
+				return op.Because(destroysDisk(name))
 			case name == "vmstate":
-				return "vmstate: the suspended guest's memory would be lost: resume the guest instead"
+				return op.Because("vmstate: the suspended guest's memory would be lost: resume the guest instead")
 			case m.on("force") && driveName.MatchString(strings.ToLower(name)), m.on("force") && name == "cdrom":
-				return "force: it destroys the disk instead of detaching it: leave it out"
+				return op.Because("force: it destroys the disk instead of detaching it: leave it out")
 			}
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 var detached = regexp.MustCompile(`(?i)^unused`)
@@ -276,33 +276,33 @@ func (c Call) MovesDisk() bool {
 	return moves && c.Params.Has("storage") && !c.Params.Has("target-vmid")
 }
 
-func deletesSource(m matched) string {
+func deletesSource(m matched) op.Obstacle {
 	if m.on("delete") {
-		return "delete: leave it out. The source then stays as a stopped guest, until you have checked the copy"
+		return op.Because("delete: leave it out. The source then stays as a stopped guest, until you have checked the copy")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
-func restarts(m matched) string {
+func restarts(m matched) op.Obstacle {
 	if m.on("restart") {
-		return "restart: it stops the guest: shut it down, then migrate it, then start it"
+		return op.Because("restart: it stops the guest: shut it down, then migrate it, then start it")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
-func shutsDownByAgent(m matched) string {
+func shutsDownByAgent(m matched) op.Obstacle {
 	if m.Params.Get("command") == "shutdown" {
-		return askForShutdown
+		return op.Because(askForShutdown)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // commandsQEMU only allows reads, because there are commands such as quit and drive_del.
-func commandsQEMU(m matched) string {
+func commandsQEMU(m matched) op.Obstacle {
 	if onlyAsks.MatchString(m.Params.Get("command")) {
-		return ""
+		return op.Obstacle{}
 	}
-	return "command: only info and help are allowed: run other commands on the node itself"
+	return op.Because("command: only info and help are allowed: run other commands on the node itself")
 }
 
 var onlyAsks = regexp.MustCompile(`^(info|help)( [a-z0-9_-]+)*$`)

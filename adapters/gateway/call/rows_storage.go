@@ -119,19 +119,19 @@ var cloudInitImage = regexp.MustCompile(`^iso/user-data-([0-9]+)\.iso$`)
 
 // formatsBase refuses base, because the host overwrites the first sector of that volume (pve-storage
 // LVMPlugin.pm#lvm_create_volume_group).
-func formatsBase(m matched) string {
+func formatsBase(m matched) op.Obstacle {
 	if m.Params.Has("base") {
-		return "base: a new volume group would overwrite that volume: create the group on the node, and leave base out"
+		return op.Because("base: a new volume group would overwrite that volume: create the group on the node, and leave base out")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // losesKey refuses to replace an encryption key: older backups would become unreadable.
-func losesKey(m matched) string {
+func losesKey(m matched) op.Obstacle {
 	if m.Params.Has("encryption-key") || m.lists("delete", "encryption-key") {
-		return "encryption-key: older backups can't be read without the present key: change it in Proxmox VE itself"
+		return op.Because("encryption-key: older backups can't be read without the present key: change it in Proxmox VE itself")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // backsUp keeps older backups. By default, the host deletes them after a new one, so a program could soon replace all good
@@ -191,10 +191,10 @@ const keepAll = "prune-backups=keep-all=1"
 // inItsMode returns the verdict on a backup that keeps older ones. In stop mode, a running guest needs an order.
 func (m matched) inItsMode(v Verdict) Verdict {
 	why := stopsGuests(map[string]string{"mode": m.Params.Get("mode"), "stop": m.Params.Get("stop")})
-	if why == "" {
+	if !why.Exists() {
 		return v
 	}
-	v.Kind, v.Why = Refused, why
+	v.Kind, v.Why = Refused, why.String()
 	id, err := vmid(m.Params.Get("vmid"))
 	if err != nil || m.Params.Get("mode") != "stop" || m.on("stop") {
 		return v
@@ -208,7 +208,7 @@ func (m matched) inItsMode(v Verdict) Verdict {
 			Params: op.Params{Storage: m.Params.Get("storage")},
 		}
 	}
-	v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: cmp.Or(v.Why, why)}}
+	v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: cmp.Or(v.Why, why.String())}}
 	return v
 }
 
@@ -251,11 +251,11 @@ func removesReplication(m matched) Verdict {
 	return m.hostCall()
 }
 
-func removesCopies(m matched) string {
+func removesCopies(m matched) op.Obstacle {
 	if m.Params.Has("remove_job") && m.Params.Get("remove_job") != "local" {
-		return "remove_job: it deletes the copies on the other node: remove the job instead, which people can approve"
+		return op.Because("remove_job: it deletes the copies on the other node: remove the job instead, which people can approve")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // changesCephPool needs approval if the pool will keep or demand fewer copies. The page sends both numbers with every edit.

@@ -27,7 +27,7 @@ func shutsDownMany(m matched) Verdict {
 	}
 	listed, why := m.listedGuests()
 	switch {
-	case why != "":
+	case why.Exists():
 		return refuse("%s", why)
 	case len(listed) > 0:
 		return Verdict{Kind: Orders, Intent: in, Many: listed}
@@ -64,7 +64,7 @@ func forNoGuest(h Host) (Verdict, error) {
 // suspendsMany passes if each machine may be stopped without approval. The host skips containers.
 func suspendsMany(m matched) Verdict {
 	listed, why := m.listedGuests()
-	if why != "" {
+	if why.Exists() {
 		return refuse("%s", why)
 	}
 	return m.depends(func(h Host) (Verdict, error) {
@@ -86,22 +86,22 @@ func suspendsMany(m matched) Verdict {
 }
 
 // listedGuests returns the sorted VMIDs in the list of a bulk action, or why the call is refused. Only a missing list means all guests.
-func (m matched) listedGuests() (vmids []int, why string) {
+func (m matched) listedGuests() (vmids []int, why op.Obstacle) {
 	if m.named["node"] == "localhost" {
-		return nil, notLocalhost
+		return nil, op.Because(notLocalhost)
 	}
 	for _, name := range m.list("vms") {
 		id, err := vmid(name)
 		if err != nil {
-			return nil, "vms: " + err.Error()
+			return nil, op.Because("vms: " + err.Error())
 		}
 		vmids = append(vmids, id)
 	}
 	if len(vmids) == 0 && m.Params.Has("vms") {
-		return nil, "vms: choose the guests"
+		return nil, op.Because("vms: choose the guests")
 	}
 	slices.Sort(vmids)
-	return slices.Compact(vmids), ""
+	return slices.Compact(vmids), op.Obstacle{}
 }
 
 // chosenGuests returns the guests that the host picks for a bulk action. It skips templates, and without a list also the guests that

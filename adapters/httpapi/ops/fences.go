@@ -45,7 +45,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		}
 		o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
 		switch {
-		case route.Corruption(err) != "":
+		case route.CorruptionObstacle(err).Exists():
 			continue // it is listed correctly once the view catches up
 		case err != nil:
 			return nil, err

@@ -133,8 +133,8 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 			return nil, route.NewProblem(http.StatusNotFound, route.NotFound,
 				"no op with this nonce is on record: it was never claimed. /v1/orders/NONCE also shows orders that are still waiting")
 		}
-		if corrupt := route.Corruption(err); corrupt != "" {
-			body.Corrupt = cmp.Or(body.Corrupt, corrupt)
+		if corrupt := route.CorruptionObstacle(err); corrupt.Exists() {
+			body.Corrupt = cmp.Or(body.Corrupt, corrupt.String())
 			break
 		}
 		if err != nil {

@@ -280,7 +280,7 @@ func (a *api) newestMissing(ctx context.Context, want eventstore.Position) (last
 	n := 0
 	for e, err := range a.Ledger.ReadAll(ctx, applied, projections.OpStreams()) {
 		if err != nil {
-			if route.Corruption(err) != "" {
+			if route.CorruptionObstacle(err).Exists() {
 				return 0, false, nil // the view can't get past this event either
 			}
 			return 0, false, err

@@ -145,9 +145,9 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 		return corruptItem(it, it.Corrupt), true, nil
 	}
 	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
-	switch why := route.Corruption(err); {
-	case why != "":
-		return corruptItem(it, why), true, nil
+	switch why := route.CorruptionObstacle(err); {
+	case why.Exists():
+		return corruptItem(it, why.String()), true, nil
 	case err != nil:
 		return RecoveryItem{}, false, err
 	case !o.State.InFlight():

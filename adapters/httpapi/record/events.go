@@ -172,5 +172,5 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 	f := &feed{api: a, w: w, rc: http.NewResponseController(w), r: r, subscription: s, at: s.after, told: s.after}
 	why := f.run(r.Context())
 	leave(why)
-	a.Log.Info("subscriber disconnected", "caller", s.caller, "why", why, "events", f.sent, "cursor", a.CursorText(f.at))
+	a.Log.Info("subscriber disconnected", "caller", s.caller, "why", string(why), "events", f.sent, "cursor", a.CursorText(f.at))
 }

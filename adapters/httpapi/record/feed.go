@@ -30,13 +30,17 @@ const (
 	readAhead = 16
 )
 
+// A departure is the reason why a stream ends.
+type departure string
+
 // Why a subscriber left.
 const (
-	leftGone         = "gone"         // it disconnected
-	leftSlow         = "slow"         // it read nothing for too long
-	leftStopping     = "stopping"     // the service is stopping
-	leftUnauthorized = "unauthorized" // it lost the right to read
-	leftUnavailable  = "unavailable"  // the ledger can't be read
+	connected        departure = ""             // it has not left
+	leftGone         departure = "gone"         // it disconnected
+	leftSlow         departure = "slow"         // it read nothing for too long
+	leftStopping     departure = "stopping"     // the service is stopping
+	leftUnauthorized departure = "unauthorized" // it lost the right to read
+	leftUnavailable  departure = "unavailable"  // the ledger can't be read
 )
 
 // A feed sends the ledger to one subscriber.
@@ -67,7 +71,7 @@ type feedItem struct {
 var errEnded = errors.New("the subscription ended")
 
 // run sends events until one side disconnects, and returns why.
-func (f *feed) run(ctx context.Context) (why string) {
+func (f *feed) run(ctx context.Context) (why departure) {
 	// Clear the read deadline. net/http keeps reading to detect a disconnect, and cancels the context when the deadline passes.
 	if err := f.rc.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return leftGone
@@ -83,7 +87,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 	defer beat.Stop()
 	// Confirm the subscription immediately.
 	f.buf.WriteString(": writ\n\n")
-	if why := f.flush(); why != "" {
+	if why := f.flush(); why != connected {
 		return why
 	}
 	for {
@@ -116,7 +120,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 		case <-ctx.Done():
 			return leftGone
 		}
-		if why := f.flush(); why != "" {
+		if why := f.flush(); why != connected {
 			return why
 		}
 	}
@@ -182,18 +186,18 @@ func (f *feed) reachedCursor(ctx context.Context) eventstore.Cursor {
 }
 
 // flush sends the buffer. If that ends the stream, it returns why.
-func (f *feed) flush() (why string) {
+func (f *feed) flush() (why departure) {
 	if f.buf.Len() == 0 {
-		return ""
+		return connected
 	}
 	defer f.buf.Reset()
 	for began := time.Now(); f.buf.Len() > 0; {
 		if time.Since(began) > slowAfter {
-			if why := f.mustEnd(); why != "" {
+			if why := f.mustEnd(); why != connected {
 				return why
 			}
 		}
-		if why := f.send(f.buf.Next(pieceBytes)); why != "" {
+		if why := f.send(f.buf.Next(pieceBytes)); why != connected {
 			return why
 		}
 	}
@@ -206,18 +210,18 @@ func (f *feed) flush() (why string) {
 }
 
 // mustEnd reports why the rest of a large event must not be sent, if so.
-func (f *feed) mustEnd() (why string) {
+func (f *feed) mustEnd() (why departure) {
 	if f.api.Stopping.Err() != nil {
 		return leftStopping
 	}
 	if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
 		return leftUnauthorized
 	}
-	return ""
+	return connected
 }
 
 // send writes one piece. Each piece has its own deadline, so a subscriber stays connected as long as it keeps reading.
-func (f *feed) send(piece []byte) (why string) {
+func (f *feed) send(piece []byte) (why departure) {
 	f.deadline = time.Now().Add(slowAfter)
 	err := f.rc.SetWriteDeadline(f.deadline)
 	if err == nil || errors.Is(err, http.ErrNotSupported) {
@@ -227,10 +231,10 @@ func (f *feed) send(piece []byte) (why string) {
 }
 
 // cutOff returns why the subscriber left, given a write error.
-func (f *feed) cutOff(err error) (why string) {
+func (f *feed) cutOff(err error) (why departure) {
 	switch {
 	case err == nil:
-		return ""
+		return connected
 	case errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(f.deadline): // HTTP/2 returns a different error
 		// Part of an event may have been sent, so the connection is unusable. The client resumes from the last complete id.
 		return leftSlow
@@ -239,7 +243,7 @@ func (f *feed) cutOff(err error) (why string) {
 }
 
 // failed ends a feed after an error of the ledger.
-func (f *feed) failed(ctx context.Context, err error) string {
+func (f *feed) failed(ctx context.Context, err error) departure {
 	if ctx.Err() != nil {
 		return leftGone
 	}
@@ -247,7 +251,7 @@ func (f *feed) failed(ctx context.Context, err error) string {
 }
 
 // end sends the reason and ends the stream.
-func (f *feed) end(p *route.Problem, why string) string {
+func (f *feed) end(p *route.Problem, why departure) departure {
 	body, err := json.Marshal(p, json.Deterministic(true))
 	if err != nil { // unreachable: a problem holds only strings and numbers
 		return why
@@ -270,7 +274,7 @@ type subscribers struct {
 }
 
 // join adds a stream, if there is room. Call leave once when it ends.
-func (s *subscribers) join(caller string, identified bool) (leave func(why string), p *route.Problem) {
+func (s *subscribers) join(caller string, identified bool) (leave func(why departure), p *route.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -282,7 +286,7 @@ func (s *subscribers) join(caller string, identified bool) (leave func(why strin
 	s.n++
 	s.of[caller]++
 	s.observer.Subscribers(s.n)
-	return func(why string) {
+	return func(why departure) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.n--
@@ -291,6 +295,6 @@ func (s *subscribers) join(caller string, identified bool) (leave func(why strin
 			delete(s.of, caller)
 		}
 		s.observer.Subscribers(s.n)
-		s.observer.SubscriberLeft(why)
+		s.observer.SubscriberLeft(string(why))
 	}, nil
 }

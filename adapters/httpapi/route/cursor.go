@@ -113,7 +113,7 @@ func (a *Routes) Reaches(ctx context.Context, c eventstore.Cursor) (bool, error)
 	switch {
 	case errors.Is(err, eventstore.ErrNoEvent):
 		return false, nil
-	case err != nil && Corruption(err) == "":
+	case err != nil && !CorruptionObstacle(err).Exists():
 		return false, err
 	}
 	return true, nil // a damaged event still exists

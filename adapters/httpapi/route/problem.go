@@ -177,25 +177,28 @@ func InvalidField(location string, err error) *Problem {
 	return p
 }
 
-// Corruption describes the damage that an error reports. It returns "" for other errors.
-func Corruption(err error) string {
+// CorruptionObstacle describes the damage that an error reports. It returns no obstacle for other errors.
+func CorruptionObstacle(err error) op.Obstacle {
 	var stored *eventstore.CorruptError
 	var folded *op.CorruptStreamError
 	switch {
 	case errors.As(err, &stored):
-		return Clip(stored.Why)
+		return op.Because(Clip(stored.Why))
 	case errors.As(err, &folded):
-		return Clip(folded.Error())
+		return op.Because(Clip(folded.Error()))
 	}
-	return ""
+	return op.Obstacle{}
 }
+
+// Corruption is like CorruptionObstacle, but returns the obstacle's text.
+func Corruption(err error) string { return CorruptionObstacle(err).String() }
 
 // faultProblem returns the problem for a failed read.
 func faultProblem(ctx context.Context, log *slog.Logger, what string, err error) *Problem {
-	if why := Corruption(err); why != "" {
+	if why := CorruptionObstacle(err); why.Exists() {
 		return NewProblem(
 			http.StatusInternalServerError, Corrupt,
-			why+". The op won't run; compare the ledger with a backup or another replica",
+			why.String()+". The op won't run; compare the ledger with a backup or another replica",
 		)
 	}
 	if ctx.Err() == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Reader reads the rights on a cluster.
@@ -244,18 +245,18 @@ func (h *Reader) compareAccess(ctx context.Context, a *Access, progress func(str
 		}
 		for _, who := range all {
 			progress("ask the host what " + who + " may do")
-			if why := h.compareOne(ctx, a, who); why != "" {
-				wrong = append(wrong, why)
+			if why := h.compareOne(ctx, a, who); why.Exists() {
+				wrong = append(wrong, why.String())
 			}
 		}
 	}
 	return wrong
 }
 
-func (h *Reader) compareOne(ctx context.Context, a *Access, who string) string {
+func (h *Reader) compareOne(ctx context.Context, a *Access, who string) op.Obstacle {
 	byPath, err := h.Typed().PermissionsOf(ctx, who)
 	if err != nil {
-		return fmt.Sprintf("can't read the permissions of %s: %v", who, err)
+		return op.Becausef("can't read the permissions of %s: %v", who, err)
 	}
 	objects := slices.Concat(slices.Collect(maps.Keys(byPath)), a.objects())
 	slices.Sort(objects)
@@ -265,8 +266,8 @@ func (h *Reader) compareOne(ctx context.Context, a *Access, who string) string {
 		if slices.Equal(ours, theirs) {
 			continue
 		}
-		return fmt.Sprintf("the host says that %s has %q on %s, but writ computed %q: the rights changed meanwhile, try again",
+		return op.Becausef("the host says that %s has %q on %s, but writ computed %q: the rights changed meanwhile, try again",
 			who, theirs, object, ours)
 	}
-	return ""
+	return op.Obstacle{}
 }

@@ -125,8 +125,8 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	// longer names.
 	if len(lost) > 0 {
 		reasons := []string{still, "its configuration refers to volumes that are gone: " + strings.Join(lost, ", ")}
-		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks != "" { // partial in any case
-			reasons = append(reasons, lacks)
+		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks.Exists() { // partial in any case
+			reasons = append(reasons, lacks.String())
 		}
 		return newFinding(op.EffectPartial, nil, reasons...), nil
 	}
@@ -159,14 +159,14 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		reasons = append(reasons, stopped)
 	}
 	if len(reasons) > 1 {
-		return changedGuest(p, quorate, reasons, lacks), nil
+		return changedGuest(p, quorate, reasons, lacks.String()), nil
 	}
 	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
 	case whyMayRun != "":
-		f := newFinding(op.EffectUnknown, nil, slices.DeleteFunc([]string{still, whyMayRun, lacks}, isEmpty)...)
+		f := newFinding(op.EffectUnknown, nil, slices.DeleteFunc([]string{still, whyMayRun, lacks.String()}, isEmpty)...)
 		f.MayStillAct = true
 		return f, nil
 	}
@@ -179,8 +179,8 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		reasons = append(reasons, proof)
 	}
 	reasons = withGainedUID(now, reasons...)
-	if lacks != "" {
-		return newFinding(op.EffectPartial, nil, append([]string{lacks}, reasons...)...), nil
+	if lacks.Exists() {
+		return newFinding(op.EffectPartial, nil, append([]string{lacks.String()}, reasons...)...), nil
 	}
 	return newFinding(op.EffectNone, nil, reasons...), nil
 }
@@ -276,19 +276,19 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 	residue := vols.Present
 	reasons := append([]string{reason}, vols.Reasons...)
 	if len(residue) > 0 && taken == nil {
-		if why := whyVolumesMayBeReused(ctx, p); why != "" {
-			reasons = append(reasons, "the storage still lists "+strings.Join(residue, ", ")+", but "+why)
+		if why := whyVolumesMayBeReused(ctx, p); why.Exists() {
+			reasons = append(reasons, "the storage still lists "+strings.Join(residue, ", ")+", but "+why.String())
 			residue = nil
 		}
 	}
 	for _, volid := range vols.Unclear {
 		why := notRemovedText(p, volid)
-		if why == "" && !logHasAllWarnings(p) && slices.Contains(vols.Unusable, volid) {
-			why = "no log of the task says that it was removed"
+		if !why.Exists() && !logHasAllWarnings(p) && slices.Contains(vols.Unusable, volid) {
+			why = op.Because("no log of the task says that it was removed")
 		}
-		if why != "" && !slices.Contains(residue, volid) {
+		if why.Exists() && !slices.Contains(residue, volid) {
 			residue = append(residue, volid)
-			reasons = append(reasons, volid+": "+why)
+			reasons = append(reasons, volid+": "+why.String())
 		}
 	}
 	left, why := notRemoved(ctx, p, look, false)
@@ -328,12 +328,12 @@ func unremovedVolume(line string) string {
 }
 
 // notRemovedText returns the task's warning that it could not remove a volume; empty if there is none.
-func notRemovedText(p *Probe, volid string) string {
+func notRemovedText(p *Probe, volid string) op.Obstacle {
 	i := slices.IndexFunc(p.Log, func(line string) bool { return unremovedVolume(line) == volid })
 	if i < 0 {
-		return ""
+		return op.Obstacle{}
 	}
-	return "by the task's log: " + api.Clip(p.Log[i])
+	return op.Because("by the task's log: " + api.Clip(p.Log[i]))
 }
 
 // logHasAllWarnings reports whether the task succeeded and the log contains all of its warnings. Then everything else succeeded.
@@ -354,13 +354,13 @@ func logHasAllWarnings(p *Probe) bool {
 
 // whyVolumesMayBeReused returns why the VMID's remaining volumes may belong to its next guest; empty if they don't. People may delete
 // whatever is reported as left behind.
-func whyVolumesMayBeReused(ctx context.Context, p *Probe) string {
+func whyVolumesMayBeReused(ctx context.Context, p *Probe) op.Obstacle {
 	free, err := p.Host.VMIDFree(ctx, p.Host.Front, p.Guest.VMID)
 	switch {
 	case err != nil:
-		return "writ can't tell whose they are: " + err.Error()
+		return op.Because("writ can't tell whose they are: " + err.Error())
 	case !free:
-		return fmt.Sprintf("VMID %d is in use again, and they may be its new guest's", p.Guest.VMID)
+		return op.Becausef("VMID %d is in use again, and they may be its new guest's", p.Guest.VMID)
 	}
-	return ""
+	return op.Obstacle{}
 }

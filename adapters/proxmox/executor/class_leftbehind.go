@@ -36,7 +36,7 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		reasons = append(reasons, "writ can't tell whether another node has volumes of the guest: "+err.Error())
 	}
 	if len(left) > 0 && !replaced {
-		if why := whyVolumesMayBeReused(ctx, p); why != "" {
+		if why := whyVolumesMayBeReused(ctx, p); why.Exists() {
 			reasons = append(reasons, fmt.Sprintf("the storage still lists %s, but %s", strings.Join(left, ", "), why))
 			left, listed = nil, nil
 		}

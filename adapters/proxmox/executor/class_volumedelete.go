@@ -223,8 +223,8 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	switch lacks, err := whyVolumeMayLackSnapshots(ctx, p); {
 	case err != nil:
 		return host.Finding{}, err
-	case lacks != "":
-		return newFinding(op.EffectPartial, nil, append([]string{lacks}, reasons...)...), nil
+	case lacks.Exists():
+		return newFinding(op.EffectPartial, nil, append([]string{lacks.String()}, reasons...)...), nil
 	}
 	return newFinding(op.EffectNone, nil, reasons...), nil
 }

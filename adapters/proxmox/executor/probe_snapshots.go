@@ -26,34 +26,34 @@ var volumeSparedTexts = slices.Concat(volumeTaskTexts, api.WholeTexts(
 func (p *Probe) taskMayHaveActed() bool { return p.ExitStatus != "" && p.neverStarted == "" }
 
 // whyVolumeMayLackSnapshots returns why a failed deletion may have removed the volume's snapshots; empty if it hasn't.
-func whyVolumeMayLackSnapshots(ctx context.Context, p *Probe) (string, error) {
+func whyVolumeMayLackSnapshots(ctx context.Context, p *Probe) (op.Obstacle, error) {
 	v := p.Before.Volume
 	isDisk := v.Content == "images" || v.Content == "rootdir"
 	if !isDisk || !p.taskMayHaveActed() || api.MatchAny(volumeSparedTexts, p.ExitStatus) {
-		return "", nil
+		return op.Obstacle{}, nil
 	}
 	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
 	if err != nil || !m.StorageOf(v.ID).RemovesSnapshotsFirst() {
-		return "", err
+		return op.Obstacle{}, err
 	}
-	return snapshotsMayBeGone(m, p.Attempt.Node, []string{v.ID}), nil
+	return op.Because(snapshotsMayBeGone(m, p.Attempt.Node, []string{v.ID})), nil
 }
 
 // whyGuestMayLackSnapshots returns why a failed destroy may have removed snapshots of the volumes that it has left; empty if it
 // hasn't.
-func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left []string) (string, error) {
+func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left []string) (op.Obstacle, error) {
 	// A container's destroy ends at the first volume that it can't remove. A virtual machine's goes on.
 	spared := p.Guest.Type == op.LXC && api.MatchAny(volumeSparedTexts, p.ExitStatus)
 	if spared || !p.taskMayHaveActed() || len(left) == 0 {
-		return "", nil
+		return op.Obstacle{}, nil
 	}
 	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
 	if err != nil {
-		return "", err
+		return op.Obstacle{}, err
 	}
 	rows, _, err := p.Host.Snapshots(ctx, node, p.Guest)
 	if err != nil {
-		return "", err
+		return op.Obstacle{}, err
 	}
 	hadSnapshots := len(rows) > 0 || removal.LogShowsLoss(p.Log)
 	var volids []string
@@ -66,9 +66,9 @@ func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left [
 		}
 	}
 	if len(volids) == 0 {
-		return "", nil
+		return op.Obstacle{}, nil
 	}
-	return snapshotsMayBeGone(m, p.Before.Node, volids), nil
+	return op.Because(snapshotsMayBeGone(m, p.Before.Node, volids)), nil
 }
 
 // snapshotsMayBeGone tells people what to check.

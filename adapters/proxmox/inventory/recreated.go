@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -47,13 +46,13 @@ func (cl *Cluster) Recreated(ctx context.Context, target op.Target, since time.T
 			return "", err
 		}
 		if hasOwner {
-			if why, err := s.newOwner(ctx, at, from); why != "" || err != nil {
-				return why, err
+			if why, err := s.newOwner(ctx, at, from); why.Exists() || err != nil {
+				return why.String(), err
 			}
 		}
 		if reachesVolume {
-			if why, err := s.findTask(ctx, node, from); why != "" || err != nil {
-				return why, err
+			if why, err := s.findTask(ctx, node, from); why.Exists() || err != nil {
+				return why.String(), err
 			}
 		}
 	}
@@ -79,17 +78,17 @@ type recreation struct {
 }
 
 // newOwner returns a reason if the volume's owner was created after a time.
-func (s recreation) newOwner(ctx context.Context, at Placement, from int64) (string, error) {
+func (s recreation) newOwner(ctx context.Context, at Placement, from int64) (op.Obstacle, error) {
 	config, err := s.host.readConfig(ctx, at.Node, at.Guest, "")
 	if err != nil || config.Seen.CTime <= from {
-		return "", err
+		return op.Obstacle{}, err
 	}
 	made := time.Unix(config.Seen.CTime, 0).UTC().Format(time.RFC3339)
-	return fmt.Sprintf("its owner, %s %d, is a new guest from %s", at.Guest.Type, at.Guest.VMID, made), nil
+	return op.Becausef("its owner, %s %d, is a new guest from %s", at.Guest.Type, at.Guest.VMID, made), nil
 }
 
 // findTask names a task of a node that can have removed or made the volume after a time.
-func (s recreation) findTask(ctx context.Context, node string, from int64) (string, error) {
+func (s recreation) findTask(ctx context.Context, node string, from int64) (op.Obstacle, error) {
 	var tasks []api.UPID
 	rows, bytes := 0, 0
 	reaches, err := s.host.EachTask(ctx, node, from, func(row TaskRow, u api.UPID) {
@@ -100,22 +99,22 @@ func (s recreation) findTask(ctx context.Context, node string, from int64) (stri
 		}
 	})
 	if err != nil {
-		return "", err
+		return op.Obstacle{}, err
 	}
 	for _, u := range tasks {
 		did, err := s.effectOf(ctx, u)
 		if err != nil {
-			return "", err
+			return op.Obstacle{}, err
 		}
 		if did != "" {
-			return fmt.Sprintf("a task has %s since (%s)", did, api.Clip(u.String())), nil
+			return op.Becausef("a task has %s since (%s)", did, api.Clip(u.String())), nil
 		}
 	}
 	wasCutOff := rows >= rowsKept || bytes >= bytesKept
 	if !reaches && wasCutOff {
-		return fmt.Sprintf("the tasks of node %s don't reach back far enough to rule that out", node), nil
+		return op.Becausef("the tasks of node %s don't reach back far enough to rule that out", node), nil
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
 // effectOf returns what a task has done that can have replaced the volume; empty if it can't have.

@@ -148,15 +148,15 @@ func (cl *Cluster) WouldList(ctx context.Context, node, storage, name string) er
 	switch {
 	case err != nil:
 		return err
-	case lacks != "":
+	case lacks.Exists():
 		return lacksPrivilege("storage %s of node %s does not list %s:%s, but it may be hidden: %s",
-			storage, node, storage, name, cl.GrantAdvice(lacks))
+			storage, node, storage, name, cl.GrantAdvice(lacks.String()))
 	}
 	return cl.listsType(ctx, storage, name)
 }
 
 // missingPrivileges returns the privileges that the reader lacks to see a volume of that name; empty if it has them.
-func (cl *Cluster) missingPrivileges(ctx context.Context, storage, name string) (string, error) {
+func (cl *Cluster) missingPrivileges(ctx context.Context, storage, name string) (op.Obstacle, error) {
 	var owner int
 	var sees bool
 	var err error
@@ -166,30 +166,30 @@ func (cl *Cluster) missingPrivileges(ctx context.Context, storage, name string) 
 	case inFolder && kind == "backup":
 		owner = parsed.BackupOwner
 		if sees, err = cl.SeesBackups(ctx, storage, owner); err != nil || sees {
-			return "", err
+			return op.Obstacle{}, err
 		}
 		if owner != 0 {
-			return rightsToSeeBackups(storage, owner), nil
+			return op.Because(rightsToSeeBackups(storage, owner)), nil
 		}
 	case inFolder && (kind == "iso" || kind == "vztmpl"):
 		held, err := cl.ListerRights(ctx, "/storage/"+storage)
 		seesImages := held["Datastore.Allocate"] || held["Datastore.AllocateSpace"] || held["Datastore.Audit"]
 		if err != nil || seesImages {
-			return "", err
+			return op.Obstacle{}, err
 		}
-		return fmt.Sprintf("Datastore.Audit on /storage/%s", storage), nil
+		return op.Becausef("Datastore.Audit on /storage/%s", storage), nil
 	case parsed.DiskOwner != 0:
 		owner = parsed.DiskOwner
 		if sees, err = cl.seesDisks(ctx, storage, owner); err != nil || sees {
-			return "", err
+			return op.Obstacle{}, err
 		}
-		return rightsToSeeDisks(storage, owner), nil
+		return op.Because(rightsToSeeDisks(storage, owner)), nil
 	}
 	held, err := cl.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] {
-		return "", err
+		return op.Obstacle{}, err
 	}
-	return fmt.Sprintf("Datastore.Allocate on /storage/%s", storage), nil
+	return op.Becausef("Datastore.Allocate on /storage/%s", storage), nil
 }
 
 // rightsToSeeDisks names the privileges for seeing the disks of a guest.

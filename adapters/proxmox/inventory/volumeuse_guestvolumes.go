@@ -52,18 +52,18 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 	for _, volid := range volids {
 		storage, _, _ := strings.Cut(volid, ":")
 		why, err := m.unusable(ctx, seen.Node, storage)
-		if err == nil && why == "" {
+		if err == nil && !why.Exists() {
 			err = ownerErrors[volid]
 		}
 		if err != nil {
 			return seen, err
 		}
-		if why != "" {
-			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why})
+		if why.Exists() {
+			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why.String()})
 		}
 		// A guest may have moved, without its disks, to a node that lacks their storage.
 		mayBeLeftBehind := !m.Everywhere(storage) && !m.byName(storage).On(seen.Node)
-		if why == "" || mayBeLeftBehind {
+		if !why.Exists() || mayBeLeftBehind {
 			look = append(look, volid)
 		}
 	}
@@ -81,7 +81,7 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 		if !m.mayHaveUnnamedClones(seen, volid) {
 			continue
 		}
-		if why, _ := m.unusable(ctx, seen.Node, storage); why != "" {
+		if why, _ := m.unusable(ctx, seen.Node, storage); why.Exists() {
 			continue // it stays
 		}
 		rows, err := list(ctx, seen.Node, storage, 0) // clones belong to other guests

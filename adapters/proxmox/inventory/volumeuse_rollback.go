@@ -44,8 +44,8 @@ func (st *Storages) rollbackProblems(ctx context.Context, guest op.Guest, seen o
 		if err != nil {
 			return nil, err
 		}
-		if why != "" {
-			problems = append(problems, op.VolumeProblem{Volume: volid, Why: why})
+		if why.Exists() {
+			problems = append(problems, op.VolumeProblem{Volume: volid, Why: why.String()})
 		}
 	}
 	blocked, err := st.blockedByNewerSnapshots(ctx, guest, seen, onZFS)
@@ -54,14 +54,14 @@ func (st *Storages) rollbackProblems(ctx context.Context, guest op.Guest, seen o
 
 // whySnapshotMayBeLost returns why a thin volume may lack the snapshot, and what to do; empty if the ledger knows no reason. A
 // rollback removes the volume before it looks for the snapshot (pve-storage LvmThinPlugin.pm#volume_snapshot_rollback).
-func (st *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, seen op.Observed, volid string) (string, error) {
+func (st *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, seen op.Observed, volid string) (op.Obstacle, error) {
 	if st.host.FailedRemovals == nil {
-		return "", nil
+		return op.Obstacle{}, nil
 	}
 	_, name, _ := strings.Cut(volid, ":")
 	failures, err := st.host.FailedRemovals(ctx, op.ParseVolumeName(name).DiskOwner)
 	if err != nil {
-		return "", fmt.Errorf("look for failed removals of %s in the ledger: %w", volid, err)
+		return op.Obstacle{}, fmt.Errorf("look for failed removals of %s in the ledger: %w", volid, err)
 	}
 	snapshot := seen.Snapshot
 	for _, f := range failures {
@@ -69,13 +69,13 @@ func (st *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, se
 			continue
 		}
 		tool := map[op.GuestType]string{op.QEMU: "qm", op.LXC: "pct"}[guest.Type]
-		return fmt.Sprintf("operation %s tried to remove it on %s, and may have removed its snapshots. "+
+		return op.Becausef("operation %s tried to remove it on %s, and may have removed its snapshots. "+
 			"On LVM-thin, a rollback to a missing snapshot deletes the disk. On node %s, run lvs %s/snap_%s_%s. "+
 			"If every disk still has the snapshot, roll back there with %s rollback %d %s",
 			f.Nonce.Short(), text.Minute(f.At), seen.Node, st.StorageOf(volid).VGName, name, snapshot.Name,
 			tool, guest.VMID, snapshot.Name), nil
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
 // endOf returns the time up to which snapshots are older than a failure, in UNIX seconds. Snapshots have the node's time, and

@@ -80,42 +80,42 @@ func (s storage) perhapsShared() bool {
 }
 
 // unusable returns why a node can't remove anything from a storage; empty if it can.
-func (st *Storages) unusable(ctx context.Context, node, storage string) (string, error) {
+func (st *Storages) unusable(ctx context.Context, node, storage string) (op.Obstacle, error) {
 	at := nodeStorage{node, storage}
 	if why, known := st.broken[at]; known {
-		return why, nil
+		return op.Because(why), nil
 	}
 	why, err := st.whyUnusable(ctx, at)
 	if err == nil {
-		st.broken[at] = why
+		st.broken[at] = why.String()
 	}
 	return why, err
 }
 
-func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, error) {
+func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacle, error) {
 	s := st.byName(at.storage)
 	switch {
 	case s.Type == "":
-		return fmt.Sprintf("storage %s is not defined any more", at.storage), nil
+		return op.Becausef("storage %s is not defined any more", at.storage), nil
 	case bool(s.Disabled):
-		return fmt.Sprintf("storage %s is disabled", at.storage), nil
+		return op.Becausef("storage %s is disabled", at.storage), nil
 	case !s.On(at.node):
-		return fmt.Sprintf("storage %s is not defined for node %s", at.storage, at.node), nil
+		return op.Becausef("storage %s is not defined for node %s", at.storage, at.node), nil
 	}
 	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(at.node), url.PathEscape(at.storage))
 	var status struct {
 		Active *api.Flag `json:"active"`
 	}
 	if err := st.host.ReadNode(ctx, at.node, path, &status); err != nil {
-		return "", err
+		return op.Obstacle{}, err
 	}
 	if status.Active == nil {
-		return "", fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
+		return op.Obstacle{}, fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
 	}
 	if !*status.Active {
-		return fmt.Sprintf("storage %s is not active on node %s", at.storage, at.node), nil
+		return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
 // size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes

@@ -23,7 +23,7 @@ func (st *Storages) stray(ctx context.Context, node string, guest op.Guest, own 
 		switch why, err := st.unusable(ctx, node, s.Name); {
 		case err != nil:
 			return nil, err
-		case why != "":
+		case why.Exists():
 			return nil, fmt.Errorf(
 				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
 					"bring the storage back, disable it if it is gone for good, or leave destroy_unreferenced_disks out",

@@ -17,9 +17,9 @@ import (
 type VolumeUse struct {
 	Reference
 
-	VolID        string // as in the query
-	whyUncertain string // why it may be another volume; empty if it isn't
-	clone        bool   // the guest has a linked clone of it
+	VolID        string      // as in the query
+	whyUncertain op.Obstacle // why it may be another volume; empty if it isn't
+	clone        bool        // the guest has a linked clone of it
 }
 
 // String returns a text such as "qemu/106 scsi1 (as other:107/vm-107-disk-0.raw)".
@@ -30,8 +30,8 @@ func (u VolumeUse) String() string {
 	} else if u.Value != u.VolID {
 		text += " (as " + api.Clip(u.Value) + ")"
 	}
-	if u.whyUncertain != "" {
-		text += ", possibly: " + api.ClipTo(u.whyUncertain, api.MaxReason)
+	if u.whyUncertain.Exists() {
+		text += ", possibly: " + api.ClipTo(u.whyUncertain.String(), api.MaxReason)
 	}
 	return text
 }
@@ -186,7 +186,7 @@ func (st *Storages) seenElsewhere(ctx context.Context, node, storage string) (bo
 
 // refersToSame reports whether a guest's reference to a volume of the same name means the volume on a node. If
 // that is unclear, it returns true and the reason.
-func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, whyUncertain string) {
+func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, whyUncertain op.Obstacle) {
 	storage, name, _ := strings.Cut(volid, ":")
 	other, _, _ := strings.Cut(r.Value, ":")
 	own, theirs := st.byName(storage), st.byName(other)
@@ -195,54 +195,54 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 	apart := r.Guest.Node != node && !st.Everywhere(own.Name) && !st.Everywhere(theirs.Name)
 	isSameStorageHere := k == sameBacking && theirs.On(node)
 	if apart && isSameStorageHere && !ownerless.MatchString(name) {
-		if why := st.whyDiskMayBeLeft(ctx, at, r.Value); why != "" {
+		if why := st.whyDiskMayBeLeft(ctx, at, r.Value); why.Exists() {
 			return true, why
 		}
 	}
 	switch {
 	case k == unrelated, apart && !(own.perhapsShared() && theirs.perhapsShared()):
-		return false, ""
+		return false, op.Obstacle{}
 	case apart:
 		k = maybeSameBacking
 	case k == sameBacking:
-		return true, ""
+		return true, op.Obstacle{}
 	case theirs.On(node):
 		at.node = node
 	}
 	if k == maybeSameBacking {
 		switch alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, at); {
 		case err != nil:
-			return true, err.Error()
+			return true, op.Because(err.Error())
 		case !alike:
-			return false, ""
+			return false, op.Obstacle{}
 		}
 	}
 	same, err := st.isSame(ctx, nodeStorage{node, storage}, name, at)
 	switch {
 	case err != nil:
-		return true, err.Error()
+		return true, op.Because(err.Error())
 	case same && apart:
-		return true, fmt.Sprintf(
+		return true, op.Becausef(
 			"nodes %s and %s list the same: if they share storage %s, mark it as shared; "+
 				"if this is a copy, it is too new to distinguish from the disk: remove it on the node",
 			node, at.node, storage)
 	}
-	return same, ""
+	return same, op.Obstacle{}
 }
 
 // whyDiskMayBeLeft returns why a guest's disk may be on another node than the guest, whose configuration can move
 // without its disks. Empty if the guest's node has a volume of that name.
-func (st *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, volid string) string {
+func (st *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, volid string) op.Obstacle {
 	if st.byName(guest.storage).On(guest.node) {
 		_, name, _ := strings.Cut(volid, ":")
 		switch there, err := st.row(ctx, guest, name); {
 		case err != nil:
-			return err.Error()
+			return op.Because(err.Error())
 		case there != nil:
-			return ""
+			return op.Obstacle{}
 		}
 	}
-	return fmt.Sprintf("the guest is on node %s, which does not have this volume; it may have moved without its disks", guest.node)
+	return op.Becausef("the guest is on node %s, which does not have this volume; it may have moved without its disks", guest.node)
 }
 
 // baseForm matches the base in the name of a linked clone. Storages whose clones depend on the base

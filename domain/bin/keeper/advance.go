@@ -141,7 +141,7 @@ func (a *advance) postpone(step bin.Step) bool {
 		return false
 	case now.Before(entry.retryAt):
 		until = entry.retryAt
-	case step.Routine && entry.why == "": // otherwise people would read an old cause until its turn
+	case step.Routine && !entry.why.Exists(): // otherwise people would read an old cause until its turn
 		if until = a.reserveRoutineRead(now); until.IsZero() {
 			return false
 		}

@@ -21,9 +21,9 @@ type guestEntry struct {
 
 	next   time.Time // when it is taken up; zero: only if it is woken
 	woken  bool
-	policy uint64 // the serial of the policy under which it was last taken up
-	why    string // it isn't moving on
-	vmid   int    // 0 while it needn't be watched
+	policy uint64      // the serial of the policy under which it was last taken up
+	why    op.Obstacle // it isn't moving on
+	vmid   int         // 0 while it needn't be watched
 	volume bool
 
 	readWanted bool // see bin.Look
@@ -55,7 +55,7 @@ type guestEntry struct {
 
 // schedule sets when a guest is advanced after a step that waits.
 func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
-	entry.next, entry.why = s.At, s.Why
+	entry.next, entry.why = s.At, op.Because(s.Why)
 	entry.updateWatch(g)
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		entry.failures, entry.retryAt = 0, time.Time{}
@@ -126,7 +126,7 @@ func (a *advance) backOff(why string, by time.Time) {
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
-			isNew := entry.failures == 0 || why != entry.why
+			isNew := entry.failures == 0 || why != entry.why.String()
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
 			if isNew {
 				entry.failures = firstSurveyPause
@@ -139,7 +139,7 @@ func (a *advance) backOff(why string, by time.Time) {
 		}
 		entry.failures++
 		entry.next = entry.retryAt
-		entry.why = why
+		entry.why = op.Because(why)
 		entry.updateWatch(a.guest)
 	})
 }
@@ -188,7 +188,7 @@ func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 			continue
 		}
 		reported := k.cachedGuest(stream).why
-		if _, err := k.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported {
+		if _, err := k.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported.String() {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
 		}
 	}

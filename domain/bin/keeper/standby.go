@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // leaderGracePeriod is how long the leader may take for a step before a standby shows the guest as held.
@@ -23,19 +24,19 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	}
 	a := &advance{Keeper: k, guest: g}
 	if err := a.gatherLedger(ctx); err != nil {
-		return guestEntry{why: err.Error()}
+		return guestEntry{why: op.Because(err.Error())}
 	}
 	now := k.cfg.Clock.Now()
 	step := bin.Next(g, a.look, a.terms, now)
 	if step.Do == bin.Idle || step.Routine {
-		return guestEntry{why: step.Why, next: step.At}
+		return guestEntry{why: op.Because(step.Why), next: step.At}
 	}
 	if now.Sub(g.At) < leaderGracePeriod {
 		return guestEntry{}
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.
 	if lead.Leader == "" {
-		return guestEntry{why: "something is holding it back, and the ledger doesn't say what"}
+		return guestEntry{why: op.Because("something is holding it back, and the ledger doesn't say what")}
 	}
-	return guestEntry{why: "something is holding it back: ask the leader what it is (" + lead.DescribeLeader() + ")"}
+	return guestEntry{why: op.Because("something is holding it back: ask the leader what it is (" + lead.DescribeLeader() + ")")}
 }

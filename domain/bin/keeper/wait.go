@@ -56,17 +56,17 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
-		says = append(says, entry.why)
-		if entry.why == "" && entry.backup != nil {
+		says = append(says, entry.why.String())
+		if !entry.why.Exists() && entry.backup != nil {
 			says = append(says, entry.backup.Lacks)
 		}
 	case bin.StateDestroying:
-		says = append(says, entry.why)
+		says = append(says, entry.why.String())
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
-		says = append(says, entry.why)
+		says = append(says, entry.why.String())
 	case bin.StateLeaving:
-		says = append(says, entry.why)
+		says = append(says, entry.why.String())
 		if entry.failures == 0 && !entry.woken {
 			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
 		}

@@ -3,7 +3,6 @@ package orders
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -28,16 +27,16 @@ func (d *Desk) withSpec(
 ) error {
 	why := v.why
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
-	cant := ""
+	var cant op.Obstacle
 	err := ask(by, request.Spec{
-		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why), Cover: v.cover,
+		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why.String()), Cover: v.cover,
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
-				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
+				cant = op.Becausef("guest %d has changed while it was looked at: try again", seen.VMID)
 			} else {
 				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, w.by.visible(seen)))
 			}
-			return cant
+			return cant.String()
 		},
 	})
 	var no *request.RefusedError
@@ -46,15 +45,15 @@ func (d *Desk) withSpec(
 		return nil
 	case !errors.As(err, &no):
 		return unavailable("people can't be asked: %v", err)
-	case cant != "":
+	case cant.Exists():
 		return refused("%s", cant)
 	}
 	refusal := refused("people can't be asked: %v", no)
 	if no.Reason == string(gate.OutOfScope) && w.guest == nil && !w.in.About().GrantedByTopic {
 		refusal.Why += ". If the storage is newer than the policy, sudo writ setup offers to add a rule for all storages"
 	}
-	if why != "" && w.guest == nil {
-		refusal.Why += ". " + why
+	if why.Exists() && w.guest == nil {
+		refusal.Why += ". " + why.String()
 	}
 	return refusal
 }

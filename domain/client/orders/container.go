@@ -22,7 +22,7 @@ type recycler interface {
 // stop, and then a removal without force.
 func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
 	if len(w.seen.MACs) == 0 && w.kept == nil && (!w.by.Page || v.cover != nil) {
-		v = verdict{why: withoutNetworkCard}
+		v = verdict{why: op.Because(withoutNetworkCard)}
 	}
 	requests, recycles := d.cfg.Requests.(recycler)
 	if force := o.Intent.Params.Force; !recycles || force == nil || !*force || w.seen.Status != "running" {
@@ -42,7 +42,7 @@ func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m
 			return err
 		}
 		if w.after != "" {
-			v = verdict{why: "the container is running, and its stop needs approval first: " + d.cfg.Link(w.after)}
+			v = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(w.after))}
 		}
 		o = new(*o)
 		o.Intent.Params.Force = nil

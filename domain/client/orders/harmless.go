@@ -3,7 +3,6 @@ package orders
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -96,16 +95,22 @@ type Evidence struct {
 // Removes reports whether the call removes something that the client owns.
 func (l Evidence) Removes() bool { return l.Unprotects || len(l.Deletes) > 0 }
 
-// Judge returns why a client's call isn't harmless, or "" if all its conditions are met. The error is
+// FindObstacle returns why a client's call isn't harmless, or no obstacle if all its conditions are met. The error is
 // orders.ErrNoGuest if the host has no such guest.
-func (j *ConditionChecker) Judge(ctx context.Context, name string, conditions []Condition) (l Evidence, why string, err error) {
+func (j *ConditionChecker) FindObstacle(ctx context.Context, name string, conditions []Condition) (l Evidence, why op.Obstacle, err error) {
 	l.Client = name
 	for _, cond := range conditions {
-		if why, err = j.unmet(ctx, &l, cond); err != nil || why != "" {
+		if why, err = j.unmet(ctx, &l, cond); err != nil || why.Exists() {
 			break
 		}
 	}
 	return l, why, err
+}
+
+// Judge is like FindObstacle, but returns the obstacle's text.
+func (j *ConditionChecker) Judge(ctx context.Context, name string, conditions []Condition) (l Evidence, why string, err error) {
+	l, obstacle, err := j.FindObstacle(ctx, name, conditions)
+	return l, obstacle.String(), err
 }
 
 // Unprotected returns a look at an unprotected guest whose protection the client could later remove: its own guest, or any guest
@@ -177,18 +182,18 @@ func (j *ConditionChecker) TakeBack(ctx context.Context, l Evidence) error {
 	})
 }
 
-// unmet returns why a condition isn't met, or "".
-func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Condition) (string, error) {
+// unmet returns why a condition isn't met, if so.
+func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Condition) (op.Obstacle, error) {
 	switch cond.Fact {
 	case Stopped:
 		if stopped, err := j.isStopped(ctx, cond.Guest.VMID); err != nil || stopped {
-			return "", err
+			return op.Obstacle{}, err
 		}
-		return cond.Why, nil
+		return op.Because(cond.Why), nil
 	case OwnImage:
 		switch removed, err := j.Orders.HasRemoved(ctx, l.Client, cond.Guest.VMID); {
 		case err != nil:
-			return "", err
+			return op.Obstacle{}, err
 		case !removed:
 			return j.whyImageNotOwn(ctx, l.Client, cond)
 		}
@@ -200,11 +205,11 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 	seen, err := j.Host.ReadDisk(ctx, op.Target{Node: cond.Node, Guest: &cond.Guest}, cond.Disk)
 	switch {
 	case err != nil:
-		return "", err
+		return op.Obstacle{}, err
 	case !seen.Found:
-		return "", ErrNoGuest
+		return op.Obstacle{}, ErrNoGuest
 	case l.Seen.Found && l.Seen.Digest != seen.Digest:
-		return "", errors.New("its configuration is being changed")
+		return op.Obstacle{}, errors.New("its configuration is being changed")
 	}
 	l.Seen = seen
 	l.Own, err = j.Book.Own(ctx, l.Client, seen)
@@ -212,7 +217,7 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 	case cond.Fact == MayUnprotect:
 		return j.foreignProtection(ctx, l, cond, err)
 	case err != nil:
-		return "", err
+		return op.Obstacle{}, err
 	}
 	return j.unsafeToDelete(ctx, l, cond)
 }
@@ -227,8 +232,8 @@ func (j *ConditionChecker) isStopped(ctx context.Context, vmid int) (bool, error
 	return j.Host.HasNoGuest(ctx, vmid)
 }
 
-// foreignProtection returns why a client may not take off a guest's protection, or "".
-func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, cond Condition, err error) (string, error) {
+// foreignProtection returns why a client may not take off a guest's protection, if so.
+func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, cond Condition, err error) (op.Obstacle, error) {
 	protects := false
 	if err == nil && l.Own != nil {
 		var owns client.Owns
@@ -237,68 +242,68 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	}
 	switch {
 	case !l.Seen.Protection && protects:
-		return "", j.recordProtection(ctx, *l, false) // others have taken it off
+		return op.Obstacle{}, j.recordProtection(ctx, *l, false) // others have taken it off
 	case !l.Seen.Protection:
-		return "", nil
+		return op.Obstacle{}, nil
 	case err != nil:
-		return "", err
+		return op.Obstacle{}, err
 	}
-	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" && !protects {
-		return "", &UnavailableError{Why: why}
+	if why := op.Because(j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest})); why.Exists() && !protects {
+		return op.Obstacle{}, &UnavailableError{Why: why.String()}
 	}
 	// Others may have removed the client's protection, and a fence may have put the same one back.
 	if err := j.CheckFences(ctx, l.Seen.VMID); err != nil {
-		return "", &UnavailableError{Why: err.Error()}
+		return op.Obstacle{}, &UnavailableError{Why: err.Error()}
 	}
 	if protects {
 		l.Unprotects = true
-		return "", nil
+		return op.Obstacle{}, nil
 	}
 	// The recycle bin can protect a guest without changing anything else, so the digest alone doesn't rule it out.
 	if l.Own != nil || j.InBin(ctx, l.Seen.VMID) {
-		return cond.Why, nil
+		return op.Because(cond.Why), nil
 	}
 	if l.undoUntil, err = j.Book.JustProtected(ctx, l.Client, l.Seen); err != nil || l.undoUntil.IsZero() {
-		return cond.Why, err
+		return op.Because(cond.Why), err
 	}
 	l.Unprotects = true
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
-// unsafeToDelete returns why a client may not delete a disk of a guest, or "".
-func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond Condition) (string, error) {
+// unsafeToDelete returns why a client may not delete a disk of a guest, if so.
+func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond Condition) (op.Obstacle, error) {
 	disk := l.Seen.Volume
 	switch {
 	case disk == nil && cond.Fact == NeverStarted:
-		return "", nil // only its name is left
+		return op.Obstacle{}, nil // only its name is left
 	case disk == nil:
-		return cond.Why, nil
+		return op.Because(cond.Why), nil
 	case cond.Fact == NeverStarted && disk.VMID != 0 && disk.VMID != l.Seen.VMID:
-		return "", nil // the host only removes the entry of another guest's disk (qemu-server QemuServer.pm#try_deallocate_drive)
+		return op.Obstacle{}, nil // the host only removes the entry of another guest's disk (qemu-server QemuServer.pm#try_deallocate_drive)
 	case len(disk.Users) > 0 && cond.Fact == NeverStarted:
-		return fmt.Sprintf("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
+		return op.Becausef("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
 	case len(disk.Users) > 0:
-		return fmt.Sprintf("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
+		return op.Becausef("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
 	}
 	hasNoOwner := disk.VMID == 0
 	belongsToForeignGuest := disk.VMID == l.Seen.VMID && l.Own == nil
 	if cond.Fact == SoleUser && (hasNoOwner || belongsToForeignGuest) {
-		return "", nil // the host deletes it only after it has made the copy
+		return op.Obstacle{}, nil // the host deletes it only after it has made the copy
 	}
 	if l.Own != nil && disk.VMID == l.Seen.VMID {
 		owns, err := j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())
 		if err != nil {
-			return "", err
+			return op.Obstacle{}, err
 		}
 		made := slices.Contains(owns.Disks, disk.ID)
 		safe := cond.Fact == SoleUser
 		if made && !safe { // otherwise another guest may have left the disk behind, or people may have attached it
 			if safe, err = j.neverUsed(ctx, l); err != nil {
-				return "", err
+				return op.Obstacle{}, err
 			}
 		}
 		if safe && cond.Fact == NeverStarted { // unlike a move, it leaves no copy
-			if why, err := j.Orders.KeptOrHeld(ctx, l.Seen); why != "" || err != nil {
+			if why, err := j.Orders.KeepOrHoldObstacle(ctx, l.Seen); why.Exists() || err != nil {
 				return why, err
 			}
 		}
@@ -306,10 +311,10 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 			l.Deletes = append(l.Deletes, disk.ID)
 		}
 		if safe {
-			return "", nil
+			return op.Obstacle{}, nil
 		}
 	}
-	return cond.Why, nil
+	return op.Because(cond.Why), nil
 }
 
 // neverUsed reports whether no guest has run on a disk that was made for the client's own guest.
@@ -334,56 +339,56 @@ func (j *ConditionChecker) neverUsed(ctx context.Context, l *Evidence) (bool, er
 	return true, nil
 }
 
-// whyImageNotOwn returns "" if the guest an image was made for is the client's own, and nothing else
+// whyImageNotOwn returns no obstacle if the guest an image was made for is the client's own, and nothing else
 // uses the image.
-func (j *ConditionChecker) whyImageNotOwn(ctx context.Context, name string, cond Condition) (string, error) {
+func (j *ConditionChecker) whyImageNotOwn(ctx context.Context, name string, cond Condition) (op.Obstacle, error) {
 	const no = "it isn't made for a guest of the client's own"
 	seen, err := j.find(ctx, cond.Guest)
 	if err != nil || !seen.Found {
-		return no, err
+		return op.Because(no), err
 	}
 	if own, err := j.Book.Own(ctx, name, seen); err != nil || own == nil {
-		return no, err
+		return op.Because(no), err
 	}
 	image := op.Target{Node: cond.Node, Volume: cond.Disk}
-	if why, err := j.Orders.WhyVolumeUnclear(ctx, name, op.Intent{Class: op.VolumeDelete, Target: image}); err != nil || why != "" {
+	if why, err := j.Orders.VolumeObstacle(ctx, name, op.Intent{Class: op.VolumeDelete, Target: image}); err != nil || why.Exists() {
 		return why, err
 	}
 	volume, err := j.Host.ReadVolumeUsers(ctx, image.Node, image.Volume)
 	if err != nil || volume == nil {
-		return no, err
+		return op.Because(no), err
 	}
 	if volume.OtherUsers || slices.ContainsFunc(volume.Guests, func(u op.VolumeUser) bool { return u.Guest != cond.Guest }) {
-		return no, nil
+		return op.Because(no), nil
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
-// whySeedInUse returns "" if a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
+// whySeedInUse returns no obstacle if a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
 // delete such files next. An op would fail, because the guests still use them.
-func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond Condition) (string, error) {
+func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond Condition) (op.Obstacle, error) {
 	const no = "it isn't a cloud-init file of a guest that the client has removed"
 	volume, err := j.Host.ReadVolumeUsers(ctx, cond.Node, cond.Disk)
 	if err != nil || volume == nil {
-		return no, err
+		return op.Because(no), err
 	}
 	if cond.Fact == RemovedSeed && len(volume.Users) == 0 {
-		return no, nil
+		return op.Because(no), nil
 	}
 	isSeed := slices.ContainsFunc(volume.Guests, func(u op.VolumeUser) bool { return u.CloudInit })
 	mayBeHookScript := volume.Content == "snippets" && !isSeed
 	if volume.OtherUsers || mayBeHookScript {
-		return no, nil
+		return op.Because(no), nil
 	}
 	for _, user := range volume.Guests {
 		if user.Guest.Type != op.QEMU {
-			return no, nil
+			return op.Because(no), nil
 		}
 		if removed, err := j.Orders.HasRemoved(ctx, name, user.Guest.VMID); err != nil || !removed {
-			return no, err
+			return op.Because(no), err
 		}
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
 // find reads a guest wherever it is. None is found if the number has a guest of another type.

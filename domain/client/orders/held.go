@@ -120,14 +120,20 @@ func whyHeld(g bin.Guest) string {
 	return "CAREFUL: no standing order covers this, because " + g.WaitText()
 }
 
-// KeptOrHeld returns a warning if a guest was kept or waits, or "".
-func (d *Desk) KeptOrHeld(ctx context.Context, seen op.Observed) (string, error) {
-	if why, err := d.Kept(ctx, seen); why != "" || err != nil {
+// KeepOrHoldObstacle returns a warning if a guest was kept or waits.
+func (d *Desk) KeepOrHoldObstacle(ctx context.Context, seen op.Observed) (op.Obstacle, error) {
+	if why, err := d.KeepObstacle(ctx, seen); why.Exists() || err != nil {
 		return why, err
 	}
 	g, err := d.loadGuest(ctx, seen.VMID)
 	if err != nil || !g.Holds(seen) {
-		return "", err
+		return op.Obstacle{}, err
 	}
-	return whyHeld(g), nil
+	return op.Because(whyHeld(g)), nil
+}
+
+// KeptOrHeld is like KeepOrHoldObstacle, but returns the obstacle's text.
+func (d *Desk) KeptOrHeld(ctx context.Context, seen op.Observed) (string, error) {
+	obstacle, err := d.KeepOrHoldObstacle(ctx, seen)
+	return obstacle.String(), err
 }

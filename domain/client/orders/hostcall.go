@@ -109,7 +109,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 			return refused("%s is in the recycle bin: keep it first (writ keep %d)", g.Name(), vmid)
 		}
 	}
-	if why := d.cfg.Engine.Protects(in.Target); why != "" && c.Topic == class.Unprotection && in.Target.Guest != nil {
+	if why := op.Because(d.cfg.Engine.Protects(in.Target)); why.Exists() && c.Topic == class.Unprotection && in.Target.Guest != nil {
 		return unavailable("%s", why)
 	}
 	if c.Topic == class.DiskReassign {
@@ -127,7 +127,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		switch why, err := d.takesFrom(ctx, c, *recycled[vmid]); {
 		case err != nil:
 			return err
-		case why != "":
+		case why.Exists():
 			return refused("%s is in the recycle bin, and %s", recycled[vmid].Name(), why)
 		}
 	}
@@ -196,7 +196,7 @@ func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.
 		switch why, err := d.takesFrom(ctx, c, g); {
 		case err != nil:
 			return err
-		case why == "":
+		case !why.Exists():
 			continue
 		}
 		reason := fmt.Sprintf("%s %s after this was requested, and has %s", g.Name(), event, dataAtRisk(c))
@@ -209,32 +209,32 @@ func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.
 }
 
 // takesFrom returns how a call on a storage takes a disk or backup from a guest, and what to do; empty if it doesn't.
-func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, error) {
+func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (op.Obstacle, error) {
 	if g.Order.Target.Guest == nil {
-		return "", nil
+		return op.Obstacle{}, nil
 	}
 	storages, err := d.storagesAtRisk(ctx, c, g.Order.Target.Owner())
 	if err != nil {
-		return "", unavailable("%s is or was in the recycle bin, and its retention can't be read: %v; nothing was done", g.Name(), err)
+		return op.Obstacle{}, unavailable("%s is or was in the recycle bin, and its retention can't be read: %v; nothing was done", g.Name(), err)
 	}
 	for _, storage := range storages {
 		if storage == "" {
-			return "the job could prune its backups in a place that can't be listed: give the job a storage", nil
+			return op.Because("the job could prune its backups in a place that can't be listed: give the job a storage"), nil
 		}
 		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, storage)
 		if err != nil {
-			return "", unavailable(
+			return op.Obstacle{}, unavailable(
 				"%s is or was in the recycle bin, and may have backups there: %v. "+
 					"Try again when the storage is enabled and online, or make this change on a node",
 				g.Name(), err)
 		}
 		for _, v := range held {
-			if why := takenBy(c, v); why != "" {
+			if why := takenBy(c, v); why.Exists() {
 				return why, nil
 			}
 		}
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }
 
 // storagesAtRisk returns the storage that a call removes, or those on which it tightens a guest's own retention.
@@ -254,14 +254,14 @@ func (d *Desk) storagesAtRisk(ctx context.Context, c op.Call, vmid int) ([]strin
 }
 
 // takenBy returns how a call takes a volume on its storage from its guest, and what to do; empty if it doesn't.
-func takenBy(c op.Call, v op.VolumeSeen) string {
+func takenBy(c op.Call, v op.VolumeSeen) op.Obstacle {
 	switch {
 	case c.Topic == class.StorageRemoval:
-		return fmt.Sprintf("would lose %s: keep the guest, or wait until it is destroyed", v.ID)
+		return op.Becausef("would lose %s: keep the guest, or wait until it is destroyed", v.ID)
 	case v.Content == "backup" && !v.Protected:
-		return fmt.Sprintf("the host could prune its backup %s: protect its backups there, or keep the guest, first", v.ID)
+		return op.Becausef("the host could prune its backup %s: protect its backups there, or keep the guest, first", v.ID)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // whenItRuns is for the log of a task that waits for approval.

@@ -54,9 +54,9 @@ func (w opCall) meaningIn(h *client.History, now time.Time) client.Meaning {
 
 // A precedent is what a client's earlier orders mean for a call with the same intent.
 type precedent struct {
-	open    Task      // that the call can join; zero if there is none
-	refusal string    // see opCall
-	askedAt time.Time // see opCall
+	open    Task        // that the call can join; zero if there is none
+	refusal op.Obstacle // see opCall
+	askedAt time.Time   // see opCall
 }
 
 // findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
@@ -92,7 +92,7 @@ func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m
 			continue
 		}
 		if before.isWithPeople(now) {
-			p.refusal = before.refusal(w.by)
+			p.refusal = op.Because(before.refusal(w.by))
 			p.askedAt = cmp.Or(p.askedAt, o.At)
 		}
 		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {

@@ -18,10 +18,16 @@ import (
 // volumes, until they list it in a new standing order. The engine enforces that for ops. The desk asks people instead of letting
 // those ops fail.
 
-// Kept returns a warning if a guest was kept, or "".
-func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
+// KeepObstacle returns a warning if a guest was kept.
+func (d *Desk) KeepObstacle(ctx context.Context, seen op.Observed) (op.Obstacle, error) {
 	k, err := d.keepOfGuest(ctx, seen)
 	return whyKept(k), err
+}
+
+// Kept is like KeepObstacle, but returns the obstacle's text.
+func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
+	obstacle, err := d.KeepObstacle(ctx, seen)
+	return obstacle.String(), err
 }
 
 // keepOfGuest returns the newest keep of a guest; nil if there is none.
@@ -146,21 +152,21 @@ func reasonOfKeep(reason string) string {
 	return reason
 }
 
-// refusalByKeep returns the answer to such a tool, or "" once people can be asked again.
-func refusalByKeep(k *bin.Keep, now time.Time) string {
+// refusalByKeep returns the answer to such a tool, or no obstacle once people can be asked again.
+func refusalByKeep(k *bin.Keep, now time.Time) op.Obstacle {
 	switch {
 	case !now.Before(k.At.Add(rememberRefusal)):
-		return ""
+		return op.Obstacle{}
 	case bin.IsCaller(k.By):
-		return withReason("refused by "+k.By, reasonOfKeep(k.Reason))
+		return op.Because(withReason("refused by "+k.By, reasonOfKeep(k.Reason)))
 	}
-	return withReason("refused by writ", k.Reason)
+	return op.Because(withReason("refused by writ", k.Reason))
 }
 
-// whyKept tells people why they are asked; "" without a keep.
-func whyKept(k *bin.Keep) string {
+// whyKept tells people why they are asked; no obstacle without a keep.
+func whyKept(k *bin.Keep) op.Obstacle {
 	if k == nil {
-		return ""
+		return op.Obstacle{}
 	}
 	name, by := k.Identity.Name, ""
 	if name == "" {
@@ -170,19 +176,19 @@ func whyKept(k *bin.Keep) string {
 		by = " by " + personOf(k.By)
 	}
 	warning := fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, text.Minute(k.At))
-	return withReason(warning, k.Reason)
+	return op.Because(withReason(warning, k.Reason))
 }
 
 // maxKeepReason leaves room in a request's reason for how to lift the keep.
 const maxKeepReason = 80
 
 // whyNotLifted is whyKept for a call that a standing order could cover. It also says how to lift the keep.
-func whyNotLifted(keeps []standing.Kept) string {
+func whyNotLifted(keeps []standing.Kept) op.Obstacle {
 	k := newest(keeps)
 	if slices.ContainsFunc(keeps, func(k standing.Kept) bool { return !k.Guest.Found }) {
 		return whyKept(k)
 	}
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
 	guest := keeps[0].Guest
-	return fmt.Sprintf("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
+	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
 }

@@ -19,11 +19,11 @@ func TestKeepRefusesRepeatedDestroyForAnHour(t *testing.T) {
 		{bin.ByHand, 0, "refused by writ: in use"},
 		{"bob", time.Hour, ""},
 	} {
-		if got := refusalByKeep(&bin.Keep{At: at, By: c.by, Reason: "in use"}, at.Add(c.after)); got != c.want {
+		if got := refusalByKeep(&bin.Keep{At: at, By: c.by, Reason: "in use"}, at.Add(c.after)).String(); got != c.want {
 			t.Errorf("%s after a keep by %s: got %q, want %q", c.after, c.by, got, c.want)
 		}
 	}
-	if got := refusalByKeep(&bin.Keep{At: at, By: "bob", Reason: request.NoReason}, at); got != "refused by bob: the guest was kept" {
+	if got := refusalByKeep(&bin.Keep{At: at, By: "bob", Reason: request.NoReason}, at).String(); got != "refused by bob: the guest was kept" {
 		t.Errorf("after a keep without a reason: got %q", got)
 	}
 }

@@ -224,7 +224,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 	}
 	switch {
-	case w.refusal != "":
+	case w.refusal.Exists():
 		// The client hears of a refusal at once, unless a standing order was added since.
 		if !d.startPreparing(t.Order.Nonce) {
 			return Task{}, refused("%s", w.refusal)
@@ -299,5 +299,5 @@ type opCall struct {
 	// after is the order that has to stop the guest first; empty if there is none.
 	after op.Nonce
 	// refusal is why people are not asked again yet; empty: they can be.
-	refusal string
+	refusal op.Obstacle
 }

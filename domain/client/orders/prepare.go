@@ -151,7 +151,7 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 		return err
 	case now.Phase == Waiting:
 		return nil
-	case w.refusal != "" && v.cover == nil: // a cover comes from a standing order that people have signed since
+	case w.refusal.Exists() && v.cover == nil: // a cover comes from a standing order that people have signed since
 		return refused("%s", w.refusal)
 	}
 	ctx = host.HandOn(ctx, w.look)
@@ -177,16 +177,16 @@ func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedEr
 	})
 }
 
-// whyCannotRun returns why an op can't run, in plain words, or "". Such an op is not put up for
+// whyCannotRun returns why an op can't run, in plain words, if so. Such an op is not put up for
 // approval.
-func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacles) string {
+func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacles) op.Obstacle {
 	for _, why := range obstacles {
 		if why.On(op.FieldStatus) && d.hasOrderedStop(ctx, w) {
 			continue // it can run once the guest is stopped
 		}
-		return why.Text
+		return op.Because(why.Text)
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // hasOrderedStop reports whether the client has also ordered that the guest be stopped.
@@ -207,11 +207,11 @@ func (d *Desk) obstacleInConfig(ctx context.Context, w opCall) error {
 		if err := d.binRefusal(ctx, w); err != nil {
 			return err
 		}
-		if why := d.cfg.Engine.Protects(w.in.Target); why != "" {
+		if why := op.Because(d.cfg.Engine.Protects(w.in.Target)); why.Exists() {
 			return unavailable("%s", why)
 		}
 	}
-	if why := d.whyCannotRun(ctx, w, obstacles); why != "" {
+	if why := d.whyCannotRun(ctx, w, obstacles); why.Exists() {
 		return refused("%s", why)
 	}
 	return nil

@@ -26,9 +26,9 @@ const warnAfter = 24 * time.Hour
 
 // An otherUse is the last use that a client had for a number, other than the guest that has it now.
 type otherUse struct {
-	until time.Time // when it ended, at the latest
-	why   string    // shown to people
-	meant bool      // the call may mean it
+	until time.Time   // when it ended, at the latest
+	why   op.Obstacle // shown to people
+	meant bool        // the call may mean it
 	// restored: the client has destroyed the guest, and another user has restored it.
 	restored bool
 }
@@ -53,7 +53,7 @@ func (d *Desk) otherUse(
 	var last *otherUse
 	ended := func(at time.Time, format string, args ...any) {
 		if last == nil || at.After(last.until) {
-			last = &otherUse{until: at, why: "CAREFUL: " + w.by.Client + " " + fmt.Sprintf(format, args...)}
+			last = &otherUse{until: at, why: op.Because("CAREFUL: " + w.by.Client + " " + fmt.Sprintf(format, args...))}
 		}
 	}
 	restored := false
@@ -141,16 +141,22 @@ func (d *Desk) ago(t time.Time) time.Duration { return d.cfg.Clock.Now().Sub(t).
 // numberIn finds what can be a VMID in the name of a volume, such as vm-105-disk-0 or iso/user-data-105.iso.
 var numberIn = regexp.MustCompile(`[0-9]+`)
 
-// WhyVolumeUnclear returns why a call to delete a volume may mean that of another guest, or of a kept one; "" if it can't.
+// VolumeObstacle returns why a call to delete a volume may mean that of another guest, or of a kept one; no obstacle if it can't.
 // Volumes are named after the numbers of their guests.
-func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) (string, error) {
-	return d.whyVolumeUnclear(ctx, name, in, d.Kept)
+func (d *Desk) VolumeObstacle(ctx context.Context, name string, in op.Intent) (op.Obstacle, error) {
+	return d.whyVolumeUnclear(ctx, name, in, d.KeepObstacle)
 }
 
-// A keepCheck returns why a guest's keep stops a call, or "".
-type keepCheck func(ctx context.Context, seen op.Observed) (string, error)
+// WhyVolumeUnclear is like VolumeObstacle, but returns the obstacle's text.
+func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) (string, error) {
+	obstacle, err := d.VolumeObstacle(ctx, name, in)
+	return obstacle.String(), err
+}
 
-func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, kept keepCheck) (string, error) {
+// A keepCheck returns why a guest's keep stops a call, if so.
+type keepCheck func(ctx context.Context, seen op.Observed) (op.Obstacle, error)
+
+func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, kept keepCheck) (op.Obstacle, error) {
 	_, volume, _ := strings.Cut(in.Target.Volume, ":")
 	for _, number := range numberIn.FindAllString(volume, -1) {
 		vmid, err := strconv.Atoi(number)
@@ -166,9 +172,9 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 			seen, err = d.cfg.Host.ReadGuest(ctx, at)
 		}
 		if err != nil {
-			return "", unavailable("guest %d can't be read: %v; nothing was done", vmid, err)
+			return op.Obstacle{}, unavailable("guest %d can't be read: %v; nothing was done", vmid, err)
 		}
-		if why, err := kept(ctx, seen); why != "" || err != nil {
+		if why, err := kept(ctx, seen); why.Exists() || err != nil {
 			return why, err
 		}
 		guest := client.GuestOf(seen)
@@ -179,18 +185,18 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 			used = h.Used(vmid)
 		})
 		if err != nil {
-			return "", unavailable("%v; nothing was done", err)
+			return op.Obstacle{}, unavailable("%v; nothing was done", err)
 		}
 		if used && m.Verdict != client.Means {
-			return fmt.Sprintf("guest %d: %s", vmid, m.Why), nil
+			return op.Becausef("guest %d: %s", vmid, m.Why), nil
 		}
 		other, err := d.otherUse(ctx, opCall{by: Caller{Client: name}, in: in}, "", guest, m)
 		if err != nil {
-			return "", err
+			return op.Obstacle{}, err
 		}
 		if other != nil && other.meant {
 			return other.why, nil
 		}
 	}
-	return "", nil
+	return op.Obstacle{}, nil
 }

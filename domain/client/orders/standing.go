@@ -15,7 +15,7 @@ import (
 // A verdict is what the client's standing orders make of a call.
 type verdict struct {
 	submitted bool
-	why       string        // people are asked
+	why       op.Obstacle   // people are asked
 	cover     request.Cover // set if an order with undo may approve the request
 }
 
@@ -32,20 +32,20 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 	case err != nil:
 		return verdict{}, err
 	case held != nil:
-		return verdict{why: whyHeld(held.Guest)}, nil
+		return verdict{why: op.Because(whyHeld(held.Guest))}, nil
 	case w.in.About().NoStandingOrders:
 		return verdict{why: whyKept(newest(keeps))}, nil
 	}
 	if w.in.Class == op.VolumeDelete {
 		// Files such as cloud-init images only have their guest's number somewhere in their names.
-		collect := func(ctx context.Context, seen op.Observed) (string, error) {
+		collect := func(ctx context.Context, seen op.Observed) (op.Obstacle, error) {
 			k, err := d.keepOfGuest(ctx, seen)
 			if k != nil {
 				keeps = append(keeps, standing.Kept{Keep: *k, Guest: seen})
 			}
-			return "", err
+			return op.Obstacle{}, err
 		}
-		if why, err := d.whyVolumeUnclear(ctx, w.by.Client, w.in, collect); why != "" || err != nil {
+		if why, err := d.whyVolumeUnclear(ctx, w.by.Client, w.in, collect); why.Exists() || err != nil {
 			return verdict{why: cmp.Or(whyKept(newest(keeps)), why)}, err
 		}
 	}
@@ -67,7 +67,7 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 		if other != nil {
 			a.DestroyedHere, inDoubt = &other.until, inDoubt || other.meant
 			if d.cfg.Clock.Now().Sub(other.until) < warnAfter {
-				warning = other.why
+				warning = other.why.String()
 			}
 			if other.restored {
 				m.Own = nil
@@ -95,14 +95,14 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 		return verdict{cover: func(ctx context.Context, r request.Removal) (request.Coverage, error) {
 			c, err := undo.Cover(ctx, r)
 			if errors.Is(err, standing.ErrNotCovered) {
-				return request.Coverage{WhyNot: cmp.Or(whyAsked(err, keeps, warning), err.Error())}, nil
+				return request.Coverage{WhyNot: cmp.Or(whyAsked(err, keeps, warning).String(), err.Error())}, nil
 			}
 			return c, err
 		}}, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:
-		return verdict{why: "no standing order covers force, and it can't be deleted without: " + notReady.Error()}, nil
+		return verdict{why: op.Because("no standing order covers force, and it can't be deleted without: " + notReady.Error())}, nil
 	case errors.As(err, &notReady):
 		return verdict{}, refused("%v", notReady)
 	case err != nil:
@@ -114,14 +114,14 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 }
 
 // whyAsked tells people why no standing order covers a call. The warning is about a reused VMID.
-func whyAsked(notCovered error, keeps []standing.Kept, warning string) string {
+func whyAsked(notCovered error, keeps []standing.Kept, warning string) op.Obstacle {
 	switch {
 	case errors.Is(notCovered, standing.ErrKept) && len(keeps) > 0:
 		return whyNotLifted(keeps)
 	case errors.Is(notCovered, standing.ErrNone):
-		return cmp.Or(whyKept(newest(keeps)), warning)
+		return cmp.Or(whyKept(newest(keeps)), op.Because(warning))
 	}
-	return cmp.Or(warning, notCovered.Error())
+	return op.Because(cmp.Or(warning, notCovered.Error()))
 }
 
 // clicks reports whether a person has clicked in the host's page. Any program can send the page's header, but no page uses a token.

@@ -6,22 +6,23 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 )
 
-// ReasonNotToSend returns why an announced request must not be sent; empty if it may be.
+// ObstacleToSending returns why an announced request must not be sent; empty if it may be.
 //
 // Another instance may take over right after this check. It then finds the announced op and fences it. Either
 // the fence is first, and the host refuses the request, or the request is, and recovery finds its task.
-func (e *Elector) ReasonNotToSend(epoch uint64) string {
+func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 	if e.stopping.Err() != nil {
-		return "the service is stopping"
+		return op.Because("the service is stopping")
 	}
 	if err := e.cfg.Suspension.Suspended(); err != nil {
-		return "launching is stopped: " + err.Error()
+		return op.Because("launching is stopped: " + err.Error())
 	}
 	t := e.TermOf(epoch)
 	if t == nil {
-		return "another instance launches"
+		return op.Because("another instance launches")
 	}
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
@@ -30,12 +31,15 @@ func (e *Elector) ReasonNotToSend(epoch uint64) string {
 	switch {
 	case errors.As(err, &superseded):
 		t.end() // wakes keepLeading, which would otherwise notice only at its next check
-		return "another instance launches: " + err.Error()
+		return op.Because("another instance launches: " + err.Error())
 	case err != nil:
-		return "it isn't known whether this instance still leads: " + journal.FitText(err.Error())
+		return op.Because("it isn't known whether this instance still leads: " + journal.FitText(err.Error()))
 	}
-	return ""
+	return op.Obstacle{}
 }
+
+// ReasonNotToSend is like ObstacleToSending, but returns the obstacle's text.
+func (e *Elector) ReasonNotToSend(epoch uint64) string { return e.ObstacleToSending(epoch).String() }
 
 // ReportOtherCopy handles an attempt that the host knows and this ledger doesn't. Either a successor made or fenced
 // it, or another copy of the ledger is in use, which stops launching for good. Launching also stops until the

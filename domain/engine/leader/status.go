@@ -1,6 +1,10 @@
 package leader
 
-import "context"
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/op"
+)
 
 // NotLeading is why a standby does nothing.
 const NotLeading = "another instance leads: only that one claims and launches"
@@ -32,9 +36,9 @@ func (e *Elector) noteLeader(h heartbeat) {
 	}
 }
 
-// AwaitTerm returns the present term. If this instance is about to take over, it waits for that. If another
+// AwaitTermOrObstacle returns the present term. If this instance is about to take over, it waits for that. If another
 // one leads, or launching is suspended, it returns why there is no term.
-func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
+func (e *Elector) AwaitTermOrObstacle(ctx context.Context) (t *Term, why op.Obstacle) {
 	for {
 		// Before the checks, so that a reason that comes up after them wakes us.
 		changed := e.cfg.Suspension.changed()
@@ -43,21 +47,27 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 		standby, leader := e.standby, e.leader
 		e.mu.Unlock()
 		if t != nil {
-			return t, ""
+			return t, op.Obstacle{}
 		}
 		if err := e.cfg.Suspension.Suspended(); err != nil {
-			return nil, "launching is stopped: " + err.Error()
+			return nil, op.Because("launching is stopped: " + err.Error())
 		}
 		if standby {
-			return nil, NotLeading + " (" + DescribeLeader(leader) + ")"
+			return nil, op.Because(NotLeading + " (" + DescribeLeader(leader) + ")")
 		}
 		select {
 		case <-began:
 		case <-changed:
 		case <-ctx.Done():
-			return nil, "this instance is still starting"
+			return nil, op.Because("this instance is still starting")
 		}
 	}
+}
+
+// AwaitTerm is like AwaitTermOrObstacle, but returns the obstacle's text.
+func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
+	t, obstacle := e.AwaitTermOrObstacle(ctx)
+	return t, obstacle.String()
 }
 
 // TermOf returns the term of an epoch if it is the present one.

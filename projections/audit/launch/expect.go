@@ -134,15 +134,15 @@ func inOrder(s []string) string {
 // rootUser is the only user who may wipe a disk.
 const rootUser = "root@pam"
 
-// RequestMismatch describes an announced request that isn't the one for the order; empty if it is. It also reveals a benign
+// CompareRequest describes an announced request that isn't the one for the order; empty if it is. It also reveals a benign
 // op that was sent with destructive parameters.
-func RequestMismatch(s *op.Started, l *op.Launching) string {
+func CompareRequest(s *op.Started, l *op.Launching) op.Obstacle {
 	if l.Node != l.Observed.Node {
-		return fmt.Sprintf("a request to node %s, the target was seen on %s", l.Node, l.Observed.Node)
+		return op.Becausef("a request to node %s, the target was seen on %s", l.Node, l.Observed.Node)
 	}
 	// Only root's login can wipe a disk, and it must do nothing else.
 	if (s.Intent.Target.Disk != "") != (l.Credential == rootUser) {
-		return fmt.Sprintf("a request sent as %s", l.Credential)
+		return op.Becausef("a request sent as %s", l.Credential)
 	}
 	if s.Intent.Class == op.HostCall {
 		return callMismatch(s.Intent, l)
@@ -150,10 +150,13 @@ func RequestMismatch(s *op.Started, l *op.Launching) string {
 	want := requestOf(s.Intent, l.Node)
 	sameCall := l.Request.Method == want.Method && l.Request.Path == want.Path
 	if sameCall && sameForm(withoutOptional(l.Request.Query, s.Intent, l.Node), want.Query) {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("%s %s, where %s %s was ordered", l.Request.Method, l.Request.URI(), want.Method, want.URI())
+	return op.Becausef("%s %s, where %s %s was ordered", l.Request.Method, l.Request.URI(), want.Method, want.URI())
 }
+
+// RequestMismatch is like CompareRequest, but returns the obstacle's text.
+func RequestMismatch(s *op.Started, l *op.Launching) string { return CompareRequest(s, l).String() }
 
 // sameForm compares parameters in any order.
 func sameForm(sent, form string) bool {

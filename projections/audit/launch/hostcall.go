@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"fmt"
 	"net/url"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -12,15 +11,15 @@ import (
 // neither did the service.
 
 // callMismatch is RequestMismatch for a host-call, which may only add the digest of the last look to what was signed.
-func callMismatch(in op.Intent, l *op.Launching) string {
+func callMismatch(in op.Intent, l *op.Launching) op.Obstacle {
 	sent, err := url.ParseQuery(l.Request.Query)
 	if digests := sent["digest"]; len(digests) == 1 && digests[0] == l.Observed.Digest {
 		sent.Del("digest")
 	}
 	if err == nil && l.Request.Method+" "+l.Request.Path == in.Params.Call && sent.Encode() == in.Params.Form {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("%s %s, where %s?%s was ordered", l.Request.Method, l.Request.URI(), in.Params.Call, in.Params.Form)
+	return op.Becausef("%s %s, where %s?%s was ordered", l.Request.Method, l.Request.URI(), in.Params.Call, in.Params.Form)
 }
 
 func oldValuesHold(in op.Intent, seen op.Observed) []Difference {

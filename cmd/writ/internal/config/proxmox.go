@@ -74,8 +74,8 @@ func (p *Proxmox) check() *keyError {
 		return &keyError{at + "url", "not a URL", "such as https://pve1.example:8006"}
 	}
 	if p.WebURL != "" {
-		if why, hint := originProblem(p.WebURL); why != "" {
-			return &keyError{at + "web_url", fmt.Sprintf("%q %s", p.WebURL, why), hint}
+		if bad := originProblem(at+"web_url", p.WebURL); bad != nil {
+			return bad
 		}
 	}
 	if p.TokenID == "" {

@@ -11,14 +11,14 @@ import (
 
 func (c *Config) checkPage() *keyError {
 	if c.Serve.URL != "" {
-		if why, hint := pageProblem(c.Serve.URL); why != "" {
-			return &keyError{"serve.url", fmt.Sprintf("%q %s", c.Serve.URL, why), hint}
+		if bad := pageProblem("serve.url", c.Serve.URL); bad != nil {
+			return bad
 		}
 	}
 	for i, o := range c.Serve.AllowOrigins {
 		at := fmt.Sprintf("serve.allow_origins[%d]", i)
-		if why, hint := originProblem(o); why != "" {
-			return &keyError{at, fmt.Sprintf("%q %s", o, why), hint}
+		if bad := originProblem(at, o); bad != nil {
+			return bad
 		}
 		if o == c.Serve.URL || slices.Contains(c.Serve.AllowOrigins[:i], o) {
 			return &keyError{at, fmt.Sprintf("%q is allowed already", o), "leave it out"}
@@ -34,43 +34,47 @@ const exampleURL = "such as https://writ.example.org"
 
 // originProblem returns why an address isn't an origin in the form that browsers send, and what to
 // do. Origins are compared byte by byte.
-func originProblem(address string) (why, hint string) {
+func originProblem(key, address string) *keyError {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || !slices.Contains([]string{"https", "http"}, u.Scheme) {
-		return "is not an address", exampleURL
+		return badAddress(key, address, "is not an address", exampleURL)
 	}
 	defaultPort := map[string]string{"https": ":443", "http": ":80"}[u.Scheme]
 	origin := u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
 	hasSuffix := strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != ""
 	switch {
 	case u.User != nil || hasSuffix:
-		return "has more than a host and a port", "write " + origin
+		return badAddress(key, address, "has more than a host and a port", "write "+origin)
 	case strings.ContainsFunc(origin, func(r rune) bool { return r > '~' }):
-		return "has letters that addresses write in another way", "write the host as browsers send it: it begins with xn--"
+		return badAddress(key, address, "has letters that addresses write in another way", "write the host as browsers send it: it begins with xn--")
 	case address != origin:
-		return "is not written as browsers send it", "write " + origin
+		return badAddress(key, address, "is not written as browsers send it", "write "+origin)
 	}
-	return "", ""
+	return nil
 }
 
 // pageProblem returns why passkeys don't work on a page at an address, and what to do.
-func pageProblem(address string) (why, hint string) {
-	if why, hint = originProblem(address); why != "" {
-		return why, hint
+func pageProblem(key, address string) *keyError {
+	if bad := originProblem(key, address); bad != nil {
+		return bad
 	}
 	u, err := url.Parse(address)
 	if err != nil { // unreachable: originProblem has parsed it
-		return "is not an address", exampleURL
+		return badAddress(key, address, "is not an address", exampleURL)
 	}
 	host := u.Hostname()
 	switch {
 	case net.ParseIP(host) != nil || strings.Trim(host[strings.LastIndex(host, ".")+1:], "0123456789") == "":
-		return "is an IP address, for which browsers make no passkeys", "give the machine a name, " + exampleURL +
-			"; on the machine itself use http://localhost and the port"
+		return badAddress(key, address, "is an IP address, for which browsers make no passkeys", "give the machine a name, "+exampleURL+
+			"; on the machine itself use http://localhost and the port")
 	case u.Scheme == "http" && host != "localhost":
-		return "is not encrypted, and browsers make no passkeys there", "use https; http is for localhost alone"
+		return badAddress(key, address, "is not encrypted, and browsers make no passkeys there", "use https; http is for localhost alone")
 	}
-	return "", ""
+	return nil
+}
+
+func badAddress(key, address, why, hint string) *keyError {
+	return &keyError{key, fmt.Sprintf("%q %s", address, why), hint}
 }
 
 // LinkedPage returns the web page's address for links, or "" if there is none.

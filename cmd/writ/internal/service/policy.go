@@ -79,8 +79,8 @@ func (f policyFile) readForTakeover(history gate.History) (*config.PolicyFile, e
 		return file, err
 	}
 	// An embedded ledger has only one instance, even if that has got another name.
-	if why := history.Outdated(file.Document, c.Instance, now); why != "" && c.Store.Remote() {
-		return file, &gate.OutdatedError{Why: why}
+	if why := history.LoadObstacle(file.Document, c.Instance, now); why.Exists() && c.Store.Remote() {
+		return file, &gate.OutdatedError{Why: why.String()}
 	}
 	if policychange.WasAgreed(file, history[len(history)-1].Serial) {
 		return file, nil

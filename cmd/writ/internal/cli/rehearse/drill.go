@@ -89,11 +89,11 @@ func (g *guest) takesPart(s step) bool {
 	if _, settled := g.results[s]; settled || (g.earlier && s != stepDestroy) {
 		return false
 	}
-	why := g.allowed.skips[s]
+	why, skips := g.allowed.skips[s]
 	switch {
 	case s == stepDestroy && g.exists: // a guest is removed whatever has happened before
 		return true
-	case why != "":
+	case skips:
 	case g.hasFailed():
 		why = "an earlier step has failed"
 	case s == stepRollback && g.results[stepSnapshot].Result != passed:
@@ -243,7 +243,7 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 	if err == nil && g.allowed.hasBin && config.Seen.InBin == "" {
 		err = d.putInBin(ctx, g)
 	}
-	if why := g.allowed.skips[stepDestroy]; err == nil && why != "" {
+	if why, skips := g.allowed.skips[stepDestroy]; err == nil && skips {
 		return skip(why, "")
 	}
 	if err == nil {

@@ -165,7 +165,10 @@ func (h host) accepts(ctx context.Context, vmid int) (bool, error) {
 
 // confirmSkips warns if guests will stay behind, and lets people stop there.
 func (d *drill) confirmSkips(ctx context.Context) error {
-	i := slices.IndexFunc(d.guests, func(g *guest) bool { return g.allowed.removable && g.allowed.skips[stepDestroy] != "" })
+	i := slices.IndexFunc(d.guests, func(g *guest) bool {
+		_, skips := g.allowed.skips[stepDestroy]
+		return g.allowed.removable && skips
+	})
 	if i < 0 {
 		return nil
 	}

@@ -1,0 +1,30 @@
+package docs_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestObstaclesAreNotComparedWithEmptyStrings(t *testing.T) {
+	compared := regexp.MustCompile(`\bwhy [=!]= ""`)
+	// These only put together or record a text, or are test support.
+	exempt := regexp.MustCompile(`_test\.go$|/(e2e|proxmoxtest)/|^domain/notice/(batch|sender)\.go$|^domain/bin/keeper/disks\.go$`)
+	for _, layer := range []string{"adapters", "cmd", "domain", "projections"} {
+		err := fs.WalkDir(os.DirFS(".."), layer, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {
+				return err
+			}
+			if found := compared.FindString(readText(t, filepath.Join("..", path))); found != "" {
+				t.Errorf("%s has %s: return an error or an op.Obstacle", path, found)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
