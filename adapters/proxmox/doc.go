@@ -4,6 +4,7 @@
 // class of ops. The files plan*.go find out what an op would remove, what it would leave, and what stops it. The rest
 // is done by other packages:
 //   - api sends HTTP requests, and only announced ones may change anything, once.
+//   - hosttrust decides which certificates the nodes may show.
 //   - inventory reads nodes, guests, storages, disks and tasks, and finds what uses a volume.
 //   - access computes rights, and makes and revokes the API token of each attempt.
 //   - executor launches ops, finds out what an attempt did, and fences requests that may still arrive.

@@ -13,10 +13,11 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -127,7 +128,7 @@ func (m *Move) writeTrust() error {
 	if !p.FollowsRenewals() || m.shown == nil {
 		return nil
 	}
-	record, _ := hosttrust.ReadRecord(p.TrustFile) // a damaged file trusts nothing, and is replaced
+	record, _ := trustfiles.ReadRecord(p.TrustFile) // a damaged file trusts nothing, and is replaced
 	knownAs := func(node, url string) hosttrust.Node {
 		known := hosttrust.Node{Node: node}
 		if i := slices.IndexFunc(record.Nodes, func(n hosttrust.Node) bool { return n.Node == node }); i >= 0 {
@@ -140,7 +141,7 @@ func (m *Move) writeTrust() error {
 		record.Set(knownAs(m.left, m.leftURL))
 	}
 	record.Accept(knownAs(m.local, m.url), m.shown.Chain)
-	return record.Write(p.TrustFile)
+	return trustfiles.WriteRecord(p.TrustFile, record)
 }
 
 // ApplyMove writes a move, and returns the new configuration. It writes the trust file first, so that a repeat after a crash
@@ -172,7 +173,7 @@ func IsTrustedAt(c *config.Config, url string, shown *api.Certificate) bool {
 	if shown == nil { // plain HTTP, which only works on loopback addresses
 		return true
 	}
-	_, err := hosttrust.ForAdministrator(c).Check(hosttrust.AddressOf(url), shown.Chain)
+	_, err := trustfiles.ForAdministrator(c).Check(hosttrust.AddressOf(url), shown.Chain)
 	return err == nil
 }
 

@@ -9,9 +9,10 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -24,7 +25,7 @@ func TrustPath(c *config.Config) string {
 func Follow(ctx context.Context, con *console.Console, c *config.Config, record hosttrust.Record, yes bool) error {
 	p := c.Host.Proxmox
 	if p.FollowsRenewals() {
-		return record.Write(p.TrustFile)
+		return trustfiles.WriteRecord(p.TrustFile, record)
 	}
 	d, err := yamledit.Read(c.Source)
 	if err != nil {
@@ -55,7 +56,7 @@ func Follow(ctx context.Context, con *console.Console, c *config.Config, record 
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
-	if err := record.Write(TrustPath(c)); err != nil { // first, because the service follows the configuration at once
+	if err := trustfiles.WriteRecord(TrustPath(c), record); err != nil { // first, because the service follows the configuration at once
 		return err
 	}
 	return d.Write()
@@ -76,7 +77,7 @@ func PinHost(ctx context.Context, con *console.Console, configPath string, shown
 	}
 	var record hosttrust.Record
 	if c.Host.Proxmox.FollowsRenewals() {
-		record, _ = hosttrust.ReadRecord(TrustPath(c)) // a damaged file is replaced
+		record, _ = trustfiles.ReadRecord(TrustPath(c)) // a damaged file is replaced
 	}
 	n := record.At(hosttrust.AddressOf(c.Host.Proxmox.URL))
 	n.Fingerprint = shown.Fingerprint

@@ -18,11 +18,12 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
 // A FileError is a problem with a file that the configuration names for the host.
@@ -39,7 +40,7 @@ func (e *FileError) Unwrap() error { return e.Err }
 // Open returns the configured host. It doesn't connect yet. The error lists all missing files and
 // what to do.
 func Open(c *config.Config, log *slog.Logger) (*proxmox.Host, error) {
-	return OpenObserved(c, log, nil, hosttrust.New(c))
+	return OpenObserved(c, log, nil, trustfiles.New(c))
 }
 
 // OpenObserved is Open with an observer of all requests, and a trust that the caller shares.
@@ -81,7 +82,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 	p := c.Host.Proxmox
 	conf := proxmox.Config{
 		BaseURL: p.URL, Nodes: p.Nodes, TokenID: p.TokenID, ServiceUser: p.User, RolePrefix: p.RolePrefix, AttemptRole: p.AttemptRole,
-		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: hosttrust.New(c).TLSAt,
+		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: trustfiles.New(c).TLSAt,
 		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch), Dial: machine.Dial,
 	}
 	var bad []*FileError
@@ -175,7 +176,7 @@ func Endpoint(c *config.Config) (*url.URL, *tls.Config, error) {
 	if err != nil {
 		return nil, nil, errors.New("host.proxmox.url: not a URL, such as https://pve1.example:8006")
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host}, hosttrust.New(c).TLSAt(u.Host), nil
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, trustfiles.New(c).TLSAt(u.Host), nil
 }
 
 // keyOf maps fields of proxmox.Config to keys of the configuration.

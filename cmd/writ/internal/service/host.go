@@ -5,8 +5,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
 // A hostPart opens the client for Proxmox VE.
@@ -20,7 +20,7 @@ func (p hostPart) start(context.Context, *workers) error {
 	if s.tracer != nil {
 		observe = s.tracer.HostCall
 	}
-	s.trust = hosttrust.ForService(s.opts.Config, s.opts.Log)
+	s.trust = trustfiles.ForService(s.opts.Config, s.opts.Log)
 	var err error
 	if s.Host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
 		return err

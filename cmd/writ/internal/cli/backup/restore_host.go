@@ -10,13 +10,14 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
 // fitHost makes the configuration name a node that this machine reaches and trusts.
@@ -99,7 +100,7 @@ func (r *restoration) confirmNode(ctx context.Context, url string, shown *api.Ce
 		}
 		var record hosttrust.Record
 		if p.FollowsRenewals() {
-			record, _ = hosttrust.ReadRecord(p.TrustFile) // a damaged file trusts nothing
+			record, _ = trustfiles.ReadRecord(p.TrustFile) // a damaged file trusts nothing
 		}
 		if record.Issued(shown.Chain) {
 			return nil

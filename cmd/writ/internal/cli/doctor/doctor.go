@@ -25,8 +25,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -98,7 +98,7 @@ type doctor struct {
 // shared returns the checks that the service makes, too.
 func (dr *doctor) shared() *checkup.Checkup {
 	return &checkup.Checkup{
-		Conf: dr.conf, Host: dr.host, Trust: hosttrust.New(dr.conf), Classes: dr.classes, Now: dr.now, Progress: dr.progress,
+		Conf: dr.conf, Host: dr.host, Trust: trustfiles.New(dr.conf), Classes: dr.classes, Now: dr.now, Progress: dr.progress,
 		Report: func(f Finding) { dr.diagnosis.Checks = append(dr.diagnosis.Checks, f) },
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/domain/hostversion"
 )
 
@@ -85,7 +85,7 @@ func (dr *doctor) judgeVersion(version string) {
 // checkCertificates also offers the trust file to a configuration that pins certificates.
 func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
 	if len(dr.conf.Host.Proxmox.Fingerprints) > 0 {
-		dr.diagnosis.add(Warn, "certificate", "let writ follow renewals: "+hosttrust.Command(dr.conf),
+		dr.diagnosis.add(Warn, "certificate", "let writ follow renewals: "+trustfiles.Command(dr.conf),
 			"host.proxmox.fingerprints: nothing runs, and the gateway is down, once a node renews its certificate")
 	}
 	dr.shared().Certificates(endpoints)

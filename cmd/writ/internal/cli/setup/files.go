@@ -6,11 +6,12 @@ import (
 	"path/filepath"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -95,7 +96,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if len(p.Fingerprints) > 0 {
 		return a.followCertificate(ctx, f, p, shown)
 	}
-	if _, err := hosttrust.ForAdministrator(c).Check(hosttrust.AddressOf(p.URL), shown.Chain); err == nil {
+	if _, err := trustfiles.ForAdministrator(c).Check(hosttrust.AddressOf(p.URL), shown.Chain); err == nil {
 		return nil
 	}
 	if _, err := hostchoice.Confirm(ctx, a.Console, p.URL, f.fingerprint, shown); err != nil {

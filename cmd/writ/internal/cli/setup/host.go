@@ -15,13 +15,14 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -44,7 +45,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 	if err != nil {
 		return nil, nil, err
 	}
-	trust := hosttrust.ForAdministrator(c)
+	trust := trustfiles.ForAdministrator(c)
 	conf := trust.TLSAt(hosttrust.AddressOf(p.URL))
 	signOut := func() {}
 	var secret api.Secret

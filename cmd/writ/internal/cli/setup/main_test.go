@@ -6,9 +6,9 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
 // Setup asks the configured service whether it is running. Without this, tests would ask whatever has the default port.

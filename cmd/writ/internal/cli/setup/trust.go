@@ -15,13 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
-	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
 const trustLong = `Makes writ trust the certificates that the nodes have now. The service needs no restart.
@@ -119,7 +120,7 @@ type certificateReview struct {
 
 // reviewCertificates looks at every node. It accepts what is trusted already, or is this node's own.
 func (a *app) reviewCertificates(ctx context.Context, c *config.Config) *certificateReview {
-	r := &certificateReview{app: a, conf: c, trust: hosttrust.ForAdministrator(c)}
+	r := &certificateReview{app: a, conf: c, trust: trustfiles.ForAdministrator(c)}
 	var looking sync.WaitGroup
 	for _, n := range r.trust.Nodes() {
 		s := &sighting{Node: n}
@@ -201,7 +202,7 @@ func (r *certificateReview) ask(ctx context.Context, compared []string) error {
 func (r *certificateReview) record(ctx context.Context, path string) hosttrust.Record {
 	var record hosttrust.Record
 	if r.conf.Host.Proxmox.FollowsRenewals() { // an unused file may be from another time
-		record, _ = hosttrust.ReadRecord(path) // a damaged file trusts nothing, and is replaced
+		record, _ = trustfiles.ReadRecord(path) // a damaged file trusts nothing, and is replaced
 	}
 	for _, s := range r.nodes {
 		if !s.accepted {
@@ -241,7 +242,7 @@ func (r *certificateReview) describe(ctx context.Context, s *sighting) (node, au
 
 // result checks the nodes against the files as they are now, which is what the service does.
 func (r *certificateReview) result() (result trustResult, all bool) {
-	written := hosttrust.ForAdministrator(r.conf)
+	written := trustfiles.ForAdministrator(r.conf)
 	all = true
 	for _, s := range r.nodes {
 		n := nodeResult{Node: s.Node.Node, Address: s.Address}
@@ -312,12 +313,12 @@ func (a *app) trustThisNode(ctx context.Context, c *config.Config) error {
 		return fmt.Errorf("%w: that user could have root overwrite any file. Let only root write there", err)
 	}
 	r := a.reviewCertificates(ctx, c)
-	before := hosttrust.ForAdministrator(c)
+	before := trustfiles.ForAdministrator(c)
 	r.nodes = slices.DeleteFunc(r.nodes, func(s *sighting) bool { return !s.accepted || before.Knows(s.Address, s.shown.Chain) })
 	if len(r.nodes) == 0 {
 		return nil
 	}
-	if err := r.record(ctx, p.TrustFile).Write(p.TrustFile); err != nil {
+	if err := trustfiles.WriteRecord(p.TrustFile, r.record(ctx, p.TrustFile)); err != nil {
 		return err
 	}
 	result, _ := r.result()
@@ -341,10 +342,10 @@ func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSes
 		if s.shown.Trusted && hosttrust.NameIn(s.Address) != "" {
 			r.accept(s)
 		} else if !r.acceptVouched(ctx, s) {
-			a.Say("Nothing vouches for the certificate of %s. Run %s", nodeLabel(s.Node.Node, s.Address), hosttrust.Command(c))
+			a.Say("Nothing vouches for the certificate of %s. Run %s", nodeLabel(s.Node.Node, s.Address), trustfiles.Command(c))
 		}
 	}
-	if err := r.record(ctx, p.TrustFile).Write(p.TrustFile); err != nil {
+	if err := trustfiles.WriteRecord(p.TrustFile, r.record(ctx, p.TrustFile)); err != nil {
 		return err
 	}
 	return systemd.EnableTrustTimer(ctx, configPath)
@@ -353,7 +354,7 @@ func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSes
 // followMove corrects a configuration that takes this node for another one, as after its files were copied from that node.
 func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*config.Config, error) {
 	p := c.Host.Proxmox
-	nodes := hosttrust.ForAdministrator(c).Nodes()
+	nodes := trustfiles.ForAdministrator(c).Nodes()
 	if len(nodes) == 0 || !hostchoice.IsLoopbackURL(p.URL) || !isOtherNode(c, nodes[0].Node) {
 		return c, nil
 	}

@@ -18,19 +18,33 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
+
+// Config connects a Trust to the configuration and its files. All functions are required.
+type Config struct {
+	// Rules returns the rules in force. A Trust never calls it concurrently.
+	Rules func() *Rules
+	// URLs returns host.proxmox.url and host.proxmox.nodes.
+	URLs func() (first string, byNode map[string]string)
+	// Token returns the API token with which trusted nodes are asked about other nodes.
+	Token func() (id string, secret api.Secret, err error)
+	// LoadVouched returns the fingerprints that were saved under this record, by address. It must not return nil.
+	LoadVouched func(under Record) map[string]string
+	// SaveVouched saves the fingerprints that nodes have vouched for.
+	SaveVouched func(under Record, fingerprints map[string]string) error
+	// Log is nil except in the service. Without it, SaveVouched is never called.
+	Log *slog.Logger
+	// Command is what an administrator runs to trust a refused certificate.
+	Command string
+}
 
 // A Trust checks the certificates of a configuration's nodes. It follows changes of the files. Its methods may be called
 // concurrently.
 type Trust struct {
-	conf   *config.Config
-	memory string       // the file with what nodes have vouched for; empty if it doesn't count
-	log    *slog.Logger // only the service has one, and only the service writes the memory
+	cfg Config
 
 	mu        sync.Mutex // guards the fields below; the maps are by address
-	rules     *rules
+	rules     *Rules
 	vouched   map[string]string // fingerprints that replace those of the record
 	confirmed map[string]string // fingerprints that the caller of Confirm answers for
 	refused   map[string][]*x509.Certificate
@@ -39,17 +53,8 @@ type Trust struct {
 	asked  map[string]time.Time // when they were last asked in vain, by address and fingerprint
 }
 
-// New returns the trust of a command that sends the service's credentials.
-func New(c *config.Config) *Trust { return &Trust{conf: c, memory: memoryPath(c)} }
-
-// ForService returns a trust that also remembers across restarts what nodes have vouched for.
-func ForService(c *config.Config, log *slog.Logger) *Trust {
-	return &Trust{conf: c, memory: memoryPath(c), log: log}
-}
-
-// ForAdministrator returns the trust of a command that sends an administrator's password, or writes the record. It ignores
-// the service's memory. Otherwise the service's user could choose the server that gets root's password.
-func ForAdministrator(c *config.Config) *Trust { return &Trust{conf: c} }
+// New returns a Trust. It reads nothing until it is used.
+func New(cfg Config) *Trust { return &Trust{cfg: cfg} }
 
 // An UntrustedError is the refusal of a node's certificate.
 type UntrustedError struct {
@@ -74,14 +79,6 @@ func (e *UntrustedError) Error() string {
 
 // Unwrap returns the cause.
 func (e *UntrustedError) Unwrap() error { return e.Cause }
-
-// Command returns the command that makes writ trust the nodes of a configuration.
-func Command(c *config.Config) string {
-	if c.Source == "" || c.Source == config.PackagedPath {
-		return "sudo writ trust"
-	}
-	return "writ trust --config " + files.ShellQuote(c.Source)
-}
 
 // TLSAt returns the TLS settings for a node's address.
 func (t *Trust) TLSAt(address string) *tls.Config {
@@ -130,31 +127,29 @@ func (t *Trust) known(address string, chain []*x509.Certificate) (Basis, *Untrus
 	basis, err := r.check(n, chain)
 	if err != nil {
 		return "", &UntrustedError{
-			Node: n.Node, Address: address, Fingerprint: shown, Command: Command(t.conf), Follows: r.keys.FollowsRenewals(), Cause: err,
+			Node: n.Node, Address: address, Fingerprint: shown, Command: t.cfg.Command, Follows: r.FollowsRenewals, Cause: err,
 		}
 	}
 	return basis, nil
 }
 
 // refresh returns the rules in force. The caller holds mu.
-func (t *Trust) refresh() *rules {
+func (t *Trust) refresh() *Rules {
 	old := t.rules
+	t.rules = t.cfg.Rules()
 	if old == nil {
-		t.rules = readRules(t.conf.Host.Proxmox, t.conf.SourceVersion).current(t.conf.Source)
 		t.confirmed, t.refused = make(map[string]string), make(map[string][]*x509.Certificate)
-	} else {
-		t.rules = old.current(t.conf.Source)
 	}
-	recordChanged := old != nil && old != t.rules && !reflect.DeepEqual(old.record, t.rules.record)
+	recordChanged := old != nil && old != t.rules && !reflect.DeepEqual(old.Record, t.rules.Record)
 	if old == nil || recordChanged {
-		t.vouched = readMemory(t.memory, t.rules.record)
+		t.vouched = t.cfg.LoadVouched(t.rules.Record)
 	}
 	return t.rules
 }
 
 // node returns what is known about an address. The caller holds mu, and has called refresh.
 func (t *Trust) node(address string) Node {
-	n := t.rules.record.At(address)
+	n := t.rules.Record.At(address)
 	n.Node = cmp.Or(t.configuredName(address), n.Node)
 	n.Fingerprint = cmp.Or(t.vouched[address], n.Fingerprint)
 	return n
@@ -162,7 +157,7 @@ func (t *Trust) node(address string) Node {
 
 // configuredName returns the node that host.proxmox.nodes has at an address, or "".
 func (t *Trust) configuredName(address string) string {
-	nodes := t.conf.Host.Proxmox.Nodes
+	_, nodes := t.cfg.URLs()
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		if AddressOf(nodes[name]) == address {
 			return name
@@ -176,9 +171,9 @@ func (t *Trust) Nodes() []Node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.refresh()
-	p := t.conf.Host.Proxmox
+	first, nodes := t.cfg.URLs()
 	var all []Node
-	for _, url := range append([]string{p.URL}, slices.Sorted(maps.Values(p.Nodes))...) {
+	for _, url := range append([]string{first}, slices.Sorted(maps.Values(nodes))...) {
 		if n := t.node(AddressOf(url)); n.Address != "" && !slices.Contains(all, n) {
 			all = append(all, n)
 		}

@@ -7,14 +7,10 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // FileName is what setup calls the file of host.proxmox.trust_file.
@@ -39,34 +35,6 @@ type Node struct {
 	PublicName string `yaml:"public_name,omitempty"`
 	// Fingerprint pins a certificate that no authority covers.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
-}
-
-// ReadRecord reads a record. A missing file trusts nothing.
-func ReadRecord(path string) (Record, error) {
-	var r Record
-	if _, err := files.ReadYAML(path, &r); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return Record{}, err
-	}
-	return r, nil
-}
-
-const recordHead = "# The certificates that writ accepts from the nodes. writ setup and writ trust keep this file, and the\n" +
-	"# service follows it without a restart. It holds no secret, but its writers choose where credentials go.\n"
-
-// Write replaces the file. Everyone may read it, so that the service can read it without owning it.
-func (r Record) Write(path string) error {
-	text, err := yaml.Dump(r)
-	if err != nil {
-		return err
-	}
-	text = append([]byte(recordHead), text...)
-	if files.Holds(path, string(text)) {
-		return nil
-	}
-	if err := files.Replace(path, text); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o644) //nolint:gosec // it holds no secret
 }
 
 // At returns the entry for an address, which is empty for an unknown one.

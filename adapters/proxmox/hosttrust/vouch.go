@@ -9,11 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 const (
@@ -28,7 +24,7 @@ func (t *Trust) askOthers(refused *UntrustedError) {
 	t.asking.Lock()
 	defer t.asking.Unlock()
 	t.mu.Lock()
-	record, accepted := t.rules.record, t.vouched[refused.Address] == refused.Fingerprint
+	record, accepted := t.rules.Record, t.vouched[refused.Address] == refused.Fingerprint
 	t.mu.Unlock()
 	maps.DeleteFunc(t.asked, func(_ string, at time.Time) bool { return time.Since(at) >= askAgainAfter })
 	question := refused.Address + " " + refused.Fingerprint
@@ -76,8 +72,7 @@ func (t *Trust) Voucher(ctx context.Context, n Node, fingerprint string) string 
 
 // lists reports whether the node at an address lists a fingerprint for another node.
 func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bool {
-	p := t.conf.Host.Proxmox
-	secret, err := p.TokenSecret()
+	tokenID, secret, err := t.cfg.Token()
 	if err != nil {
 		return false
 	}
@@ -90,7 +85,7 @@ func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bo
 		return nil
 	})
 	client, err := api.NewClient(api.Options{
-		BaseURL: "https://" + address, TokenID: p.TokenID, Secret: api.Secret(secret), TLS: trusted, PollTimeout: askWithin, ReadOnly: true,
+		BaseURL: "https://" + address, TokenID: tokenID, Secret: secret, TLS: trusted, PollTimeout: askWithin, ReadOnly: true,
 	})
 	if err != nil {
 		return false
@@ -103,55 +98,22 @@ func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bo
 	})
 }
 
-// A memory is the file in which the service keeps what nodes have vouched for. Without it, a restart would lose the cluster
-// once every node has replaced its certificate.
-type memory struct {
-	// Under is the record from which this trust derives. It ends when an administrator changes the record.
-	Under        Record            `yaml:"under"`
-	Fingerprints map[string]string `yaml:"fingerprints"` // by address
-}
-
-// memoryPath is beside the high-water mark, where every service can write.
-func memoryPath(c *config.Config) string {
-	if c.Store.HighWater == "" {
-		return ""
-	}
-	return c.Store.HighWater + ".vouched"
-}
-
-// readMemory never returns nil. A file that can't be read only means that other nodes are asked again.
-func readMemory(path string, under Record) map[string]string {
-	fingerprints := make(map[string]string)
-	if path == "" || len(under.Nodes) == 0 {
-		return fingerprints
-	}
-	var m memory
-	if _, err := files.ReadYAML(path, &m); err == nil && reflect.DeepEqual(m.Under, under) {
-		maps.Copy(fingerprints, m.Fingerprints)
-	}
-	return fingerprints
-}
-
 // remember replaces the node's pin, so that its old certificate stops counting. The caller holds asking.
 func (t *Trust) remember(under Record, accepted *UntrustedError, voucher string) {
 	t.mu.Lock()
-	if !reflect.DeepEqual(t.refresh().record, under) { // the voucher may have lost its trust meanwhile
+	if !reflect.DeepEqual(t.refresh().Record, under) { // the voucher may have lost its trust meanwhile
 		t.mu.Unlock()
 		return
 	}
 	t.vouched[accepted.Address] = accepted.Fingerprint
-	m := memory{under, maps.Clone(t.vouched)}
+	vouched := maps.Clone(t.vouched)
 	t.mu.Unlock()
-	if t.log == nil {
+	if t.cfg.Log == nil {
 		return
 	}
-	t.log.Info("a node's new certificate is trusted",
+	t.cfg.Log.Info("a node's new certificate is trusted",
 		"node", accepted.Node, "reason", "the node at "+voucher+" lists the fingerprint "+accepted.Fingerprint)
-	text, err := yaml.Dump(m)
-	if err == nil {
-		err = files.Replace(t.memory, text)
-	}
-	if err != nil {
-		t.log.Warn("can't save the node's new certificate; other nodes will be asked again after a restart", "err", err)
+	if err := t.cfg.SaveVouched(under, vouched); err != nil {
+		t.cfg.Log.Warn("can't save the node's new certificate; other nodes will be asked again after a restart", "err", err)
 	}
 }
