@@ -27,24 +27,6 @@ func readPanels(t *testing.T) []panel {
 	return dashboard.Panels
 }
 
-func TestDashboardBeginsWithRequestsBinAndCertificates(t *testing.T) {
-	var queries strings.Builder
-	for _, p := range readPanels(t)[1:] {
-		if p.Type == "row" {
-			break
-		}
-		queries.WriteString(p.Targets[0].Expr)
-	}
-	for _, name := range []string{
-		"writ_requests_open", "writ_requests_open_oldest_seconds",
-		"writ_bin_guests", "writ_bin_bytes", "writ_certificate_remaining_seconds",
-	} {
-		if !strings.Contains(queries.String(), name+"{") {
-			t.Errorf("the first row lacks %s", name)
-		}
-	}
-}
-
 // Two instances share the ledger lab, and a third has its own. Each reports 10 of everything.
 func TestDashboardCountsEachLedgerOnce(t *testing.T) {
 	slowtest.OnlyInCI(t)

@@ -45,7 +45,7 @@ type Recorder struct {
 	waiting []waiting
 	running map[string]bool // calls whose result isn't on record yet; false after the host's answer
 	gap     change.Gap      // not written yet
-	minute  minute
+	window  rateWindow
 	failing bool
 	closing bool
 	start   change.Position // see Start
@@ -157,7 +157,7 @@ func (r *Recorder) miss(lost []waiting) {
 	now, missed := r.opts.Now().UTC(), make(map[string]bool)
 	for _, w := range lost {
 		if w.Kind == change.Denied { // it wasn't passed, so it isn't a gap
-			r.minute.more++
+			r.window.more++
 		}
 		if w.Kind != change.Called {
 			continue

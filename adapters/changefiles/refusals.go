@@ -14,8 +14,8 @@ const (
 	maxSignIns  = 10
 )
 
-// A minute counts refusals from the first one on.
-type minute struct {
+// A rateWindow counts refusals for one minute, which begins with the first refusal.
+type rateWindow struct {
 	began             time.Time
 	refusals, signIns int // with their own lines
 	more              int
@@ -25,7 +25,7 @@ type minute struct {
 func (r *Recorder) Refuse(no change.Refusal) {
 	r.endMinute(false)
 	r.mu.Lock()
-	m := &r.minute
+	m := &r.window
 	if m.began.IsZero() {
 		m.began = r.opts.Now()
 	}
@@ -54,14 +54,14 @@ func (r *Recorder) Refuse(no change.Refusal) {
 // endMinute records the count of a minute that is over, or of any minute if early is set.
 func (r *Recorder) endMinute(early bool) {
 	r.mu.Lock()
-	m := r.minute
+	m := r.window
 	// Abs, because a clock that was set back must not extend the minute.
 	over := early
-	if !early && m != (minute{}) {
+	if !early && m != (rateWindow{}) {
 		over = r.opts.Now().Sub(m.began).Abs() >= time.Minute
 	}
 	if over {
-		r.minute = minute{}
+		r.window = rateWindow{}
 	}
 	r.mu.Unlock()
 	if over && m.more > 0 {

@@ -216,8 +216,8 @@ type streamLock struct {
 
 // lock waits for a stream's lock until ctx ends. A stream and its metadata share a lock.
 func (l *locks) lock(ctx context.Context, stream eventstore.StreamID) (unlock func(), err error) {
-	if of, is := owner(stream); is {
-		stream = of
+	if parent, ok := owner(stream); ok {
+		stream = parent
 	}
 	l.mu.Lock()
 	if l.held == nil {

@@ -91,8 +91,8 @@ func withoutTag(list string) (others []string, had bool) {
 	return others, len(others) < len(all)
 }
 
-// saveOwnTags removes the bin's tag from the tags that a call sets. An outdated page also sends it for a kept guest.
-func saveOwnTags(r *http.Request, c call.Call) {
+// stripBinTag removes the bin's tag from the tags that a call sets. An outdated page also sends it for a kept guest.
+func stripBinTag(r *http.Request, c call.Call) {
 	others, had := withoutTag(c.Params.Get("tags"))
 	if _, one := guestIn(c); had && (one || listsGuests(c)) {
 		c.Params["tags"] = []string{strings.Join(others, ";")}

@@ -128,7 +128,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	saveOwnNotes(r, c)
-	saveOwnTags(r, c)
+	stripBinTag(r, c)
 	g.sendViewerToNode(r, c)
 	if g.keep(w, r, c) || g.refuseLockout(w, r, c) {
 		return

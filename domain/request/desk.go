@@ -125,7 +125,8 @@ func NewDesk(cfg Config) (*Desk, error) {
 		cfg.Guests != nil, cfg.Clock != nil, cfg.Random != nil, cfg.CheckSpace != nil, cfg.Frozen != nil,
 	}
 	if slices.Contains(required, false) {
-		return nil, errors.New("request: store, policies, engine, host, requests, ops, guests, clock, draw, room and frozen are required")
+		return nil, errors.New("request: Store, Policies, Engine, Host, Requests, OnGuest, Guests, Clock, Random, " +
+			"CheckSpace and Frozen are required")
 	}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",

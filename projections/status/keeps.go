@@ -10,7 +10,7 @@ import (
 // A keep usually has two rows: the withdrawn request, which says who kept the guest and why, and the op that removes the marks of
 // the recycle bin. If the request had ended before, the keep only has the latter.
 
-// indexKeep lets a stay in the recycle bin lead to the request whose withdrawal ended it.
+// indexKeep indexes a withdrawn request by the entry in the recycle bin that its withdrawal ended.
 func indexKeep(view *projections.Changes, r *row, at []byte) {
 	if r.SetAside != "" && (r.VoidedBy != "" || op.SaysKept(r.Message)) {
 		view.Set(byKeep+string(r.SetAside), at)

@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// hostCall is for calls that people can approve as they are. Restarted are the running containers of a bulk migration. The
-// gateway adds the caller, the other old values, and a node if the path has none.
+// hostCall is for calls that people can approve as they are. restarted lists the containers that a bulk migration restarts.
+// The gateway adds the caller, the other old values, and a node if the path has none.
 func (m matched) hostCall(restarted ...int) Verdict {
 	form := url.Values{}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {

@@ -37,7 +37,7 @@ var onGuests = map[op.Class]rule{
 		form: map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
 		needs: []need{
 			unprotected, unlocked, stoppedOrForced, idleInHA, noClones,
-			disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive,
+			disksNotShared, disksRemovable, strayDisksBesideOwn, archiveMatches,
 		},
 	},
 	op.SnapshotRollback: {

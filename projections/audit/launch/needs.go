@@ -123,7 +123,7 @@ func notReplicated(in op.Intent, seen op.Observed) []Difference {
 
 // unmetSubject reports a missing archive, snapshot or volume. The needs below ignore it.
 
-func thatArchive(in op.Intent, seen op.Observed) []Difference {
+func archiveMatches(in op.Intent, seen op.Observed) []Difference {
 	if seen.Archive == nil {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (p *replay) standingEvent(rec *eventstore.Recorded) {
 	case standing.TypeFrozen:
 		decoded(rec.Data, func(e standing.Frozen) { p.freezes = append(p.freezes, freeze{began: e}) })
 	case standing.TypeUnfrozen:
-		decoded(rec.Data, p.unfrozen)
+		decoded(rec.Data, p.endFreezes)
 	}
 }
 
@@ -58,8 +58,8 @@ func (p *replay) standingMade(e standing.Made) {
 	}
 }
 
-// unfrozen ends every freeze that lasts: a second freeze replaces the first.
-func (p *replay) unfrozen(e standing.Unfrozen) {
+// endFreezes ends all active freezes, because a second freeze replaces the first.
+func (p *replay) endFreezes(e standing.Unfrozen) {
 	for i := len(p.freezes) - 1; i >= 0 && p.freezes[i].ended == nil; i-- {
 		p.freezes[i].ended = &e
 	}

@@ -98,13 +98,3 @@ func (t Terms) Order(doc gate.PolicyDocument) signedop.StandingOrder {
 	}
 	return s
 }
-
-// String describes the terms in a few lines.
-func (t Terms) String() string {
-	what := "Guests that " + t.Client + " has made and removes"
-	if t.Clicks {
-		what = "Guests that " + t.Client + " removes"
-	}
-	return fmt.Sprintf("%s stay in the recycle bin for %s.\nThen they are destroyed without asking anyone: at most %d a day, for a year.",
-		what, text.DurationInWords(t.Undo), t.PerDay)
-}
