@@ -33,7 +33,6 @@ const (
 // A departure is the reason why a stream ends.
 type departure string
 
-// Why a subscriber left.
 const (
 	connected        departure = ""             // it has not left
 	leftGone         departure = "gone"         // it disconnected

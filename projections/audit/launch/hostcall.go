@@ -10,7 +10,7 @@ import (
 // checks that the announced request is the signed one, and that the old values held. It can't check what the host did, and
 // neither did the service.
 
-// callMismatch is RequestMismatch for a host-call, which may only add the digest of the last look to what was signed.
+// callMismatch is CompareRequest for a host-call, which may only add the digest of the last look to what was signed.
 func callMismatch(in op.Intent, l *op.Launching) op.Obstacle {
 	sent, err := url.ParseQuery(l.Request.Query)
 	if digests := sent["digest"]; len(digests) == 1 && digests[0] == l.Observed.Digest {

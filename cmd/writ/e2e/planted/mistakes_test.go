@@ -115,7 +115,7 @@ var mistakes = []mistake{
 	{
 		is:   "superseded instance launches",
 		cost: "after an hour's pause it sends a request that its successor has settled",
-		in:   "leader.ReasonNotToSend", change: ignoredError("Holds"),
+		in:   "leader.ObstacleToSending", change: ignoredError("Holds"),
 		test: "TestSuccessorFencesFirst",
 	},
 	{
