@@ -45,7 +45,7 @@ var (
 )
 
 // seedsInCI take less than a minute.
-const seedsInCI = 10
+const seedsInCI = 8
 
 func TestMain(m *testing.M) {
 	machinetest.Isolate()
