@@ -55,7 +55,7 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 			mine, up(5000), op.EffectUnknown, "got timeout",
 		},
 		{"killed, as older hosts say it", "unable to read tail (got 0 bytes)", mine, up(5000), op.EffectUnknown, "unable to read tail"},
-		{"the worker wasn't killed", "no such volume group", mine, up(5000), op.EffectNone, "all 2 volumes"},
+		{"the worker wasn't killed", "no such volume group", mine, up(5000), op.EffectNone, "every volume that it had"},
 		{"the task is not listed any more", killed, proxmoxtest.Data("[]"), up(30), op.EffectUnknown, "lists no such task"},
 		{
 			"two tasks, one since the restart", killed,

@@ -85,7 +85,7 @@ func TestProbe(t *testing.T) {
 		residue []string
 		reason  string // part of the reasons, or of the error if want is empty
 	}{
-		{"untouched", nil, "", nil, op.EffectNone, nil, "all 2 volumes"},
+		{"untouched", nil, "", nil, op.EffectNone, nil, "every volume that it had"},
 		{"untouched, and the task failed", nil, "no such volume group", nil, op.EffectNone, nil, sameUnchanged},
 		{"untouched, yet the task ended well", nil, ok, nil, op.EffectUnknown, nil, `ended with "OK"`},
 		{
