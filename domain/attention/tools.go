@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -33,6 +34,36 @@ func OfUnreachableOrders(orders []standing.Shown, clients []Client) (all []Entry
 			Kind: OrderEnds, Subject: "client of " + s.Nonce.Short(), Notify: IfLasting,
 			Text:   "The standing order for " + name + " doesn't apply, because " + why,
 			Remedy: fmt.Sprintf("It applies again if the name changes. To end it: writ standing void %.8s --reason TEXT", string(s.Nonce)),
+		})
+	}
+	return all
+}
+
+// AllowsRemovals reports whether a standing order is active, and lets its client remove guests.
+func AllowsRemovals(s *standing.Shown) bool {
+	return s.State == standing.StateActive && slices.Contains(s.Order.Classes, op.GuestDestroy)
+}
+
+// OfUsedUpOrders lists the standing orders for removals that have reached a limit per period, unless another order takes over. They
+// send no notice, because each further removal sends its own. orders has the newest first.
+func OfUsedUpOrders(orders []standing.Shown) (all []Entry) {
+	usedUp := func(l standing.LimitLeft) bool { return l.Left == 0 }
+	for i := range orders {
+		s, others := &orders[i], orders
+		if s.Order.Undo != "" {
+			others = orders[:i] // it hands no guest to an older order
+		}
+		takesOver := func(o standing.Shown) bool {
+			return AllowsRemovals(&o) && o.Order.HasTargetsOf(s.Order) && !slices.ContainsFunc(o.Limits, usedUp)
+		}
+		at := slices.IndexFunc(s.Limits, usedUp)
+		if at < 0 || s.Limits[at].Per == "" || !AllowsRemovals(s) || slices.ContainsFunc(others, takesOver) {
+			continue
+		}
+		all = append(all, Entry{
+			Kind: Tool, Subject: "limit of " + s.Nonce.Short(), Notify: Elsewhere,
+			Text:   fmt.Sprintf("The standing order for %s has reached its limit of %d within %s", s.Order.Client, s.Limits[at].Ops, s.Limits[at].Per),
+			Remedy: "For now, further removals need an approval. Wait, or sign a standing order with a higher limit",
 		})
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
@@ -50,33 +51,87 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 			all = append(all, attention.OfBlockedTool(name, why, remedy))
 		}
 	}
-	return append(all, attention.OfUnreachableOrders(orders, clients)...)
+	return slices.Concat(all, attention.OfUsedUpOrders(orders), attention.OfUnreachableOrders(orders, clients))
 }
 
-// checkToolCredentials lists the named credentials that the host provably rejects.
-func (s *Service) checkToolCredentials(ctx context.Context) (all []attention.Entry) {
+// toolCredentials returns the credentials of each tool, and the tools whose standing orders let them remove guests. It omits what
+// it can't read, because that has its own entry.
+func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]config.GatewayClient, removes map[string]bool) {
 	file, err := s.opts.Config.ReadGatewayClients()
-	if err != nil || len(file.Clients) == 0 {
+	if err != nil {
+		return nil, nil
+	}
+	tools, removes = make(map[string][]config.GatewayClient), make(map[string]bool)
+	for _, c := range file.Clients {
+		tools[c.Name] = append(tools[c.Name], c)
+	}
+	orders, _, _ := s.StandingDesk.List(ctx)
+	for i := range orders {
+		if name := orders[i].Order.Client; attention.AllowsRemovals(&orders[i]) {
+			removes[name] = true
+			if strings.Contains(name, "@") && name != "root@pam" { // root always exists, and has all privileges
+				tools[name] = []config.GatewayClient{{Credential: name}}
+			}
+		}
+	}
+	return tools, removes
+}
+
+// checkToolCredentials lists the tools that the host provably rejects.
+func (s *Service) checkToolCredentials(ctx context.Context) (all []attention.Entry) {
+	tools, removes := s.toolCredentials(ctx)
+	if len(tools) == 0 {
 		return nil
 	}
 	known := &access.Access{Users: make(map[string]access.User)}
-	_ = access.ReadUsers(ctx, s.Host.Cluster, known) // it only has the users that writ may audit anyway
-	for _, c := range file.Clients {
-		if why := s.checkToolCredential(ctx, c, known.Users); why != nil {
-			all = append(all, attention.OfBlockedTool(c.Name+" ("+c.Credential+")", why,
-				fmt.Sprintf("Correct that in Proxmox VE, or run: sudo writ gateway client remove %s --credential '%s'", c.Name, c.Credential)))
+	unread := access.ReadUsers(ctx, s.Host.Cluster, known)
+	listsAll := sync.OnceValue(func() bool { // the host silently omits the users that writ may not audit
+		held, err := s.Host.Rights(ctx, "/access/groups")
+		return unread == nil && err == nil && held["Sys.Audit"]
+	})
+	for _, name := range slices.Sorted(maps.Keys(tools)) {
+		var accepted []string
+		for _, c := range tools[name] {
+			switch why := s.checkToolCredential(ctx, c, known.Users, listsAll); {
+			case why == nil:
+				accepted = append(accepted, c.Credential)
+			case c.Name == "":
+				all = append(all, attention.OfBlockedTool(name, why, correctOrVoid))
+			default:
+				all = append(all, attention.OfBlockedTool(name+" ("+c.Credential+")", why,
+					fmt.Sprintf("Correct that in Proxmox VE, or run: sudo writ gateway client remove %s --credential '%s'", name, c.Credential)))
+			}
+		}
+		// A tool without such an order may have another job, such as backups, and rightly lack the privilege.
+		if removes[name] && len(accepted) > 0 && !slices.ContainsFunc(accepted, func(id string) bool { return s.mayRemoveGuests(ctx, id) }) {
+			all = append(all, attention.OfBlockedTool(name, errors.New("it lacks the privilege VM.Allocate"), correctOrVoid))
 		}
 	}
 	return all
 }
 
-func (s *Service) checkToolCredential(ctx context.Context, c config.GatewayClient, users map[string]access.User) error {
+const correctOrVoid = "Correct that in Proxmox VE, or void its standing order: see writ standing ls"
+
+// mayRemoveGuests returns false only if the host says that a credential lacks the privilege everywhere.
+func (s *Service) mayRemoveGuests(ctx context.Context, credential string) bool {
+	byPath, err := s.Host.Typed().PermissionsOf(ctx, credential)
+	for _, privileges := range byPath {
+		if _, held := privileges["VM.Allocate"]; held {
+			return true
+		}
+	}
+	return err != nil
+}
+
+func (s *Service) checkToolCredential(ctx context.Context, c config.GatewayClient, users map[string]access.User, listsAll func() bool) error {
 	expired := func(at int64) bool { return at != 0 && at < clock.System{}.Now().Unix() }
 	name, id, isToken := strings.Cut(c.Credential, "!")
 	user, listed := users[name]
 	token, exists := user.Tokens[id]
 	callers := s.gateway.checker.Load()
 	switch {
+	case !listed && listsAll():
+		return errors.New("its user doesn't exist")
 	case listed && (!user.Enabled || expired(user.Expire)):
 		return errors.New("its user is disabled or has expired")
 	case isToken && user.Tokens != nil && (!exists || expired(token.Expire)):

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 func editPolicy(w *servicetest.World, from, to string) {
@@ -43,6 +44,8 @@ func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 		"":                             hide("terraform@pve!tf", "secret"),
 		"rejects the secret":           hide("terraform@pve!tf", "an-old-secret"),
 		"its token is gone":            hide("terraform@pve!gone", ""),
+		"its user doesn't exist":       hide("gone@pve!tf", ""),
+		"its user is disabled":         func(w *servicetest.World) { w.Sim.DisableUser("terraform@pve", true) },
 		"the gateway is off":           func(w *servicetest.World) { w.Conf.Serve.ProxmoxListen = "" },
 		"no role allows guest-destroy": func(w *servicetest.World) { editPolicy(w, "guest-destroy, ", "") },
 		"open_requests_per_caller":     func(w *servicetest.World) { w.Conf.Limits.OpenRequestsPerCaller = 1 },
@@ -55,6 +58,41 @@ func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 				w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
 			}
 			wantListed(w, attention.Tool, want)
+		})
+	}
+}
+
+func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
+	t.Parallel()
+	demote := func(w *servicetest.World) { w.Sim.Grant("/", "terraform@pve", "NoAccess", true) }
+	allow := func(w *servicetest.World) {
+		w.Allow(signedop.On{VMIDs: []string{"911"}}, signedop.Only{}, 1, op.GuestDestroy)
+	}
+	useUp := func(w *servicetest.World) { w.Remove(911) }
+	disable := func(w *servicetest.World) { w.Sim.DisableUser("terraform@pve", true) }
+	name := func(w *servicetest.World) { w.NameClient("backups") }
+	grantOne := func(w *servicetest.World) { w.Sim.Grant("/vms/911", "terraform@pve", "Administrator", false) }
+	hideUsers := func(w *servicetest.World) { w.Sim.Grant("/access", "writ@pve", "NoAccess", true) }
+	type steps []func(*servicetest.World)
+	for title, c := range map[string]struct {
+		steps steps
+		want  string
+	}{
+		"disabled":                 {steps{allow, disable}, "its user is disabled"},
+		"no privilege":             {steps{allow, demote}, "VM.Allocate"},
+		"privilege on one guest":   {steps{allow, demote, grantOne}, ""},
+		"another job":              {steps{name, demote}, ""},
+		"hidden from writ":         {steps{allow, demote, hideUsers}, ""},
+		"limit reached":            {steps{allow, useUp}, "limit of 1 within 1h"},
+		"another order takes over": {steps{allow, useUp, allow}, ""},
+	} {
+		t.Run(title, func(t *testing.T) {
+			w := servicetest.NewSite(t)
+			w.Start()
+			for _, step := range c.steps {
+				step(w)
+			}
+			wantListed(w, attention.Tool, c.want)
 		})
 	}
 }
