@@ -19,6 +19,8 @@ type RoleTerms struct {
 	MaxLifetime time.Duration
 	// Undo is how long the guest must first stay in the recycle bin; 0: it needn't.
 	Undo time.Duration
+	// Backup is what other roles demand for the guest, if a rule for standing orders would waive that.
+	Backup BackupDemand
 }
 
 // RoleFor chooses the role for an op document, by the present facts of the target. If no role fits, the Decision says why;
@@ -105,5 +107,9 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(weakens(a), weakens(b)),
 			cmp.Compare(lacksSigners(a), lacksSigners(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))
 	})
-	return RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}, Decision{}
+	terms := RoleTerms{Role: r.name, MaxLifetime: r.maxLifetime, Undo: undo[r]}
+	if weakens(r) > 0 { // no role has both the most days and the strictest backup
+		terms.Backup = strictest
+	}
+	return terms, Decision{}
 }

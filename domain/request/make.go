@@ -300,6 +300,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		inBin = keeper.TermsOf(p, signedop.Document{
 			Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n,
 		}, facts, spec.In)
+		inBin.BackupDemand = inBin.AtLeast(terms.Backup)
 	}
 	w, err := d.draftWait(ctx, by, spec, in, seen, inBin)
 	if err != nil {

@@ -46,7 +46,9 @@ func TestEndOfStandingOrderHandsNoGuestToAnOlderOne(t *testing.T) {
 }
 
 func TestRuleForAToolWaivesNoBackupOfOtherRemovals(t *testing.T) {
-	for _, c := range []struct{ role, undo string }{{"operator", "1h"}, {"operator", "6h"}, {"operator", "9h"}, {"ci", "6h"}} {
+	for _, c := range []struct{ role, undo string }{
+		{"operator", "1h"}, {"operator", "6h"}, {"operator", "9h"}, {"ci", "1h"}, {"ci", "6h"}, {"ci", "9h"},
+	} {
 		for _, by := range []string{"a request", "another standing order"} {
 			t.Run(c.role+", "+c.undo+", "+by, func(t *testing.T) {
 				inUndoWorld(t, func(t *testing.T, w *world) {
