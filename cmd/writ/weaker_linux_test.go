@@ -42,3 +42,16 @@ func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
 	}
 	s.do("audit verify", 0, "SOUND")
 }
+
+func TestClientRemoveAsksBeforeItRevivesAnOrder(t *testing.T) {
+	s := newLonelySite(t, "--empty-bin", "yes")
+	const add, remove = "gateway client add clicks --credential root@pam", "gateway client remove clicks"
+	s.do(add, 0)
+	screen, code := runAtTerminal(t, writCommand(t, strings.Fields(remove)...), []question{reply("Remove the name anyway?", "n")})
+	if code != 1 || !strings.Contains(screen, "apply again") {
+		t.Fatalf("got exit code %d and\n%s", code, screen)
+	}
+	s.asks(remove, reply("Remove the name anyway?", "y"))
+	s.do(add, 0)
+	s.do(remove, 0, "apply again", "name removed")
+}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -268,6 +269,7 @@ token from the host.`,
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	cmd.Flags().StringVar(&f.credential, "credential", "", "remove this credential alone")
+	cmd.Flags().BoolVarP(&f.cleanup.yes, "yes", "y", false, "do not ask, even if standing orders then apply again")
 	return cmd
 }
 
@@ -276,14 +278,22 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	if err != nil {
 		return err
 	}
+	goes := func(g config.GatewayClient) bool {
+		return g.Name == name && (f.credential == "" || f.credential == g.Credential)
+	}
+	// Scripts aren't asked, because released versions had no --yes.
+	if a.listRevivedOrders(ctx, c, goes) && a.CanAsk() && !f.cleanup.yes {
+		if ok, err := a.Confirm(ctx, "Remove the name anyway?"); !ok {
+			return cmp.Or(err, errors.New("the client keeps its name"))
+		}
+	}
 	removed := []string{}
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		file.Clients = slices.DeleteFunc(file.Clients, func(g config.GatewayClient) bool {
-			goes := g.Name == name && (f.credential == "" || f.credential == g.Credential)
-			if goes {
+			if goes(g) {
 				removed = append(removed, g.Credential)
 			}
-			return goes
+			return goes(g)
 		})
 		if len(removed) == 0 {
 			return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
@@ -293,12 +303,23 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	if err != nil {
 		return err
 	}
-	if service, err := apiclient.Local(c); err == nil {
-		for _, credential := range removed {
-			a.listOrdersOf(ctx, service, credential, "", "Without the name, these standing orders apply again. writ standing void ends them:")
-		}
-	}
 	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: name removed\n", strings.Join(removed, ", "))
 	})
+}
+
+// listRevivedOrders names the standing orders that apply again once some credentials lose their name. It reports whether it found any.
+func (a *app) listRevivedOrders(ctx context.Context, c *config.Config, goes func(config.GatewayClient) bool) (found bool) {
+	const title = "Without the name, these standing orders apply again. writ standing void ends them:"
+	file, unreadable := c.ReadGatewayClients()
+	service, err := apiclient.Local(c)
+	if unreadable != nil || err != nil {
+		return false
+	}
+	for _, g := range file.Clients {
+		if goes(g) && a.listOrdersOf(ctx, service, g.Credential, "", title) {
+			found = true
+		}
+	}
+	return found
 }

@@ -148,13 +148,13 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 // otherOrders introduces a client's orders to the signers of a new one.
 const otherOrders = "The client also has these standing orders. For each guest, the newest one with undo decides:"
 
-// listOrdersOf names a client's standing orders that haven't ended, except one, below a title.
-func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, except op.Nonce, title string) {
+// listOrdersOf names a client's standing orders that haven't ended, except one, below a title. It reports whether it found any.
+func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, except op.Nonce, title string) bool {
 	w := console.SafeWriter{W: a.Err}
 	var list requests.StandingList
 	if err := c.Get(ctx, "/v1/standing", &list); err != nil {
 		fmt.Fprintf(w, "\nCan't check whether %s has other standing orders: %v. See writ standing ls\n", client, err)
-		return
+		return false
 	}
 	others := slices.DeleteFunc(list.StandingOrders, func(s requests.StandingOrder) bool {
 		state := standing.State(s.State)
@@ -164,6 +164,7 @@ func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client stri
 		fmt.Fprintf(w, "\n%s\n", title)
 		standingListText(w, requests.StandingList{StandingOrders: others})
 	}
+	return len(others) > 0
 }
 
 // warnOfOtherOrders names the other orders under which a client's guests still wait. After a renewal, people expect that voiding
