@@ -65,7 +65,7 @@ type Status struct {
 
 	Phase     Phase     `json:"phase" enum:"preparing,waiting,running,stranded,ended" doc:"stranded: the order can't run, and its guest stays until people keep it or request it again."`
 	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,launch,retry,settlement" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown."`
-	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts and the host allows it."`
+	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts. This assumes that the service is working, that the host has no obstacle, and that any demanded backup exists. GET /v1/bin says what holds an overdue guest."`
 	RunsAt    time.Time `json:"runs_at,omitzero" doc:"The earliest time at which a waiting order runs. While approvals are missing, it assumes that they are given now."`
 	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires."`
 	Blocked   bool      `json:"blocked,omitzero" doc:"The waiting order can't run under the policy in force, even with approvals: see why."`

@@ -209,3 +209,8 @@ func TestBinOfAnExportListsDisksThatWereLeftBehind(t *testing.T) {
 	}
 	want(t, 0, "Left behind: tank:vm-105-disk-1", "bin", "--export", writtest.File(t, "export", exportOf(lines...)))
 }
+
+func TestStatusOfThePastNeedsAnOrderAndCannotWait(t *testing.T) {
+	want(t, 2, "need the id", "status", "--export", sample)
+	want(t, 2, "--wait", "status", "3d94c60d", "--export", sample, "--wait", "end")
+}

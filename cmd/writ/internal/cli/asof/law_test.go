@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -30,7 +31,11 @@ type snapshot struct {
 func recordedFacts(t *testing.T, command string, flags ...string) string {
 	t.Helper()
 	var members map[string]any
-	sitetest.NoError(t, json.Unmarshal([]byte(want(t, 0, "", append(strings.Fields("--json "+command), flags...)...)), &members))
+	code, said := writtest.Run(t, commands, append(strings.Fields("--json "+command), flags...)...)
+	if err := json.Unmarshal([]byte(said), &members); err != nil || (code != 0 && members["phase"] == nil) {
+		t.Fatalf("writ %s %s: got exit code %d and\n%s", command, flags, code, said)
+	}
+	members["exit code"] = code
 	for _, name := range []string{"as_of", "moment", "obstacles"} {
 		delete(members, name)
 	}
@@ -72,7 +77,7 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 	nonces := w.FillLedger()
 	shows := []string{"standing show " + nonces[len(nonces)-1][:8], "ops show " + nonces[1][:8], "ops --guest app-207"}
 	for _, n := range nonces[:len(nonces)-1] {
-		shows = append(shows, "requests show "+n[:8])
+		shows = append(shows, "requests show "+n[:8], "status "+n[:8])
 	}
 	moments = append(moments, askService(t, w, shows...))
 

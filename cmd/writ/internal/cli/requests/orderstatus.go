@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -21,8 +23,10 @@ const (
 	untilEnd    = "end"
 )
 
-func checkOrderArgs(args []string, wait string) error {
-	switch {
+func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
+	switch replays := len(console.Given(cmd, "as-of", "export")) > 0; {
+	case replays && (len(args) == 0 || wait != ""):
+		return console.Usagef("--as-of and --export need the id of an order, and can't be combined with --wait")
 	case wait != "" && wait != untilChange && wait != untilEnd:
 		return console.Usagef("--wait %q is not one of %s, %s", wait, untilChange, untilEnd)
 	case len(args) > 1, len(args) == 0 && wait != "":

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
@@ -62,7 +63,7 @@ Exit codes with an id:
   3  it is waiting or running
   5  it has ended without running, or is stranded
   7  it has failed`,
-		Args: func(_ *cobra.Command, args []string) error { return checkOrderArgs(args, wait) },
+		Args: func(cmd *cobra.Command, args []string) error { return checkOrderArgs(cmd, args, wait) },
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
@@ -81,7 +82,7 @@ Exit codes with an id:
 			return console.ExitWith(console.ExitFailed)
 		},
 	}
-	f.Register(cmd)
+	asof.Register(a.Console, cmd, &f, asof.Ops)
 	cmd.Flags().StringVar(&wait, "wait", "", "with an id: wait for the next change, or for the end (change, end)")
 	console.Complete(cmd, "wait", []string{untilChange, untilEnd})
 	return cmd
