@@ -243,7 +243,7 @@ func TestLongerRecycleBinRequestsGuestsAgain(t *testing.T) {
 	key := m.addPerson("ben")
 	m.do("request 105 106 --reason retired", 0)
 	m.do("approve 105 106 --yes --key "+key, 0)
-	m.do("setup --recycle-bin 30d", 2, "will be stranded", "add --yes")
+	m.do("setup --recycle-bin 30d", 2, "will be stranded", `so "Change it`, "add --yes")
 	said, _ := runs(t, "setup", "--recycle-bin", "30d", "--yes", "--request-again", "yes")
 	approve := regexp.MustCompile(`approve \w{8} \w{8}`).FindString(said)
 	if approve == "" || m.inForce().Roles["operator"].Allow[0].Undo != "30d" {

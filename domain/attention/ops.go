@@ -49,6 +49,18 @@ func OfBypassed(destroyed int) []Entry {
 	}}
 }
 
+// OfFailedBypasses counts the destroys without an op that failed in the last week.
+func OfFailedBypasses(failed int) []Entry {
+	if failed == 0 {
+		return nil
+	}
+	return []Entry{{
+		Kind: Bypassed, Subject: "failed", View: "ops", Notify: Elsewhere,
+		Text:   count(failed, "attempt", "attempts") + " to destroy something without approval failed in the last week, perhaps half-way",
+		Remedy: "See writ changes",
+	}}
+}
+
 // OfLeftovers lists the disks that destroys have left behind.
 func OfLeftovers(disks []leftover.Disk) (all []Entry) {
 	for _, d := range disks {

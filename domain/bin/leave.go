@@ -34,7 +34,7 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	}
 	return record(&MarksRemoved{
 		Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero(),
-		Successors: successorsForRecord(l.Successors), AutostartOff: len(l.Successors) > 0 && g.Autostart && !l.Guest.Config.Autostart,
+		Successors: successorsForRecord(l.Successors), AutostartOff: l.barsAutostart() && g.Autostart && !l.Guest.Config.Autostart,
 	})
 }
 
@@ -65,8 +65,7 @@ func (g Guest) removalOf(l Look) (removal, bool) {
 
 	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now
 	peopleMayRelyOnIt := lostLine && !keptByPerson
-	// The next boot would start two guests with one address.
-	getsAutostart := (g.Autostart || l.Autostart) && len(l.Successors) == 0
+	getsAutostart := (g.Autostart || l.Autostart) && !l.barsAutostart()
 	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: getsAutostart && !seen.Config.Autostart}
 	liftsProtection := seen.Protection && !r.leaveProtected
 
@@ -101,7 +100,7 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	switch byNotes := l.Guest.Config.StartedAtBoot; {
 	case r.autostart && !byNotes:
 		s.Params.Autostart = new(true)
-	case len(l.Successors) > 0 && byNotes:
+	case l.barsAutostart() && byNotes:
 		s.Params.Autostart = new(false)
 	}
 	return s, true

@@ -40,6 +40,8 @@ type Look struct {
 	Backup *Backup   // the last search; nil if there was none
 	// Successors are other guests with a MAC or IP address of a guest that is leaving the recycle bin.
 	Successors []op.Successor
+	// Missing is what the storages have lost of such a guest. It is only read if the guest had autostart.
+	Missing []string
 	// Failure is why the op that marks or unmarks the guest, or protects its backup, has just failed.
 	Failure string
 }

@@ -51,12 +51,12 @@ func (n *vmidHistory) intendedGuest(now time.Time) (sighting, []sighting) {
 func (h *History) Judge(found Guest, now time.Time) Meaning {
 	n := h.vmids[found.VMID]
 	if n != nil && !n.disguised.IsZero() {
-		return unproven("%s did not make it, and gave it another identity on %s, so it is unclear which guest is meant",
+		return unproven("%s didn't create this guest, but gave it another identity on %s, so it is unclear which guest is meant",
 			h.Client, formatTime(n.disguised))
 	}
 	unseen := n == nil || (len(n.sightings) == 0 && n.taken.IsZero())
 	if unseen {
-		return Meaning{Verdict: Unproven, Unseen: true, Why: h.Client + " has not read this guest through the gateway before"}
+		return Meaning{Verdict: Unproven, Unseen: true, Why: h.Client + " has never looked at this guest through writ"}
 	}
 	var m sighting
 	var since []sighting
@@ -68,24 +68,24 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	mayBeFound := func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }
 	switch {
 	case m.made != nil && match == op.MatchSame && !op.CompareGuests(m.guest.identity(), found.identity()).OnlyByMACs():
-		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, formatTime(m.made.At))}
+		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s created this guest on %s", h.Client, formatTime(m.made.At))}
 	case !n.taken.IsZero():
-		return unproven("%s did not make it: it wanted to make a guest there on %s, and this number was taken",
+		return unproven("%s didn't create this guest: it tried to create one on %s, but the number was taken",
 			h.Client, formatTime(n.taken))
 	case m.made != nil && match != op.MatchOther:
-		return unproven("%s made a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.made.At))
+		return unproven("%s created a guest with this number on %s, but this may be a different one", h.Client, formatTime(m.made.At))
 	case m.made != nil:
 		return wrong("%s made %s there on %s, and this is %s", h.Client, m.guest, formatTime(m.made.At), found)
 	case match == op.MatchSame, match == op.MatchPerhapsSame:
-		why := fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, formatTime(m.since))
+		why := fmt.Sprintf("%s didn't create this guest, and first saw it on %s", h.Client, formatTime(m.since))
 		return Meaning{Verdict: Means, Shown: m.since, Why: why}
 	case m.guest.isPlaceholder():
-		return unproven("%s wanted to make a guest there on %s, and nothing proves that it is this one",
+		return unproven("%s tried to create a guest with this number on %s, but this may be a different one",
 			h.Client, formatTime(m.since))
 	case match == op.MatchUnknown:
-		return unproven("it is unclear whether %s was shown this one or another", h.Client)
+		return unproven("%s may mean an earlier guest with this number", h.Client)
 	case match != op.MatchOther && slices.ContainsFunc(since, mayBeFound):
-		return unproven("%s was first shown %s there: this one has another name, or is another one", h.Client, m.guest)
+		return unproven("%s knows this number as %s, so the guest was renamed or replaced", h.Client, m.guest)
 	}
 	return wrong("%s was shown %s there, and this is %s", h.Client, m.guest, found)
 }

@@ -73,19 +73,19 @@ func TestJudge(t *testing.T) {
 		own    bool
 		says   string
 	}{
-		"its own":                              {[]client.Event{made(web)}, web, client.Means, true, "made it itself"},
+		"its own":                              {[]client.Event{made(web)}, web, client.Means, true, "created this guest"},
 		"its own, renamed":                     {[]client.Event{made(web)}, vm("www", "aaaa"), client.Means, true, ""},
 		"another one in the place of its own":  {[]client.Event{made(web)}, db, client.Wrong, false, "made web (UUID aaaa) there"},
 		"the same, though it was shown it":     {[]client.Event{made(web), saw(db)}, db, client.Wrong, false, ""},
 		"another one of the same name":         {[]client.Event{made(web)}, vm("web", "bbbb"), client.Wrong, false, ""},
 		"the last one that it made":            {[]client.Event{made(web), made(db)}, db, client.Means, true, ""},
 		"one that it made before":              {[]client.Event{made(web), made(db)}, web, client.Wrong, false, ""},
-		"shown":                                {[]client.Event{saw(web)}, web, client.Means, false, "did not make it"},
+		"shown":                                {[]client.Event{saw(web)}, web, client.Means, false, "didn't create"},
 		"shown after another one":              {[]client.Event{saw(web), saw(db)}, db, client.Wrong, false, ""},
 		"shown in a list":                      {[]client.Event{saw(vm("web", ""))}, web, client.Means, false, ""},
-		"listed under another name, then read": {[]client.Event{saw(vm("old", "")), saw(web)}, web, client.Unproven, false, "another name"},
+		"listed under another name, then read": {[]client.Event{saw(vm("old", "")), saw(web)}, web, client.Unproven, false, "renamed or replaced"},
 		"listed under another name":            {[]client.Event{saw(vm("old", ""))}, web, client.Wrong, false, ""},
-		"never shown":                          {nil, web, client.Unproven, false, "has not read this guest"},
+		"never shown":                          {nil, web, client.Unproven, false, "has never looked"},
 		"met when it wanted the number":        {[]client.Event{saw(web), taken()}, web, client.Unproven, false, "taken"},
 		"taken by its own":                     {[]client.Event{made(web), taken()}, web, client.Means, true, ""},
 		"taken in the place of its own":        {[]client.Event{made(web), taken()}, db, client.Unproven, false, "taken"},

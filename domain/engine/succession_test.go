@@ -356,7 +356,7 @@ func TestUnknownTokenSuspendsUntilLedgerAnswers(t *testing.T) {
 				switch {
 				case taken && (s.Suspended != nil || !s.Leads):
 					t.Errorf("leads: %t, halted: %v", s.Leads, s.Suspended)
-				case !taken && (s.Suspended == nil || strings.Contains(s.Suspended.Error(), "can't be found out yet")):
+				case !taken && (s.Suspended == nil || strings.Contains(s.Suspended.Error(), "can't be checked yet")):
 					t.Errorf("another copy acts; halted: %v", s.Suspended)
 				}
 			})

@@ -348,7 +348,7 @@ var features = append([]Feature{
 		member(op.TypeLaunching, "observed.ha_state"),
 	}},
 	{"pool-member", AfterFourthRelease, "a host-call that adds guests to a pool", clientCalls(`PUT /pools(/[^/]+)?`)},
-	{"kept-with-successor", AfterFifthRelease, "a kept guest whose MAC address another guest has", []mark{
+	{"kept-with-successor", AfterFifthRelease, "a kept guest whose address is in use, or whose autostart stays off", []mark{
 		member(bin.TypeMarksRemoved, "successors"), member(bin.TypeMarksRemoved, "autostart_off"),
 	}},
 	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{

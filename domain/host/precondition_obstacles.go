@@ -175,13 +175,26 @@ func disksElsewhere(in op.Intent, seen op.Observed) string {
 	case d == nil:
 		return ""
 	case len(d.Wrong) > 0:
-		return list(d.Wrong.Strings())
+		return listByCause(d.Wrong)
 	case in.Target.Node != seen.Node && slices.Contains(d.NotAsked, in.Target.Node):
 		return fmt.Sprintf("the guest has moved from node %s to node %s since this was signed, "+
 			"and node %s can't be asked whether its disks have moved too; "+
 			"turn that node on or make its storage usable, or sign again", in.Target.Node, seen.Node, in.Target.Node)
 	}
 	return ""
+}
+
+// listByCause states each cause once, after all the volumes that it affects.
+func listByCause(problems op.VolumeProblems) string {
+	var merged op.VolumeProblems
+	for _, p := range problems {
+		if i := slices.IndexFunc(merged, func(m op.VolumeProblem) bool { return m.Why == p.Why }); i >= 0 {
+			merged[i].Volume += ", " + p.Volume
+		} else {
+			merged = append(merged, p)
+		}
+	}
+	return list(merged.Strings())
 }
 
 // disksLost reports missing volumes that may be on a node that can't be asked, unless the signed plan shows

@@ -494,6 +494,22 @@ func TestKeepListsMissingDisks(t *testing.T) {
 	})
 }
 
+func TestKeepLeavesAutostartOffIfDiskIsLost(t *testing.T) {
+	for missing, wantOn := range map[string]bool{"scsi0 (local-lvm:vm-105-disk-0)": false, "ide2 (local:iso/a.iso)": true} {
+		inBinWorld(t, func(t *testing.T, w *world) {
+			w.host.Change(105, func(g *op.Observed) { g.Config.Autostart = true })
+			r := w.request()
+			w.passHours(3)
+			w.host.Change(105, func(g *op.Observed) { g.Disks = &op.DisksSeen{Missing: []string{missing}} })
+			got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
+			w.passHours(3)
+			if on := w.host.See(105).Config.Autostart; err != nil || on != wantOn || strings.Contains(got.Why, "autostart stays off") == on {
+				t.Errorf("without %s: got autostart %t, %q, %v", missing, on, got.Why, err)
+			}
+		})
+	}
+}
+
 // People may have removed the line because they want the guest, and rely on its protection.
 func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {

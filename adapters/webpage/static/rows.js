@@ -116,7 +116,7 @@ export const outsideRow = o => row({
   sign: 'alert',
   title: targetText(o),
   about: outsideText(o),
-  state: o.upid ? 'Destroyed' : 'Missing',
+  state: o.failed ? 'Failed' : o.upid ? 'Destroyed' : 'Missing',
   small: time(o.time),
 });
 

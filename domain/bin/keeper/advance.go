@@ -42,6 +42,7 @@ type advance struct {
 	terms   bin.Terms // of the policy
 
 	successors         []op.Successor // see bin.Look
+	missing            []string       // see bin.Look
 	searchedSuccessors bool
 	wasQueued          bool
 }
@@ -237,7 +238,7 @@ func (a *advance) gatherService() {
 	l.Wanted = entry.readWanted
 	l.SeenAt = entry.seenAt
 	l.Backup = entry.backup
-	l.Successors = a.successors
+	l.Successors, l.Missing = a.successors, a.missing
 	l.Outage = a.Heartbeat()
 	if !a.guest.IsOwedTime(l.Outage) {
 		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.counted = l.Outage.Until })

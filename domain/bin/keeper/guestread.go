@@ -77,7 +77,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 	if err := a.checkStorages(ctx, seen); err != nil {
 		return err
 	}
-	a.findSuccessors(ctx, seen.Observed)
+	a.findStartObstacles(ctx, seen.Observed)
 	a.look.Guest, a.look.Survey = seen, nil
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.seenAt = seen.At

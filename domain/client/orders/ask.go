@@ -83,7 +83,7 @@ func reason(w opCall, m client.Meaning, why string) string {
 	} else {
 		said = append(said, w.by.Client+request.AskedHost+from, m.Why)
 		if w.in.Class == op.GuestStop || w.in.Class == op.GuestShutdown {
-			said = append(said, "such a program usually stops a guest to destroy it next")
+			said = append(said, "Tools often stop a guest just before they destroy it")
 		}
 	}
 	said = slices.DeleteFunc(append(said, why), func(s string) bool { return s == "" })

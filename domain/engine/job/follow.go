@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -163,7 +164,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			// still be running.
 			break
 		}
-		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+strings.Join(ev.Reasons, "; "), &ev)
+		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+reasonsBesides(said, ev.Reasons), &ev)
 	case op.EffectNone:
 		if in.Finding.NeverStarted {
 			return j.fail(now, op.KindNotExecuted, op.EffectNone,
@@ -180,7 +181,12 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, j.probe())
 		}
 	}
-	return j.indeterminate(said + ", and the host's state does not decide: " + strings.Join(ev.Reasons, "; "))
+	return j.indeterminate(said + ", and the host's state does not decide: " + reasonsBesides(said, ev.Reasons))
+}
+
+// reasonsBesides joins the reasons that a message doesn't begin with already. Probes also quote the task's error.
+func reasonsBesides(said string, reasons []string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(reasons), func(r string) bool { return strings.HasPrefix(said, r) }), "; ")
 }
 
 func (j *Job) taskOutcome() string {

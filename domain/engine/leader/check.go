@@ -64,7 +64,7 @@ func (e *Elector) suspendUnlessSuperseded(epoch uint64, why error) bool {
 		e.cfg.Suspension.resume(MaybeOtherCopy)
 	default:
 		e.cfg.Suspension.Suspend(MaybeOtherCopy,
-			fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
+			fmt.Errorf("%w; another instance may have taken over, but that can't be checked yet: %w", why, err))
 		return false
 	}
 	return true

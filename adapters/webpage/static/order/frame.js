@@ -72,7 +72,7 @@ function losses(signed, words, lost) {
   return element('div', { key: 'lost' },
     element('h3', { class: words.takes && 'lost' }, heading),
     element('ul', { class: 'things' },
-      disks.length > 0 && element('li', {}, count(disks.length, diskWord(signed)) + withSize(disks)),
+      disks.length > 0 && element('li', {}, `${count(disks.length, diskWord(signed))}${withSize(disks)}${diskNames(signed, disks)}`),
       [...rest, ...furtherLosses(signed, words, lost)].map(l => element('li', {}, capital(l)))),
     subject(signed, disks),
     waits && element('p', { class: 'undo' }, 'Undo until then: it waits in the recycle bin.'),
@@ -93,7 +93,7 @@ function furtherLosses({ params, target }, words, lost) {
   const rest = lost.filter(i => !isSaid(i));
   return [...new Set(rest.map(i => i.kind))].map(kind => {
     const names = rest.filter(i => i.kind === kind).map(i => i.name);
-    return `${kinds[kind] ?? kind}: ${listText(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)}`;
+    return `${kinds[kind] ?? kind}: ${shortList(names)}`;
   });
 }
 
@@ -133,6 +133,12 @@ export function lossOfAll(orders) {
   const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
   return counts.length > 0 ? `Lost for good${waits ? ' after the recycle bin' : ''}: ${counts.join(', ')}` : '';
 }
+
+// shortList lists as many names as fit on a phone. The details have all of them.
+const shortList = names => listText(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names);
+
+// diskNames names the disks, unless the order's title already does.
+const diskNames = ({ target }, disks) => disks.every(d => d.name === target.volume) ? '' : `: ${shortList(disks.map(d => d.name))}`;
 
 // A shutdown also names the guest's disks, and takes none away.
 const lostDisks = (signed, words, lost) => disksOf(signed, lost).filter(d => lost.includes(d) || words.losses.includes(`volume ${d.name}`));

@@ -8,7 +8,7 @@ import { byDay, dayText, time } from '../time.js';
 import { capital, countText, fullStop, listText, named, newsText, outcomeOf, targetText, underOrderOf, whyText } from '../words.js';
 
 const day = 86_400_000;
-const spans = { week: 'This week', month: 'This month', year: 'This year', all: 'Any time' };
+const spans = { week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
 const daysOf = { week: 7, month: 30, year: 365 };
 
 // What was put into the recycle bin has a filter among the outcomes.

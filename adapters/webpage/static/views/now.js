@@ -53,6 +53,8 @@ export async function show(place, _params, context) {
     const rows = { yours: requestRows(yours, me), others: requestRows(others, me) };
     const entries = attention?.filter(e => e.kind !== 'outcome') ?? []; // unknown outcomes have fuller rows
     const blocked = entries.some(e => e.level === 'stopped'), problems = entries.filter(e => e.level === 'problem').length;
+    const outside = recovery.destroyed_outside ?? [];
+    const listed = entries.filter(e => e.kind !== 'bypassed' || outside.length === 0); // bypasses have their own section
     const news = newsOf({
       yours: rows.yours.length, unsettled, others: rows.others.length, running: running.length, known: session.by !== 'local',
       partly: Boolean(next),
@@ -69,10 +71,11 @@ export async function show(place, _params, context) {
         may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'),
           element('span', {}, 'Request an operation'))),
       element('div', { class: 'column' },
-        section(blocked && headline !== standstill ? standstill : 'Needs attention', entries.slice(0, lately).map(attentionRow),
-          entries.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${entries.length - lately} more`),
-            element('ul', { class: 'list' }, entries.slice(lately).map(attentionRow)))),
-        section('Destroyed outside writ', (recovery.destroyed_outside ?? []).slice(0, lately).map(outsideRow)),
+        section(blocked && headline !== standstill ? standstill : 'Needs attention', listed.slice(0, lately).map(attentionRow),
+          listed.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${listed.length - lately} more`),
+            element('ul', { class: 'list' }, listed.slice(lately).map(attentionRow)))),
+        section('Destroyed outside writ', outside.slice(0, lately).map(outsideRow),
+          outside.length > lately && element('p', { class: 'more' }, element('a', { href: '#/ops' }, `${outside.length - lately} more`))),
         fresh && steps(session),
         section('Needs your approval', [...unsettled.map(unknownRow), ...rows.yours]),
         section('Running', running.map(runningRow)),

@@ -132,6 +132,8 @@ func TestThePageShowsWhatOthersDestroyed(t *testing.T) {
 	})
 	s.must(err)
 	dave.sees("Destroyed outside writ", "cache-2", "root@pam destroyed it in Proxmox VE.")
+	dave.sees("needs you")
+	dave.seesNo("See writ changes")
 	dave.looks("outside")
 	dave.goes("#/ops")
 	dave.sees("cache-2 was destroyed outside writ", "root@pam destroyed it in Proxmox VE.")

@@ -71,7 +71,8 @@ func TestRequestOnAPhone(t *testing.T) {
 			bob.sees(fmt.Sprintf("Destroy virtual machine %d, shop-frontend-02", c.vmid), "alice requested it", usualReason,
 				"Switched off", "232 GiB", "Approve: destroy", "Decline")
 			bob.needsNoScrolling()
-			bob.seesNo("SHA-256", "UUID", "local-lvm:")
+			bob.sees(fmt.Sprintf("local-lvm:vm-%[1]d-disk-0 and local-lvm:vm-%[1]d-disk-1", c.vmid))
+			bob.seesNo("SHA-256", "UUID")
 			bob.clicks("Show details")
 			bob.sees("SHA-256", "SMBIOS UUID", fmt.Sprintf("local-lvm:vm-%d-disk-1", c.vmid))
 		})

@@ -132,7 +132,7 @@ func TestClientOwnsGuestAfterChangingItsUUID(t *testing.T) {
 	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"); w.Task(a.Text()) != "running" {
 		t.Errorf("got %+v", a)
 	}
-	if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), "made it itself") {
+	if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), "created this guest") {
 		t.Errorf("requests: %+v", open)
 	}
 	w.approveAll()

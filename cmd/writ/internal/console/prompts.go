@@ -24,7 +24,8 @@ func (c *Console) CanAsk() bool {
 // Confirm asks a question. Only "y" and "yes" confirm.
 func (c *Console) Confirm(ctx context.Context, question string) (bool, error) {
 	if !c.CanAsk() {
-		return false, Usagef("standard input is not a terminal, so %q can't be answered: check the output above and add --yes", question)
+		return false, Usagef("standard input is not a terminal, so %q can't be answered: check the output above and add --yes",
+			strings.TrimSpace(question))
 	}
 	fmt.Fprintf(c.Err, "%s [y/N] ", question)
 	line, err := untilInterrupted(ctx, func() (string, error) {

@@ -342,7 +342,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s",
 			listedGuest(g), console.Time(s.SignedAt)))
 	}
-	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)
+	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", and limited by that role's rules", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))
 }
 
@@ -360,7 +360,7 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	fmt.Fprintf(w, "  No removal needs a further approval. Each guest waits in the recycle bin for %s, where people\n"+
 		"  can keep it. Then it is destroyed, and can't be restored.\n\n", text.DurationInWords(s.UndoTime()))
 	describeTerm(w, "In the bin", "up to "+console.Count(mostWaiting(s), "guest", "guests")+" within that time, with all their disks")
-	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: guests that wait outlast the standing order")
+	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: a guest can wait beyond the order's end")
 }
 
 // mostWaiting returns how many removals the limits allow within one undo period.

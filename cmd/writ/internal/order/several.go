@@ -14,10 +14,13 @@ import (
 )
 
 // AllowSeveral makes --qemu and --lxc accept several guests, such as 105,107,110-115. Call it after Register.
-func (f *Flags) AllowSeveral(cmd *cobra.Command) {
-	for name, first := range map[string]*int{"qemu": &f.QEMU, "lxc": &f.LXC} {
+func (f *Flags) AllowSeveral(cmd *cobra.Command) { AllowVMIDLists(cmd, &f.QEMU, &f.LXC, &f.vmids) }
+
+// AllowVMIDLists makes a command's --qemu and --lxc accept lists and ranges. The flag's own variable gets the first VMID.
+func AllowVMIDLists(cmd *cobra.Command, qemu, lxc *int, all *[]int) {
+	for name, first := range map[string]*int{"qemu": qemu, "lxc": lxc} {
 		flag := cmd.Flags().Lookup(name)
-		flag.Value = &guestsFlag{first: first, all: &f.vmids}
+		flag.Value = &guestsFlag{first: first, all: all}
 		flag.Usage += ", or several: 105,107,110-115"
 	}
 }
@@ -38,6 +41,15 @@ func (f *Flags) Intents() ([]op.Intent, error) {
 		next := in.Clone()
 		*next.Target.Guest = f.named[i]
 		all = append(all, next)
+	}
+	return all, nil
+}
+
+// ParseVMIDs parses a list such as 105,107,110-115.
+func ParseVMIDs(text string) ([]int, error) {
+	var all []int
+	if err := (&guestsFlag{first: new(int), all: &all}).Set(text); err != nil {
+		return nil, err
 	}
 	return all, nil
 }

@@ -64,7 +64,14 @@ func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
 			all = append(all, attention.OfProtected(attention.Op{Nonce: g.Nonce, ID: g.OpID, Target: targetName(g.Target, g.Name)}))
 		}
 	}
-	return append(all, attention.OfBypassed(len(queue.Outside))...)
+	failed := 0
+	for _, destroy := range queue.Outside {
+		if destroy.Failed != "" {
+			failed++
+		}
+	}
+	all = append(all, attention.OfBypassed(len(queue.Outside)-failed)...)
+	return append(all, attention.OfFailedBypasses(failed)...)
 }
 
 // targetName names a target as people do, such as web-1 (100).

@@ -54,8 +54,8 @@ func TestOpsNeedAttention(t *testing.T) {
 	wantEntries(t, recoveryEntries(ops.Recovery{
 		Ops:     []ops.RecoveryItem{{Class: "guest-destroy", Target: web, Indeterminate: true}, {}},
 		Fenced:  []ops.FencedGuest{{Target: web, Name: "web-1", LeftToPeople: true}, {}},
-		Outside: []ops.Destroyed{{}},
-	}), "guest-destroy of guest 100 is unknown", "web-1 (100) stays protected", "1 thing was destroyed without approval")
+		Outside: []ops.Destroyed{{}, {Failed: "base volume is still in use"}},
+	}), "guest-destroy of guest 100 is unknown", "web-1 (100) stays protected", "1 thing was destroyed without approval", "1 attempt")
 }
 
 func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {

@@ -153,7 +153,7 @@ func (r Ready) Text(w io.Writer) {
 		fmt.Fprintf(w, "  %-4s %d  %-10s on %s\n", g.Type, g.VMID, g.Name, g.Node)
 	}
 	fmt.Fprintf(w, `
-To let writ act on it:  writ init lab --pvesim %s
+To let writ act on it:  writ init --pvesim %s
 As on a real host:      writ setup, with this url;
                         the password of root@pam is in %s
 To end it:              Ctrl-C, or kill %d

@@ -285,7 +285,13 @@ func (d *drill) checkGone(ctx context.Context, g *guest) error {
 	if err != nil || next.Seen.Found {
 		return err
 	}
-	return failure("the guest is gone, but the storage still lists its disk", strings.Join(g.volumes, ", "))
+	return failure("the guest is gone, but the storage still lists its disk", deletionAdvice(g))
+}
+
+// deletionAdvice names the volumes of a destroyed test guest, and the command that deletes each.
+func deletionAdvice(g *guest) string {
+	return fmt.Sprintf("%s. The task's log says why. Remove that cause, then run on node %s: pvesm free %s",
+		strings.Join(g.volumes, ", "), g.Node, strings.Join(g.volumes, "; pvesm free "))
 }
 
 // tidyUp forgets the guests that are gone, and names those that remain.

@@ -176,6 +176,10 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 			if got := results[c.step]; got.Result != failed || !strings.Contains(got.Why, c.why) {
 				t.Errorf("%s: got %+v\n%s", c.step, got, o.errs)
 			}
+			advice := strings.Join(strings.Fields(o.errs), " ")
+			if c.why == "still lists its disk" && !strings.Contains(advice, "pvesm free "+last.Disks[0]) {
+				t.Errorf("got no command that deletes the disk:\n%s", o.errs)
+			}
 			wantNoNames(t, o.out, strconv.Itoa(last.VMID))
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ func newKeepCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var guest guestFlags
 	var removal removalFlags
+	var vmids []int
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "keep GUEST...",
@@ -42,14 +44,16 @@ Exit codes:
   5  refused, with the reason
   6  it was destroyed outside writ
   8  undecided, or it can't be destroyed any more but still has its marks: keep it again`,
-		Example: "  writ keep web-3\n  writ keep 110 111 112\n  writ keep --removed-by terraform --since 12h",
+		Example: "  writ keep web-3\n  writ keep 105 110-112\n  writ keep --removed-by terraform --since 12h",
 		Args:    order.GuestArgs(math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch selects, err := removal.given(cmd, args); {
 			case err != nil:
 				return err
-			case selects || len(args) > 1:
+			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
 				return a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason)
+			case len(vmids) > 1:
+				return a.keepNumbered(cmd.Context(), f.NamingSudoer(), guest, vmids, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
 				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
 			}
@@ -62,6 +66,7 @@ Exit codes:
 	}
 	f.Register(cmd)
 	guest.register(cmd)
+	order.AllowVMIDLists(cmd, &guest.qemu, &guest.lxc, &vmids)
 	removal.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
 	return cmd

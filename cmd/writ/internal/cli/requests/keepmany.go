@@ -3,9 +3,11 @@ package requests
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,10 +17,19 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
 )
+
+// A keepTarget is a guest to keep, or a name and the reason why no guest was found for it.
+type keepTarget struct {
+	op.Guest
+
+	name string
+	err  error
+}
 
 // removalFlags select guests in the recycle bin by their removal.
 type removalFlags struct{ by, since string }
@@ -58,7 +69,7 @@ func (f *removalFlags) earliest(now time.Time) (time.Time, error) {
 }
 
 // find returns the selected guests, the next to be destroyed first. It warns if the selection may lack some.
-func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest time.Time, warn io.Writer) (guests []op.Guest, _ error) {
+func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest time.Time, warn io.Writer) (guests []keepTarget, _ error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
 		return nil, err
@@ -77,7 +88,7 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 			newest[by] = at
 		}
 		if (f.by == "" || f.by == by) && !at.Before(earliest) {
-			guests = append(guests, op.Guest{Type: op.GuestType(g.Target.Guest.Type), VMID: g.Target.Guest.VMID})
+			guests = append(guests, keepTarget{Guest: op.Guest{Type: op.GuestType(g.Target.Guest.Type), VMID: g.Target.Guest.VMID}})
 		}
 	}
 	switch {
@@ -98,8 +109,7 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 // removerOf returns who has put a guest into the recycle bin. Older services only name the caller of its present request.
 func removerOf(g *requests.RecycledGuest) string { return cmp.Or(g.RemovedBy, g.AskedBy) }
 
-// keepSeveral keeps the guests that the arguments name, or else those that the flags select. It finds all of them first, so that a
-// typo keeps nothing.
+// keepSeveral keeps the guests that the arguments name, or else those that the flags select.
 func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f removalFlags, names []string, reason string) error {
 	earliest, err := f.earliest(a.Now())
 	if err != nil {
@@ -109,7 +119,7 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 	if err != nil {
 		return err
 	}
-	var guests []op.Guest
+	var guests []keepTarget
 	if len(names) > 0 {
 		guests, err = findAllWaiting(ctx, c, names)
 	} else {
@@ -121,41 +131,83 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 	return a.keepAll(ctx, c, guests, reason)
 }
 
-func findAllWaiting(ctx context.Context, c *apiclient.Client, names []string) (guests []op.Guest, _ error) {
+func findAllWaiting(ctx context.Context, c *apiclient.Client, names []string) (guests []keepTarget, _ error) {
 	waiting, err := listWaiting(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
+	for _, name := range expandVMIDLists(names, waiting) {
 		g, err := findAmong(ctx, c, waiting, name)
 		if err != nil {
-			return nil, fmt.Errorf("no guest was kept: %w", err)
-		}
-		if !slices.Contains(guests, g) {
-			guests = append(guests, g)
+			guests = append(guests, keepTarget{name: name, err: err})
+		} else if !slices.ContainsFunc(guests, func(t keepTarget) bool { return t.Guest == g }) {
+			guests = append(guests, keepTarget{Guest: g})
 		}
 	}
 	return guests, nil
 }
 
+func isVMIDList(arg string) bool {
+	vmids, _ := order.ParseVMIDs(arg) // anything else is a name
+	return len(vmids) > 1
+}
+
+// expandVMIDLists replaces an argument such as 110-112 with its numbers, unless a waiting guest has that name.
+func expandVMIDLists(args []string, waiting []order.NamedGuest) (names []string) {
+	for _, arg := range args {
+		vmids, err := order.ParseVMIDs(arg)
+		if err != nil || slices.ContainsFunc(waiting, func(g order.NamedGuest) bool { return g.Name == arg }) {
+			names = append(names, arg)
+			continue
+		}
+		for _, vmid := range vmids {
+			names = append(names, strconv.Itoa(vmid))
+		}
+	}
+	return names
+}
+
+// keepNumbered keeps the guests that --qemu or --lxc lists.
+func (a *app) keepNumbered(ctx context.Context, service apiclient.Flags, f guestFlags, vmids []int, reason string) error {
+	c, first, err := f.open(ctx, service, nil)
+	if err != nil {
+		return err
+	}
+	guests := make([]keepTarget, len(vmids))
+	for i, vmid := range vmids {
+		guests[i].Guest = op.Guest{Type: first.Type, VMID: vmid}
+	}
+	return a.keepAll(ctx, c, guests, reason)
+}
+
+// keep keeps the guest, and reports any error as a failed outcome.
+func (t keepTarget) keep(ctx context.Context, c *apiclient.Client, reason string) (o requestOutcome) {
+	err := t.err
+	if err == nil {
+		if o, err = keepOne(ctx, c, t.Guest, reason); err == nil {
+			return o
+		}
+	}
+	code := console.ExitFailed
+	if errors.As(err, new(*console.UsageError)) {
+		code = console.ExitUsage
+	}
+	return requestOutcome{Failure: apiclient.Failure{Problem: &route.Problem{Reason: route.NotFound, Detail: err.Error()}, Code: code}}
+}
+
 // keepAll keeps guests one after the other. A failure doesn't stop it, because the other guests would be destroyed.
-func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []op.Guest, reason string) error {
+func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTarget, reason string) error {
 	var all outcomes
 	var failed []string
 	for _, g := range guests {
 		if ctx.Err() != nil {
 			return console.ErrInterrupted
 		}
-		o, err := keepOne(ctx, c, g, reason)
-		if err != nil {
-			o = requestOutcome{Failure: apiclient.Failure{
-				Problem: &route.Problem{Reason: route.NotFound, Detail: err.Error()}, Code: console.ExitFailed,
-			}}
-		}
+		o := g.keep(ctx, c, reason)
 		if o.Code != console.ExitOK {
-			failed = append(failed, fmt.Sprint(g.VMID))
+			failed = append(failed, cmp.Or(g.name, strconv.Itoa(g.VMID)))
 		}
-		if o.Request == nil && !a.JSON {
+		if o.Request == nil && g.err == nil && !a.JSON {
 			fmt.Fprintf(a.Out, "%s %d: ", g.Type, g.VMID)
 		}
 		if err := a.addOutcome(&all, o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) }); err != nil {
@@ -172,6 +224,6 @@ func keptSummary(guests int, failed []string) string {
 	if len(failed) > 0 {
 		return fmt.Sprintf("\n%d of %d kept. To try the rest again: writ keep %s", guests-len(failed), guests, strings.Join(failed, " "))
 	}
-	return fmt.Sprintf("\n%s kept. Kept guests stay off: pause the tool that removed them, then use Bulk Start.",
+	return fmt.Sprintf("\n%s kept. Kept guests stay off until you start them. If a tool removed them, pause it first.",
 		console.Count(guests, "guest is", "guests are"))
 }

@@ -46,6 +46,8 @@ func keptIn(out string) string {
 
 func TestKeepTakesSeveralGuests(t *testing.T) {
 	for args, want := range map[string]string{
+		"101-103":                            "101 102 103",
+		"--qemu 100,103-104":                 "100 103 104",
 		"web-1 103 101":                      "101 103",
 		"--removed-by terraform --since 12h": "101 102 104",
 		"--removed-by terraform":             "100 101 102 104",
@@ -61,7 +63,6 @@ func TestKeepTakesSeveralGuests(t *testing.T) {
 func TestKeepOfSeveralNamesTheMistake(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                                "name the guests",
-		"web-1 wbe-2":                     "no guest was kept",
 		"--removed-by terrafrom":          `removed by ansible \(last at 2027-01-06 04:00.*terraform`,
 		"--removed-by ansible --since 1h": "none in the recycle bin matches",
 		"--removed-by= --since 12h":       "--removed-by is empty",
@@ -105,5 +106,12 @@ func TestKeepBySelectionSaysWhatItCouldNotSee(t *testing.T) {
 		if out, _ := keepWith(t, routes, "--removed-by", "ansible"); keptIn(out) != "103" || !strings.Contains(out, want) {
 			t.Errorf("got\n%swant 103 kept, and %q", out, want)
 		}
+	}
+}
+
+func TestKeepGoesOnAfterMisspeltName(t *testing.T) {
+	out, code := keepWith(t, morningRoutes(), "web-1", "wbe-2", "web-3")
+	if code != console.ExitFailed || keptIn(out) != "101 103" || !strings.Contains(out, `"wbe-2" isn't in the recycle bin`) {
+		t.Errorf("got %d and\n%s", code, out)
 	}
 }

@@ -32,9 +32,9 @@ certificate that phones trust, it shows a QR code for your passkey.
 Run it again to change an answer, or to renew the standing order for your clicks. With a flag such as
 --recycle-bin it only changes that, and only needs the password to change the host.
 
-Every question has a flag. With --yes or without a terminal, it asks nothing more, signs nothing
-without --empty-bin, and opens no port without a flag for it. If no flag answers a question, a new
-policy has no recycle bin, and you start the service yourself.
+Every question has a flag. In a script, add --yes, or setup only shows its changes. It then asks
+nothing, signs nothing without --empty-bin, and opens no port without a flag for it. If no flag
+answers a question, a new policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
 users, tokens, roles, and the virtual machine for the first request if it is unchanged. Guests in the

@@ -125,8 +125,8 @@ func (r keygenResult) text(w io.Writer) {
 	if !r.Encrypted {
 		protection = "NOT encrypted: anyone who can read the file can sign"
 	}
-	fmt.Fprintf(w, "Private key  %s (%s)\nPublic key   %s\nFingerprint  %s\n\n%s\n\n",
-		r.Private, protection, r.PublicFile, r.Fingerprint, r.Public)
+	fmt.Fprintf(w, "Private key  %s (%s)\nPublic key   %s\nFingerprint  %s\n\n",
+		r.Private, protection, r.PublicFile, r.Fingerprint)
 	fmt.Fprintf(w, "For the policy file (writ init --key puts it into a new one). "+
 		"Check the fingerprint\nwith its owner before anyone signs:\n\n%s", r.Policy)
 }
