@@ -1,6 +1,6 @@
 # writ in containers. Requires Docker Compose 2.24.
 #
-#   docker compose --profile demo up       a simulated cluster, and links that sign in to it
+#   docker compose up       the database and writ, on a simulated cluster until you set up a host
 #
 # For your own host, see docs/containers.md. Without --profile, .env selects the profile: at first database.
 #
@@ -72,6 +72,9 @@ x-kurrentdb: &kurrentdb
       KURRENTDB_DEFAULT_ADMIN_PASSWORD="$$(cat /run/secrets/eventstore-admin-password)"
       KURRENTDB_DEFAULT_OPS_PASSWORD="$$(head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n')"
       export KURRENTDB_DEFAULT_ADMIN_PASSWORD KURRENTDB_DEFAULT_OPS_PASSWORD
+      kind="$$(cat /run/secrets/kind 2>/dev/null || echo manual)"
+      if [ "$$kind" != manual ]; then export KURRENTDB_RUN_PROJECTIONS=System KURRENTDB_START_STANDARD_PROJECTIONS=true; fi
+      if [ "$$kind" = simulated ]; then export KURRENTDB_DB=/var/lib/simulator; fi
       exec /opt/kurrentdb/KurrentDB
   stop_grace_period: 60s
   healthcheck:
@@ -156,31 +159,58 @@ services:
 
   # --- profile database: a single node ----------------------------------------------------
 
+  # Compose can't mount files that a new clone lacks. So this service puts the secrets into volumes: copies of those in the
+  # clone, or new ones. It runs as root, because only their owner can enter the folders that it reads.
+  prepare:
+    <<: *owner
+    profiles: [database, setup]
+    healthcheck: {disable: true}
+    tmpfs: [/var/lib/kurrentdb, /var/log/kurrentdb] # otherwise each run leaves two unnamed volumes
+    working_dir: /mnt
+    entrypoint:
+      - /bin/sh
+      - -ec
+      - |
+        sh clone/packaging/compose-prepare.sh
+        chown 65532:65532 simulator
+        chown 1001:1001 simulator-data
+    environment: &choice # when it changes, Compose replaces the containers that have it
+      SIMULATOR: ${SIMULATOR:-yes}
+    volumes:
+      - {type: bind, source: ., target: /mnt/clone, read_only: true}
+      - home:/mnt/home:ro
+      - writ:/mnt/writ:ro
+      - writ-cluster:/mnt/writ-cluster:ro
+      - eventstore-data:/mnt/eventstore-data:ro
+      - simulator:/mnt/simulator
+      - simulator-data:/mnt/simulator-data
+      - generated-secrets:/mnt/generated-secrets
+      - eventstore-secrets:/mnt/eventstore-secrets
+      - writ-secrets:/mnt/writ-secrets
+
   eventstore:
     <<: *kurrentdb
     profiles: [database, setup]
     hostname: eventstore
     depends_on:
+      prepare: {condition: service_completed_successfully}
       eventstore-owner: {condition: service_completed_successfully}
     networks: [ledger]
     environment:
-      <<: *kurrentdb-environment
+      <<: [*kurrentdb-environment, *choice]
       KURRENTDB_CLUSTER_SIZE: "1"
       KURRENTDB_NODE_HOST_ADVERTISE_AS: eventstore
-    configs:
-      - {source: ca.crt, target: /run/tls/ca/ca.crt}
-      - {source: eventstore.crt, target: /run/tls/node.crt}
-    secrets:
-      - eventstore-admin-password
-      - {source: eventstore.key, target: /run/secrets/node.key}
-    volumes: &eventstore-volumes
+    volumes:
       - eventstore-data:/var/lib/kurrentdb
       - eventstore-log:/var/log/kurrentdb
+      - simulator-data:/var/lib/simulator
+      - eventstore-secrets:/run/secrets
+      - eventstore-secrets:/run/tls
 
   eventstore-owner:
     <<: *owner
     profiles: [database, setup]
-    volumes: *eventstore-volumes
+    volumes: ["eventstore-data:/var/lib/kurrentdb", "eventstore-log:/var/log/kurrentdb"]
 
   writ:
     <<: *serve
@@ -189,19 +219,25 @@ services:
     depends_on:
       eventstore: {condition: service_healthy}
     networks: [ledger, site]
-    ports: ["127.0.0.1:7420:7420"]
+    ports: ["127.0.0.1:7420:7420", "127.0.0.1:7423:7423", "127.0.0.1:7424:7424"]
     env_file: [{path: writ.env, required: false}]
-    environment: *serve-environment
-    configs: &serve-configs
-      - {source: ca.crt, target: /run/tls/ca.crt}
-      - {source: writ.crt, target: /run/tls/writ.crt}
-    secrets: &serve-secrets
-      - eventstore-admin-password
-      - writ.key
-      - proxmox-token-secret
-      - proxmox-password
+    environment:
+      <<: [*serve-environment, *choice]
+      # For stacks with generated secrets: see cmd/writ/internal/stack.
+      STACK_SECRETS: /run/secrets
+      STACK_DATABASE: eventstore:2113
+      STACK_PAGE_URL: ${PAGE_URL:-http://localhost:7420}
+      STACK_SUBSCRIBERS: localhost:7423
+      STACK_SUBSCRIBERS_LISTEN: 0.0.0.0:7423
+      STACK_GATEWAY_URL: ${GATEWAY_URL:-http://localhost:7424}
+      STACK_GATEWAY_LISTEN: 0.0.0.0:7424
+      STACK_SIMULATOR: /var/lib/simulator
+      STACK_SIMULATOR_LISTEN: 127.0.0.1:7425
     volumes:
       - writ:/var/lib/writ
+      - simulator:/var/lib/simulator
+      - writ-secrets:/run/secrets
+      - writ-secrets:/run/tls
       - *site
 
   init:
@@ -317,8 +353,10 @@ services:
     ports: ["127.0.0.1:7422:7420"]
     env_file: [{path: writ.env, required: false}]
     environment: *serve-environment
-    configs: *serve-configs
-    secrets: *serve-secrets
+    configs:
+      - {source: ca.crt, target: /run/tls/ca.crt}
+      - {source: writ.crt, target: /run/tls/writ.crt}
+    secrets: [eventstore-admin-password, writ.key, proxmox-token-secret, proxmox-password]
     volumes:
       - writ-cluster:/var/lib/writ
       - *site
@@ -405,6 +443,11 @@ volumes:
   writ: {}
   writ-cluster: {}
   writ-sim: {}
+  simulator: {}
+  simulator-data: {}
+  generated-secrets: {}
+  eventstore-secrets: {}
+  writ-secrets: {}
   # In memory, because the credentials are only valid until the simulated cluster ends.
   pvesim:
     driver: local
@@ -412,7 +455,6 @@ volumes:
 
 configs:
   ca.crt: {file: secrets/ca.crt}
-  eventstore.crt: {file: secrets/eventstore.crt}
   node1.crt: {file: secrets/node1.crt}
   node2.crt: {file: secrets/node2.crt}
   node3.crt: {file: secrets/node3.crt}
@@ -423,7 +465,6 @@ secrets:
     file: secrets/eventstore-admin-password
     # Compose has no other way to give a hint. It warns: "secret file NAME does not exist".
     name: secrets/eventstore-admin-password (first choose a profile and set it up as docs/containers.md says)
-  eventstore.key: {file: secrets/eventstore.key}
   node1.key: {file: secrets/node1.key}
   node2.key: {file: secrets/node2.key}
   node3.key: {file: secrets/node3.key}

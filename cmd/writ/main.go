@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/stack"
 )
 
 // run is the program without its process, for tests.
@@ -63,5 +64,6 @@ func main() {
 		<-ctx.Done()
 		stop()
 	}()
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	c := &console.Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Now: time.Now}
+	os.Exit(stack.Run(ctx, c, os.Args[1:], run))
 }

@@ -10,12 +10,12 @@
 # all, because inside of the containers other users read them, to whom compose
 # shows single files and never the folder.
 #
-# ca.key signs certificates that all of these servers trust. No container gets it:
+# ca.key signs certificates that all of these servers trust. No server gets it:
 # move it off this machine.
 set -eu
 
 dir=${1:-secrets}
-days=825
+days=${DAYS:-825}
 
 if [ -e "$dir" ]; then
   echo "$dir is there already: remove it yourself if it is no longer needed" >&2

@@ -186,8 +186,9 @@ func ownerWarnings(c *config.Config, owner string) []string {
 	if owner == "" || policy == nil {
 		return nil
 	}
-	if warning := policy.Document().WarnAboutRequester(owner); warning != nil {
-		return []string{"the caller's owner: " + op.WithoutField(warning).Error()}
+	if policy.Document().WarnAboutRequester(owner) != nil {
+		return []string{fmt.Sprintf("the caller's owner: %q is not among the policy's people. If you mean one of them, "+
+			"create the token with their name as the policy spells it. Otherwise they can approve their own requests", owner)}
 	}
 	return nil
 }

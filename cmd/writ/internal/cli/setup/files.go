@@ -58,7 +58,11 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 			return err
 		}
 	}
-	wanted := initFlags{agent: "lab", url: url, within: f.within, keepsLedger: true}
+	preset := config.Default() // the environment may name a database for the ledger
+	if _, err := preset.ApplyEnviron(os.Environ()); err != nil {
+		return err
+	}
+	wanted := initFlags{agent: "lab", url: url, within: f.within, keepsLedger: true, db: preset.Store.EventStoreDB}
 	if m, err = a.initialize(ctx, filepath.Dir(f.config), wanted); err != nil {
 		return err
 	}

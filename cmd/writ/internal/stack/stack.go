@@ -1,0 +1,152 @@
+// Package stack adapts commands to the default stack of docker-compose.yml.
+//
+// Compose gives the service writ the same settings in every clone: those of an installation that was set up by hand.
+// packaging/compose-prepare.sh decides what kind of stack a clone has, and this package replaces the settings that differ.
+package stack
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// The kinds of stack, as packaging/compose-prepare.sh names them.
+const (
+	manual    = "manual"    // its owner keeps the secrets and settings in the clone
+	simulated = "simulated" // it has no host yet
+	guided    = "guided"    // writ setup connects it to a real host
+)
+
+const stepsToRealHost = `  echo SIMULATOR=no >>.env
+  docker compose run --rm writ setup
+  docker compose up -d --wait`
+
+// A Runner runs a command of writ, and returns its exit code.
+type Runner func(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int
+
+type stack struct {
+	*console.Console
+
+	runner  Runner
+	secrets string // the folder that the service prepare has filled
+	kind    string
+}
+
+// Run runs a command, and returns its exit code. Outside of the default stack, it only calls the runner.
+func Run(ctx context.Context, c *console.Console, args []string, runner Runner) int {
+	s := &stack{Console: c, runner: runner, secrets: os.Getenv("STACK_SECRETS")}
+	if s.secrets == "" {
+		return runner(ctx, args, c.In, c.Out, c.Err)
+	}
+	if err := s.dispatch(ctx, args); err != nil {
+		return c.End(err)
+	}
+	return console.ExitOK
+}
+
+func (s *stack) dispatch(ctx context.Context, args []string) error {
+	kind, err := files.ReadToken(filepath.Join(s.secrets, "kind"))
+	if err != nil {
+		return fmt.Errorf("%w\nThis container has no secrets yet. Run: docker compose run --rm prepare", err)
+	}
+	s.kind = string(kind)
+	at := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
+	if s.kind == manual || at < 0 || slices.Contains(args, "--help") {
+		return s.run(ctx, s.Out, args...)
+	}
+	if err := s.setEnvironment(); err != nil {
+		return err
+	}
+	switch args[at] {
+	case "serve":
+		return s.serve(ctx, args)
+	case "healthcheck":
+		args = []string{"healthcheck", "--url=http://" + strings.Replace(os.Getenv("WRIT_LISTEN"), "0.0.0.0", "127.0.0.1", 1)}
+	case "setup":
+		if s.kind == simulated {
+			return errors.New("this ledger belongs to the simulator. To set up a real host with a new ledger, run:\n" + stepsToRealHost)
+		}
+		args = slices.Insert(args, at+1, "--start=docker compose up -d --wait")
+	}
+	if s.kind == simulated {
+		s.Say("This cluster is simulated.")
+	}
+	return s.run(ctx, s.Out, args...)
+}
+
+func (s *stack) run(ctx context.Context, out io.Writer, args ...string) error {
+	if code := s.runner(ctx, args, s.In, out, s.Err); code != console.ExitOK {
+		return console.ExitWith(code)
+	}
+	return nil
+}
+
+// database returns the connection to the ledger. Each kind has a password file of its own, so a simulator that is still running
+// during writ setup can't sign in to the real host's database.
+func (s *stack) database() config.EventStoreDB {
+	return config.EventStoreDB{
+		Connection: "kurrentdb://" + os.Getenv("STACK_DATABASE") + "?tlsCAFile=" + filepath.Join(s.secrets, "ca.crt"),
+		Username:   "admin", PasswordFile: filepath.Join(s.secrets, s.kind+"-password"),
+	}
+}
+
+// setEnvironment leaves the policy and the host's secrets to writ.yaml. Page and gateway use plain HTTP, because their ports are
+// only published on loopback.
+func (s *stack) setEnvironment() (err error) {
+	for _, key := range []string{
+		"POLICY_PATH", "HOST_PROXMOX_TOKEN_SECRET_FILE", "HOST_PROXMOX_PASSWORD_FILE", "TLS_CERT_FILE", "TLS_KEY_FILE",
+	} {
+		err = errors.Join(err, os.Unsetenv(config.EnvPrefix+key))
+	}
+	db := s.database()
+	for key, value := range map[string]string{
+		"SERVE_URL": os.Getenv("STACK_PAGE_URL"), "HOST_PROXMOX_WEB_URL": os.Getenv("STACK_GATEWAY_URL"),
+		"SERVE_PROXMOX_LISTEN": os.Getenv("STACK_GATEWAY_LISTEN"), "SERVE_PROXMOX_PLAIN": "true",
+		"STORE_EVENTSTOREDB_CONNECTION": db.Connection, "STORE_EVENTSTOREDB_USERNAME": db.Username,
+		"STORE_EVENTSTOREDB_PASSWORD_FILE": db.PasswordFile,
+	} {
+		err = errors.Join(err, os.Setenv(config.EnvPrefix+key, cmp.Or(os.Getenv(config.EnvPrefix+key), value)))
+	}
+	if err != nil || s.kind != simulated {
+		return err
+	}
+	return enterSimulator()
+}
+
+func (s *stack) serve(ctx context.Context, args []string) error {
+	if s.kind == guided && files.Missing(config.DefaultPath()) {
+		return errors.New("no host is set up yet. Run: docker compose run --rm writ setup")
+	}
+	listener, err := forward(ctx, os.Getenv("STACK_SUBSCRIBERS_LISTEN"), os.Getenv("STACK_DATABASE"))
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	if s.kind == simulated {
+		return s.serveSimulator(ctx, args)
+	}
+	s.printAddresses(url.UserPassword("USER", "PASSWORD")) // the password of a real ledger stays out of the log
+	s.Say("For USER and PASSWORD, see docs/containers.md.\nTo approve on the page: docker compose exec writ writ invite YOUR-NAME\n")
+	return s.run(ctx, s.Out, args...)
+}
+
+func (s *stack) printAddresses(subscriber *url.Userinfo) {
+	s.Say(`
+  page         %s
+  gateway      %s
+  subscribers  esdb://%s@%s?tls=true&tlsCAFile=writ-ca.crt
+
+Subscribers need this file: docker compose cp writ:/run/tls/ca.crt writ-ca.crt`,
+		os.Getenv("WRIT_SERVE_URL"), os.Getenv("WRIT_HOST_PROXMOX_WEB_URL"), subscriber, os.Getenv("STACK_SUBSCRIBERS"))
+}

@@ -1,0 +1,87 @@
+#!/bin/sh
+# The service prepare of docker-compose.yml. It decides what kind of stack this clone has, and gives writ and the database their
+# secrets. It runs in the folder in which the clone and the volumes are mounted.
+#
+#   manual     set up by hand, with secrets, site and writ.env in the clone
+#   guided     for a real host, with generated secrets and writ setup
+#   simulated  has no host yet
+set -eu
+umask 022
+
+fail() {
+  printf '%s\n' "$@" >&2
+  exit 1
+}
+
+# in_use FOLDER succeeds unless the folder is known to have no visible files.
+in_use() {
+  entries=$(ls "$1") || return 0
+  [ -n "$entries" ]
+}
+
+case ${SIMULATOR:-yes} in
+yes) kind=simulated ;;
+no) kind=guided ;;
+*) fail "SIMULATOR is \"$SIMULATOR\". Set it to no for a real host, or remove it from .env." ;;
+esac
+
+# Any trace of an installation rules the simulator out, whatever .env says.
+found=
+for name in secrets writ.env; do
+  if [ -e "clone/$name" ] || [ -L "clone/$name" ]; then found="./$name"; fi
+done
+if in_use clone/site; then found=./site; fi
+for name in home writ-cluster eventstore-data writ; do
+  if in_use "$name"; then found="the volume $name"; fi
+done
+if [ -d generated-secrets/guided ]; then
+  kind=guided found='the volume generated-secrets'
+elif [ -n "$found" ]; then
+  kind=manual
+elif [ $kind = simulated ] && { in_use simulator || in_use simulator-data; }; then
+  found='the volumes simulator and simulator-data'
+fi
+
+from=generated-secrets/$kind
+for_writ=ca.crt
+if [ $kind = manual ]; then
+  from=clone/secrets
+  for_writ='ca.crt writ.crt writ.key eventstore-admin-password proxmox-token-secret proxmox-password'
+elif [ -z "$found" ] && [ ! -d $from ]; then
+  # The folder gets its name last, so an interrupted run leaves no partial set of secrets.
+  rm -rf $from.new
+  DAYS=3650 sh clone/docs/examples/compose-secrets.sh $from.new >/dev/null
+  rm -f $from.new/ca.key $from.new/node* $from.new/writ.* $from.new/proxmox-*
+  sync $from.new/*
+  mv $from.new $from
+fi
+
+for name in eventstore-admin-password eventstore.crt eventstore.key $for_writ; do
+  [ -f "$from/$name" ] || fail "${from#clone/}/$name is missing." \
+    "There is an installation in ${found:-the volume generated-secrets}, so no new secrets are made." \
+    'Restore the file, or select the profile of that installation: see docs/containers.md.'
+done
+
+# give NAME TARGET replaces the target atomically, because its container may be running.
+give() {
+  cat "$from/$1" >"$2.new"
+  mv -f "$2.new" "$2"
+}
+
+mkdir -p eventstore-secrets/ca
+give ca.crt eventstore-secrets/ca/ca.crt
+give eventstore.crt eventstore-secrets/node.crt
+give eventstore.key eventstore-secrets/node.key
+give eventstore-admin-password eventstore-secrets/eventstore-admin-password
+for name in $for_writ; do give "$name" "writ-secrets/$name"; done
+if [ $kind != manual ]; then give eventstore-admin-password writ-secrets/$kind-password; fi
+for name in eventstore-secrets writ-secrets; do
+  echo $kind >$name/kind.new
+  mv -f $name/kind.new $name/kind
+done
+
+case $kind in
+manual) echo 'Using the secrets in ./secrets.' ;;
+guided) echo 'Using the generated secrets for a real host.' ;;
+simulated) echo 'No host is set up, so this stack uses a SIMULATED cluster.' ;;
+esac
