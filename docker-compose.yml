@@ -55,9 +55,6 @@ x-site: &site
 
 # The database is KurrentDB, until 2025 EventStoreDB. Its long-term release 26.0 is supported until
 # 2028. From 26.2 on, clusters need a paid licence.
-#
-# To upgrade from EventStoreDB 24.10, first back up the database. Then start one node at a time, the
-# followers first (docs/containers.md#upgrading-the-database).
 x-kurrentdb: &kurrentdb
   <<: *confined
   image: &kurrentdb-image docker.kurrent.io/kurrent-lts/kurrentdb:26.0.3

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -31,9 +32,11 @@ type stage struct {
 	uses  []func(url string) // of a service while it is running
 	// gateway is the URL of the gateway of the service that was started last.
 	gateway string
+	log     *lockedBuffer // of the same service
 }
 
-func newStage(t *testing.T) *stage {
+// newClone returns a stage on which nothing is set up.
+func newClone(t *testing.T) *stage {
 	t.Helper()
 	self, err := os.Executable()
 	must(t, err)
@@ -41,10 +44,20 @@ func newStage(t *testing.T) *stage {
 	s.file, _ = readCompose(t)
 	s.program = filepath.Join(s.dir, "writ") // under this name the test program is writ
 	must(t, os.Symlink(self, s.program))
+	for _, name := range []string{"site/.gitkeep", "packaging/compose-prepare.sh", "docs/examples/compose-secrets.sh"} {
+		must(t, os.MkdirAll(filepath.Dir(s.path(name)), 0o700))
+		s.copy(filepath.Join(repository, name), name)
+	}
+	return s
+}
+
+// newStage returns a stage with secrets and a policy that were made by hand.
+func newStage(t *testing.T) *stage {
+	t.Helper()
+	s := newClone(t)
 	secrets := makeSecrets(t)
 	checkSecrets(t, secrets)
 	must(t, os.Rename(secrets, s.path("secrets")))
-	must(t, os.Mkdir(s.path("site"), 0o700))
 	s.copy("internal/cli/setup/init_policy.yaml", "site/policy.yaml")
 	return s
 }
@@ -129,7 +142,7 @@ func (s *stage) start(name string, environ ...string) (url string, stop func()) 
 	s.t.Helper()
 	cmd := s.command(name, append([]string{"--json"}, s.file.Services[name].Command...), environ...)
 	var log lockedBuffer
-	cmd.Stderr = &log
+	cmd.Stderr, s.log = &log, &log
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -275,7 +288,13 @@ func TestWithComposeServices(t *testing.T) {
 
 	t.Run("profile sim", func(t *testing.T) {
 		s := s.within(t)
-		s.run("init-sim", s.file.Services["init-sim"].Command)
+		for _, m := range regexp.MustCompile(`run --rm init-sim (.*)`).FindAllStringSubmatch(containersPage(t), -1) {
+			s.run("init-sim", strings.Fields(m[1]))
+		}
+		s.copy(s.path("volumes/writ-sim/policy.yaml"), "site/policy.yaml")
+		if !strings.Contains(read(t, s.path("site/policy.yaml")), "holders: [alice]\n    quorum: 1") {
+			t.Error("no one can approve")
+		}
 		if said := s.run("writ-sim", []string{"token", "create", "me", "--web"}); !strings.Contains(said, "http://localhost:7421/") {
 			t.Errorf("there is no link to the web page:\n%s", said)
 		}
@@ -412,6 +431,7 @@ func (s *stage) firstSteps(name, host string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	s.mustPrepare("manual")
 	said, _ := s.command(name, []string{"doctor"}, site...).CombinedOutput()
 	for _, command := range []string{"pveum role add Writ-", "pveum user token add writ@pve look-", "pveum passwd writ-"} {
 		if !strings.Contains(string(said), command) {
@@ -421,6 +441,7 @@ func (s *stage) firstSteps(name, host string) {
 	if err := os.WriteFile(secret, known, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
+	s.mustPrepare("manual")
 	if said := s.run(name, []string{"token", "create", "me", "--web"}, site...); !strings.Contains(said, "https://localhost:7420/") {
 		s.t.Errorf("%s: there is no link to the web page:\n%s", name, said)
 	}

@@ -92,7 +92,7 @@ func TestComposeUpgradesDatabase(t *testing.T) {
 	c, _ := readCompose(t)
 	nodes := 0
 	for name, s := range c.Services {
-		if !strings.Contains(s.Image, "/kurrentdb:") || strings.HasSuffix(name, "-owner") {
+		if !strings.Contains(s.Image, "/kurrentdb:") || s.Restart == "no" {
 			continue
 		}
 		nodes++
@@ -103,7 +103,7 @@ func TestComposeUpgradesDatabase(t *testing.T) {
 			t.Errorf("%s: secondary indexes are on, so copied files are no safe backup", name)
 		}
 		old := []composeMount{{Source: name + "-data", Target: "/var/lib/kurrentdb"}, {Source: name + "-log", Target: "/var/log/kurrentdb"}}
-		if !slices.Equal(s.Volumes, old) || s.Hostname != name {
+		if !slices.Equal(s.Volumes[:2], old) || s.Hostname != name {
 			t.Errorf("%s: host name %s with volumes %v, want those of older versions, %v", name, s.Hostname, s.Volumes, old)
 		}
 		owner := c.Services[name+"-owner"]
@@ -205,8 +205,8 @@ func TestComposeLeadsToTheRightProfile(t *testing.T) {
 			t.Errorf("the page doesn't select the profile %s", profile)
 		}
 	}
-	if first := c.Services["eventstore"].Secrets[0].Source; !strings.Contains(c.Secrets[first].Name, "docs/containers.md") {
-		t.Errorf("in a new clone, docker compose up misses the secret %s without a hint", first)
+	if first := c.Services["node1"].Secrets[0].Source; !strings.Contains(c.Secrets[first].Name, "docs/containers.md") {
+		t.Errorf("in a new clone, the profile cluster misses the secret %s without a hint", first)
 	}
 }
 
@@ -263,7 +263,7 @@ func TestComposeIsolatesContainers(t *testing.T) {
 	// The simulators have no health check.
 	unasked := []string{"pvesim", "demo"}
 	for name, s := range c.Services {
-		owner := strings.HasSuffix(name, "-owner")
+		owner := strings.HasSuffix(name, "-owner") || name == "prepare"
 		if !s.ReadOnly || !slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
 			t.Errorf("%s: read_only %v, cap_drop %v, security_opt %v: not confined", name, s.ReadOnly, s.CapDrop, s.SecurityOpt)
 		}
@@ -347,6 +347,9 @@ func TestComposeCommandsAreValid(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`docker compose .*\b(?:run --rm|exec)(?: -T)? ([a-z-]+) ([^<>\n`+"`"+
 		`]+)`).FindAllStringSubmatch(text, -1) {
+		if strings.Contains(c.Services[m[1]].Image, "/kurrentdb:") {
+			continue
+		}
 		if c.Services[m[1]].Image != composeWrit {
 			t.Errorf("%s: no service of this program has the name %s", m[0], m[1])
 		}
@@ -379,7 +382,7 @@ func TestComposeVariablesAreValid(t *testing.T) {
 	site := siteSettings(t)
 	database := strings.Fields(`CERTIFICATE_FILE CERTIFICATE_PRIVATE_KEY_FILE TRUSTED_ROOT_CERTIFICATES_PATH RUN_PROJECTIONS
 		TELEMETRY_OPTOUT CLUSTER_SIZE DISCOVER_VIA_DNS GOSSIP_SEED NODE_HOST_ADVERTISE_AS REPLICATION_HOST_ADVERTISE_AS
-		DEFAULT_ADMIN_PASSWORD DEFAULT_OPS_PASSWORD _SECONDARY_INDEXING__ENABLED`)
+		DEFAULT_ADMIN_PASSWORD DEFAULT_OPS_PASSWORD _SECONDARY_INDEXING__ENABLED START_STANDARD_PROJECTIONS DB`)
 	for name, s := range c.Services {
 		environ := slices.Clone(site)
 		for key, value := range s.Environment {

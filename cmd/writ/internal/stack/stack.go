@@ -32,6 +32,8 @@ const stepsToRealHost = `  echo SIMULATOR=no >>.env
   docker compose run --rm writ setup
   docker compose up -d --wait`
 
+const inviteHint = "To approve on the page, make a passkey: docker compose exec writ writ invite YOUR-NAME"
+
 // A Runner runs a command of writ, and returns its exit code.
 type Runner func(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int
 
@@ -77,7 +79,7 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		if s.kind == simulated {
 			return errors.New("this ledger belongs to the simulator. To set up a real host with a new ledger, run:\n" + stepsToRealHost)
 		}
-		args = slices.Insert(args, at+1, "--start=docker compose up -d --wait")
+		args = slices.Insert(args, at+1, "--start=docker compose up -d --wait --force-recreate writ\n# "+inviteHint)
 	}
 	if s.kind == simulated {
 		s.Say("This cluster is simulated.")
@@ -137,16 +139,16 @@ func (s *stack) serve(ctx context.Context, args []string) error {
 		return s.serveSimulator(ctx, args)
 	}
 	s.printAddresses(url.UserPassword("USER", "PASSWORD")) // the password of a real ledger stays out of the log
-	s.Say("For USER and PASSWORD, see docs/containers.md.\nTo approve on the page: docker compose exec writ writ invite YOUR-NAME\n")
+	s.Say("For USER and PASSWORD, see docs/containers.md.\n\nUse Proxmox VE at %s.\n%s\n",
+		os.Getenv("WRIT_HOST_PROXMOX_WEB_URL"), inviteHint)
 	return s.run(ctx, s.Out, args...)
 }
 
 func (s *stack) printAddresses(subscriber *url.Userinfo) {
 	s.Say(`
   page         %s
-  gateway      %s
   subscribers  esdb://%s@%s?tls=true&tlsCAFile=writ-ca.crt
 
 Subscribers need this file: docker compose cp writ:/run/tls/ca.crt writ-ca.crt`,
-		os.Getenv("WRIT_SERVE_URL"), os.Getenv("WRIT_HOST_PROXMOX_WEB_URL"), subscriber, os.Getenv("STACK_SUBSCRIBERS"))
+		os.Getenv("WRIT_SERVE_URL"), subscriber, os.Getenv("STACK_SUBSCRIBERS"))
 }

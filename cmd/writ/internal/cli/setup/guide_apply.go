@@ -167,6 +167,8 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
 		if r.InForce != nil {
 			fmt.Fprintf(w, "It then waits in the recycle bin. To undo that: %s keep %d\n", g.program(), r.Guest)
+		} else if g.f.start != "" && g.conf.Store.Remote() { // the default stack of Compose leaves the program in its container
+			fmt.Fprintf(w, "Then approve it at %s.\n", r.Page)
 		} else if g.key != "" {
 			fmt.Fprintf(w, "Then approve it here: %s approve %d%s\n", g.program(), r.Guest, g.keyFlag())
 		}

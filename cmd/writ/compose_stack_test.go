@@ -1,0 +1,153 @@
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/internal/porttest"
+)
+
+// prepare runs the script of the service prepare, with the stage's folder as the clone.
+func (s *stage) prepare(environ ...string) (said string, err error) {
+	s.t.Helper()
+	service, mounts := s.file.Services["prepare"], s.t.TempDir()
+	for _, m := range service.Volumes {
+		must(s.t, os.Symlink(s.here(service).Replace(m.Target), filepath.Join(mounts, filepath.Base(m.Target))))
+	}
+	cmd := exec.Command("sh", "clone/packaging/compose-prepare.sh")
+	cmd.Dir, cmd.Env = mounts, append(environ, "PATH="+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// mustPrepare checks the kind of stack, and returns the database's password.
+func (s *stage) mustPrepare(kind string, environ ...string) (password string) {
+	s.t.Helper()
+	if said, err := s.prepare(environ...); err != nil || read(s.t, s.path("volumes/writ-secrets/kind")) != kind+"\n" {
+		s.t.Fatalf("want a %s stack, got %v\n%s", kind, err, said)
+	}
+	return strings.TrimSpace(read(s.t, s.path("volumes/eventstore-secrets/eventstore-admin-password")))
+}
+
+// startDatabase runs the entrypoint of the service eventstore, and starts writ's own event store with the resulting settings.
+func (s *stage) startDatabase() (projections string, stop func()) {
+	s.t.Helper()
+	service := s.file.Services["eventstore"]
+	here, env := s.here(service), service.Environment
+	script := strings.NewReplacer("$$", "$", "exec /opt/kurrentdb/KurrentDB",
+		`printf '%s\n%s' "${KURRENTDB_DB:-/var/lib/kurrentdb}" "$KURRENTDB_RUN_PROJECTIONS $KURRENTDB_START_STANDARD_PROJECTIONS"`,
+	).Replace(service.Entrypoint[2])
+	out, err := exec.Command("sh", "-ec", "KURRENTDB_RUN_PROJECTIONS="+env["KURRENTDB_RUN_PROJECTIONS"]+"\n"+here.Replace(script)).Output()
+	must(s.t, err)
+	folder, projections, _ := strings.Cut(string(out), "\n")
+	database, stop := startEventstore(s.t, "--store", folder, "--create", "--writable",
+		"--tls-cert", here.Replace(env["KURRENTDB_CERTIFICATE_FILE"]),
+		"--tls-key", here.Replace(env["KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE"]),
+		"--user", "admin", "--password-file", here.Replace("/run/secrets/eventstore-admin-password"))
+	s.moved["eventstore:2113"] = strings.TrimSuffix(strings.TrimPrefix(database.URL, "esdb://"), "?tls=true")
+	return strings.TrimSpace(projections), stop
+}
+
+func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	for _, trace := range []string{
+		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml", "volumes/home/writ.yaml",
+		"volumes/writ-cluster/writ.yaml", "volumes/eventstore-data/writer.chk", "volumes/generated-secrets/guided/ca.crt",
+		"volumes/simulator/writ.yaml", "volumes/simulator-data/writer.chk",
+	} {
+		s := newClone(t)
+		must(t, os.MkdirAll(filepath.Dir(s.path(trace)), 0o700))
+		must(t, os.WriteFile(s.path(trace), nil, 0o600))
+		if said, err := s.prepare(); err == nil || !strings.Contains(said, "eventstore-admin-password is missing") {
+			t.Errorf("with %s: got %v, want a missing secret\n%s", trace, err, said)
+		}
+	}
+}
+
+func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	s := newStage(t)
+	if s.mustPrepare("manual", "SIMULATOR=no")+"\n" != read(t, s.path("secrets/eventstore-admin-password")) {
+		t.Error("the database has another password")
+	}
+	projections, stop := s.startDatabase()
+	defer stop()
+	if data, _ := os.ReadDir(s.path("volumes/eventstore-data")); projections != "None" || len(data) == 0 {
+		t.Errorf("got the projections %q, and %d files in the old volume", projections, len(data))
+	}
+}
+
+func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	s := newClone(t)
+	for _, address := range []string{"0.0.0.0:7420", "0.0.0.0:7423", "0.0.0.0:7424", "127.0.0.1:7425"} {
+		s.moved[address] = porttest.Free(t)
+	}
+	expect := func(said string, texts ...string) {
+		t.Helper()
+		for _, text := range texts {
+			if !strings.Contains(said, text) {
+				t.Errorf("want %q in:\n%s", text, said)
+			}
+		}
+	}
+	refuses := func(why, command string, environ ...string) {
+		t.Helper()
+		said, err := s.command("writ", []string{command}, environ...).CombinedOutput()
+		if expect(string(said), why); err == nil {
+			t.Errorf("writ %s has succeeded", command)
+		}
+	}
+	// serve checks health and the subscribers' port, and returns the log.
+	serve := func() string {
+		_, stop := s.start("writ")
+		s.run("writ", s.file.Services["writ"].Healthcheck.Test[2:])
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(read(t, s.path("volumes/writ-secrets/ca.crt"))))
+		dialer := tls.Dialer{Config: &tls.Config{RootCAs: roots, ServerName: "localhost", NextProtos: []string{"h2"}}}
+		subscriber, err := dialer.DialContext(t.Context(), "tcp", s.moved["0.0.0.0:7423"])
+		must(t, err)
+		must(t, subscriber.Close())
+		stop()
+		return s.log.String()
+	}
+	refuses("docker compose run --rm prepare", "serve")
+
+	simulated := s.mustPrepare("simulated")
+	projections, stop := s.startDatabase()
+	expect(projections, "System true")
+	for range 2 {
+		expect(serve(), "SIMULATED", "http://localhost:7420/#/sign-in/", "esdb://admin:"+simulated+"@localhost:7423")
+		s.mustPrepare("simulated")
+	}
+	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
+	expect(read(t, s.path("volumes/simulator/writ.yaml")), "agent: simulator")
+	host, interrupt := startPvesim(t)
+	defer interrupt()
+	refuses("belongs to the simulator", "setup")
+	refuses("belongs to the simulator", "serve", "WRIT_HOST_PROXMOX_URL="+host.URL)
+	stop()
+
+	password := s.mustPrepare("guided", "SIMULATOR=no")
+	projections, stop = s.startDatabase() // fails unless its volume is empty
+	defer stop()
+	expect(projections, "System true")
+	refuses("docker compose run --rm writ setup", "serve")
+	expect(s.run("writ", []string{
+		"setup", "--url", host.URL, "--fingerprint", host.Fingerprints["pve1"], "--admin-password-file", host.RootFile,
+		"--person", "alice", "--key", s.path("volumes/simulator/alice.key.pub"), "--yes",
+	}), "docker compose up")
+	s.mustPrepare("guided") // even if .env loses its line
+	if log := serve(); password == simulated || strings.Contains(log, password) || strings.Contains(log, "SIMULATED") {
+		t.Errorf("the real host's password is in a log, or the host is simulated:\n%s", log)
+	}
+}
