@@ -315,7 +315,7 @@ func TestWithComposeServices(t *testing.T) {
 		_, next, _ := strings.Cut(said, "All is set up. Next:\n")
 		next, _, _ = strings.Cut(next, "\n\nThe guest ")
 		next = strings.NewReplacer("'my first request'", "'my first request' --json | tee request",
-			"ID", `"$(grep -oE '"nonce":"[0-9a-f]+' request | cut -d'"' -f4)" --yes`,
+			"ID", `"$(grep -oE '"nonce":"[0-9a-f]+' request | head -n 1 | cut -d'"' -f4)" --yes`,
 			"--key KEY", "--key "+s.path("volumes/writ-sim/key")).Replace(next)
 		before, after, _ := strings.Cut(next, "docker compose up")
 		s.shell(before, "writ-home")
