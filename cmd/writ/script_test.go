@@ -36,6 +36,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -110,6 +111,7 @@ func TestScript(t *testing.T) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			startCheaply(env)
+			env.Setenv("NO_SERVICE", porttest.Refusing(t))
 			return requireTools("ssh-keygen", "ssh-agent", "ssh-add")
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
