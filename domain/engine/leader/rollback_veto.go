@@ -78,8 +78,9 @@ func digestOf(e eventstore.Recorded) string {
 }
 
 func traceOf(e eventstore.Recorded) Trace {
+	keeps := e.Type == bin.TypeKept || e.Type == bin.TypeKeepCarried // an older copy may not recognise a renamed guest
 	return Trace{
-		Stream: string(e.Stream), Lasting: e.Type == bin.TypeKept || e.Type == typeFrozen || e.Type == gate.TypeLoaded,
+		Stream: string(e.Stream), Lasting: keeps || e.Type == typeFrozen || e.Type == gate.TypeLoaded,
 		revision: uint64(e.Revision), digest: digestOf(e), position: e.Position,
 	}
 }
@@ -95,7 +96,7 @@ func traceAt(ctx context.Context, store eventstore.Reader, stream string, revisi
 // tracesOf returns the traces that an event needs. It is the one list of vetoes.
 func tracesOf(ctx context.Context, store eventstore.Reader, e eventstore.Recorded) ([]Trace, error) {
 	switch e.Type {
-	case bin.TypeKept, bin.TypeReplaced, typeFrozen, typeStandingVoided:
+	case bin.TypeKept, bin.TypeKeepCarried, bin.TypeReplaced, typeFrozen, typeStandingVoided:
 		return []Trace{traceOf(e)}, nil
 	case typeUnfrozen:
 		return []Trace{{position: e.Position, onlyTidies: true}}, nil
