@@ -26,11 +26,17 @@ func (r *Report) Verdict() string {
 		return fmt.Sprintf("SOUND: %s, and all of them hold", plural(r.Counts.Events, "event", "events"))
 	case n == 0:
 		return fmt.Sprintf("NOT READ TO THE END: nothing was found in the first %s", plural(r.Counts.Events, "event", "events"))
-	case len(r.NewerFeatures) > 0: // which the ledger only claims, so the findings stay
+	case r.mayOnlyBeNewer(): // which the ledger only claims, so the findings stay
 		return fmt.Sprintf("NOT CHECKED: a newer writ has written this ledger, so audit it with that version. This one has %s",
 			plural(uint64(n), "finding", "findings"))
 	}
 	return fmt.Sprintf("NOT SOUND: %s in %s", plural(uint64(n), "finding", "findings"), plural(r.Counts.Events, "event", "events"))
+}
+
+// mayOnlyBeNewer reports whether a newer version can explain all findings. No version breaks a hash or a seal.
+func (r *Report) mayOnlyBeNewer() bool {
+	tampering := []Kind{OutOfOrder, Altered, WrongID, BrokenChain, SealDiffers, SealBeyondEnd}
+	return len(r.NewerFeatures) > 0 && !slices.ContainsFunc(tampering, func(k Kind) bool { return r.FindingsByKind[k] > 0 })
 }
 
 func plural(n uint64, one, many string) string {
@@ -43,7 +49,7 @@ func plural(n uint64, one, many string) string {
 // OpRows counts the ops by state.
 func (r *Report) OpRows() []Row {
 	o, unread := r.Counts.Ops, "damaged"
-	if len(r.NewerFeatures) > 0 {
+	if r.mayOnlyBeNewer() {
 		unread = "unreadable for this version"
 	}
 	rows := []Row{

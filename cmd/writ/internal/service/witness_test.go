@@ -120,6 +120,7 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 		want   string
 	}{
 		"two keeps":           {[]rawEvent{keepOf(105), keepOf(106), keepOf(105)}, "k-guest-105-r1 k-guest-106-r0"},
+		"a new identity":      {[]rawEvent{keepOf(105), {"guest-105", bin.TypeKeepCarried, `{}`}}, "k-guest-105-r1"},
 		"a void":              {[]rawEvent{void("alice")}, "n-op-r0"},
 		"two voids":           {[]rawEvent{void("alice"), voidOrder}, "n-standing-r0"},
 		"a freeze and a void": {[]rawEvent{aFreeze, void("alice")}, "k-standing-r0 n-op-r0"},
@@ -245,6 +246,13 @@ func TestLedgerOfNewerVersionIsNotCalledDamaged(t *testing.T) {
 			if text := fmt.Sprint(said); !strings.Contains(text, "a newer writ") || strings.Contains(text, "damaged") {
 				t.Errorf("got %s", text)
 			}
+		}
+		forged := eventstore.Proposed{ID: eventstore.EventID{1}, Type: bin.TypeKept, Data: []byte("{}"), Metadata: []byte("{}")}
+		_, err = c.Store.Append(t.Context(), feature.Stream, eventstore.At(0), forged)
+		c.w.must(err)
+		report, err = audit.Verify(t.Context(), audit.NewStoreReader(c.Store), audit.Options{})
+		if c.w.must(err); report.Sound || !strings.HasPrefix(report.Verdict(), "NOT SOUND") {
+			t.Errorf("with a forged event: got %s, and %v", report.Verdict(), report.FindingsByKind)
 		}
 	})
 }
