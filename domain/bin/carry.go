@@ -38,6 +38,9 @@ func (e *KeepCarried) Text() string {
 	if e.Keep == nil {
 		return "it was kept after the backup from which writ was restored"
 	}
+	if e.Identity.Type == "" {
+		return "it couldn't be read after a rollback or restore, so its keep covers any guest with its VMID"
+	}
 	return "its keep also covers its new hostname or UUID"
 }
 

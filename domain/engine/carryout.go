@@ -141,6 +141,10 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 
 // append makes one attempt at an append. It doesn't end with the caller, as its outcome must become known.
 func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
+	o := l.job.Op()
+	if err := e.carryKeep(l.traceContext(e.running), &o, c.Record); err != nil {
+		return job.AppendDone{Outcome: journal.AppendUnknown, Err: err} // so the job repeats both
+	}
 	ctx, cancel := context.WithTimeout(l.traceContext(e.running), e.cfg.AppendTimeout)
 	defer cancel()
 	if c.Volumes != nil {

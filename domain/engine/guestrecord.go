@@ -125,35 +125,6 @@ func (e *Engine) loadGuest(ctx context.Context, vmid int, t op.Target) (bin.Gues
 	return bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
 }
 
-// carryKeepTimeout limits how long the end of an op waits for carryKeep.
-const carryKeepTimeout = 10 * time.Second
-
-// carryKeep makes a keep cover the identity that a rollback or a restore has given its guest. The job still holds its target, so
-// no other op comes in between. That identity isn't known earlier, so a crash right before this loses it.
-func (e *Engine) carryKeep(j *job.Job) {
-	o := j.Op()
-	launched := j.Claimed() && o.Launching != nil
-	if !launched || e.cfg.ReadOwner == nil || (o.Started.Class != op.SnapshotRollback && o.Started.Class != op.RestoreOverwrite) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(e.running, carryKeepTimeout)
-	defer cancel()
-	vmid := o.Started.Target.Owner()
-	g, err := bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
-	var now op.Observed
-	if err == nil && len(g.Keeps) > 0 {
-		now, err = e.cfg.ReadOwner(ctx, vmid)
-	}
-	if err == nil && now.Found {
-		err = bin.CarryKeep(ctx, e.cfg.Store, e.cfg.Clock, e.cfg.Identity, vmid, func(g bin.Guest) *bin.KeepCarried {
-			return g.KeepToCarry(o.Launching.Observed, bin.IdentityOf(now))
-		})
-	}
-	if err != nil {
-		e.cfg.Log.Warn("can't check that a keep still covers a guest after its rollback or restore: keep it again", "vmid", vmid, "err", err)
-	}
-}
-
 // isWanted reports whether people have voided the order of a guest that waits, or have started the guest.
 func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (bool, error) {
 	o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), g.Request)

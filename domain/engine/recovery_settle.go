@@ -143,6 +143,12 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 	if err != nil {
 		return job.Answer{Outcome: job.Corrupt, Nonce: o.Nonce, OpID: o.OpID, State: o.State, Detail: journal.Redacted(o.Nonce, err)}
 	}
+	if err := r.engine.carryKeep(ctx, &o, recs[len(recs)-1]); err != nil {
+		return job.Answer{
+			Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
+			Detail: "nothing was settled: the guest's keep can't be updated: " + journal.Redacted(o.Nonce, err) + "; submit it again",
+		}
+	}
 	switch done := journal.AppendRecord(ctx, r.cfg.Store, o.Nonce.Stream(), recs...); done.Outcome {
 	case journal.AppendOK:
 		r.mu.Lock()

@@ -53,7 +53,6 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 	for {
 		if f, ok := cmd.(job.Finish); ok {
 			l.answer = f.Answer
-			e.carryKeep(l.job)
 			e.logEnd(l)
 			return
 		}

@@ -220,7 +220,7 @@ func (h *Host) ReadOnce(ctx context.Context) context.Context { return ctx }
 func (h *Host) Executors() map[op.Class]host.Executor {
 	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h}
 	if h.AllClasses {
-		all[op.GuestReset], all[op.SnapshotDelete] = h, h
+		all[op.GuestReset], all[op.SnapshotDelete], all[op.SnapshotRollback] = h, h, h
 		all[op.VolumeDelete], all[op.StorageWipe] = volumeDeleter{h}, volumeDeleter{h}
 		all[op.GuestSetAside] = marker{h}
 		all[op.GuestKeep] = marker{h}
