@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -64,6 +65,22 @@ func TestDeposedLeaderForgetsWhyAGuestWasHeld(t *testing.T) {
 		w.passHours(3)
 		if got, want := w.inBinAt(old).Why, w.inBin().Why; got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestStandbyDoesNotShowQueuedGuestAsHeld(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.host.Hold = make(chan struct{})
+		defer close(w.host.Hold)
+		w.approveBoth(w.make(desk, destroy(106)))
+		w.passMinutes(1)
+		w.recycle()
+		w.passHours(45)
+		clocktest.Pass(time.Until(w.guest().Day))
+		w.passMinutes(3)
+		if got := w.inBinAt(w.startStandby()); got.Wait.State != bin.StateDue || got.Why != "" {
+			t.Errorf("got %s (%s), want it due without an obstacle", got.Wait.State, got.Why)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -156,7 +157,8 @@ type Config struct {
 // A Keeper moves the guests that wait from state to state. Only the leader may call the methods that take an epoch. All methods
 // may be called concurrently.
 type Keeper struct {
-	cfg Config
+	cfg       Config
+	busyLanes atomic.Pointer[claim] // see seemsQueued
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream

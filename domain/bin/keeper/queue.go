@@ -17,6 +17,8 @@ const (
 	stuckAfter = 15 * time.Minute
 	// queueSharesFor is how long the guests in a queue share their reads of other guests, as a batch does.
 	queueSharesFor = time.Minute
+	// busyLanesFor is how long a standby reuses readBusyLanes. Otherwise each guest of a list would read all others.
+	busyLanesFor = 10 * time.Second
 )
 
 // A lane is a storage on a node. The node is empty if the storage is shared, or may be.
@@ -125,4 +127,30 @@ func (a *advance) inQueueBatch(ctx context.Context) context.Context {
 	}
 	now := a.cfg.Clock.Now()
 	return a.cfg.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.Day))))
+}
+
+// seemsQueued reports whether the ledger shows a standby that a guest waits for its storages.
+func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bool {
+	if g.State != bin.StateDue || !g.InBin() {
+		return false
+	}
+	seen := k.busyLanes.Load()
+	if seen == nil || now.Sub(seen.since).Abs() >= busyLanesFor {
+		seen = &claim{k.readBusyLanes(ctx, now), now}
+		k.busyLanes.Store(seen)
+	}
+	return slices.ContainsFunc(k.lanesOf(ctx, g), func(l lane) bool { return slices.ContainsFunc(seen.lanes, l.overlaps) })
+}
+
+// readBusyLanes returns the storages on which destroys are running. After an error, their queues are shown as held.
+func (k *Keeper) readBusyLanes(ctx context.Context, now time.Time) (all []lane) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	streams, _ := k.cfg.Guests(ctx)
+	for _, stream := range streams {
+		if g, err := k.Load(ctx, stream); err == nil && g.State == bin.StateDestroying && now.Sub(g.At) < stuckAfter {
+			all = append(all, k.lanesOf(ctx, g)...)
+		}
+	}
+	return all
 }

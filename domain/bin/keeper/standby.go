@@ -31,7 +31,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if step.Do == bin.Idle || step.Routine {
 		return guestEntry{why: op.Because(step.Why), next: step.At}
 	}
-	if now.Sub(g.At) < leaderGracePeriod {
+	if now.Sub(g.At) < leaderGracePeriod || k.seemsQueued(ctx, g, now) {
 		return guestEntry{}
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.
