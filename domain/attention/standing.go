@@ -56,6 +56,10 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 		remedy = "Without it, each operation needs an approval. " + replace
 	}
 	switch l := s.Lapse; {
+	case l.HasHappened() && l.Restored:
+		return Entry{
+			Kind: Tool, Notify: IfLasting, Text: what + " has ended for good, because writ was restored from an older copy", Remedy: replace,
+		}, true
 	case l.HasHappened():
 		return Entry{
 			Kind: Tool, Notify: IfLasting, Text: what + " has ended, because the policy rejects it: " + l.Why,

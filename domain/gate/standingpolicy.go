@@ -16,6 +16,8 @@ import (
 type Lapse struct {
 	At  time.Time // when a key ends; zero if the policy rejects the order already
 	Why string
+	// Restored means that the order is from before a restore or rollback of the ledger, so no policy can accept it.
+	Restored bool
 }
 
 // LapseOf returns when and why the policy rejects a standing order; nil if it never will. It ignores the order's own dates, which
@@ -25,7 +27,7 @@ func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop
 	terms := termsOfStandingOrder(order, order.Classes...)
 	_, outcomes := u.Verify(p.trustedKeys())
 	if a := p.accept(now, order.NotBefore, site, terms, outcomes); !a.Accepted() {
-		return &Lapse{Why: a.Detail}
+		return &Lapse{Why: a.Detail, Restored: order.Audience != site.Audience()}
 	}
 	for _, c := range order.Classes {
 		if len(p.rulesFor(order, c)) == 0 {
