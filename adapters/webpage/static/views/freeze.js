@@ -50,7 +50,8 @@ export async function show(place, _params, context) {
     const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(g.wait.state));
     const when = g => {
       if (g.missing) return 'once it is approved';
-      return new Date(g.wait.day) > Date.now() ? time(g.destroyed_at, 'within') : 'overdue, so within a day';
+      if (new Date(g.wait.day) > Date.now()) return time(g.destroyed_at, 'within');
+      return 'overdue, so within a day. If its request expires first, it is stranded';
     };
     const item = g => element('li', {}, `${g.name ?? 'Guest'} (${g.target.guest.vmid}), removed by ${g.asked_by}: `, when(g));
     return element('div', {}, guests.length > 0 && element('ul', {}, guests.map(item)),

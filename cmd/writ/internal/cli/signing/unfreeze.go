@@ -38,7 +38,7 @@ func (a *app) showReleased(ctx context.Context, file *order.File, configFile str
 		case g.Missing != "":
 			when = "once it is approved"
 		case !g.Wait.Day.After(a.Now()):
-			when = "overdue, so within a day"
+			when = "overdue, so within a day. If its request expires first, it is stranded"
 		}
 		fmt.Fprintf(w, "%s    %s, removed by %s: %s\n", title, apiclient.TargetText(g.Target, g.Name), g.AskedBy, when)
 		title = ""
