@@ -31,6 +31,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 const restoreLong = `Restores writ from a file of writ backup, after its machine or disk was lost. Install writ first,
@@ -289,6 +290,19 @@ func (r *restoration) confirm(ctx context.Context) error {
 	return err
 }
 
+// confirmOlderPolicy asks before the restore undoes a stricter policy. The first question comes before the host is read.
+func (r *restoration) confirmOlderPolicy(ctx context.Context, since restore.Comparison) error {
+	if !since.PolicyChanged || r.f.yes { // the report has the same warnings
+		return nil
+	}
+	console.PrintWarnings(r.Err, since.Warnings())
+	agreed, err := r.Confirm(ctx, "Restore the older policy anyway?")
+	if err == nil && !agreed {
+		return errors.New("the backup's policy is out of date: look for a newer backup")
+	}
+	return err
+}
+
 // adopt makes the unpacked ledger the valid one, and fits the configuration to this machine.
 func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.loadConfig(); err != nil {
@@ -314,6 +328,9 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	})
 	if err != nil {
 		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
+	}
+	if err := r.confirmOlderPolicy(ctx, since); err != nil {
+		return err
 	}
 	if err := errors.Join(r.listChanges(ctx, store, since), policychange.RetireAgain(r.conf.Policy.Path, since.Retired)); err != nil {
 		return err
