@@ -74,6 +74,11 @@ func (w *world) trouble(repair func()) {
 func (w *world) hostFails(d *dice) bool {
 	if d.roll(2) == 0 {
 		w.say("Node %s is off.", secondNode)
+		for _, g := range w.guests {
+			if g.Node == secondNode && g.state() == "destroying" {
+				g.touch() // its task dies half done, so people must decide
+			}
+		}
 		w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
 		w.trouble(func() { w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(true)})) })
 		return true
