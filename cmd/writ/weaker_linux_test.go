@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
@@ -21,11 +23,16 @@ func TestSignersOfAnUnfreezeSeeItsGuests(t *testing.T) {
 	s.do("cosign end --yes --key key", 0, guest)
 }
 
-func TestPolicyChangeNamesTheGuestsThatItMayRelease(t *testing.T) {
-	s := newLonelySite(t)
-	s.clicksRemove("100")
-	key, _ := newKeyPair(t)
-	s.do("people add-key alice "+key+".pub --yes", 0, "(web-1) on pve1: if earlier approvals are enough")
+func TestPolicyChangeNamesTheGuestsThatItReleases(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	m := newTeam(t)
+	key := m.addPerson("ben")
+	m.edit("quorum: 1", "quorum: 2")
+	m.do("setup --recycle-bin 14d --load-draft yes --yes", 0)
+	m.do("request 105 --reason retired", 0)
+	m.do("approve 105 --yes --key "+key, 0)
+	m.edit("quorum: 2", "quorum: 1")
+	m.do("setup --recycle-bin 14d --load-draft yes", 2, "qemu 105", "will run")
 }
 
 func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {

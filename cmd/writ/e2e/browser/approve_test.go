@@ -361,8 +361,8 @@ func (w *four) itIsWithdrawn(t *testing.T) {
 	alice.clicks("Decline")
 	alice.fills("Reason", "still needed")
 	alice.clicks("Decline for good")
-	alice.sees("the request was declined", "still needed")
-	bob.sees("the request was declined", "alice declined it", "still needed")
+	alice.sees("web-107 was kept", "still needed")
+	bob.sees("web-107 was kept", "alice kept it", "still needed")
 	bob.seesNo("Approve: destroy")
 	if !w.hasGuest(107) {
 		t.Error("the guest is gone")
