@@ -76,6 +76,7 @@ var ledgerMetrics = regexp.MustCompile(`(?m)^writ_(attention_entries|ops_in_flig
 // pathsOf returns the calls that cover a route.
 func pathsOf(t *testing.T, route string, nonces []string) (paths []string) {
 	t.Helper()
+	route = strings.Replace(route, "/orders/{id}", "/orders/{nonce}", 1)
 	if strings.Contains(route, "{nonce}") {
 		for _, n := range nonces {
 			paths = append(paths, strings.Replace(route, "{nonce}", n, 1))

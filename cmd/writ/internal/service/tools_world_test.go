@@ -128,9 +128,11 @@ func TestGuestThatAStartHasKeptIsAnnounced(t *testing.T) {
 	w := servicetest.NewRecyclingWorld(t)
 	sitetest.Stop(t, w.Service)
 	await := w.Hook(config.Notify{Name: "team"})
+	awaitInBin := w.Hook(config.Notify{Name: "bin", Of: []string{"guest.recycled"}})
 	w.Start()
 	w.Remove(911)
 	w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start")
 	sitetest.NoError(t, w.Service.Desk.Refresh(t.Context(), 911))
-	await("was kept, and won")
+	await(`"type":"guest.kept"`)
+	awaitInBin("was kept, and won")
 }
