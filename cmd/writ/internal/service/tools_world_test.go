@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -128,7 +129,7 @@ func TestGuestThatAStartHasKeptIsAnnounced(t *testing.T) {
 	w := servicetest.NewRecyclingWorld(t)
 	sitetest.Stop(t, w.Service)
 	await := w.Hook(config.Notify{Name: "team"})
-	awaitInBin := w.Hook(config.Notify{Name: "bin", Of: []string{"guest.recycled"}})
+	awaitInBin := w.Hook(config.Notify{Name: "bin", Of: []notice.Kind{notice.GuestRecycled}})
 	w.Start()
 	w.Remove(911)
 	w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start")
