@@ -98,7 +98,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		then = g.thenRecordMove(r, guest, c.Params.Get("storage"), then)
 	}
 	if guest, one := guestIn(c); one && strings.HasSuffix(v.Row.Path, "{vmid}/snapshot") {
-		then = g.thenRecordSnapshot(r, guest, c.Params.Get("snapname"), then)
+		then = g.thenRecordSnapshot(r, guest, c.Params.Get("snapname"), then) //nolint:contextcheck // r carries the context
 	}
 	if v.Makes == nil && !changes {
 		g.pass(w, r, c, then)

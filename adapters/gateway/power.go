@@ -40,7 +40,7 @@ func (g *Gateway) passPower(w http.ResponseWriter, r *http.Request, c call.Call,
 // stopperFor returns orders.Caller.PassStop, which may be called after the request has its answer.
 func (g *Gateway) stopperFor(r *http.Request, who Caller) func(op.Intent) (bool, error) {
 	later := r.Clone(context.WithoutCancel(r.Context()))
-	return func(in op.Intent) (bool, error) {
+	return func(in op.Intent) (bool, error) { //nolint:contextcheck // later carries the context
 		ctx, cancel := context.WithTimeout(later.Context(), orderTime/2)
 		defer cancel()
 		guest := in.Target.Guest

@@ -25,7 +25,10 @@ func TestCursorBelongsToOneHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	var positions []eventstore.Position // the second and the fourth are forks
-	for e := range store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for e, err := range store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		positions = append(positions, e.Position)
 	}
 	at := func(history string, event int) string {

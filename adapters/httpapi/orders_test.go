@@ -47,10 +47,10 @@ func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		s := newSite(t, func(c *httpapi.Config) { c.Requests = movingDesk{c.Requests.(*fakeDesk), began} })
-		ask := func(query string, want request.Phase, second time.Duration) string {
+		ask := func(query string, want request.Phase, second int) string {
 			t.Helper()
 			o := decode[requests.Order](t, s.do(get("/v1/orders/"+string(nonce)+query)))
-			if at := time.Since(began).Truncate(time.Second); o.Phase != want || at != second*time.Second {
+			if at := time.Since(began).Truncate(time.Second); o.Phase != want || at != time.Duration(second)*time.Second {
 				t.Errorf("%s: got %s after %s, want %s in second %d", query, o.Phase, at, want, second)
 			}
 			return o.Version

@@ -19,7 +19,7 @@ const (
 	TypeLostSnapshot = "ClientLostSnapshot"
 )
 
-// SnapshotPrefix, a VMID and a snapshot's name make the name of the stream that says whose the snapshot is. Its newest event counts.
+// SnapshotPrefix is followed by a VMID and a snapshot's name. The newest event of that stream says who made the snapshot.
 const SnapshotPrefix = "snapshot-"
 
 func snapshotStream(vmid int, name string) string {

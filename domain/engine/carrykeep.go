@@ -25,7 +25,7 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 	g, err := bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
 	_, badEvent := errors.AsType[*op.CorruptStreamError](err)
 	if _, badStream := errors.AsType[*eventstore.CorruptError](err); badEvent || badStream {
-		return nil //nolint:nilerr // no order runs on a guest whose record can't be read
+		return nil // no order runs on a guest whose record can't be read
 	}
 	if err != nil || len(g.Keeps) == 0 {
 		return err

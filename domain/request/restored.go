@@ -36,7 +36,7 @@ type restoreProgress struct {
 func (d *Desk) SettleRestore(ctx context.Context) error {
 	epoch, halted := d.acceptingEpoch()
 	if neverRestored := d.cfg.Identity.Site.Ledger == string(d.cfg.Store.LedgerID()); neverRestored || halted != nil {
-		return nil //nolint:nilerr // status lists a halt
+		return nil // status lists a halt
 	}
 	p := &d.restore
 	select {

@@ -13,8 +13,8 @@ import (
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
-	"github.com/writ-pve/writ/domain/journal"
-	"github.com/writ-pve/writ/domain/leftover"
+	"github.com/writ-pve/writ/domain/journal"  //nolint:depguard // only for the type of an event
+	"github.com/writ-pve/writ/domain/leftover" //nolint:depguard // only for the type of an event
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"

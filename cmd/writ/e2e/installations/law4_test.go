@@ -85,8 +85,8 @@ func (w *world) judgeProgress(g *guest) {
 		p.onDay = new(w.reading())
 	default:
 		notice := w.noticePeriod(g)
-		outages := time.Duration(w.interruptions-p.onDay.interruptions+1) / 2 // each has a beginning and an end
-		if worked := w.worked - p.onDay.worked; worked > notice+lateBy+outages*notice/12 {
+		outages := (w.interruptions - p.onDay.interruptions + 1) / 2 // each has a beginning and an end
+		if worked := w.worked - p.onDay.worked; worked > notice+lateBy+time.Duration(outages)*notice/12 {
 			w.breach("law 4, overdue", "writ has worked for %s since the day of %s. %s", worked, g, g.row.Wait.Why)
 		}
 	}

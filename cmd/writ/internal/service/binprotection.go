@@ -26,7 +26,7 @@ func (l look) unprotected(ctx context.Context, guests []request.Recycled) (all [
 	s.peekedAt.Store(&l.now)
 	ctx, cancel := context.WithTimeout(ctx, attentionTimeout/2)
 	defer cancel()
-	for _, i := range rand.Perm(len(guests)) { // the time may not be enough for all
+	for _, i := range rand.Perm(len(guests)) { //nolint:gosec // the order only varies because the time may not be enough for all
 		g := &guests[i]
 		if ctx.Err() != nil || g.Wait.Detaching || !slices.Contains([]bin.State{bin.StateWaiting, bin.StateDue}, g.Wait.State) {
 			continue

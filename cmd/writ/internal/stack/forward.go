@@ -33,13 +33,13 @@ func forward(ctx context.Context, listen, database string) (io.Closer, error) {
 
 // relay copies in both directions until either side closes. After any error, the subscriber sees a closed connection.
 func relay(ctx context.Context, subscriber net.Conn, address string) {
-	defer subscriber.Close()
+	defer func() { _ = subscriber.Close() }()
 	database, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return
 	}
 	go func() {
-		defer database.Close()
+		defer func() { _ = database.Close() }()
 		_, _ = io.Copy(database, subscriber)
 	}()
 	_, _ = io.Copy(subscriber, database)

@@ -72,7 +72,7 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 		err = errors.New("a standing order needs the running service: start it, and run this command as root on its machine")
 	}
 	if err != nil && offers {
-		return nil, nil //nolint:nilerr // naming a client needs no service
+		return nil, nil // naming a client needs no service
 	}
 	if offers {
 		withUndo, err = a.offerCleanup(ctx, &f, client, change.Document())

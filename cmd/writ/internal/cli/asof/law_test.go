@@ -55,7 +55,8 @@ func askService(t *testing.T, w *servicetest.World, more ...string) (s snapshot)
 			"requests": requests.View{}.Filter(), "recoveryqueue": new(recoveryqueue.Queue).Filter(),
 		} {
 			sitetest.NoError(t, w.Service.View(view).WaitCaughtUp(t.Context()))
-			for e := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, filter) {
+			for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, filter) {
+				sitetest.NoError(t, err)
 				sitetest.NoError(t, w.Service.View(view).WaitFor(t.Context(), e.Position))
 			}
 		}
