@@ -73,13 +73,8 @@ var refusals = []refusal{
 			"HA's `relocate`, and states that stop such a guest",
 		why: "HA acts later and as root, so `writ` can't prove the result",
 		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first. " +
-			"Use Migrate instead of `relocate`",
+			"Use Migrate instead of `relocate`, and stop a container instead of removing it with `force`",
 		says: `managed by HA; take it out|stops the guest: (take it out of HA|migrate it)`, states: []string{"started by HA"},
-	},
-	{
-		call: "Removing a running container with `force`, if it is an HA resource",
-		why:  "The host doesn't wait for HA", instead: "Stop it first",
-		says: `force doesn't stop a container`, states: []string{"running", "started by HA"},
 	},
 	{
 		call: "Destroying unreferenced disks on a storage that the guest doesn't use", why: "They may be an earlier guest's",
