@@ -68,15 +68,15 @@ func TestOpsRequireTheGuestsOwnVolumes(t *testing.T) {
 		{
 			"moved without its disks",
 			[]func(*proxmoxtest.ClassRig){move},
-			[]string{"vm-107-disk-0: node pve2 does not have it, but node pve1", "disk-1", "move"},
+			[]string{"disk-0, local-lvm:vm-107-disk-1: node pve2 does not have it, but node pve1", "move"},
 		},
 		{"moved to a node without the storage", []func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) {
 			r.Sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Nodes = []string{"pve1"} })
-		}, move}, []string{"vm-107-disk-0: node pve2 does not have it, but node pve1"}},
+		}, move}, []string{"disk-0, local-lvm:vm-107-disk-1: node pve2 does not have it, but node pve1"}},
 		{
 			"moved to a node with volumes of the same names and sizes",
 			[]func(*proxmoxtest.ClassRig){onBoth(asLarge), move},
-			[]string{"vm-107-disk-0: node pve2 has it", "so has node pve1"},
+			[]string{"disk-0, local-lvm:vm-107-disk-1: node pve2 has it", "so has node pve1"},
 		},
 		{
 			"moved to a node with larger volumes",
@@ -106,7 +106,7 @@ func TestOpsRequireTheGuestsOwnVolumes(t *testing.T) {
 		{
 			"moved to the target of a replication that never ran",
 			[]func(*proxmoxtest.ClassRig){func(r *proxmoxtest.ClassRig) { r.Sim.AddReplication(107, "pve2") }, move},
-			[]string{"disk-0: node pve2 does not have it, but node pve1"},
+			[]string{"disk-0, local-lvm:vm-107-disk-1: node pve2 does not have it, but node pve1"},
 		},
 		{
 			"moved while the old node is off",
