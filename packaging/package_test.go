@@ -13,6 +13,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -320,7 +321,7 @@ func nonces(list string) string {
 	for _, m := range nonceForm.FindAllStringSubmatch(list, -1) {
 		all = append(all, m[1])
 	}
-	return strings.Join(all, " ")
+	return strings.Join(slices.Compact(all), " ") // a row's status repeats its nonce
 }
 
 func repository(t *testing.T) string {
