@@ -174,6 +174,9 @@ func (w *world) backup(g pvesim.Guest) string {
 	if len(found) > 0 && w.sim.rng.per1000(700) {
 		return found[w.sim.rng.upTo(len(found))]
 	}
+	if len(w.running(g.VMID)) > 0 || w.open(g.VMID) {
+		return "" // it is made without the guest's lock, so an op's backup could get the same name
+	}
 	v, err := w.pve.AddBackup(g.VMID, backups)
 	if err != nil {
 		return ""
