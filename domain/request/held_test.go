@@ -290,7 +290,7 @@ func TestStartRightAfterTheRequestCountsWhateverTheClockDoes(t *testing.T) {
 	}
 }
 
-func TestStorageDisabledAfterTheReleaseStopsTheDestroy(t *testing.T) {
+func TestStorageDisabledAfterTheReleaseHoldsTheGuest(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
 		w.host.OnLook = func() {
@@ -299,6 +299,10 @@ func TestStorageDisabledAfterTheReleaseStopsTheDestroy(t *testing.T) {
 			}
 		}
 		w.passHours(51)
-		w.wantState(bin.StateStranded, "would stay behind")
+		w.wantState(bin.StateDue, "would stay behind")
+		w.host.OnLook = nil
+		w.host.Change(105, func(g *op.Observed) { g.Stays = nil })
+		w.passHours(3)
+		w.wantState(bin.StateGone, "")
 	})
 }

@@ -2,6 +2,7 @@ package job
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -132,7 +133,9 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 		return j.enter(phaseLookPolicy, ReadPolicy{})
 	}
 	if why := j.unmet(in.Seen); len(why) > 0 {
-		if len(j.unmet(asIfOnline(in.Seen))) == 0 {
+		// A storage that is away or disabled can come back, so the keeper holds the guest and tries again.
+		isFinal := func(o op.Obstacle) bool { return o.Field != op.FieldLeftover }
+		if !slices.ContainsFunc(j.unmet(asIfOnline(in.Seen)), isFinal) {
 			return j.interrupted(now, why.String())
 		}
 		text := why.String()
