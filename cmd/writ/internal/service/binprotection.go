@@ -12,14 +12,17 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// alwaysPeekedAt is how many guests every status may read. Each further one adds a pause of a second, because pages poll.
-const alwaysPeekedAt = 10
+const (
+	// alwaysPeekedAt is how many guests every status may read. Each further one adds a pause of a second, because pages poll.
+	alwaysPeekedAt = 10
+	maxPeekPause   = time.Minute
+)
 
 // unprotected finds the waiting guests whose protection people have removed on the host. No list of the host shows that, so the
 // keeper would only notice it with its daily check. It records their keeps, and lists those for which that fails.
 func (l look) unprotected(ctx context.Context, guests []request.Recycled) (all []attention.Entry) {
 	s := l.service
-	pause := time.Duration(len(guests)-alwaysPeekedAt) * time.Second
+	pause := min(maxPeekPause, time.Duration(len(guests)-alwaysPeekedAt)*time.Second)
 	if last := s.peekedAt.Load(); !l.askHost || (last != nil && l.now.Sub(*last).Abs() < pause) {
 		return nil
 	}
