@@ -29,6 +29,22 @@ func InForce(ctx context.Context, c *config.Config) (*gate.Policy, error) {
 	return policy, err
 }
 
+// EffectOfReload returns what reloading the policy file would do to requests and standing orders. It is empty unless the service
+// answers on its socket.
+func EffectOfReload(ctx context.Context, conf *config.Config, now time.Time) Effect {
+	service, err := apiclient.Local(conf)
+	if err != nil {
+		return Effect{}
+	}
+	inForce, unknown := askService(ctx, service, conf.Policy.Path)
+	c, err := Against(conf.Policy.Path, inForce, Options{LoadDraft: Yes})
+	if unknown != nil || err != nil {
+		return Effect{}
+	}
+	c.service = service
+	return c.Effect(ctx, now)
+}
+
 // readInForce also returns the client of the service, if that is running. It tries the socket, and then another client, if any.
 func readInForce(ctx context.Context, c *config.Config, another *apiclient.Client) (*gate.Policy, *apiclient.Client, error) {
 	local, err := apiclient.Local(c)

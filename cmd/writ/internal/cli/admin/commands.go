@@ -48,7 +48,7 @@ func newPolicyCmd(a *app) *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a policy file and show who may do what",
 		Args:  console.OneArg("the policy file"),
-		RunE:  func(_ *cobra.Command, args []string) error { return a.policyCheck(args[0]) },
+		RunE:  func(cmd *cobra.Command, args []string) error { return a.policyCheck(cmd.Context(), args[0]) },
 	})
 	return cmd
 }

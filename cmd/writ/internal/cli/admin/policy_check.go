@@ -2,10 +2,12 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/text"
@@ -35,6 +38,8 @@ type policySummary struct {
 	AtOnce []gate.UndoGap `json:"at_once,omitempty"`
 	// Features are the parts that older versions can't read.
 	Features []policyFeature `json:"features,omitempty"`
+	// Reload is what a reload would change, if this is the file of a running service.
+	Reload policychange.Effect `json:"reload,omitzero"`
 }
 
 type policyFeature struct {
@@ -81,7 +86,7 @@ type roleSummary struct {
 	MaxStandingLifetime string `json:"max_standing_lifetime,omitempty"`
 }
 
-func (a *app) policyCheck(path string) error {
+func (a *app) policyCheck(ctx context.Context, path string) error {
 	s := policySummary{
 		File:     path,
 		Problems: []policyProblem{},
@@ -111,8 +116,14 @@ func (a *app) policyCheck(path string) error {
 		s.Warnings = append(append(s.Warnings, policy.Warnings()...), policy.Shortages(a.Now())...)
 		s.AtOnce = policy.UndoGaps()
 		s.fill(a.Now(), policy.Document())
+		if c, err := config.Load(config.DefaultPath(), os.Environ()); err == nil && os.SameFile(files.Stat(path), files.Stat(c.Policy.Path)) {
+			s.Reload = policychange.EffectOfReload(ctx, c, a.Now())
+		}
 	}
-	if err := a.Show(s, func(w io.Writer) { s.text(console.SafeWriter{W: w}, err) }); err != nil {
+	if err := a.Show(s, func(w io.Writer) {
+		s.text(console.SafeWriter{W: w}, err)
+		s.Reload.Print(w)
+	}); err != nil {
 		return err
 	}
 	if !s.OK {
