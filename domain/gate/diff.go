@@ -71,6 +71,11 @@ func Changes(before, after PolicyDocument) []Change {
 	return d.changes
 }
 
+// IsWeakerThan reports whether any change from an earlier policy makes it weaker.
+func (d PolicyDocument) IsWeakerThan(before PolicyDocument) bool {
+	return slices.ContainsFunc(Changes(before, d), func(c Change) bool { return c.Weaker })
+}
+
 type diff struct{ changes []Change }
 
 // A marker adds sentences to a diff, and marks them as weaker or not.

@@ -72,7 +72,7 @@ func (h History) LoadObstacle(file PolicyDocument, instance string, now time.Tim
 		return op.Because(err.Why)
 	}
 	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, byAnother) {
-		return op.Because("is an edit of a version that was replaced")
+		return op.Because(editOfReplaced)
 	}
 	return op.Obstacle{}
 }
@@ -94,15 +94,24 @@ func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
 func (h History) CheckFile(file PolicyDocument, now time.Time) error {
 	// Going back to a stricter version takes no veto back. Neither does a new installation, which begins with the template.
 	stricter := func(earlier PolicyDocument, later Loaded) bool {
-		onlyWeaker := every(Changes(earlier, later.Policy), func(c Change) bool { return c.Weaker }) &&
-			!slices.ContainsFunc(Changes(later.Policy, earlier), func(c Change) bool { return c.Weaker })
+		onlyWeaker := every(Changes(earlier, later.Policy), func(c Change) bool { return c.Weaker }) && !earlier.IsWeakerThan(later.Policy)
 		return !earlier.IsTemplate() && !later.Policy.IsTemplate() && !onlyWeaker && later.Policy.MayBeStricterThan(earlier)
 	}
 	if err := h.checkFile(file, now, stricter); err != nil {
 		return err
 	}
+	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, stricter) {
+		// The base is only a guess, so the file must repeat one of its weaknesses.
+		newest := h[len(h)-1].Policy
+		inBase := Changes(newest, base)
+		if slices.ContainsFunc(Changes(newest, file), func(c Change) bool { return c.Weaker && slices.Contains(inBase, c) }) {
+			return &OutdatedError{editOfReplaced}
+		}
+	}
 	return nil
 }
+
+const editOfReplaced = "is an edit of a version that was replaced"
 
 // wasReplaced reports whether a statement was true of an earlier policy, and a policy that counts has been recorded since.
 func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(earlier PolicyDocument, later Loaded) bool) bool {
@@ -140,9 +149,8 @@ func (h History) olderBaseOf(file PolicyDocument) (base PolicyDocument, found bo
 		return base, false
 	}
 	newest := h[len(h)-1].Policy
-	changes := Changes(newest, file)
-	fewest := len(changes)
-	if slices.ContainsFunc(changes, func(c Change) bool { return c.Weaker }) {
+	fewest := len(Changes(newest, file))
+	if file.IsWeakerThan(newest) {
 		fewest++
 	}
 	for _, l := range slices.Backward(h) {

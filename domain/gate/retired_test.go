@@ -126,6 +126,7 @@ func TestCheckFileRejectsOnlyFilesThatUndoAVeto(t *testing.T) {
 		"brings back a person":        {policy("al:a", 2), policy("al:a ben:new", 2), true},
 		"brings back a key":           {policy("al:a! ben:b", 2), first, true},
 		"is the weaker version":       {policy("al:a ben:b", 3), first, true},
+		"edits the weaker version":    {policy("al:a ben:b", 3), policy("al:a ben:b cy:c", 2), true},
 		"is the stricter version":     {policy("al:a ben:b", 1), first, false},
 		"is a new and weaker version": {policy("al:a ben:b", 3), policy("al:a ben:b", 1), false},
 		"removes a new person":        {policy("al:a ben:b cy:c", 2), first, false},
