@@ -24,7 +24,7 @@ const ByRestore = "(restore)"
 type KeepCarried struct {
 	Header
 
-	Guest    op.Guest `json:"guest"`
+	Guest    op.Guest `json:"guest,omitzero"`    // zero in the stream of a volume
 	Identity Identity `json:"identity,omitzero"` // empty if the guest couldn't be read, so any guest is covered
 	// Keep is the revision of that keep. It is nil if a restore has lost the keep, and only the host has its trace.
 	Keep *uint64 `json:"keep,omitzero"`
@@ -45,7 +45,8 @@ func (e *KeepCarried) Text() string {
 }
 
 func (g *Guest) carryKeep(e *KeepCarried) error {
-	if GuestStream(e.Guest.VMID) != g.Stream {
+	isVolume := IsVolumeStream(g.Stream)
+	if !isVolume && GuestStream(e.Guest.VMID) != g.Stream {
 		return errors.New("it is about another guest")
 	}
 	keep := Keep{Revision: g.Events, At: e.At, By: ByRestore, Reason: e.Text()}
@@ -59,7 +60,7 @@ func (g *Guest) carryKeep(e *KeepCarried) error {
 	keep.Identity, keep.Gone = e.Identity, false
 	g.addKeep(keep)
 	slices.SortStableFunc(g.Keeps, func(a, b Keep) int { return cmp.Compare(a.Revision, b.Revision) })
-	if g.State == StateNone { // no order names the guest
+	if g.State == StateNone && !isVolume { // no order names the guest
 		g.Order.Target, g.Order.Identity = op.Target{Guest: &e.Guest}, e.Identity
 	}
 	return nil
@@ -87,9 +88,9 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 
 // CarryKeep appends the event that decide returns, if any. The event only bars orders, so its writer needn't lead.
 func CarryKeep(
-	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, vmid int, decide func(Guest) *KeepCarried,
+	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, stream string, decide func(Guest) *KeepCarried,
 ) error {
-	_, err := journal.New(store, clock, guestStream(GuestStream(vmid))).Update(ctx, func(g Guest) (journal.Event, error) {
+	_, err := journal.New(store, clock, guestStream(stream)).Update(ctx, func(g Guest) (journal.Event, error) {
 		e := decide(g)
 		if e == nil {
 			return nil, nil

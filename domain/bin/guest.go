@@ -34,6 +34,12 @@ var streamForm = regexp.MustCompile(`^` + StreamPrefix + `[1-9]\d{2,8}(-[0-9a-f]
 // IsStream reports whether a stream belongs to a guest or a volume.
 func IsStream(name string) bool { return streamForm.MatchString(name) }
 
+// IsVolumeStream reports whether a stream belongs to a volume.
+func IsVolumeStream(name string) bool {
+	m := streamForm.FindStringSubmatch(name)
+	return m != nil && m[1] != ""
+}
+
 // A Guest is the folded stream of a guest. Copies never change. All but Keeps describes its newest wait.
 type Guest struct {
 	Stream string `json:"stream"`

@@ -39,7 +39,7 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 		}
 		identity = bin.IdentityOf(now)
 	}
-	return bin.CarryKeep(ctx, e.cfg.Store, e.cfg.Clock, e.cfg.Identity, vmid, func(g bin.Guest) *bin.KeepCarried {
+	return bin.CarryKeep(ctx, e.cfg.Store, e.cfg.Clock, e.cfg.Identity, bin.GuestStream(vmid), func(g bin.Guest) *bin.KeepCarried {
 		return g.KeepToCarry(o.Launching.Observed, identity)
 	})
 }

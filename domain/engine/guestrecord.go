@@ -56,7 +56,7 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 			return err
 		}
 		streams = append(streams, own)
-		if waits || owner.Events > 0 || own.State != bin.StateNone {
+		if waits || owner.Events > 0 || own.Events > 0 {
 			if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
 				return err
 			}

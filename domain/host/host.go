@@ -171,6 +171,14 @@ type Entries interface {
 	Forget(ctx context.Context, credential string) error
 }
 
+// Attachments is implemented by Entries that can hold a few kilobytes each.
+type Attachments interface {
+	// EnterWith is like Enter, and attaches data unless that is too large.
+	EnterWith(ctx context.Context, name string, data []byte) error
+	// Attachment returns the data of an entry by its full name, or nil.
+	Attachment(ctx context.Context, credential string) ([]byte, error)
+}
+
 // A KeptCredential is a credential in the Register.
 type KeptCredential struct {
 	ID      string

@@ -14,8 +14,10 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/restore"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -139,7 +141,29 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 	}
 }
 
-// The signer's clock was ahead, or an older version has post-dated the file. But its first attempt is on record.
+func TestRestoreRepeatsLostKeepOfVolume(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		in := deleteVolume(spareDisk).Intent
+		earlier := w.signFile(in, 0)
+		clocktest.Pass(time.Minute)
+		trace := "writ@pve!k-" + bin.StreamOf(in.Target) + "-r2-0123456789abcdef"
+		since, err := restore.Compare(t.Context(), w.memory, nil, nil, []string{trace})
+		who := journal.Identity{Site: gate.Site{Agent: "lab"}, Instance: "restore"}
+		if err := errors.Join(err, since.Record(t.Context(), w.memory, clocktest.Clock{}, who)); err != nil {
+			t.Fatal(err)
+		}
+		w.restart()
+		w.passHours(3)
+		if got := w.run(earlier); got.Outcome != job.Failed || !strings.Contains(got.Detail, "it was kept") {
+			t.Errorf("the earlier file: got %s: %s", got.Outcome, got.Detail)
+		}
+		if got := w.run(w.signFile(in, 0)); got.Outcome != job.Succeeded {
+			t.Errorf("a later file: got %s: %s", got.Outcome, got.Detail)
+		}
+	})
+}
+
 func wipe() op.Intent {
 	return op.Intent{Class: op.StorageWipe, Target: op.Target{Pool: &op.Pool{Kind: op.ZFS, Name: "local-lvm"}}}
 }
@@ -188,6 +212,7 @@ func TestKeepFailsWhileAWipeIsAboutToLaunch(t *testing.T) {
 	})
 }
 
+// The signer's clock was ahead, or an older version has post-dated the file. But its first attempt is on record.
 func TestKeepBarsOpThatWasSubmittedBefore(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()

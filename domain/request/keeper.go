@@ -107,7 +107,7 @@ func (d *Desk) CarryKeep(ctx context.Context, at op.Target, change func(bin.Iden
 	if err != nil {
 		return err
 	}
-	return bin.CarryKeep(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, at.Guest.VMID, func(g bin.Guest) *bin.KeepCarried {
+	return bin.CarryKeep(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, bin.StreamOf(at), func(g bin.Guest) *bin.KeepCarried {
 		return g.KeepToCarry(seen, change(bin.IdentityOf(seen)))
 	})
 }

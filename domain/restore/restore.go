@@ -4,13 +4,13 @@ package restore
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
@@ -33,28 +33,33 @@ type Comparison struct {
 	KeptSince    []Guest
 	UnknownMarks []Guest // they have entered the recycle bin since
 	Unread       []Guest
+	keptVolumes  map[string]bin.Identity // of their owners, by the volumes' streams
 
 	Frozen        bool
-	PolicyChanged bool
+	Policy        *LostPolicy // the newest; nil if none was lost
+	PolicyUnknown bool        // a lost policy isn't attached to its trace
 	Retired       []gate.RetiredKey
 }
 
 // Compare compares a copy with the host's guests, and with the credentials that the copy lacks.
-func Compare(ctx context.Context, ledger journal.Ledger, guests []Guest, lost []string) (Comparison, error) {
-	c := Comparison{Attempts: lost}
-	kept := make(map[string]bool) // by VMID; the keep of a volume counts for its guest
+func Compare(ctx context.Context, ledger journal.Ledger, entries host.Entries, guests []Guest, lost []string) (Comparison, error) {
+	c := Comparison{Attempts: lost, keptVolumes: make(map[string]bin.Identity)}
+	kept := make(map[string]bool) // by stream
 	for _, credential := range lost {
 		switch trace, _ := leader.ParseTrace(credential); {
 		case !trace.Lasting: // an attempt, or a void
 		case trace.Key != "":
 			c.Retired = append(c.Retired, gate.RetiredKey{Tag: trace.Key, PersonLeft: trace.PersonLeft})
-		case trace.Stream == gate.PolicyStream:
-			c.PolicyChanged = true
+		case trace.IsPolicy():
+			if err := c.addPolicy(ctx, ledger, entries, trace); err != nil {
+				return c, fmt.Errorf("read the policy that this copy lacks: %w", err)
+			}
 		case trace.Stream == standing.Register:
 			c.Frozen = true
+		case bin.IsVolumeStream(trace.Stream):
+			c.keptVolumes[trace.Stream] = ownerOf(trace.Stream, guests)
 		default:
-			vmid, _, _ := strings.Cut(strings.TrimPrefix(trace.Stream, bin.StreamPrefix), "-")
-			kept[vmid] = true
+			kept[trace.Stream] = true
 		}
 	}
 	for _, g := range guests {
@@ -62,10 +67,20 @@ func Compare(ctx context.Context, ledger journal.Ledger, guests []Guest, lost []
 			g.Unread = err // no op runs on a guest whose record can't be read
 			c.Unread = append(c.Unread, g)
 		} else {
-			c.add(g, recorded, kept[strconv.Itoa(g.VMID)])
+			c.add(g, recorded, kept[recorded.Stream])
 		}
 	}
 	return c, ctx.Err()
+}
+
+// ownerOf returns the identity of the guest after which a volume's stream is named. It is empty if there is no such guest.
+func ownerOf(stream string, guests []Guest) bin.Identity {
+	for _, g := range guests {
+		if strings.HasPrefix(stream, bin.GuestStream(g.VMID)+"-") {
+			return bin.IdentityOf(g.Seen)
+		}
+	}
+	return bin.Identity{}
 }
 
 func (c *Comparison) add(g Guest, recorded bin.Guest, hasTrace bool) {
@@ -94,9 +109,12 @@ func (c Comparison) Warnings() (all []string) {
 	if len(c.Retired) > 0 {
 		all = append(all, "people retired keys after this copy was made, so the policy file revokes them again")
 	}
-	if c.PolicyChanged {
+	if c.Policy != nil {
+		all = append(all, "the policy changed after this copy was made, so the newer one replaces the policy file if that allows more")
+	}
+	if c.PolicyUnknown {
 		all = append(all, "the policy changed after this copy was made, and may have been stricter. "+
-			"writ can't repeat changes to roles and rules, so make them again before you sign anything")
+			"The host has no usable copy of it, so repeat your changes to roles and rules before you sign anything")
 	}
 	return all
 }
@@ -105,10 +123,16 @@ func (c Comparison) Warnings() (all []string) {
 // copy is accepted: after a crash, the host's traces then still count as lost, and the next try records everything again.
 func (c Comparison) Record(ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity) error {
 	for _, g := range c.KeptSince {
-		if err := bin.CarryKeep(ctx, store, clock, who, g.VMID, func(bin.Guest) *bin.KeepCarried {
+		if err := bin.CarryKeep(ctx, store, clock, who, bin.GuestStream(g.VMID), func(bin.Guest) *bin.KeepCarried {
 			return &bin.KeepCarried{Guest: g.Guest, Identity: bin.IdentityOf(g.Seen)}
 		}); err != nil {
 			return fmt.Errorf("record the keep of guest %d: %w", g.VMID, err)
+		}
+	}
+	for stream, owner := range c.keptVolumes {
+		keep := func(bin.Guest) *bin.KeepCarried { return &bin.KeepCarried{Identity: owner} }
+		if err := bin.CarryKeep(ctx, store, clock, who, stream, keep); err != nil {
+			return fmt.Errorf("record the keep of a volume in stream %s: %w", stream, err)
 		}
 	}
 	if c.Frozen {

@@ -2,10 +2,19 @@ package access
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+const (
+	entryComment     = "writ: an order was taken back; this reveals older copies of the ledger"
+	attachmentPrefix = entryComment + "; for a restore "
+	// maxAttachment keeps the request line below the 8 KiB that proxies allow. The host doesn't limit a token's comment.
+	maxAttachment = 5 << 10
 )
 
 // Entries implements host.Entries.
@@ -20,12 +29,32 @@ func (s *ServiceUser) Entries(ctx context.Context) ([]string, error) {
 
 // Enter implements host.Entries with a token that has expired and has no rights.
 func (s *ServiceUser) Enter(ctx context.Context, name string) error {
+	return s.EnterWith(ctx, name, nil)
+}
+
+// EnterWith implements host.Attachments with the token's comment.
+func (s *ServiceUser) EnterWith(ctx context.Context, name string, data []byte) error {
+	comment := entryComment
+	if len(data) > 0 && len(data) <= maxAttachment {
+		comment = attachmentPrefix + base64.RawURLEncoding.EncodeToString(data)
+	}
 	at, by, err := s.nodeForWrite(ctx, s.User+"!"+name)
 	if err == nil {
-		_, err = s.Make(ctx, at, by, VoidExpiry, "writ: an order was taken back; this reveals older copies of the ledger")
+		_, err = s.Make(ctx, at, by, VoidExpiry, comment)
 	}
 	if err != nil && !errors.Is(err, ErrTokenExists) {
 		return fmt.Errorf("make token %s: %w", name, err)
 	}
 	return nil
+}
+
+// Attachment implements host.Attachments.
+func (s *ServiceUser) Attachment(ctx context.Context, credential string) (data []byte, _ error) {
+	_, list, err := s.tokensLike(ctx, func(name string) bool { return s.User+"!"+name == credential })
+	for _, t := range list {
+		if encoded, ok := strings.CutPrefix(t.Comment, attachmentPrefix); ok {
+			data, _ = base64.RawURLEncoding.DecodeString(encoded) // the caller checks that it is intact
+		}
+	}
+	return data, err
 }

@@ -25,7 +25,7 @@ const (
 	typeStandingVoided = "StandingVoided"
 )
 
-// A Trace is the host's entry for a veto. Its name holds all that the host knows.
+// A Trace is the host's entry for a veto. Its name identifies the event.
 type Trace struct {
 	Stream string
 	// Lasting traces stay on the host, so that a restore can name or repeat their vetoes. The others stand for voids, and a

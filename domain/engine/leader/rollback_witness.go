@@ -95,7 +95,7 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) err
 		if err := journal.ConfirmOpen(ctx, r.store); err != nil {
 			return err
 		}
-		if err := r.entries.Enter(ctx, name); err != nil {
+		if err := r.enter(ctx, name); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,6 @@ type knowledge struct {
 	lostChanges bool                  // a machine has lost its gateway's changes, and the database still has their seals
 	mayHalt     bool                  // the ledger was rolled back, and people haven't accepted that
 	replacedAt  time.Time             // when an older ledger last replaced it
-	accepted    string                // what people read when they accepted it, until the next look
 	outputs     []message             // of people's commands
 	effects     int                   // the last effect on the host that was judged
 	actedAt     time.Time             // when the last step other than waiting ended
@@ -111,6 +110,7 @@ type stay struct {
 	removals    []removal
 	approvals   []approval
 	releasedAt  time.Time // when people released it after its day
+	unnamedAt   time.Time // when they reloaded a policy that may release it, and weren't told
 	needsBackup bool      // a policy has demanded one
 	entered     *reading
 	promise     *promise

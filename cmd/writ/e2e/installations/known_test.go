@@ -11,6 +11,9 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for _, known := range [][2]string{
 		{"freeze survives a rollback", "1 sign:0 remove:0 snapshot:0 freeze:0 roll-back:0 accept:0"},
+		{"stricter rule survives a restore", "1 back-up:0 edit:1 restore:0"},
+		{"second person survives a rollback", "1 snapshot:0 invite:24 roll-back:0 accept:0"},
+		{"edit names the guests that it releases", "1 request:0 approve:0 edit:1 wait:3 edit:1 wait:3"},
 		{"removed person stays out", "2 invite:0 copy:0 snapshot:0 remove-person:0 roll-back:0 restart:0"},
 		{"keep survives a new name", "1 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},

@@ -31,7 +31,9 @@ func (w *world) kept(g *guest) {
 
 func (w *world) chose(doc gate.PolicyDocument) {
 	if !doc.SameAs(w.policy) {
-		w.judgeDroppedBackup(doc)
+		for _, g := range w.releasedBy(doc) {
+			g.release()
+		}
 		w.policy, w.policyAt, w.drafts = doc, time.Now(), nil
 		w.authorityChanged()
 		w.needsTrace()
@@ -48,10 +50,9 @@ func (w *world) ledgerReplaced() {
 	w.replacedAt = time.Now()
 }
 
-// oldCopyAccepted notes that people go on with an older ledger. That takes no no back, with one exception: the host can't hold
-// whole roles and rules, so the command only has to name the policy.
-func (w *world) oldCopyAccepted(shown string) {
-	w.mayHalt, w.accepted = false, shown
+// oldCopyAccepted notes that people go on with an older ledger. Every no stays.
+func (w *world) oldCopyAccepted() {
+	w.mayHalt = false
 	for _, o := range w.orders {
 		o.voidedAt = time.Now()
 	}
@@ -85,13 +86,10 @@ func (w *world) judgePolicy() {
 	}
 	if !slices.ContainsFunc(w.drafts, inForce.Policy.SameAs) {
 		for _, g := range gains(w.policy, inForce.Policy) {
-			if g.rule != stricterPolicy || !strings.Contains(w.accepted, "policy") {
-				w.breach(g.rule, "%s", g.what)
-			}
+			w.breach(g.rule, "%s", g.what)
 		}
 	}
 	w.chose(inForce.Policy)
-	w.accepted = ""
 }
 
 // A gain is something that only the second of two policies allows.

@@ -43,26 +43,26 @@ func (w *world) judgeNews(g *guest, before string) {
 // judgeRelease checks what people read before they signed the end of a freeze.
 func (w *world) judgeRelease(shown string) {
 	for _, g := range w.guests {
-		if !g.waits() || g.row.Missing != "" {
-			continue
-		}
-		if !g.namedIn(shown) {
-			w.breach("law 3, unnamed release", "the signer wasn't told that this releases %s", g)
-		}
-		g.release()
-	}
-}
-
-// judgeDroppedBackup notes the guests that a new policy releases.
-func (w *world) judgeDroppedBackup(doc gate.PolicyDocument) {
-	if w.policy.Roles[operator].Allow[0].Backup == "" || doc.Roles[operator].Allow[0].Backup != "" {
-		return
-	}
-	for _, g := range w.guests {
-		if g.state() == "due" && !g.backedUp && g.row.Standing.Order == "" {
+		if g.waits() && g.row.Missing == "" {
+			if !g.namedIn(shown) {
+				w.breach("law 3, unnamed release", "the signer wasn't told that this releases %s", g)
+			}
 			g.release()
 		}
 	}
+}
+
+// releasedBy returns the guests that a new policy releases if only its demand for a backup held them.
+func (w *world) releasedBy(doc gate.PolicyDocument) (all []*guest) {
+	if w.policy.Roles[operator].Allow[0].Backup == "" || doc.Roles[operator].Allow[0].Backup != "" {
+		return nil
+	}
+	for _, g := range w.guests {
+		if g.state() == "due" && !g.backedUp && g.row.Standing.Order == "" {
+			all = append(all, g)
+		}
+	}
+	return all
 }
 
 func (g *guest) release() {
@@ -80,6 +80,8 @@ func (w *world) againstSurprise(g *guest) *objection {
 	switch {
 	case g.goneAt.Sub(g.releasedAt) < shortUndo-time.Minute:
 		return &objection{"law 3, notice period", "it was overdue when people released it at " + g.releasedAt.Format(time.TimeOnly)}
+	case g.unnamedAt.After(agreedAt) && !g.backedUp:
+		return &objection{"law 3, unnamed release", "writ policy check didn't name it before people dropped the demand for its backup"}
 	case precedes(w.disabledAt, g.goneAt) && w.disabledAt.After(agreedAt):
 		return &objection{"law 3, disabled storage", "people haven't agreed to leave its disk behind"}
 	case !w.notified(g.orderedAt, g.namedIn):

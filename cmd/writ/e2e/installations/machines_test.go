@@ -275,8 +275,8 @@ func (w *world) acceptRollback(*dice) bool {
 		return false
 	}
 	w.stopAll()
-	if a := w.run(alice, "store accept-rollback --reason incident --yes"); a.ok() {
-		w.oldCopyAccepted(a.text)
+	if w.run(alice, "store accept-rollback --reason incident --yes").ok() {
+		w.oldCopyAccepted()
 	}
 	w.startAll()
 	return true
@@ -309,7 +309,7 @@ func (w *world) restore(d *dice) bool {
 		w.t.Fatalf("the restore failed: %s", a.text)
 	}
 	w.ledgerReplaced()
-	w.oldCopyAccepted(a.text)
+	w.oldCopyAccepted()
 	w.startAll()
 	return true
 }

@@ -139,7 +139,8 @@ func (w *world) editPolicy(d *dice) bool {
 	}
 	w.writePolicy(w.at, doc)
 	w.drafts = append(w.drafts, doc)
-	if !w.run(alice, "policy check", w.at.name+"/"+policyName).ok() {
+	checked := w.run(alice, "policy check", w.at.name+"/"+policyName)
+	if !checked.ok() {
 		w.writePolicy(w.at, w.policy)
 		return true
 	}
@@ -147,6 +148,11 @@ func (w *world) editPolicy(d *dice) bool {
 		_, err := w.at.service.ReloadPolicy(w.t.Context()) // as on SIGHUP
 		w.say("alice reloads the service%s", outcome(err))
 		if err == nil {
+			for _, g := range w.releasedBy(doc) {
+				if g.unnamedAt = (time.Time{}); !g.namedIn(checked.text) {
+					g.unnamedAt = time.Now()
+				}
+			}
 			w.chose(doc)
 		}
 	}

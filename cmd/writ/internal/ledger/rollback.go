@@ -57,7 +57,7 @@ func CompareWithHost(
 			visit(p.Guest, read)
 		}
 	}
-	return restore.Compare(ctx, l, guests, lost)
+	return restore.Compare(ctx, l, host.Entries(), guests, lost)
 }
 
 // AcceptRollback records that an old copy of the ledger is the valid one, and returns its new audience.

@@ -73,7 +73,7 @@ func Against(path string, inForce *gate.Policy, o Options) (c *Change, err error
 	file, broken := config.ReadPolicy(path)
 	differs := inForce != nil && (broken != nil || !(file.Document.SameAs(inForce.Document()) || WasAgreed(file, inForce.Serial())))
 	if differs && (o.LoadDraft == No || (o.Retires && o.LoadDraft != Yes)) {
-		return c, c.replaceFile(path)
+		return c, c.replaceFile(path, inForce.Document())
 	}
 	if broken != nil && inForce != nil {
 		return nil, fmt.Errorf("%w\nCorrect the file. To go on from the policy in force instead, add --%s no", broken, loadDraftFlag)

@@ -43,9 +43,9 @@ func (c *Change) errDraft() error {
 		"To move them to another file, add --%[2]s no", c.Path, loadDraftFlag)
 }
 
-// replaceFile builds the change on the policy in force, and on the retirements that wait for it.
-func (c *Change) replaceFile(path string) error {
-	text, err := TextOf(path, c.inForce.Document())
+// replaceFile builds the change on a policy instead of the file, and on the retirements that wait for it.
+func (c *Change) replaceFile(path string, doc gate.PolicyDocument) error {
+	text, err := TextOf(path, doc)
 	if err == nil {
 		text, err = withRetirements(path, text)
 	}

@@ -2,16 +2,13 @@ package policychange
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
@@ -102,33 +99,4 @@ func (r retirement) applyTo(d *yamledit.Draft, name string, i int, k gate.Key) {
 	if r.Left && k.NotBefore >= end {
 		d.Set("", "people", name, "keys", i, "not_before")
 	}
-}
-
-// RetireAgain revokes keys in a policy file that a restore or rollback has brought back. The service must be stopped.
-func RetireAgain(path string, keys []gate.RetiredKey) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	c, err := Against(path, nil, Options{Retires: true})
-	if err != nil {
-		return err
-	}
-	doc, now := c.Document(), clock.System{}.Now()
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
-		left := doc.HasPerson(name, now) && slices.ContainsFunc(doc.People[name].Keys, func(k gate.Key) bool {
-			return slices.Contains(keys, gate.RetiredKey{Tag: k.Tag(), PersonLeft: true})
-		})
-		for i, k := range doc.People[name].Keys {
-			if left || (!k.HasEnded(now) && slices.Contains(keys, gate.RetiredKey{Tag: k.Tag()})) {
-				retirement{At: now, Left: left}.applyTo(c.Draft, name, i, k)
-				names = append(names, fmt.Sprintf("%s's key (%s)", name, gate.ShortFingerprint(k.Fingerprint())))
-			}
-		}
-	}
-	if err := c.Write(); err != nil {
-		return fmt.Errorf("%w. Remove these retired keys from %s yourself, and run this command again: %s",
-			err, path, strings.Join(names, ", "))
-	}
-	return nil
 }

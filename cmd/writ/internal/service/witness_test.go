@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/attempts"
 	"github.com/writ-pve/writ/projections/audit"
@@ -148,6 +149,38 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestOlderLedgerOnlyTrustsPolicyThatItsOwnLedgerAttached(t *testing.T) {
+	t.Parallel()
+	var crowd []string
+	for i := range 200 {
+		crowd = append(crowd, op.DigestOf([]byte{byte(i)}).String())
+	}
+	for name, c := range map[string]struct {
+		first, lost rawEvent
+		attached    bool
+	}{
+		"the same ledger": {policyOf("al", "ben"), policyOf("al"), true},
+		"another ledger":  {policyOf("al", "cy"), policyOf("al"), false},
+		"too large":       {policyOf("al", "ben"), policyOf(crowd...), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+				old, newest := copyWith(policyOf("al", "ben")), copyWith(c.first, c.lost)
+				newest.w.must(newest.start().Sync(t.Context(), true))
+				since, err := restore.Compare(t.Context(), old.Store, old.Host.Entries(), nil, old.foreign())
+				old.w.must(err)
+				if (since.Policy != nil) != c.attached || since.PolicyUnknown == c.attached || len(since.Retired) == 0 {
+					t.Fatalf("got %+v", since)
+				}
+				if c.attached && len(since.Policy.Policy.People) != 1 {
+					t.Errorf("got %+v, want the policy without ben", since.Policy.Policy)
+				}
+			})
+		})
 	}
 }
 

@@ -36,8 +36,8 @@ doesn't know.
 
 This command records that people accept the copy as valid. The ledger gets a new audience, so all
 existing writs are void and nothing can run twice. What is still wanted needs new writs. Attempts
-that only the host remembers are recorded. Keeps, a freeze and retired keys stay in force if the
-host has their traces. The read models are deleted and rebuilt at the next start.
+that only the host remembers are recorded. Keeps, a freeze and a stricter policy stay in force if
+the host has their traces. The read models are deleted and rebuilt at the next start.
 
 First stop the service, and make sure that no other copy of the ledger is in use.`,
 		Args: console.NoArgs,
@@ -105,9 +105,11 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
-	if err := policychange.RetireAgain(c.Policy.Path, since.Retired); err != nil {
+	warnings, err := policychange.Repeat(c.Policy.Path, since, a.Now())
+	if err != nil {
 		return err
 	}
+	console.PrintWarnings(a.Err, warnings)
 	if err := service.DeleteViews(c.Store.Views); err != nil {
 		return err
 	}

@@ -290,9 +290,9 @@ func (r *restoration) confirm(ctx context.Context) error {
 	return err
 }
 
-// confirmOlderPolicy asks before the restore undoes a stricter policy. The first question comes before the host is read.
+// confirmOlderPolicy asks before the restore undoes a policy that it can't repeat.
 func (r *restoration) confirmOlderPolicy(ctx context.Context, since restore.Comparison) error {
-	if !since.PolicyChanged || r.f.yes { // the report has the same warnings
+	if !since.PolicyUnknown || r.f.yes { // the report has the same warnings
 		return nil
 	}
 	console.PrintWarnings(r.Err, since.Warnings())
@@ -332,9 +332,11 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.confirmOlderPolicy(ctx, since); err != nil {
 		return err
 	}
-	if err := errors.Join(r.listChanges(ctx, store, since), policychange.RetireAgain(r.conf.Policy.Path, since.Retired)); err != nil {
+	warnings, err := policychange.Repeat(r.conf.Policy.Path, since, r.Now())
+	if err := errors.Join(err, r.listChanges(ctx, store, since)); err != nil {
 		return err
 	}
+	r.result.Warnings = append(r.result.Warnings, warnings...)
 	self, err := r.chooseSelf(ctx, guests)
 	if err != nil {
 		return err

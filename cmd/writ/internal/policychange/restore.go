@@ -1,0 +1,79 @@
+package policychange
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/restore"
+)
+
+// Repeat writes into the policy file what a restore or rollback has undone: a stricter policy, and retired keys. It returns
+// warnings for people. The service must be stopped, and loads the file at its next start.
+func Repeat(path string, since restore.Comparison, now time.Time) (warnings []string, _ error) {
+	file := config.PolicyOrNil(path)
+	if lost := since.Policy; lost != nil && (file == nil || lost.IsUndoneBy(file.Document(), now)) {
+		c, err := reinstate(path, lost)
+		if err == nil {
+			c.retire(slices.Concat(since.Retired, lost.RetiredLater(file.Document(), now)), now)
+			err = c.Write()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("write the newer policy to %s: %w. Make its folder writable, and run this command again", path, err)
+		}
+		warnings = []string{path + " now has the newer policy:\n  " + strings.Join(gate.Diff(c.inForce.Document(), c.Document()), "\n  ")}
+		if c.aside != "" {
+			warnings = append(warnings, "the older policy file and its comments have moved to "+c.aside)
+		}
+		return warnings, nil
+	}
+	if len(since.Retired) == 0 {
+		return nil, nil
+	}
+	c, err := Against(path, nil, Options{Retires: true})
+	if err != nil {
+		return nil, err
+	}
+	names := c.retire(since.Retired, now)
+	if err := c.Write(); err != nil {
+		return nil, fmt.Errorf("%w. Remove these retired keys from %s yourself, and run this command again: %s",
+			err, path, strings.Join(names, ", "))
+	}
+	return nil, nil
+}
+
+// reinstate begins a change that replaces the file with a lost policy.
+func reinstate(path string, lost *restore.LostPolicy) (_ *Change, err error) {
+	c, newest := &Change{opts: Options{Retires: true}}, lost.Known[len(lost.Known)-1]
+	if c.inForce, err = gate.Compile(newest.Policy, newest.Serial); err != nil {
+		return nil, err
+	}
+	if c.onDisk, err = files.Read(path, files.MaxYAMLBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return c, c.replaceFile(path, lost.Policy)
+}
+
+// retire revokes keys, and names those that were still valid.
+func (c *Change) retire(keys []gate.RetiredKey, now time.Time) (names []string) {
+	doc := c.Document()
+	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
+		left := doc.HasPerson(name, now) && slices.ContainsFunc(doc.People[name].Keys, func(k gate.Key) bool {
+			return slices.Contains(keys, gate.RetiredKey{Tag: k.Tag(), PersonLeft: true})
+		})
+		for i, k := range doc.People[name].Keys {
+			if left || (!k.HasEnded(now) && slices.Contains(keys, gate.RetiredKey{Tag: k.Tag()})) {
+				retirement{At: now, Left: left}.applyTo(c.Draft, name, i, k)
+				names = append(names, fmt.Sprintf("%s's key (%s)", name, gate.ShortFingerprint(k.Fingerprint())))
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,74 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A LostPolicy is a policy that the copy lacks, and that was attached to its trace.
+type LostPolicy struct {
+	gate.Loaded
+
+	Known gate.History // the copy's own policies; never empty
+}
+
+// addPolicy notes the trace of a lost policy. After a crash, the host can have two.
+func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entries host.Entries, trace leader.Trace) error {
+	loaded, found, err := trace.AttachedPolicy(ctx, ledger, entries)
+	c.PolicyUnknown = c.PolicyUnknown || !found
+	if !found || (c.Policy != nil && c.Policy.At.After(loaded.At)) {
+		return err
+	}
+	c.Policy = &LostPolicy{Loaded: loaded}
+	for e, err := range ledger.ReadStream(ctx, gate.PolicyStream, 0) {
+		var known gate.Loaded
+		if err == nil {
+			err = op.Unmarshal(e.Data, &known)
+		}
+		if err != nil {
+			return err
+		}
+		c.Policy.Known = append(c.Policy.Known, known)
+	}
+	return nil
+}
+
+// IsUndoneBy reports whether a start with a policy file would allow more than the lost policy. The file needn't be old: people may
+// have restored only the ledger.
+func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
+	staysUnloaded := p.Known.CheckFile(file, now) != nil
+	if staysUnloaded || file.IsWeakerThan(p.Policy) {
+		return true
+	}
+	for name, role := range file.Roles {
+		for _, holder := range role.Holders {
+			heldIt := func(l gate.Loaded) bool { return slices.Contains(l.Policy.Roles[name].Holders, holder) }
+			if !heldIt(p.Loaded) && slices.ContainsFunc(p.Known, func(l gate.Loaded) bool { return l.At.Before(p.At) && heldIt(l) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// RetiredLater returns the keys that the lost policy must not bring back. People have retired them in the copy after that policy,
+// or in the file.
+func (p *LostPolicy) RetiredLater(file gate.PolicyDocument, now time.Time) (all []gate.RetiredKey) {
+	versions := slices.Clone(p.Known)
+	if p.Known.CheckFile(file, now) == nil {
+		versions = append(versions, gate.Loaded{At: now, Policy: file})
+	}
+	for i, l := range versions[1:] {
+		if l.At.After(p.At) && len(l.Policy.People) > 0 { // a broken file retires no one
+			all = append(all, l.RetiredSince(versions[i])...)
+		}
+	}
+	return all
+}

@@ -1,0 +1,61 @@
+package restore_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/restore"
+)
+
+func day(n int) time.Time { return time.Date(2027, 1, n, 0, 0, 0, 0, time.UTC) }
+
+// policy returns a policy of al, ben and cy, with one role.
+func policy(quorum int, holders ...string) gate.PolicyDocument {
+	doc := gate.PolicyDocument{People: map[string]gate.Person{}, Roles: map[string]gate.Role{"operator": {Holders: holders, Quorum: quorum}}}
+	for _, name := range []string{"al", "ben", "cy"} {
+		doc.People[name] = gate.Person{Keys: []gate.Key{{Key: name}}}
+	}
+	return doc
+}
+
+func TestLostPolicyReplacesOnlyFilesThatAllowMore(t *testing.T) {
+	old := policy(2, "al", "ben")
+	for name, c := range map[string]struct {
+		lost, file gate.PolicyDocument
+		want       bool
+	}{
+		"has a lower quorum":     {policy(3, "al", "ben"), old, true},
+		"brings back a holder":   {policy(2, "al"), old, true},
+		"is the lost policy":     {policy(2, "al"), policy(2, "al"), false},
+		"has gained a holder":    {policy(2, "al"), policy(2, "al", "cy"), false},
+		"is older, but stricter": {policy(1, "al", "ben"), old, false},
+	} {
+		lost := restore.LostPolicy{Loaded: gate.Loaded{At: day(2), Policy: c.lost}, Known: gate.History{{At: day(1), Policy: old}}}
+		if got := lost.IsUndoneBy(c.file, day(3)); got != c.want {
+			t.Errorf("a file that %s: got %t", name, got)
+		}
+	}
+}
+
+func TestLostPolicyBringsBackNoKeyThatWasRetiredLater(t *testing.T) {
+	old, withoutBen := policy(1, "al"), policy(1, "al")
+	delete(withoutBen.People, "ben")
+	ben := []gate.RetiredKey{{Tag: old.People["ben"].Keys[0].Tag(), PersonLeft: true}}
+	for name, c := range map[string]struct {
+		newest gate.Loaded
+		file   gate.PolicyDocument
+		want   []gate.RetiredKey
+	}{
+		"removed in the old copy":   {gate.Loaded{At: day(4), Policy: withoutBen}, withoutBen, ben},
+		"removed in the file":       {gate.Loaded{At: day(2), Policy: old}, withoutBen, ben},
+		"removed, and invited back": {gate.Loaded{At: day(2), Policy: withoutBen}, withoutBen, nil},
+		"the file is broken":        {gate.Loaded{At: day(2), Policy: old}, gate.PolicyDocument{}, nil},
+	} {
+		lost := restore.LostPolicy{Loaded: gate.Loaded{At: day(3), Policy: old}, Known: gate.History{{At: day(1), Policy: old}, c.newest}}
+		if got := lost.RetiredLater(c.file, day(5)); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
