@@ -64,7 +64,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 func clone(t *testing.T, name string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)
-	sh(t, "git", "clone", "-q", repository(t), dir)
+	sh(t, slowtest.Program(t, "git"), "clone", "-q", repository(t), dir)
 	if tools := filepath.Join(repository(t), ".ci", "tools", "nfpm"); exec.Command(tools, "--version").Run() == nil {
 		sh(t, "install", "-D", tools, filepath.Join(dir, ".ci", "tools", "nfpm"))
 	}
