@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An agentWithBin is an agent whose guests go into the recycle bin once bob approves.
@@ -88,6 +89,7 @@ func (a *agentWithBin) approved(id string) agentsRequest {
 }
 
 func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	a := newAgentWithBin(t, pvesim.Guest{
 		Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true,
@@ -124,6 +126,7 @@ func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 }
 
 func TestApprovedGuestsInBinDontCountAsOpenRequestsOfAgent(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	var guests []pvesim.Guest
 	for i := range request.MaxOpenOfAgent {

@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An agentSite is a service on a simulated cluster, behind a proxy that records which routes are called.
@@ -193,6 +194,7 @@ func asking(key, reason string) object {
 // Each tool calls exactly these routes, and the scope agent allows exactly them. None approves, settles, submits or
 // changes a policy.
 func TestToolsOnlyAsk(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newAgentSite(t)
 	c := s.connect("of an agent", "", nil)
@@ -262,6 +264,7 @@ func TestToolsOnlyAsk(t *testing.T) {
 }
 
 func TestAgentRequestsOperation(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newAgentSite(t)
 	c := s.connect("of an agent", "", nil)
@@ -330,6 +333,7 @@ func TestAgentRequestsOperation(t *testing.T) {
 
 // Clients that can open links are asked to, once for each request. The answer is the same as for others.
 func TestLinkIsElicited(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newAgentSite(t)
 	for _, version := range []string{"2025-11-25", ""} {

@@ -12,6 +12,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Gemini takes one type for each member, and items for each array.
@@ -50,6 +51,7 @@ func TestToolSchemasHaveOneTypeAndEnums(t *testing.T) {
 }
 
 func TestToolErrorsNameTheToolsFields(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	c := newAgentSite(t).connect("of an agent", "", nil)
 	expect := func(tool string, args object, field string) {
@@ -79,6 +81,7 @@ func TestToolErrorsNameTheToolsFields(t *testing.T) {
 }
 
 func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newAgentSite(t)
 	options := &mcp.ClientOptions{
@@ -106,6 +109,7 @@ func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
 }
 
 func TestFindGuestPagesWithAgeAndLastStart(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	var guests []pvesim.Guest
 	for vmid := 200; vmid < 225; vmid++ {

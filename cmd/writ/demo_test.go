@@ -99,6 +99,7 @@ func TestDemoOutput(t *testing.T) {
 }
 
 func TestDemoInterrupted(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t, "--json")
 	dec := d.start()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/porttest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A teller is a service that says one thing to each request, and hangs up.
@@ -96,6 +97,7 @@ func (u *until) Write(b []byte) (int, error) {
 
 // A proxy answers while the service restarts.
 func TestTailFollowsAcrossProxyErrors(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	said := &teller{anEvent(t, 1, "A", "{}"), func(w http.ResponseWriter, _ string) {
 		w.Header().Set("Content-Type", "text/html")

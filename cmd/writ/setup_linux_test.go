@@ -178,6 +178,7 @@ func TestSetupInteractive(t *testing.T) {
 // It adds all nodes that answer with their own certificate, also to an existing configuration. The
 // guest for the first order is on the node that was named.
 func TestSetupConfiguresEveryNode(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "0", "--nodes", "pve1,pve2,pve3", "--listen", "127.0.0.1:0,127.0.0.2")
 	defer interrupt()
@@ -233,6 +234,7 @@ func withoutRootsPowers(t *testing.T, args ...string) *exec.Cmd {
 // In a package, root owns the secrets. Without sudo, setup can't read them and must not replace
 // them at the host.
 func TestSetupWithoutSudoKeepsSecrets(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()

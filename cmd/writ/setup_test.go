@@ -170,6 +170,7 @@ func rootOf(t *testing.T, ready simcluster.Ready) *access.Administrator {
 // After a default setup writ sees all backups of a guest, or that there are none. The rights of an older installation lack
 // that, and doctor names what is missing.
 func TestBackupsAreKnownAfterSetup(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -203,6 +204,7 @@ func TestBackupsAreKnownAfterSetup(t *testing.T) {
 
 // It is removed only as long as it is what setup made.
 func TestUndoRemovesTrialGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -228,6 +230,7 @@ func TestUndoRemovesTrialGuest(t *testing.T) {
 }
 
 func TestSetupErrorsNameFlags(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
 	at := setupFolder(t)
@@ -291,6 +294,7 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 }
 
 func TestSetupAfterInit(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -328,6 +332,7 @@ func TestSetupSendsNothingToUnconfirmedHost(t *testing.T) {
 
 // Without a terminal, administrators with a second factor need a token.
 func TestSetupWithToken(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -355,6 +360,7 @@ func TestSetupWithToken(t *testing.T) {
 
 // The configuration also works after the cluster has restarted, without variables or edits.
 func TestInitWithSimulatedCluster(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	at := setupFolder(t)
 	do := func(want int, args ...string) string {

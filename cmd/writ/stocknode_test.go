@@ -64,6 +64,7 @@ func (s stockSite) request(running *service.Service, what ...string) string {
 }
 
 func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newStockSite(t)
 	for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
@@ -75,6 +76,7 @@ func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 }
 
 func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s, other := newStockSite(t), httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()

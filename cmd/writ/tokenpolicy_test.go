@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func setTokenPolicy(t *testing.T, root *access.Administrator, policy string) {
@@ -17,6 +18,7 @@ func setTokenPolicy(t *testing.T, root *access.Administrator, policy string) {
 }
 
 func TestSetupCompliesWithTokenPolicy(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, policy := range []string{"require-privilege-separation=1", "require-expiry=1", "max-lifetime=1800,default-to-max-lifetime=1"} {
 		t.Run(policy, func(t *testing.T) {
@@ -47,6 +49,7 @@ func TestSetupCompliesWithTokenPolicy(t *testing.T) {
 }
 
 func TestSetupRenewsExpiredToken(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for policy, keepsSecret := range map[string]bool{
 		"max-lifetime=7776000": true, "max-lifetime=7776000,disallow-expiry-extension=1": false,

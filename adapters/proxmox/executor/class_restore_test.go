@@ -414,6 +414,7 @@ func TestRestoreBesideOthers(t *testing.T) {
 
 // The first task is refused, which proves nothing, because the second one runs.
 func TestRestoreDeliveredTwice(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := proxmoxtest.NewClassRig(t, true)
 	o := r.Restore(pvesim.QEMU)

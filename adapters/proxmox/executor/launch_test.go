@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestLaunchRefusesWhatIsNotADestroyOfTheTarget(t *testing.T) {
@@ -79,6 +80,7 @@ func TestLaunchGoesStraightToTheNode(t *testing.T) {
 
 // A launch without a quick connection fails before anything is sent, as its observation of the guest is old by then.
 func TestLaunchDoesNotWaitForAConnection(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and never says a word
 	if err != nil {

@@ -3,9 +3,12 @@ package gateway
 import (
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownGivesEachGuestItsOwnTime(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, path := range []string{"/nodes/pve1/stopall", "/cluster/bulk-action/guest/shutdown"} {
 		w := newGatewayWorld(t)

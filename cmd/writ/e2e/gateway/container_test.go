@@ -85,6 +85,7 @@ func TestForceWaitsForApprovalOfStop(t *testing.T) {
 }
 
 func TestRefusedForceLeavesContainerRunning(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for want, prepare := range map[string]func(*gatewayWorld){
 		"is protected":         func(w *gatewayWorld) { w.Sim.EditGuest(300, map[string]string{"protection": "1"}) },
@@ -110,6 +111,7 @@ func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 }
 
 func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ own, undo bool }{"own": {own: true}, "read": {}, "with undo": {undo: true}} {
 		t.Run(name, func(t *testing.T) {

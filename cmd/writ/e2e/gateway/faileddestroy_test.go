@@ -38,6 +38,7 @@ func (w *gatewayWorld) requestOnContainer(class op.Class, p op.Params) request.R
 }
 
 func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.addBusyContainer()

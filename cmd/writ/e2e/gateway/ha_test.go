@@ -3,6 +3,8 @@ package gateway
 import (
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
@@ -24,6 +26,7 @@ func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
 }
 
 func TestRemovalNeedsPurgeWhileHAIsDisarmed(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.Sim.SetHA(105, "stopped")

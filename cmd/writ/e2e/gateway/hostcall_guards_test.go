@@ -7,9 +7,11 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRetentionSparesTheRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	w.backUp(911)

@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -103,6 +104,7 @@ func (w *gatewayWorld) hasStorage(id string) bool {
 const config911 = "/nodes/pve1/qemu/911/config"
 
 func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t, "pve1", "pve2")
 	w.Sim.EditGuest(911, map[string]string{"protection": "1"})
@@ -160,6 +162,7 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 }
 
 func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	w.Sim.EditGuest(911, map[string]string{"protection": "1"})
@@ -231,6 +234,7 @@ func TestApprovalIsForTheSignedOldValues(t *testing.T) {
 }
 
 func TestPeopleSettleALostReplyToACall(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t, "pve1", "pve2")
 	w.Start()
@@ -296,6 +300,7 @@ func TestTokenOfAnotherLedgerStopsACall(t *testing.T) {
 }
 
 func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	w.Conf.Self.Guests = append(w.Conf.Self.Guests, config.GuestRef{Type: op.QEMU, VMID: 105})
@@ -339,6 +344,7 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 }
 
 func TestPruningBecomesBackupDeletes(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewaySite(t)
 	old, older, newest, others := w.backUp(911), w.backUp(911), w.backUp(911), w.backUp(100)
@@ -373,6 +379,7 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 }
 
 func TestNoCallLiftsAFence(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	policy, err := os.ReadFile(w.Conf.Policy.Path)
@@ -416,6 +423,7 @@ func TestNoCallLiftsAFence(t *testing.T) {
 }
 
 func TestTighterRetentionWaitsForApproval(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	w.Sim.AddStorage(pvesim.Storage{
@@ -460,6 +468,7 @@ func TestTighterRetentionWaitsForApproval(t *testing.T) {
 }
 
 func TestApprovedMigrationRestartsOnlyTheSignedContainers(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t, "pve1", "pve2")
 	w.aMinuteAgo(func() {

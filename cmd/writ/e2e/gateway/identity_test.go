@@ -35,6 +35,7 @@ func (w *gatewayWorld) destroyAndRestore(vmid int, archive string) {
 }
 
 func TestToolDoesNotOwnContainerThatOthersRecreated(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.upgradeHost()
@@ -62,6 +63,7 @@ func TestToolThatReadContainerIsRefusedItsSuccessor(t *testing.T) {
 }
 
 func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	w.upgradeHost()
@@ -100,6 +102,7 @@ func TestStandingOrderCoversOwnGuestsAcrossHostUpgrade(t *testing.T) {
 }
 
 func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.upgradeHost()
@@ -112,6 +115,7 @@ func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
 }
 
 func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, backupHasUID := range map[string]bool{"with its uid": true, "with a new uid": false} {
 		t.Run(name, func(t *testing.T) {
@@ -155,6 +159,7 @@ func TestNextIDSkipsLongRunsThatHostHasUsed(t *testing.T) {
 }
 
 func TestNoOneIsAskedToFreeNumberThatHostWontReuse(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.upgradeHost()

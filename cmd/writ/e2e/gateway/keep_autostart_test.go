@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // keepSays keeps machine 105, and returns what people read, and its configuration afterwards.
@@ -19,6 +20,7 @@ func (w *gatewayWorld) keepSays() (says, config string) {
 }
 
 func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const mac = "BC:24:11:00:00:05"
 	for name, c := range map[string]struct{ notes, successor string }{
@@ -45,6 +47,7 @@ func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 }
 
 func TestKeepPrintsRepairForDeletedCloudInitFile(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	const file = "local:snippets/web-3.yaml"

@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (w *gatewayWorld) allowAll() {
@@ -44,6 +45,7 @@ func (w *gatewayWorld) wantAsked(a sitetest.Answer) request.Request {
 }
 
 func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.Remove(105)
@@ -67,6 +69,7 @@ func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
 }
 
 func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.allowAll()
@@ -86,6 +89,7 @@ func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
 }
 
 func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const image = "local:iso/user-data-300.iso"
 	w := newRecyclingWorld(t)
@@ -112,6 +116,7 @@ func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
 
 // A retry submits an approved op again if it has failed without an effect, but not after a keep.
 func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const snapshot = "/nodes/pve1/qemu/105/snapshot/before"
 	w := newRecyclingWorld(t)
@@ -132,6 +137,7 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 }
 
 func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.addPastTask()
@@ -147,6 +153,7 @@ func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
 
 // The daily look at the guest hasn't noticed that yet.
 func TestStandingOrderSparesGuestThatPeopleHaveUnprotected(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.allowAll()

@@ -3,9 +3,12 @@ package gateway
 import (
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newCallSite(t)
 	if err := w.Sim.Upgrade("9.3"); err != nil {

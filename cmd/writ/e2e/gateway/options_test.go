@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const forcedDelete = "/nodes/pve1/qemu/911/snapshot/monday?force=1"
@@ -43,6 +44,7 @@ func TestStandingOrderDeletesSnapshotWithoutForce(t *testing.T) {
 }
 
 func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newSnapshotRotation(t)
 	w.Sim.DropVolumeSnapshot("pve1", "local-lvm:vm-911-disk-0", "monday")
@@ -59,6 +61,7 @@ func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
 }
 
 func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t) // its attempts have tokens of their own
 	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})

@@ -61,6 +61,7 @@ func (w *gatewayWorld) withdrawAll() {
 }
 
 func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	vmid := 300
@@ -347,6 +348,7 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 
 // A fence relies on existing protection, so clients can't remove it while an op has the guest.
 func TestClientKeepsProtectionDuringOp(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewaySite(t)
 	w.Patience = 0 // the call waits for the op

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // letStopsPass puts a policy in force under which these guests can be stopped without approval.
@@ -115,6 +116,7 @@ func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
 }
 
 func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.addPastTask()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const unusedDisk = "local-lvm:vm-911-disk-7"
@@ -56,6 +57,7 @@ func TestProtectionAfterTheRequestSavesUnusedDisk(t *testing.T) {
 }
 
 func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.addUnusedDisk()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // losePeer leaves pve1 as the last of two nodes.
@@ -20,6 +21,7 @@ func (w *gatewayWorld) losePeer(expectOneVote bool) {
 }
 
 func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, expectOneVote := range []bool{false, true} {
 		w := newGatewayWorld(t, "pve1", "pve2")
@@ -33,6 +35,7 @@ func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
 }
 
 func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, answer := range map[string]string{
 		"no quorum any more": `[{"type":"quorum","node":"pve1","quorate":0}]`,

@@ -54,6 +54,7 @@ func (w *gatewayWorld) isInBin(vmid int) bool {
 }
 
 func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const guest = "/nodes/pve1/qemu/105"
 	w := newRecyclingWorld(t)
@@ -96,6 +97,7 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 }
 
 func TestClicksKeepGuestInRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const config = "/nodes/pve1/qemu/105/config"
 	w := newRecyclingWorld(t)
@@ -148,6 +150,7 @@ func (w *gatewayWorld) shortenUndo() {
 }
 
 func TestUntickingProtectionLeavesFence(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const guest = "/nodes/pve1/qemu/105"
 	w := newRecyclingWorld(t)
@@ -204,6 +207,7 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 }
 
 func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.Sim.PowerGuest(911, true)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (w *gatewayWorld) hasVolume(id string) bool {
@@ -27,6 +28,7 @@ func (w *gatewayWorld) addFile(id string) {
 }
 
 func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // asTool sends a request with the user's ticket, but not from a browser unless the headers say so.
@@ -153,6 +154,7 @@ func TestKeepEndsRequestToFreeNumber(t *testing.T) {
 }
 
 func TestToolLearnsWhoKeptGuestAfterItAskedForTheNumber(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, declined := range map[string]bool{"open request": false, "declined request": true} {
 		t.Run(name, func(t *testing.T) {

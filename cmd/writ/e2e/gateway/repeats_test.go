@@ -7,6 +7,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // wantRequestWith returns the task of a call that must open the only request, with exactly these parameters.
@@ -23,6 +24,7 @@ func (w *gatewayWorld) wantRequestWith(a sitetest.Answer, want op.Params) (upid 
 }
 
 func TestCallWithOtherOptionsIsNoRepeatOfARefusedOne(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const (
 		all     = "/nodes/pve1/qemu/911?purge=1&destroy-unreferenced-disks=1"

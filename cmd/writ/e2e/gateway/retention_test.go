@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -135,6 +136,7 @@ func TestGatewayReadsDefaultsOfGuestsNode(t *testing.T) {
 }
 
 func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ job, rule, advice, step string }{
 		"listed":          {"vmid=105,911&" + keepThree, "", "take guest 105 out of that job", "vmid=911"},
@@ -244,6 +246,7 @@ func TestErrorsNameHiddenGuestsInRecycleBin(t *testing.T) {
 }
 
 func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const (
 		guests = "/nodes/pve1/qemu"
@@ -294,6 +297,7 @@ func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
 }
 
 func TestUnlistedDiskIsNotDeleted(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		kind         pvesim.Kind

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -124,6 +125,7 @@ func TestLongListsOfGuestsCostFewReads(t *testing.T) {
 }
 
 func TestRowShowsThatGuestWasKept(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	alice := w.page("alice")

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -78,6 +79,7 @@ func (b *sharedBuffer) String() string {
 }
 
 func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newShellSite(t)
 	var logged, notices, changes, ledger sharedBuffer

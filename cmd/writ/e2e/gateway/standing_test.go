@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A standing order covers the tool's own guests, up to its limit.
@@ -50,6 +51,7 @@ func TestStandingOrderCoversOwnGuests(t *testing.T) {
 // A tool reads a guest and destroys it later. Meanwhile another tool has replaced the guest by one that looks the
 // same.
 func TestLateDestroySparesGuestOfOtherTool(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.Allow(signedop.On{VMIDs: []string{"300-301"}}, signedop.Only{}, 5, op.GuestDestroy)

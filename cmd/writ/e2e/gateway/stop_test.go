@@ -187,6 +187,7 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 }
 
 func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, hasServiceUser := range map[string]bool{"service user": true, "shared token": false} {
 		t.Run(name, func(t *testing.T) {

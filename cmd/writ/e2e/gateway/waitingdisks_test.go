@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
@@ -35,6 +36,7 @@ func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
 }
 
 func TestEnablingStorageNeedsApprovalIfJobPrunesWaitingGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const storage = "/storage/local"
 	w := newBackupSite(t)

@@ -182,6 +182,7 @@ func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
 }
 
 func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, newWorld := range map[string]func(*testing.T) *gatewayWorld{
 		"in the recycle bin": func(t *testing.T) *gatewayWorld { t.Helper(); return newRecyclingWorld(t) },
@@ -255,6 +256,7 @@ func newRotatingWorld(t *testing.T) *gatewayWorld {
 }
 
 func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const howToLift = "sign a new standing order with kept: [{type: qemu, vmid: 105}]"
 	for name, play := range map[string]func(*gatewayWorld){
@@ -296,6 +298,7 @@ func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
 }
 
 func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const snapshot = "/nodes/pve1/qemu/105/snapshot/"
 	w := newRotatingWorld(t)
@@ -345,6 +348,7 @@ func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 
 // Without a uid, a guest with only new values would count as its own successor, which no wait holds.
 func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const container, machine = "/nodes/pve1/lxc/300", "/nodes/pve1/qemu/911"
 	const newMAC = "net0=name%3Deth0,hwaddr%3DBC:24:11:00:00:02"
@@ -387,6 +391,7 @@ func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 }
 
 func TestKeptBindsToUID(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const guest = "/nodes/pve1/qemu/105"
 	w := newRotatingWorld(t)

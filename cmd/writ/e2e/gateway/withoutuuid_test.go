@@ -59,6 +59,7 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 }
 
 func TestMachineWithoutUUIDGoesIntoRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.Sim.EditGuest(100, map[string]string{"smbios1": serialOnly})

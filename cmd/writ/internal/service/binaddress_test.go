@@ -27,6 +27,7 @@ func (s diskSite) createSuccessor(bridge string) {
 }
 
 func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	onDiskSite(t, "the successor comes during the wait", func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
 		r := s.approve(sitetest.Destroy105())

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (s diskSite) removeWorker() {
@@ -71,6 +72,7 @@ func (s diskSite) crashedDetach() {
 }
 
 func TestWaitGoesOnAfterDetach(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	onDiskSite(t, "a machine", func(s diskSite) {
 		s.removeWorker()
 		s.mustDetach(s.unlink)
@@ -151,6 +153,7 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 }
 
 func TestOtherChangesDuringDetachStillCount(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	onDiskSite(t, "another option", func(s diskSite) {
 		s.removeWorker()
 		s.mustDetach(func() { s.call("PUT", onPVE1+"/config", "delete", "scsi1", "cores", "3") })

@@ -172,6 +172,7 @@ func TestRoundedSizesDontStrandGuest(t *testing.T) {
 }
 
 func TestMovesOfDisksInBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const moved = "its disk local-lvm:vm-105-disk-0 was moved or removed"
 	for name, c := range map[string]struct {
 		path     string

@@ -12,10 +12,12 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The first run of the new recipients ends before their sender has started, as after a crash.
 func TestNewRecipientsGetTheFirstOrderAndChange(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := servicetest.NewWorld(t)
 	w.Destroy("911")

@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func wantMetrics(t *testing.T, s *service.Service, want map[string]float64) {
@@ -21,6 +22,7 @@ func wantMetrics(t *testing.T, s *service.Service, want map[string]float64) {
 }
 
 func TestMetricsShowRequestsAndRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := servicetest.NewRecyclingWorld(t)
 	wantMetrics(t, w.Service, map[string]float64{`writ_requests_open{state="needs-approval"}`: 0, `writ_bin_guests{state="waiting"}`: 0})

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/porttest"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -38,6 +39,7 @@ func startTest(t *testing.T, c *config.Config) (*Service, error) {
 }
 
 func TestFailedStartReleasesEverything(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func editPolicy(w *servicetest.World, from, to string) {
@@ -32,6 +33,7 @@ func wantListed(w *servicetest.World, kind attention.Kind, text string) {
 }
 
 func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	hide := func(token, secret string) func(*servicetest.World) {
 		return func(w *servicetest.World) {
@@ -64,6 +66,7 @@ func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 }
 
 func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	demote := func(w *servicetest.World) { w.Sim.Grant("/", "terraform@pve", "NoAccess", true) }
 	allow := func(w *servicetest.World) {

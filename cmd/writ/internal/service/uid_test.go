@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -82,6 +83,7 @@ func (s *binSite) afterItsDay(r request.Request, vmid int) (now request.Request,
 }
 
 func TestWaitingGuestSurvivesItsFirstUID(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	// Each story returns the request. It upgrades the host and writes to the guest before or after that.
 	stories := map[string]func(s *binSite, order func() request.Request) request.Request{
@@ -144,6 +146,7 @@ func TestRecreatedContainerIsNotTheOneThatWaits(t *testing.T) {
 }
 
 func TestDestroyEndsIfHostForbidsTheFreeVMID(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, rule := range []string{"enforce=1,unique=1", "enforce=1,lower=5000", "enforce=1,upper=200"} {
 		t.Run(rule, func(t *testing.T) {

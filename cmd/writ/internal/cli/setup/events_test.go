@@ -79,6 +79,7 @@ func TestEventsLeaveOwnSettingsAlone(t *testing.T) {
 }
 
 func TestSealsUseMailAccountOfNotices(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	server, mail := writtest.MailServer(t)
 	s := newSite(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
@@ -63,6 +64,7 @@ func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
 }
 
 func TestSecondSetupNamesFlagsThatItIgnores(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")

@@ -219,6 +219,7 @@ esac
 }
 
 func TestSetupKeepsNameOfPasskeys(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
@@ -243,6 +244,7 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 }
 
 func TestSetupSendsTestNotice(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	got := make(chan string, 3)
 	ntfy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
