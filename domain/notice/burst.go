@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // Under a standing order with undo, a tool can remove many guests, minutes apart, and no one is asked. People get one notice for
@@ -99,10 +100,31 @@ func UnderUndo(n *Notice, undo time.Duration) *Notice {
 	return n
 }
 
-// BeginsShortWait reports whether an event begins a wait that notices of the present state miss, unless that state is fresh.
-func BeginsShortWait(e eventstore.Recorded) bool {
+// beginsShortWait reports whether an event begins a wait that notices of the present state miss, unless that state is fresh.
+func beginsShortWait(e eventstore.Recorded) bool {
 	var began bin.Began
 	return e.Type == bin.TypeBegan && op.Unmarshal(e.Data, &began) == nil && began.Day.Sub(began.At) < minAnnouncedUndo
+}
+
+// readBin returns the notices about the recycle bin once a minute, and none in between. A list reads several streams for each guest.
+// Bursts of guests that only wait briefly can't be a minute late, so they shorten the pause.
+func (d *delivery) readBin(ctx context.Context) (all []Notice) {
+	now := d.cfg.Clock.Now()
+	if d.cfg.Bin == nil || (!d.shortWait.Swap(false) && now.Sub(d.binReadAt).Abs() < d.binPause) {
+		return nil
+	}
+	guests, _, err := d.cfg.Bin(ctx, request.Caller{Name: "notify", ReadsAll: true})
+	if d.binReadAt, d.binPause = now, time.Minute; err != nil {
+		d.binPause = 0
+	}
+	for _, r := range guests {
+		for _, n := range OfRecycled(r, now) {
+			if all = append(all, n); n.burst.quietAt.After(now) && r.Wait.Day.Sub(r.Since) < burstWait {
+				d.binPause = min(d.binPause, n.burst.quietAt.Sub(now))
+			}
+		}
+	}
+	return all
 }
 
 // sendBursts sends the bursts that are ready among some notices of the present state, and returns the notices outside bursts.

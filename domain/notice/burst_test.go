@@ -40,7 +40,9 @@ func (n *night) start() {
 	s := notice.NewSender(notice.Config{
 		Store: n.store, Streams: eventstore.Filter{StreamPrefixes: []string{"op-"}},
 		Recipients: []notice.Recipient{{Name: "bob", Target: n.person}, {Name: "hook", Target: n.program, Program: true}},
-		End:        n.end, Now: n.notices, Clock: clocktest.Clock{}, Observer: n.figures, Log: slog.New(slog.DiscardHandler),
+		End:        n.end, Bin: n.list, Clock: clocktest.Clock{}, Observer: n.figures, Log: slog.New(slog.DiscardHandler),
+		Now:  func(context.Context) []notice.Notice { return nil },
+		Make: func(context.Context, eventstore.Recorded) (_ *notice.Notice, _ error) { return },
 	})
 	ctx, cancel := context.WithCancel(n.t.Context())
 	var running sync.WaitGroup
@@ -56,15 +58,15 @@ func (n *night) skip(d time.Duration) {
 	n.start()
 }
 
-func (n *night) notices(context.Context) (all []notice.Notice) {
+func (n *night) list(context.Context, request.Caller) (all []request.Recycled, _ int, _ error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, r := range n.bin {
-		if now := time.Now(); now.Before(r.Wait.Day) {
-			all = append(all, notice.OfRecycled(r, now)...)
+		if time.Now().Before(r.Wait.Day) {
+			all = append(all, r)
 		}
 	}
-	return all
+	return all, 0, nil
 }
 
 func (n *night) remove(client string, undo time.Duration) {
@@ -141,6 +143,22 @@ func TestSteadyRemovalsAreAnnouncedWhilePeopleCanKeepThem(t *testing.T) {
 			"ci removed 8 guests. The first is destroyed at 1 January 01:16 UTC",
 		}
 		if !slices.Equal(got, want) {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestWaitOfLessThanAMinuteGetsItsNoticeAndReminder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t)
+		n.person.take(time.Second)
+		n.remove("ci", 40*time.Second)
+		data, _ := op.Marshal(bin.Began{Header: bin.Header{At: time.Now()}, Day: time.Now().Add(40 * time.Second)})
+		began := eventstore.Proposed{ID: eventstore.EventID{1}, Type: bin.TypeBegan, Data: data}
+		if _, err := n.store.Append(t.Context(), "op-1", eventstore.NoStream(), began); err != nil {
+			t.Fatal(err)
+		}
+		if got := titles(n.person.take(30 * time.Second)); len(got) != 2 {
 			t.Errorf("got %q", got)
 		}
 	})

@@ -72,13 +72,15 @@ type Notice struct {
 	repeats string
 	// ofWait: it describes the present state of a waiting guest, so it is wrong once the guest has left.
 	ofWait bool
+	// isPast: people can't approve its request any more.
+	isPast bool
 	// cause is the text of a failed op without the advice to order it again.
 	cause string
 }
 
 // Urgent reports whether a person has to act.
 func (n Notice) Urgent() bool {
-	return n.Kind == RequestWaiting || n.Kind == OpUnresolved || n.Kind == Alarm
+	return (n.Kind == RequestWaiting && !n.isPast) || n.Kind == OpUnresolved || n.Kind == Alarm
 }
 
 // A Target delivers notices. Its method may be called concurrently.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/domain/attention"
@@ -50,10 +51,12 @@ type Config struct {
 	Page string
 	// Make returns the notice of an event, if there is one and it still matters, or nil.
 	Make func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
-	// MakeStep is Make for [OfStep] and [OfDecline]. Recipients that want its notice get that instead. Optional.
+	// MakeStep is Make for [OfStep], [OfDecline] and [OfPastRequest]. Recipients that want its notice get that instead. Optional.
 	MakeStep func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
 	// Status reads the status of an order. Optional.
 	Status func(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
+	// Bin lists the recycle bin, for [OfRecycled]. Optional.
+	Bin func(ctx context.Context, by request.Caller) (all []request.Recycled, unreadable int, _ error)
 	// End returns the end of the ledger.
 	End func(ctx context.Context) (eventstore.Cursor, error)
 	// Streams selects the events for Make.
@@ -118,6 +121,10 @@ type delivery struct {
 	held    heldBatches
 	alarms  alarmLog // see progress
 	probe   lossProbe
+
+	binReadAt time.Time // only for pollState, like binPause
+	binPause  time.Duration
+	shortWait atomic.Bool // one has begun since the recycle bin was read
 }
 
 func newDelivery(cfg Config, to Recipient) *delivery {
@@ -189,6 +196,9 @@ func (d *delivery) follow(ctx context.Context, items chan<- item) error {
 		i := item{at: n.At}
 		if n.Kind == eventstore.NewEvent {
 			i.event = &n.Event
+			if beginsShortWait(n.Event) {
+				d.shortWait.Store(true)
+			}
 		}
 		select {
 		case items <- i:
@@ -203,7 +213,7 @@ func (d *delivery) follow(ctx context.Context, items chan<- item) error {
 func (d *delivery) pollState(ctx context.Context, items chan<- item) {
 	for {
 		select {
-		case items <- item{now: append([]Notice{}, d.cfg.Now(ctx)...)}:
+		case items <- item{now: append([]Notice{}, slices.Concat(d.cfg.Now(ctx), d.readBin(ctx))...)}:
 		case <-ctx.Done():
 			return
 		}

@@ -43,10 +43,10 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 // noticeOf returns the recipient's notice of an event, or nil.
 func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice, error) {
 	wants := func(k Kind) bool {
-		return (d.to.Program && d.to.gets(k)) || (k != GuestRecycled && slices.Contains(d.to.Kinds, k))
+		return (d.to.Program && d.to.gets(k)) || (k != GuestRecycled && k != RequestWaiting && slices.Contains(d.to.Kinds, k))
 	}
 	usual, err := d.cfg.Make(ctx, e)
-	if err != nil || d.cfg.MakeStep == nil || !slices.ContainsFunc([]Kind{GuestRecycled, GuestKept, RequestDeclined}, wants) {
+	if err != nil || d.cfg.MakeStep == nil || !slices.ContainsFunc([]Kind{RequestWaiting, GuestRecycled, GuestKept, RequestDeclined}, wants) {
 		return usual, err
 	}
 	if n, err := d.cfg.MakeStep(ctx, e); err != nil || (n != nil && wants(n.Kind)) {
@@ -82,6 +82,23 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	}
 	if n = cmp.Or(n, w.delayNotice(at)); n != nil {
 		n.ofWait = false
+	}
+	return n
+}
+
+// OfPastRequest returns the notice of a request that was decided before OfRequest's notice could be sent; nil for other requests.
+// Both have the same id.
+func OfPastRequest(r request.Request, d signedop.Document) *Notice {
+	if r.StandingOrder != "" || OfRequest(r, d) != nil {
+		return nil
+	}
+	n := &Notice{
+		ID: waitingID(r), Kind: RequestWaiting, At: r.MadeAt, Title: IntentText(d) + ": a request was made", Text: whoAsked(r, d.Reason),
+		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), isPast: true,
+	}
+	n.people = []string{} // a recipient with readers only learns of requests that they could approve
+	for _, a := range r.Approvals {
+		n.people = append(n.people, a.Person)
 	}
 	return n
 }

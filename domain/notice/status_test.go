@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -35,6 +36,21 @@ func TestNoticeAsksForANewOrderOnlyIfTheOrderHasFailed(t *testing.T) {
 			if asks != (s.Outcome == request.OutcomeFailed) || warns == s.IsOver() {
 				t.Errorf("%s: got %q", s.Word(), n.Text)
 			}
+		}
+	}
+}
+
+func TestOnlyProgramsHearOfARequestThatWasAlreadyDecided(t *testing.T) {
+	for _, program := range []bool{false, true} {
+		d := delivery{to: Recipient{Program: program, Kinds: []Kind{RequestWaiting, GuestKept}}}
+		of := func(build func(request.Request, signedop.Document) *Notice) func(context.Context, eventstore.Recorded) (*Notice, error) {
+			return func(context.Context, eventstore.Recorded) (*Notice, error) {
+				return build(request.Request{State: request.StateSubmitted}, signedop.Document{Class: op.GuestStop}), nil
+			}
+		}
+		d.cfg.Make, d.cfg.MakeStep = of(OfRequest), of(OfPastRequest)
+		if n, err := d.noticeOf(t.Context(), eventstore.Recorded{}); err != nil || d.needs(n) != program {
+			t.Errorf("program: %t, got %+v, %v", program, n, err)
 		}
 	}
 }

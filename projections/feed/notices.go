@@ -74,8 +74,11 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 
 // StepOf is notice.Config.MakeStep.
 func (f Ledger) StepOf(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
-	if n, ok := request.NonceOfStream(string(e.Stream)); ok && e.Type == request.TypeWithdrawn {
+	switch n, ok := request.NonceOfStream(string(e.Stream)); {
+	case ok && e.Type == request.TypeWithdrawn:
 		return f.noticeOfRequest(ctx, n, notice.OfDecline)
+	case ok && e.Type == request.TypeMade:
+		return f.noticeOfRequest(ctx, n, notice.OfPastRequest)
 	}
 	if !slices.Contains([]string{bin.TypeBegan, bin.TypeDayMoved, bin.TypeStranded, bin.TypeFailed, bin.TypeKept}, e.Type) {
 		return nil, nil //nolint:nilnil // no notification

@@ -3,15 +3,12 @@ package service
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/feed"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
@@ -20,16 +17,7 @@ import (
 const leadershipCheck = time.Second
 
 // A notifier records alarms, and sends notices while this instance leads, and events to collectors.
-type notifier struct {
-	service *Service
-
-	bin struct { // the recycle bin, as it was last read
-		mu     sync.Mutex
-		at     time.Time
-		guests []request.Recycled
-		stale  atomic.Bool
-	}
-}
+type notifier struct{ service *Service }
 
 func (n *notifier) start(_ context.Context, w *workers) error {
 	s := n.service
@@ -50,8 +38,8 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: collectors{s}.endOfLedger,
 		Streams: feed.NoticeStreams(),
-		Make:    n.ofEvent, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
-		Tracker: &s.watch.tracker, MakeStep: s.feed().StepOf, Status: s.Desk.Status,
+		Make:    s.feed().NoticeOf, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Tracker: &s.watch.tracker, MakeStep: s.feed().StepOf, Status: s.Desk.Status, Bin: s.Desk.UpdateAndListBin,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
 	w.run(func(ctx context.Context) {
@@ -84,14 +72,6 @@ func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, le
 	}
 }
 
-// ofEvent returns the notice of an event, or nil.
-func (n *notifier) ofEvent(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
-	if notice.BeginsShortWait(e) {
-		n.bin.stale.Store(true)
-	}
-	return n.service.feed().NoticeOf(ctx, e)
-}
-
 // current returns notifications about the current state.
 func (n *notifier) current(ctx context.Context) []notice.Notice {
 	s := n.service
@@ -100,9 +80,6 @@ func (n *notifier) current(ctx context.Context) []notice.Notice {
 	if err := s.Engine.Suspended(); err != nil && !leader.IsExpected(err) {
 		all = append(all, notice.OfSuspension(err, now))
 	}
-	for _, r := range n.recycled(ctx, now) {
-		all = append(all, notice.OfRecycled(r, now)...)
-	}
 	for _, a := range s.Engine.Unresolved() {
 		// Recovery settles most of them within minutes.
 		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > recoveryqueue.UsualRecovery {
@@ -110,18 +87,6 @@ func (n *notifier) current(ctx context.Context) []notice.Notice {
 		}
 	}
 	return all
-}
-
-// recycled returns the guests in the recycle bin, as they were within the last minute.
-func (n *notifier) recycled(ctx context.Context, now time.Time) []request.Recycled {
-	n.bin.mu.Lock()
-	defer n.bin.mu.Unlock()
-	if n.bin.stale.Swap(false) || now.Sub(n.bin.at).Abs() >= time.Minute {
-		if all, _, err := n.service.Desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
-			n.bin.at, n.bin.guests = now, all
-		}
-	}
-	return n.bin.guests
 }
 
 // resolvers returns the people who may settle operations.
