@@ -78,8 +78,11 @@ func (in *Streams) subject() Status {
 	}
 	if in.Request.State == "" {
 		s.RequestedBy = callerOrNone(e.SubmittedBy)
-		if u, err := signedop.Parse(e.Envelope); err == nil { // benign ops have none
-			s.RequestedBy = u.UnverifiedDocument().RequestedBy
+		if in.Writ == nil {
+			in.Writ, _ = signedop.Parse(e.Envelope) // benign ops have none
+		}
+		if in.Writ != nil {
+			s.RequestedBy = in.Writ.UnverifiedDocument().RequestedBy
 		}
 	}
 	return s

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/launch"
@@ -60,10 +61,11 @@ type Operation struct {
 	Sealed     bool // a seal of the auditor covers its last event
 	Exceptions []Kind
 
-	settlements []settlement // of all attempts
-	first, last uint64       // numbers of its events
-	listed      bool         // an attempt falls in the period
-	kind        Kind         // of a row of the CSV that isn't an operation
+	writ        *signedop.Unverified // of the running attempt
+	settlements []settlement         // of all attempts
+	first, last uint64               // numbers of its events
+	listed      bool                 // an attempt falls in the period
+	kind        Kind                 // of a row of the CSV that isn't an operation
 }
 
 // Backups are those that the record shows for a guest.
@@ -94,6 +96,7 @@ func (p *replay) opEvent(e audit.Observed) {
 			row = p.begin(e, o.Started.Intent, o.Started.At)
 		}
 		if row != nil {
+			row.writ = e.Writ
 			p.claimed(row, o.Started, e.Writ)
 		}
 	}
@@ -122,16 +125,9 @@ func (p *replay) follow(row *Operation, e audit.Observed) {
 	case op.TypeLaunching:
 		row.launched(o.Started.Intent, o.Launching)
 	case op.TypeSucceeded:
-		done := o.Succeeded
-		row.Ended = done.At
-		row.Outcome = Done
-		row.Evidence = text(strings.Join(done.Evidence.Reasons, "; "))
-		if len(done.Residue) > 0 {
-			row.LeftBehind = texts(done.Residue)
-		}
-		p.settled(row, done.Resolution)
+		p.ended(row, o, &o.Succeeded.Evidence, o.Succeeded.Resolution)
 	case op.TypeFailed:
-		p.failed(row, o.Failed)
+		p.ended(row, o, o.Failed.Evidence, o.Failed.Resolution)
 	}
 }
 
@@ -276,25 +272,24 @@ func (row *Operation) launched(in op.Intent, e *op.Launching) {
 	}
 }
 
-func (p *replay) failed(row *Operation, e *op.Failed) {
-	row.Ended = e.At
-	row.Outcome = Unknown
-	row.Evidence = text(e.Message)
-	switch e.Effect { //nolint:exhaustive // the rest is unknown
-	case op.EffectNone:
-		row.Outcome = NoEffect
-		row.Volumes = nil
-		row.LeftBehind = nil
-	case op.EffectPartial:
+// ended words the status of an op whose attempt has ended. A row describes that attempt, even if the request leads to another one.
+func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Resolved) {
+	s := request.StatusOf(request.Streams{Op: *o, Writ: row.writ}, nil, time.Time{})
+	row.Ended, row.Outcome, row.Evidence, row.writ = s.EndedAt, Unknown, text(s.Why), nil
+	switch {
+	case s.Outcome == request.OutcomeSucceeded:
+		row.Outcome = Done
+	case s.Effect == op.EffectNone:
+		row.Outcome, row.Volumes, row.LeftBehind = NoEffect, nil, nil
+	case s.Effect == op.EffectPartial:
 		row.Outcome = Partial
 	}
-	if e.Evidence != nil && len(e.Evidence.Reasons) > 0 {
-		row.Evidence += "; " + text(strings.Join(e.Evidence.Reasons, "; "))
+	if len(s.LeftBehind) > 0 {
+		row.LeftBehind = texts(s.LeftBehind)
 	}
-	p.settled(row, e.Resolution)
-}
-
-func (p *replay) settled(row *Operation, r *op.Resolved) {
+	if evidence != nil && len(evidence.Reasons) > 0 {
+		row.Evidence = strings.TrimPrefix(row.Evidence+"; "+text(strings.Join(evidence.Reasons, "; ")), "; ")
+	}
 	if r == nil {
 		return
 	}
