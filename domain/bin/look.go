@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -79,6 +80,13 @@ type Backup struct {
 
 	Target    op.Target // the backup that was found
 	Protected bool
+	Verified  bool
+}
+
+// Meets reports whether the search has found a backup that a demand accepts. Without a search, it hasn't.
+func (b *Backup) Meets(demand gate.Backup) bool {
+	found := b != nil && b.Lacks == ""
+	return demand == gate.BackupNone || (found && (b.Verified || demand != gate.BackupVerified))
 }
 
 // searchedSince reports whether there was a search, and it isn't older than a time.
@@ -113,6 +121,8 @@ type Step struct {
 	At     time.Time
 	// Routine reads aren't urgent, so the keeper spreads them over the day.
 	Routine bool
+	// ForBackup marks a Hold whose cause is in Look.Backup.
+	ForBackup bool
 }
 
 // The names under which the service voids the order of a guest. No caller has a name in parentheses.

@@ -37,7 +37,7 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	case needsBackup && !l.Backup.searchedSince(seen.At):
 		return Step{Do: FindBackup}
 	case needsBackup && l.Backup.Lacks != "":
-		return Step{Do: Hold, Why: l.Backup.Lacks}
+		return Step{Do: Hold, Why: l.Backup.Lacks, ForBackup: true}
 	case l.Survey == nil:
 		return Step{Do: Survey}
 	}

@@ -48,7 +48,7 @@ func TestRemovingARuleIsWeakerIfALaxerOneTakesOver(t *testing.T) {
 		was.Allow = append(was.Allow, gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{vmids}}, Undo: "14d"})
 		is.Allow = was.Allow[1:]
 		got := gate.Changes(gate.PolicyDocument{Roles: map[string]gate.Role{"a": was}}, gate.PolicyDocument{Roles: map[string]gate.Role{"a": is}})
-		if slices.ContainsFunc(got, func(c gate.Change) bool { return c.Weaker }) != want || is.MayWaiveBackupOf(was) != want {
+		if slices.ContainsFunc(got, func(c gate.Change) bool { return c.Weaker }) != want {
 			t.Errorf("guests %s: got %v, want weaker: %t", vmids, got, want)
 		}
 	}

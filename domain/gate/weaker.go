@@ -18,17 +18,6 @@ func (r Role) DemandsLessThan(o Role) bool {
 	return r.Quorum < o.Quorum || r.fewestPeople() < o.fewestPeople() || r.OffWeb < o.OffWeb || lacksFIDO
 }
 
-// MayWaiveBackupOf reports whether the role's rules have changed, and one of them demands less of a backup than an earlier one.
-func (r Role) MayWaiveBackupOf(was Role) bool {
-	return !slices.Equal(r.Powers(), was.Powers()) && slices.ContainsFunc(r.Allow, func(rule Rule) bool {
-		s := scopeOfRule(rule)
-		return slices.Contains(s.classes, op.GuestDestroy) && slices.ContainsFunc(was.Allow, func(earlier Rule) bool {
-			old := scopeOfRule(earlier)
-			return s.mayOverlap(old) && s.backup.AtLeast(old.backup) != s.backup
-		})
-	})
-}
-
 // fewestPeople returns how many people it takes to request and approve.
 func (r Role) fewestPeople() int {
 	if r.RequesterCounts {

@@ -188,7 +188,7 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 		StandingOrder: h.Order.StandingOrder, StandingSigners: in.Standing.SignedBy,
 	}
 	if unread == nil {
-		r.Status = new(d.statusOf(in, p, now))
+		r.Status = new(StatusOf(d.withFindings(ctx, in), p, now))
 	}
 	if in.Stay.SetAside != nil {
 		r.Since = in.Stay.SetAside.At

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -32,8 +33,10 @@ const (
 	NeedEntry      Need = "entry"    // its guest's days haven't begun
 	NeedDay        Need = "day"
 	NeedUnfreeze   Need = "unfreeze"
-	NeedLaunch     Need = "launch" // the service submits it as soon as the target allows
-	NeedRetry      Need = "retry"  // the same, after an attempt that couldn't start
+	NeedBackup     Need = "backup"   // that the policy demands, and the service hasn't seen yet
+	NeedObstacle   Need = "obstacle" // the end of one, usually on the host
+	NeedLaunch     Need = "launch"   // the service submits it as soon as the target allows
+	NeedRetry      Need = "retry"    // the same, after an attempt that couldn't start
 	NeedSettlement Need = "settlement"
 )
 
@@ -64,11 +67,14 @@ type Status struct {
 	OrderedAt   time.Time `json:"ordered_at,omitzero"`
 
 	Phase     Phase     `json:"phase" enum:"preparing,waiting,running,stranded,ended" doc:"stranded: the order can't run, and its guest stays until people keep it or request it again."`
-	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,launch,retry,settlement" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown."`
-	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts. This assumes that the service is working, that the host has no obstacle, and that any demanded backup exists. GET /v1/bin says what holds an overdue guest."`
+	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,backup,obstacle,launch,retry,settlement" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. backup, obstacle: the order runs by itself once the service finds the backup, or the obstacle is gone. Only the leader looks for these. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown."`
+	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts. This assumes that the service is working, and rests on its last look at the host. False doesn't mean that the target is safe: see waits_for."`
 	RunsAt    time.Time `json:"runs_at,omitzero" doc:"The earliest time at which a waiting order runs. While approvals are missing, it assumes that they are given now."`
 	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires."`
 	Blocked   bool      `json:"blocked,omitzero" doc:"The waiting order can't run under the policy in force, even with approvals: see why."`
+
+	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
+	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
 
 	Role          string   `json:"role,omitempty"`
 	ApprovedBy    []string `json:"approved_by,omitempty" nullable:"false" doc:"The people whose signatures count. With standing_order, they signed that."`

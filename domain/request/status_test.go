@@ -60,6 +60,7 @@ func (s statusStory) print(after string, st request.Status) {
 	add(st.WaitsFor != "", "for ", st.WaitsFor)
 	add(st.WillRun, "will run")
 	add(st.Blocked, "blocked")
+	add(st.Backup != "", "demands ", st.Backup)
 	add(!st.RunsAt.IsZero(), "hour ", int(st.RunsAt.Sub(s.began).Round(time.Hour).Hours()))
 	add(len(st.ApprovedBy) > 0, "signed ", st.ApprovedBy)
 	add(st.StandingOrder != "", "standing order")
@@ -90,6 +91,8 @@ func (s statusStory) preview(name string, change func(*gate.Role)) {
 }
 
 func narrowScope(r *gate.Role) { r.Allow[0].On.VMIDs = []string{"200-299"} }
+
+func demand(b gate.Backup) func(*gate.Role) { return func(r *gate.Role) { r.Allow[0].Backup = b } }
 
 func TestStatusTable(t *testing.T) {
 	in := func(build func(*testing.T) *world) func(*testing.T, func(*testing.T, *world)) {
@@ -140,6 +143,41 @@ func TestStatusTable(t *testing.T) {
 			s.preview("the scope is narrower", narrowScope)
 			s.passHours(51)
 			s.row("its day", r)
+		}},
+		{"a backup that was demanded at the removal", in(func(t *testing.T) *world { return newBackupWorld(t, gate.BackupExists) }), func(s statusStory) {
+			r := s.recycle()
+			s.row("approved", r)
+			s.preview("none is demanded", demand(gate.BackupNone))
+			s.passHours(3)
+			s.backUp(false)
+			s.passHours(24)
+			s.row("backed up", r)
+			s.preview("it must be verified", demand(gate.BackupVerified))
+			s.passHours(24)
+			s.row("its day", r)
+		}},
+		{"a backup that was demanded later", inBinWorld, func(s statusStory) {
+			r := s.recycle()
+			demand(gate.BackupExists)(new(s.policy.Roles["operator"]))
+			s.enforce(s.service)
+			s.passHours(51)
+			s.row("its day", r)
+			s.preview("none is demanded", demand(gate.BackupNone))
+			demand(gate.BackupNone)(new(s.policy.Roles["operator"]))
+			s.enforce(s.service)
+			s.passHours(6)
+			if s.row("no longer demanded", r); s.inBin().NoBackup {
+				s.t.Error("the recycle bin still says that the guest needs a backup")
+			}
+		}},
+		{"a locked guest", inBinWorld, func(s statusStory) {
+			r := s.recycle()
+			s.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
+			s.passHours(51)
+			s.row("its day", r)
+			s.host.Change(105, func(g *op.Observed) { g.Lock = "" })
+			s.passHours(6)
+			s.row("unlocked", r)
 		}},
 		{"a key that expires before the day", inBinWorld, func(s statusStory) {
 			s.policy.People["bob"].Keys[0].NotAfter = s.began.Add(aDay).UTC().Format(time.RFC3339)

@@ -3,8 +3,8 @@ package request
 import (
 	"context"
 	"slices"
-	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
@@ -44,17 +44,24 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 			return Status{}, err
 		}
 	}
-	return d.statusOf(in, p, d.cfg.Clock.Now()), nil
+	return StatusOf(d.withFindings(ctx, in), p, d.cfg.Clock.Now()), nil
 }
 
-// statusOf is StatusOf with the findings of recovery.
-func (d *Desk) statusOf(in Streams, p *gate.Policy, now time.Time) Status {
+// withFindings adds what this service has found on the host. It doesn't ask the host.
+func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	if recovery, ok := d.cfg.Engine.(interface{ Unresolved() []job.Answer }); ok && in.Op.State.InFlight() {
 		in.Undecided = slices.ContainsFunc(recovery.Unresolved(), func(a job.Answer) bool {
 			return a.Nonce == in.Op.Nonce && a.Outcome == job.Indeterminate
 		})
 	}
-	return StatusOf(in, p, now)
+	switch h := in.Request; {
+	case h.State != StateOpen:
+	case in.Guest.Request == h.Made.Nonce:
+		in.Obstacle, in.Backup = d.keeper.Findings(ctx, in.Guest)
+	case h.waits():
+		in.Obstacle = op.Because(d.problemOf(h.Made.Nonce))
+	}
+	return in
 }
 
 // WithPrefix is Index.WithPrefix. The caller may not be allowed to see the orders.
@@ -97,7 +104,12 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 		case !in.Facts.Found:
 			in.Facts, err = d.cfg.Host.Facts(look, in.Request.Order.Target)
 		}
-		all = append(all, StatusChange{Before: StatusOf(in, p, now), After: StatusOf(in, other, now), Unchecked: err != nil})
+		in = d.withFindings(ctx, in)
+		before := StatusOf(in, p, now)
+		if demand := in.demandUnder(other); in.Wait.State == bin.StateDue && demand.AtLeast(in.demandUnder(p)) != demand {
+			in.Guest.Day = in.Guest.DayIfApproved(now) // people get a notice period, as after a late approval
+		}
+		all = append(all, StatusChange{Before: before, After: StatusOf(in, other, now), Unchecked: err != nil})
 	}
 	return all, nil
 }

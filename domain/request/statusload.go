@@ -19,7 +19,7 @@ import (
 type Streams struct {
 	Call    *client.Order // at the gateway; it only matters until there is a request or an op
 	Request History
-	Writ    *signedop.Unverified // of the request, with its signatures
+	Writ    *signedop.Unverified // of the request, with its signatures; otherwise the op's, or nil
 	Op      op.Op
 
 	Guest  bin.Guest // the target's stream as it is now, if the request makes it wait
@@ -31,8 +31,11 @@ type Streams struct {
 	Standing       gate.StandingRecord
 	Frozen         bool
 	AwaitsShutdown bool
-	// Undecided: recovery can't prove what became of the op. Only a running service knows that.
-	Undecided bool
+
+	// Only the running leader knows the rest.
+	Undecided bool        // recovery can't prove what became of the op
+	Obstacle  op.Obstacle // that has held the order back at the last try
+	Backup    *bin.Backup // the last search
 }
 
 // Exists reports whether anything about the order is on record.

@@ -19,6 +19,8 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	if approved && !h.isStanding() && s.RunsAt.After(now) {
 		approved = in.countApprovals(s, p, s.RunsAt) // a key can expire before the day
 	}
+	demand := in.demandUnder(p)
+	s.Backup, s.ProtectBackup = demand.Backup, demand.ProtectBackup
 	frozen := in.Frozen && h.inBin() && !h.Order.AtOnce
 	switch {
 	case !approved:
@@ -29,6 +31,10 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 		s.WaitsFor = NeedShutdown
 	case frozen:
 		s.WaitsFor = NeedUnfreeze
+	case in.Obstacle.Exists():
+		s.WaitsFor, s.Why = NeedObstacle, in.Obstacle.String()
+	case !in.Backup.Meets(s.Backup) && g.State != bin.StateDestroying:
+		s.WaitsFor, s.Why = NeedBackup, cmp.Or(cmp.Or(in.Backup, new(bin.Backup)).Lacks, "it is destroyed on its day if writ finds one by then")
 	case h.hasWait() && (g.Request == "" || g.State == bin.StateEntering):
 		s.WaitsFor, s.WillRun = NeedEntry, true
 	case now.Before(s.RunsAt):
@@ -44,6 +50,15 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	if err := in.foresee(p, s.RunsAt, now); err != nil {
 		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
 	}
+}
+
+// demandUnder returns the backup that the guest needs on its day. A policy can only add to the terms on record.
+func (in *Streams) demandUnder(p *gate.Policy) gate.BackupDemand {
+	g := in.Wait
+	if !in.Facts.Found {
+		return g.Terms.BackupDemand
+	}
+	return g.Terms.AtLeast(keeper.TermsAt(g.Day, p, g, in.Request.Order, in.Facts).BackupDemand)
 }
 
 // countApprovals adds the approvals that count at a time, and reports whether they are enough.

@@ -46,7 +46,7 @@ const (
 type Filter struct {
 	route.Query
 
-	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
+	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,running,ended,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
 	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
@@ -110,7 +110,7 @@ type OpItem struct {
 	Corrupt       string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 	Values        []string  `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order, if the operation was voided or failed without an effect."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
 }
 
 type opListOutput struct{ Body OpList }
@@ -232,7 +232,9 @@ func statesOf(asked []string) []status.State {
 	var states []status.State
 	for _, s := range asked {
 		switch s {
-		case stateInFlight:
+		case string(request.PhaseEnded): // filterByState adds those that haven't run
+			states = append(states, status.Succeeded, status.Failed)
+		case stateInFlight, string(request.PhaseRunning):
 			states = append(states, status.InFlight()...)
 		case stateFailed:
 			states = append(states, status.Failed, status.FailedClean)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
@@ -13,12 +14,11 @@ import (
 
 // The row of an op doesn't say why it was voided, or whether it is tried again. Lists take that from the status of its order.
 
-// StatusWords returns the words of request.Status by which lists of ops also filter. Only ops that haven't run have them.
+// StatusWords returns the words of request.Status by which lists of ops also filter, besides running and ended. Only ops that
+// haven't run have them.
 func StatusWords() []string {
 	return []string{"waiting", "stranded", "kept", "declined", "replaced", "expired", "refused", "vanished", "canceled"}
 }
-
-func hasNotRun(o *status.Op) bool { return o.State == status.Voided || o.State == status.FailedClean }
 
 func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error) {
 	if a.Orders == nil {
@@ -33,22 +33,30 @@ func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error)
 
 // itemsOf converts the rows of a page. A list also answers while the ledger is down, and then has no statuses.
 func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
-	items, reachable := make([]OpItem, len(rows)), true
-	for i := range rows {
-		if items[i] = itemOf(&rows[i]); reachable && hasNotRun(&rows[i]) {
-			brief, cancel := context.WithTimeout(ctx, route.BriefRead)
-			items[i].Status, _ = a.statusOf(brief, rows[i].Nonce)
-			reachable = brief.Err() == nil
-			cancel()
-		}
+	const readers = 8 // a database's round trips would add up
+	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
+	defer cancel()
+	items := make([]OpItem, len(rows))
+	var reading sync.WaitGroup
+	for first := range readers {
+		reading.Go(func() {
+			for i := first; i < len(rows); i += readers {
+				if items[i] = itemOf(&rows[i]); ctx.Err() == nil && rows[i].Corrupt == "" {
+					items[i].Status, _ = a.statusOf(ctx, rows[i].Nonce)
+				}
+			}
+		})
 	}
+	reading.Wait()
 	return items
 }
 
 // filterByState adds the states of ops and the words of their orders to a query.
 func (a *api) filterByState(ctx context.Context, q *status.Query, asked []string) {
 	q.States = statesOf(asked)
-	if !slices.ContainsFunc(asked, func(word string) bool { return slices.Contains(StatusWords(), word) }) {
+	if !slices.ContainsFunc(asked, func(word string) bool {
+		return word == string(request.PhaseEnded) || slices.Contains(StatusWords(), word)
+	}) {
 		return
 	}
 	states := slices.Clone(q.States)
@@ -58,6 +66,6 @@ func (a *api) filterByState(ctx context.Context, q *status.Query, asked []string
 			return true
 		}
 		s, err := a.statusOf(ctx, o.Nonce)
-		return err != nil || slices.Contains(asked, s.Word()) // an op that may match is listed, without a status
+		return err != nil || slices.ContainsFunc(asked, s.Is) // an op that may match is listed, without a status
 	}
 }

@@ -104,13 +104,15 @@ type recycledOutput struct{ Body RecycledList }
 
 type binInput struct {
 	route.Query
-	State string `query:"state" enum:"entering,waiting,due,destroying,stranded,leaving" doc:"Only guests with this wait.state."`
+	State string `query:"state" enum:"entering,waiting,due,destroying,stranded,leaving,running,ended,succeeded,failed,kept,replaced,open,submitted,withdrawn,expired" doc:"Only guests with this wait.state, state, status.phase or status.outcome. waiting only refers to wait.state."`
 	Guest string `query:"guest" maxLength:"254" doc:"Only the guests with this name or VMID."`
 }
 
 func (in *binInput) excludes(r request.Recycled) bool {
 	otherGuest := in.Guest != "" && !strings.EqualFold(in.Guest, r.Name) && in.Guest != strconv.Itoa(r.Guest.VMID)
-	return otherGuest || (in.State != "" && in.State != string(r.Wait.State))
+	hasStatus := r.Status != nil && r.Status.Is(in.State) && in.State != string(bin.StateWaiting)
+	hasState := slices.Contains([]string{"", string(r.Wait.State), string(r.State)}, in.State)
+	return otherGuest || (!hasState && !hasStatus)
 }
 
 func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error) {

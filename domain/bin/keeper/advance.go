@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // An urgency is why a guest is taken up.
@@ -74,7 +75,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
 	a.looks.offered = host.HandedOn(ctx)
 	if err = a.run(host.HandOn(ctx, nil)); err != nil {
-		a.backOff(err.Error(), time.Time{})
+		a.backOff(bin.Step{Why: err.Error()})
 	}
 	k.updateQueue(ctx, a.guest)
 	a.witness(ctx)
@@ -114,14 +115,15 @@ func (a *advance) run(ctx context.Context) error {
 		case a.postpone(step), a.enqueue(ctx, step):
 			return nil
 		case step.Do == bin.Hold:
-			a.backOff(step.Why, cmp.Or(step.At, a.guest.Order.ExpiresAt.Add(-lastChance)))
+			step.At = cmp.Or(step.At, a.guest.Order.ExpiresAt.Add(-lastChance))
+			a.backOff(step)
 			return nil
 		}
 		if err := a.carryOut(a.inQueueBatch(ctx), step); err != nil && !errors.Is(err, bin.ErrOutdated) {
 			return err
 		}
 		if _, ok := step.Event.(*bin.Interrupted); ok {
-			a.backOff("", time.Time{})
+			a.backOff(bin.Step{})
 			return nil
 		}
 	}
@@ -234,6 +236,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 
 // gatherService adds what this process knows.
 func (a *advance) gatherService() {
+	if a.guest.Terms.AtLeast(a.terms.BackupDemand).Backup == gate.BackupNone { // an earlier policy may have demanded one
+		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.backup = nil })
+	}
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
 	l.Wanted = entry.readWanted
 	l.SeenAt = entry.seenAt
@@ -267,11 +272,16 @@ func (a *advance) gatherTerms(now time.Time) {
 	case g.Began != nil:
 		facts = g.Began.Facts
 	}
-	doc, wait := a.request.Document(), g.Day.Sub(now)
+	a.terms = TermsAt(now, a.policy, g, a.request.Document(), facts)
+}
+
+// TermsAt is TermsOf for a guest that is already waiting.
+func TermsAt(now time.Time, p *gate.Policy, g bin.Guest, doc signedop.Document, facts op.Facts) bin.Terms {
+	wait := g.Day.Sub(now)
 	if doc.StandingOrder != "" { // otherwise another tool's shorter rule would take over as the day nears
 		wait = max(wait, g.Terms.Undo())
 	}
-	a.terms = TermsOf(a.policy, doc, facts, wait)
+	return TermsOf(p, doc, facts, wait)
 }
 
 // carryOut takes a step, and adds its result to the look.

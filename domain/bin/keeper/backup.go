@@ -32,7 +32,7 @@ func (a *advance) findBackup(ctx context.Context) {
 	case found.Seen == nil:
 		b.Lacks, b.None = needs+": "+found.Lacks, true
 	default:
-		b.Target, b.Protected = op.Target{Node: found.Node, Volume: found.Seen.ID}, found.Seen.Protected
+		b.Target, b.Protected, b.Verified = op.Target{Node: found.Node, Volume: found.Seen.ID}, found.Seen.Protected, found.Seen.Verified
 	}
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.backup = b })
 }

@@ -23,6 +23,7 @@ type guestEntry struct {
 	woken  bool
 	policy uint64      // the serial of the policy under which it was last taken up
 	why    op.Obstacle // it isn't moving on
+	held   bool        // why names an obstacle, and neither a missing backup nor something that the ledger shows
 	vmid   int         // 0 while it needn't be watched
 	volume bool
 
@@ -55,7 +56,7 @@ type guestEntry struct {
 
 // schedule sets when a guest is advanced after a step that waits.
 func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
-	entry.next, entry.why = s.At, op.Because(s.Why)
+	entry.next, entry.why, entry.held = s.At, op.Because(s.Why), false
 	entry.updateWatch(g)
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		entry.failures, entry.retryAt = 0, time.Time{}
@@ -120,9 +121,9 @@ const (
 	lastSurveyPause  = 24 * time.Hour
 )
 
-// backOff pauses a guest that can't move on, but not beyond a time, if that is still ahead.
-func (a *advance) backOff(why string, by time.Time) {
-	now := a.cfg.Clock.Now()
+// backOff pauses a guest that can't move on, but not beyond the step's time, if that is still ahead.
+func (a *advance) backOff(s bin.Step) {
+	why, by, now := s.Why, s.At, a.cfg.Clock.Now()
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
@@ -139,7 +140,7 @@ func (a *advance) backOff(why string, by time.Time) {
 		}
 		entry.failures++
 		entry.next = entry.retryAt
-		entry.why = op.Because(why)
+		entry.why, entry.held = op.Because(why), !s.ForBackup
 		entry.updateWatch(a.guest)
 	})
 }

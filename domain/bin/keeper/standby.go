@@ -36,7 +36,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.
 	if lead.Leader == "" {
-		return guestEntry{why: op.Because("something is holding it back, and the ledger doesn't say what")}
+		return guestEntry{held: true, why: op.Because("something is holding it back, and the ledger doesn't say what")}
 	}
-	return guestEntry{why: op.Because("something is holding it back: ask the leader what it is (" + lead.DescribeLeader() + ")")}
+	return guestEntry{held: true, why: op.Because("something is holding it back: ask the leader what it is (" + lead.DescribeLeader() + ")")}
 }

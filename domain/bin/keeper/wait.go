@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A Wait is the recorded state of a guest that waits, or has waited, for a request. All interfaces show this, and derive none.
@@ -83,6 +84,16 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	w.Remark = join(says[1:]...)
 	w.Why = join(says[0], w.Remark)
 	return w
+}
+
+// Findings returns what the keeper has last found on the host: the obstacle that holds a guest back, and its backup. A standby only
+// knows that an overdue guest is held.
+func (k *Keeper) Findings(ctx context.Context, g bin.Guest) (obstacle op.Obstacle, _ *bin.Backup) {
+	entry := k.shownEntry(ctx, g)
+	if entry.held && g.State != bin.StateDestroying {
+		obstacle = entry.why
+	}
+	return obstacle, entry.backup
 }
 
 // nodeOf returns where a guest was last seen. Only the leader watches the host.

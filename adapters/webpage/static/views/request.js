@@ -134,10 +134,10 @@ export async function show(place, [nonce], context) {
         request.state === 'withdrawn' &&
           [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'declined'} it ` : 'It ended ',
             time(request.ended_at),
-            request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
+            request.ended_by ? `${quotedReason(request.why, ': ')}. ` : `: ${fullStop(request.why)} `],
         approved() && [
           `${haveApproved()} `,
-          stay ? request.status?.will_run && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request),
+          stay ? fateText(request.status) : waitsFor(request),
         ],
         request.state !== 'open' ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
           : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,
@@ -439,3 +439,9 @@ export function standing(request, order, policy, session) {
 
 // awaitsFirstApproval reports whether a request for the recycle bin is open, and has no approval yet.
 const awaitsFirstApproval = r => r.set_aside && r.approvals.length === 0 && r.state === 'open';
+
+// fateText says what happens to an approved guest in the recycle bin.
+function fateText({ will_run: willRun, waits_for: need, blocked } = {}) {
+  const when = willRun ? 'On its day' : { backup: 'Once its day has come and it has a backup,', obstacle: 'Once nothing holds it back,' }[need];
+  return !blocked && when && `${when} it is destroyed for good, unless it is kept. `;
+}

@@ -362,7 +362,7 @@ func (w *four) itIsWithdrawn(t *testing.T) {
 	alice.fills("Reason", "still needed")
 	alice.clicks("Decline for good")
 	alice.sees("web-107 was kept", "still needed")
-	bob.sees("web-107 was kept", "alice kept it", "still needed")
+	bob.sees("web-107 was kept", "alice kept it", "“still needed”. ")
 	bob.seesNo("Approve: destroy")
 	if !w.hasGuest(107) {
 		t.Error("the guest is gone")

@@ -66,7 +66,7 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	r := w.Requests()[0]
 	id, name := string(r.Nonce[:8]), strings.ToUpper(r.Status.Name)
 	run(w, "status "+id, console.ExitInFlight, "waiting for approval")
-	for query, want := range map[string]int{"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0} {
+	for query, want := range map[string]int{"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0} {
 		if got := get[requests.RecycledList](w, "/v1/bin?"+query).Guests; len(got) != want {
 			t.Errorf("%s: got %d guests, want %d", query, len(got), want)
 		}
@@ -98,7 +98,7 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	w.Until("the list of ops", func() bool { return len(get[ops.OpList](w, "/v1/ops?state=voided").Ops) > 0 })
 	for query, want := range map[string]int{
 		"state=kept": 1, "state=declined": 0, "guest=105": 1, "guest=106": 0, "guest=" + name: 1, "guest=other": 0,
-		"id=" + id: 1, "id=00000000": 0, "from=2020-01-01": 1, "until=7d": 0,
+		"id=" + id: 1, "id=00000000": 0, "from=2020-01-01": 1, "until=7d": 0, "state=ended": 1, "state=running": 0,
 	} {
 		ofOps := get[ops.OpList](w, "/v1/ops?class=guest-destroy&"+query).Ops
 		if got := get[requests.OpRequestList](w, "/v1/requests?"+query).Requests; len(got) != want || len(ofOps) != want {
@@ -108,7 +108,10 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	for _, line := range []string{"ops --state kept", "requests --state kept --guest 105", "changes --outcome kept", "ops show " + id} {
 		run(w, line, console.ExitOK, " kept ")
 	}
-	marking := get[ops.OpList](w, "/v1/ops?class=guest-set-aside").Ops[0] // which has no request
+	marking := get[ops.OpList](w, "/v1/ops?class=guest-set-aside&state=ended").Ops[0] // which has no request
+	if s := marking.Status; s == nil || s.Outcome != request.OutcomeSucceeded {
+		t.Errorf("the list of ops has %+v", s)
+	}
 	run(w, "status "+marking.Nonce[:8], console.ExitOK, "succeeded")
 }
 
@@ -128,6 +131,36 @@ func TestWebhookNamesTheOrderOfADeclineAndOfASuccess(t *testing.T) {
 		if body := await(string(kind)); strings.Count(body, `"nonce":"`+string(r.Nonce)) != 2 {
 			t.Errorf("got %s, want the nonce and the status", body)
 		}
+	}
+}
+
+func TestWebhookAnnouncesARequestThatWasApprovedFirst(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	w := servicetest.NewSite(t)
+	await := w.Hook(config.Notify{Name: "hook"})
+	w.Start()
+	ask := func() request.Request {
+		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, sitetest.Destroy105())
+		sitetest.NoError(t, err)
+		return r
+	}
+	restartWith := func(recipients []config.Notify) {
+		sitetest.Stop(t, w.Service)
+		w.Conf.Notify = recipients
+		w.Start()
+	}
+	await(string(ask().Nonce)) // so the recipient's position is on record
+	run(w, "decline 105", console.ExitOK, "")
+	recipients := w.Conf.Notify
+	restartWith(nil)
+	r := ask()
+	w.Sign(r)
+	w.Service.Engine.Wait(t.Context(), r.Nonce)
+	restartWith(recipients)
+	var hook notice.Webhook
+	sitetest.NoError(t, json.Unmarshal([]byte(await(string(r.Nonce))), &hook))
+	if hook.Type != notice.RequestWaiting || hook.Data.Urgent || hook.Data.Status.Outcome != request.OutcomeSucceeded {
+		t.Errorf("got %+v first, want the request with its present status", hook)
 	}
 }
 

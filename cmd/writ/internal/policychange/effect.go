@@ -84,7 +84,7 @@ func (c *Change) Effect(ctx context.Context, now time.Time) Effect {
 	}
 	e.Unmet = newlyUnmet(before, policy, joined, now)
 	if c.inForce != nil || c.unknown != nil {
-		e.unread = c.findAffected(ctx, &e, before, policy, now)
+		e.unread = c.findAffected(ctx, &e, policy, now)
 	}
 	return e
 }
@@ -122,7 +122,7 @@ func newlyUnmet(before gate.PolicyDocument, after *gate.Policy, joined []string,
 	return texts
 }
 
-func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.PolicyDocument, after *gate.Policy, now time.Time) error {
+func (c *Change) findAffected(ctx context.Context, e *Effect, after *gate.Policy, now time.Time) error {
 	if c.service == nil {
 		return errNotRunning
 	}
@@ -130,7 +130,7 @@ func (c *Change) findAffected(ctx context.Context, e *Effect, before gate.Policy
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.findEndedOrders(ctx, e, after, now), c.findAffectedRequests(ctx, e, open, before, after.Document()))
+	return errors.Join(c.findEndedOrders(ctx, e, after, now), c.findAffectedRequests(ctx, e, open, after.Document()))
 }
 
 // findEndedOrders adds the standing orders that the changed policy ends, and those that allow more afterwards.

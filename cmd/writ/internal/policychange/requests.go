@@ -18,7 +18,7 @@ import (
 // A signature can't be extended. So a stricter policy can keep requests from running that people have already approved.
 
 // findAffectedRequests asks the service what a policy would do to the open requests. Only the service has their signatures.
-func (c *Change) findAffectedRequests(ctx context.Context, e *Effect, open []requests.OpRequest, before, after gate.PolicyDocument) error {
+func (c *Change) findAffectedRequests(ctx context.Context, e *Effect, open []requests.OpRequest, after gate.PolicyDocument) error {
 	if len(open) == 0 {
 		return nil
 	}
@@ -37,11 +37,7 @@ func (c *Change) findAffectedRequests(ctx context.Context, e *Effect, open []req
 		if strands(change) {
 			e.Stranded = append(e.Stranded, r)
 		}
-		lines := describeChange(change)
-		if change.After.Guest != "" && r.SetAside != "" && after.Roles[r.Role].MayWaiveBackupOf(before.Roles[r.Role]) {
-			lines = append(lines, "it may no longer wait for a backup that was demanded after its removal")
-		}
-		if len(lines) > 0 {
+		if lines := describeChange(change); len(lines) > 0 {
 			e.Requests = append(e.Requests, fmt.Sprintf("%.8s  %s of %s: %s",
 				r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name), strings.Join(lines, "; ")))
 		}
@@ -78,11 +74,23 @@ func describeChange(c request.StatusChange) (effects []string) {
 	if is.RunsAt.After(was.RunsAt) {
 		effects = append(effects, "its day moves to "+console.Time(is.RunsAt))
 	}
+	switch {
+	case is.Backup == was.Backup:
+	case is.Backup == gate.BackupNone:
+		effects = append(effects, "it no longer waits for a backup")
+	default:
+		effects = append(effects, fmt.Sprintf("it then needs a backup (backup: %s)", is.Backup))
+	}
+	if was.ProtectBackup && !is.ProtectBackup {
+		effects = append(effects, "its backup will no longer be protected")
+	}
 	switch lacked, lacks := was.WaitsFor == request.NeedApproval, is.WaitsFor == request.NeedApproval; {
 	case lacks && !lacked:
 		effects = append(effects, is.Why)
-	case !lacks && (lacked || was.Blocked):
+	case is.WillRun && (lacked || was.Blocked):
 		effects = append(effects, "it then has enough approvals, and will run")
+	case !lacks && (lacked || was.Blocked):
+		effects = append(effects, "it then has enough approvals, and is "+apiclient.StatusText(&is))
 	}
 	return effects
 }

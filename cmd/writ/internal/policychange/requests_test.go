@@ -16,6 +16,7 @@ func TestDescribeChange(t *testing.T) {
 		s := request.Status{
 			WaitsFor: request.NeedDay, RunsAt: day, ApprovedBy: []string{"alice"}, Needed: 1, Guest: bin.StateWaiting, RecycledAt: day,
 		}
+		s.WillRun = true
 		change(&s)
 		return s
 	}
@@ -24,12 +25,18 @@ func TestDescribeChange(t *testing.T) {
 	unapproved := with(func(s *request.Status) {
 		s.WaitsFor, s.ApprovedBy, s.Needed, s.Why = request.NeedApproval, nil, 2, "2 must sign"
 	})
+	unsaved := with(func(s *request.Status) {
+		s.Phase, s.WaitsFor, s.WillRun, s.Backup, s.ProtectBackup = request.PhaseWaiting, request.NeedBackup, false, "exists", true
+	})
 	for _, c := range []struct {
 		before, after request.Status
 		want          string
 	}{
 		{approved, approved, ""},
 		{blocked, blocked, ""},
+		{unsaved, unsaved, ""},
+		{unsaved, approved, "it no longer waits for a backup; its backup will no longer be protected"},
+		{unapproved, unsaved, "it then needs a backup (backup: exists); it then has enough approvals, and is waiting for a backup"},
 		{approved, blocked, "refused. The guest will be stranded until you request it again"},
 		{approved, request.Status{Blocked: true, Why: "refused"}, "refused"},
 		{approved, unapproved, "the approval of alice no longer counts; it needs 2 approvals instead of 1; 2 must sign"},

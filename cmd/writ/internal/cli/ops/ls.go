@@ -102,7 +102,7 @@ it, but not filters by class, guest, node or signer.`,
 }
 
 var listStates = append([]string{
-	"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt",
+	"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt", "running", "ended",
 }, ops.StatusWords()...)
 
 // query returns the query of the request to the service.

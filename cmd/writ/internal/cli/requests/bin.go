@@ -136,7 +136,7 @@ func destroyed(g *requests.RecycledGuest, whereWhy string) string {
 		return day + ", if approved and backed up"
 	case g.Missing != "":
 		return day + ", if approved"
-	case g.NoBackup:
+	case g.NoBackup, g.Status != nil && g.Status.WaitsFor == request.NeedBackup:
 		return day + ", if backed up"
 	case state == bin.StateDue && g.Why != "":
 		return "not yet" + whereWhy
