@@ -1,18 +1,24 @@
 package installations
 
 import (
+	"cmp"
+	"encoding/csv"
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 )
 
 // Law 6: all readers say the same about an order, and what they predict comes true if no one acts.
 
 // An orderStatus is what a reader says about an order.
 type orderStatus struct {
-	Phase, Outcome, Guest string
+	Nonce, Phase, Outcome, Guest string
 
 	WaitsFor string    `json:"waits_for"`
 	WillRun  bool      `json:"will_run"`
@@ -25,6 +31,9 @@ func (s orderStatus) String() string {
 }
 
 func (s orderStatus) isOver() bool { return s.Phase == "ended" || s.Phase == "stranded" }
+
+// dependsOnHost reports whether the status rests on what the leader has found, or has yet to find.
+func (s orderStatus) dependsOnHost() bool { return s.WaitsFor == "backup" || s.WaitsFor == "obstacle" }
 
 // statusAt asks the route for status programs.
 func (w *world) statusAt(in *instance, nonce string) (s orderStatus, ok bool) {
@@ -43,6 +52,9 @@ func (w *world) judgeReaders(g *guest) {
 	for _, nonce := range slices.Sorted(maps.Keys(g.statuses)) {
 		before := g.statuses[nonce]
 		isListed := g.inBin() && g.row.Nonce == nonce
+		if isListed && before.WillRun && g.row.Status.WillRun {
+			w.judgeWillRun(g)
+		}
 		if isListed && g.row.Status.String() == before.String() {
 			g.statuses[nonce] = g.row.Status
 			continue
@@ -60,6 +72,9 @@ func (w *world) judgeReaders(g *guest) {
 			w.compareReaders(g, nonce, now)
 			w.judgeChange(g, before, now)
 		}
+	}
+	if g == w.guests[len(w.guests)-1] && (w.isOver || w.step%10 == 9 && !w.isQuiet()) { // a report replays the whole ledger
+		w.judgeReport()
 	}
 }
 
@@ -83,8 +98,14 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 		says["the op"] = op.Status
 	}
 	if standby := w.other(); standby != nil && standby.service != nil && want.Phase != "running" { // only the leader knows its doubts
-		says["the standby"], _ = w.statusAt(standby, nonce)
+		got, _ := w.statusAt(standby, nonce)
+		if got.dependsOnHost() || want.dependsOnHost() {
+			got.WaitsFor, got.WillRun = want.WaitsFor, want.WillRun
+		}
+		says["the standby"] = got
 	}
+	w.askPage(says, g, nonce)
+	w.askPreview(says, want)
 	if again, _ := w.statusAt(w.at, nonce); again.String() != want.String() {
 		return // it has moved on meanwhile
 	}
@@ -102,6 +123,107 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	isAnnounced := want.Outcome == "succeeded" || want.Outcome == "kept"
 	if isAnnounced && hooked.Outcome == "" && w.replacedAt.IsZero() && min(w.calm, time.Since(want.EndedAt)) > noticing {
 		w.breach("law 6, webhook", "no webhook has said that order %.8s of %s is %s", nonce, g, want)
+	}
+}
+
+// askPage adds the lists of the page's views. The page also shows the request, the op and the recycle bin.
+func (w *world) askPage(says map[string]orderStatus, g *guest, nonce string) {
+	var lists struct {
+		Ops   []row
+		Items []struct{ Op row }
+	}
+	if w.get(w.at, fmt.Sprintf("/v1/ops?vmid=%d&keeps_once=true&id=%s", g.VMID, nonce), &lists) && len(lists.Ops) > 0 {
+		says["the guest's page"] = lists.Ops[0].Status
+	}
+	w.get(w.at, "/v1/activity?kind=operation&id="+nonce, &lists)
+	for _, item := range lists.Items {
+		if item.Op.Nonce == nonce {
+			says["the page of activity"] = item.Op.Status
+		}
+	}
+}
+
+// askPreview adds the preview of a policy that changes nothing. For a guest that is still entering, the preview asks the host, and
+// so knows more.
+func (w *world) askPreview(says map[string]orderStatus, want orderStatus) {
+	var inForce struct {
+		Policy map[string]any `json:"policy"`
+	}
+	if want.Phase != "waiting" || want.Guest == "entering" || !w.healthy() || !w.get(w.at, "/v1/policy/document", &inForce) {
+		return
+	}
+	type change struct {
+		Before orderStatus `json:"before"`
+		After  orderStatus `json:"after"`
+	}
+	preview, _ := apiclient.Post[struct {
+		Orders []change `json:"orders"`
+	}](w.t.Context(), w.client(w.at), "/v1/policy/preview", inForce, "")
+	var got change
+	if preview != nil {
+		if i := slices.IndexFunc(preview.Orders, func(c change) bool { return c.After.Nonce == want.Nonce }); i >= 0 {
+			got = preview.Orders[i]
+		}
+	}
+	says["the preview's before"], says["the preview's after"] = got.Before, got.After
+}
+
+// judgeReport compares the auditor's report with the status of each order.
+func (w *world) judgeReport() {
+	before := map[string]orderStatus{}
+	for _, g := range w.guests {
+		for nonce := range g.statuses {
+			before[nonce], _ = w.statusAt(w.at, nonce)
+		}
+	}
+	dir := w.newFile("report")
+	if len(before) == 0 || !w.execute(alice, "audit report --out", dir).ok() {
+		return // judgeAudit judges the verdict
+	}
+	page, table := w.read(dir+"/report.html"), w.read(dir+"/operations.csv")
+	rows, err := csv.NewReader(strings.NewReader(table)).ReadAll()
+	w.must(err)
+	outcomes := map[string]string{}
+	for _, cells := range rows {
+		outcomes[cells[slices.Index(rows[0], "nonce")]] = cells[slices.Index(rows[0], "outcome")]
+	}
+	for nonce, want := range before {
+		if again, ok := w.statusAt(w.at, nonce); !ok || again.String() != want.String() {
+			continue // it has moved on meanwhile
+		}
+		var notes []string
+		for _, m := range regexp.MustCompile(`Request `+nonce[:8]+` by .*?”\. (?:Status: )?(\w+)`).FindAllStringSubmatch(page, -1) {
+			notes = append(notes, strings.ToLower(m[1]))
+		}
+		if outcome := outcomes[nonce[:8]]; !want.fitsReport(outcome, notes) {
+			w.breach("law 6, readers differ", "of order %.8s, the report's row says %q, its notes %q, and the status %s", nonce, outcome, notes, want)
+		}
+	}
+}
+
+// fitsReport compares a status with the outcome in its row of the CSV, and with its words in the lists of waiting and declined requests.
+func (s orderStatus) fitsReport(outcome string, notes []string) bool {
+	word := cmp.Or(s.Outcome, s.Phase)
+	allowed, hasRun := map[string][]string{"succeeded": {"done"}, "running": {"not-ended"}, "failed": {"no-effect", "partial", "unknown"}}[word]
+	if !hasRun {
+		allowed = []string{"", "no-effect"}
+	}
+	stillWaits := s.Outcome == "" && slices.Contains([]string{"waiting", "due", "stranded"}, s.Guest)
+	contradicts := func(note string) bool {
+		return note != word && slices.Contains([]string{"waiting", "kept", "declined"}, note)
+	}
+	return slices.Contains(allowed, outcome) && !slices.ContainsFunc(notes, contradicts) && (!stillWaits || slices.Contains(notes, word))
+}
+
+// judgeWillRun checks a prediction that has lasted for two looks.
+func (w *world) judgeWillRun(g *guest) {
+	s := g.row.Status
+	byRule := g.waits() && g.row.Standing.Order == "" && !slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce })
+	if byRule && w.isQuiet() && w.policyAt.Before(w.predictedAt) && w.policy.Roles[operator].Allow[0].Backup != "" && !g.backedUp && !g.touched {
+		w.breach("law 6, prediction", "%s lacks the backup that people demand, but its status says %s", g, s)
+	}
+	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy {
+		w.breach("law 6, prediction", "%s is %s overdue, but its status says %s", g, late, s)
 	}
 }
 
@@ -127,14 +249,17 @@ func (w *world) judgeChange(g *guest, before, now orderStatus) {
 		w.breach("law 6, outcome", "an order of %s has changed from %s to %s", g, before, now)
 	case now.Outcome == "succeeded" && exists, now.WillRun && precedes(g.goneAt, time.Now().Add(-noticing)) && w.calm > noticing:
 		w.breach("law 6, outcome", "the host disagrees with %s about %s", now, g)
-	case before.WillRun && now.isOver() && exists && w.isQuiet() && w.healthy() && !g.touched && !g.needsBackup:
+	case before.WillRun && now.isOver() && exists && w.isQuiet() && w.healthy() && !g.touched:
 		w.breach("law 6, prediction", "no one has acted, but an order of %s has changed from %s to %s", g, before, now)
 	}
 }
 
 // judgePrediction checks that a status has predicted a destroy.
 func (w *world) judgePrediction(g *guest) {
-	predicts := func(s orderStatus) bool { return s.Phase == "running" || s.WillRun && !s.RunsAt.After(g.goneAt) }
+	predicts := func(s orderStatus) bool {
+		mayRun := s.WillRun || s.WaitsFor == "obstacle" || s.WaitsFor == "backup" && g.backedUp
+		return s.Phase == "running" || mayRun && !s.RunsAt.After(g.goneAt)
+	}
 	if w.isQuiet() && g.inBin() && !slices.ContainsFunc(slices.Collect(maps.Values(g.statuses)), predicts) {
 		w.breach("law 6, prediction", "no one has acted, but no status has predicted the destroy of %s: %v", g, g.statuses)
 	}
