@@ -196,6 +196,13 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 	if h.End != nil {
 		r.EndedAt = HeaderOf(h.End).At
 	}
+	switch isRecorded := in.Request.End != nil; { // otherwise the end would have each reader's own time
+	case isRecorded, h.End == nil:
+	case h.State == StateExpired:
+		r.EndedAt = h.Order.ExpiresAt
+	default:
+		r.EndedAt = cmp.Or(in.Op.Since, r.EndedAt)
+	}
 	var count gate.Approvals
 	switch {
 	case h.isStanding():

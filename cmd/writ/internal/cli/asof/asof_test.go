@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestMain(m *testing.M) {
@@ -73,7 +75,7 @@ func lineOf(t *testing.T, i int, stream string, rec op.Record) string {
 	t.Helper()
 	line, err := json.Marshal(map[string]any{
 		"position": 10 * (i + 1), "stream": stream, "revision": rec.Revision, "id": rec.ID.String(), "type": rec.Type,
-		"recorded_at": time.Date(1999-i, 1, 1, 0, 0, 0, 0, time.UTC), "data": rec.Data, "metadata": rec.Metadata,
+		"recorded_at": time.Date(1999, 1, 1-i, 0, 0, 0, 0, time.UTC), "data": rec.Data, "metadata": rec.Metadata,
 	})
 	sitetest.NoError(t, err)
 	return string(line) + "\n"
@@ -156,6 +158,25 @@ func TestAsOfRejectsImpossibleMomentsAndLeavesNoFiles(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(temporary, "*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
+	}
+}
+
+func TestMissingExportNamesTheFlag(t *testing.T) {
+	want(t, 1, "--export: ", "bin", "--export", filepath.Join(t.TempDir(), "missing"))
+}
+
+func TestSlowReplayShowsProgress(t *testing.T) {
+	slowly := func(c *console.Console) []*cobra.Command {
+		var minutes atomic.Int64
+		c.Now = func() time.Time { return time.Date(2030, 1, 1, 0, int(minutes.Add(1)), 0, 0, time.UTC) }
+		return commands(c)
+	}
+	export := writtest.File(t, "export", exportOf(linesOf(t, slices.Repeat([]string{"alarms 09:00"}, audit.ProgressEvery)...)...))
+	for flag, shows := range map[string]bool{"--json=false": true, "--json": false} {
+		code, said := writtest.Run(t, slowly, flag, "bin", "--export", export, "--as-of", "2020-05-02")
+		if code != 0 || strings.Contains(said, "events checked") != shows {
+			t.Errorf("%s: got exit code %d and\n%s", flag, code, said)
+		}
 	}
 }
 

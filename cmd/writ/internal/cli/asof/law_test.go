@@ -9,10 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -48,7 +50,6 @@ func askService(t *testing.T, w *servicetest.World, more ...string) (s snapshot)
 	t.Helper()
 	lists := []string{"ops", "ops --all", "requests", "requests --all", "bin", "applied", "recovery ls", "standing ls", "people"}
 	w.Until("a quiet ledger", func() bool {
-		sitetest.NoError(t, w.Service.Desk.Reconcile(t.Context())) // until then, an ended request shows the reader's time as its end
 		s.position, _ = w.Service.Store.Newest(t.Context())
 		for view, filter := range map[string]eventstore.Filter{
 			"status": status.View{}.Filter(), "appliedkeys": appliedkeys.View{}.Filter(),
@@ -68,6 +69,18 @@ func askService(t *testing.T, w *servicetest.World, more ...string) (s snapshot)
 		return after == s.position
 	})
 	return s
+}
+
+func compare(t *testing.T, s snapshot, flags ...string) {
+	t.Helper()
+	for command, then := range s.answers {
+		if got := recordedFacts(t, command, flags...); got != then {
+			for i := strings.IndexByte(got, '\n') + 1; i > 0 && strings.HasPrefix(then, got[:i]); i = strings.IndexByte(got, '\n') + 1 {
+				got, then = got[i:], then[i:]
+			}
+			t.Errorf("writ %s %s: got\n%.200s\nbut the service said\n%.200s", command, flags, got, then)
+		}
+	}
 }
 
 // The law: in every recorded fact, the answer as of a moment equals what the running service said then.
@@ -97,17 +110,7 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 		}
 	}
 
-	compare := func(s snapshot, flags ...string) {
-		for command, then := range s.answers {
-			if got := recordedFacts(t, command, flags...); got != then {
-				for i := strings.IndexByte(got, '\n') + 1; i > 0 && strings.HasPrefix(then, got[:i]); i = strings.IndexByte(got, '\n') + 1 {
-					got, then = got[i:], then[i:]
-				}
-				t.Errorf("writ %s %s: got\n%.200s\nbut the service said\n%.200s", command, flags, got, then)
-			}
-		}
-	}
-	compare(moments[1], "--url", w.Service.URL, "--as-of", moments[1].at.Format(time.RFC3339Nano))
+	compare(t, moments[1], "--url", w.Service.URL, "--as-of", moments[1].at.Format(time.RFC3339Nano))
 	export := filepath.Join(t.TempDir(), "ledger.ndjson")
 	want(t, 0, "", "audit", "export", "--url", w.Service.URL, "--out", export)
 	sitetest.Stop(t, w.Service)
@@ -115,7 +118,43 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 	want(t, 1, "not-found", "ops", "show", nonces[1], "--export", export, "--as-of", fmt.Sprint("position:", moments[0].position))
 	for _, s := range moments {
 		position := fmt.Sprint("position:", s.position)
-		compare(s, "--export", export, "--as-of", position)
+		compare(t, s, "--export", export, "--as-of", position)
 		want(t, 0, fmt.Sprintf(`"moment":{"position":%d,`, s.position), "--json", "bin", "--export", export, "--as-of", position)
+	}
+}
+
+func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	w := servicetest.NewUndoWorld(t)
+	w.AllowRemovals("terraform@pve!tf", "1s")
+	task, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy", VMID: 105})
+	sitetest.NoError(t, err)
+	defer task.Release()
+	await := func(command, text string) {
+		w.Until(text, func() bool { return strings.Contains(recordedFacts(t, command, "--url", w.Service.URL), text) })
+	}
+	w.Remove(105)
+	await("ops", `"task-running"`)
+	w.Remove(911) // which waits for the same storage
+	await("bin", `"due"`)
+	guests, _, err := w.Service.Desk.ListBin(t.Context(), request.Caller{ReadsAll: true})
+	sitetest.NoError(t, err)
+	running, due := string(guests[0].Nonce[:8]), string(guests[1].Nonce[:8])
+	shows := []string{"ops show " + running, "recovery show " + running, "status " + running, "status " + due, "requests show " + due}
+	for line, text := range map[string]string{
+		"recovery ls --state task-running --guest 105": running, "recovery ls --state indeterminate": "No matching", "recovery ls --guest 911": "No matching",
+		"bin --state running": "qemu 105", "ops --state running": running, "standing ls --state active": "terraform", "standing ls --state void": "No matching",
+	} {
+		want(t, 0, text, append(strings.Fields(line), "--url", w.Service.URL)...)
+	}
+	queued := askService(t, w, shows...)
+
+	_, err = w.Service.StandingDesk.Freeze(t.Context(), "bob", "strange deletes")
+	sitetest.NoError(t, err)
+	task.Release()
+	await("bin", "nothing is destroyed unattended")
+	frozen := askService(t, w, shows[2:]...)
+	for _, s := range []snapshot{queued, frozen} {
+		compare(t, s, "--url", w.Service.URL, "--as-of", fmt.Sprint("position:", s.position))
 	}
 }
