@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 )
 
@@ -21,8 +24,9 @@ type AppliedKeys interface {
 }
 
 type appliedInput struct {
-	route.Query
+	RowFilter
 
+	State  string `query:"state" enum:"succeeded,failed,voided,corrupt,ended,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only nonces with this state, status.phase or status.outcome."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of nonces to return."`
 	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
 }
@@ -32,7 +36,7 @@ type AppliedList struct {
 	AsOf     string       `json:"as_of" doc:"The position in the ledger that the view has reached, as in GET /v1/ops."`
 	CaughtUp bool         `json:"caught_up" doc:"False while the list lags behind the ledger. A nonce that is missing from it may then have run."`
 	Nonces   []SpentNonce `json:"nonces" nullable:"false" doc:"Newest first."`
-	Next     string       `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page."`
+	Next     string       `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. With a filter, earlier pages may be empty."`
 }
 
 // A SpentNonce has run, or can't run any more.
@@ -44,6 +48,8 @@ type SpentNonce struct {
 	Attempt int       `json:"attempt" doc:"The number of attempts."`
 	Since   time.Time `json:"since,omitzero" doc:"When the op entered that state."`
 	Corrupt string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
+
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
 }
 
 type appliedListOutput struct{ Body AppliedList }
@@ -61,6 +67,10 @@ func (a *api) registerApplied() {
 }
 
 func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOutput, error) {
+	matches, invalid := in.Compile(a.Routes)
+	if invalid != nil {
+		return nil, invalid
+	}
 	prefix := a.LedgerText() + ":applied-"
 	var after eventstore.Position
 	if in.Cursor != "" {
@@ -84,10 +94,16 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	out := &appliedListOutput{Body: AppliedList{
 		AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Nonces: make([]SpentNonce, 0, len(page.Entries)),
 	}}
-	for _, e := range page.Entries {
+	for i, s := range a.statusesOf(ctx, len(page.Entries), func(i int) op.Nonce { return page.Entries[i].Nonce }) {
+		e, known := page.Entries[i], cmp.Or(s, &request.Status{Name: in.Guest}) // a nonce that may match is listed, without a status
+		states := map[string]bool{"": true, stateName(e.State): true, "corrupt": e.Corrupt != ""}
+		hasState := states[in.State] || known.Is(in.State) || (s == nil && e.Corrupt == "")
+		if !hasState || !matches(string(e.Nonce), known.Name, TargetOf(known.Target), e.At) {
+			continue
+		}
 		out.Body.Nonces = append(out.Body.Nonces, SpentNonce{
 			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt,
-			Since: e.At.UTC(), Corrupt: e.Corrupt,
+			Since: e.At.UTC(), Corrupt: e.Corrupt, Status: s,
 		})
 	}
 	if page.Next != 0 {

@@ -31,23 +31,31 @@ func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error)
 	return &s, nil
 }
 
-// itemsOf converts the rows of a page. A list also answers while the ledger is down, and then has no statuses.
-func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
+// statusesOf reads the statuses for the rows of a page. A list also answers while the ledger is down, and they are nil then.
+func (a *api) statusesOf(ctx context.Context, rows int, nonceOf func(row int) op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up
 	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
 	defer cancel()
-	items := make([]OpItem, len(rows))
+	all := make([]*request.Status, rows)
 	var reading sync.WaitGroup
 	for first := range readers {
 		reading.Go(func() {
-			for i := first; i < len(rows); i += readers {
-				if items[i] = itemOf(&rows[i]); ctx.Err() == nil && rows[i].Corrupt == "" {
-					items[i].Status, _ = a.statusOf(ctx, rows[i].Nonce)
-				}
+			for i := first; i < rows && ctx.Err() == nil; i += readers {
+				all[i], _ = a.statusOf(ctx, nonceOf(i))
 			}
 		})
 	}
 	reading.Wait()
+	return all
+}
+
+// itemsOf converts the rows of a page.
+func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
+	items := make([]OpItem, len(rows))
+	for i, s := range a.statusesOf(ctx, len(rows), func(i int) op.Nonce { return rows[i].Nonce }) {
+		items[i] = itemOf(&rows[i])
+		items[i].Status = s
+	}
 	return items
 }
 

@@ -82,10 +82,31 @@ func (a *recoveryAPI) registerRecovery() {
 		Description: "Returns every operation in flight and what it is waiting for. " +
 			"An operation with an unknown outcome ends with evidence from the host " +
 			"or with a signed resolution.",
-	}, Recovery{}, "The queue.", nil, route.ScopeRead), a.listRecovery)
+	}, Recovery{}, "The queue.", nil, route.ScopeRead), a.filterRecovery)
 }
 
-func (a *recoveryAPI) listRecovery(ctx context.Context, _ *struct{}) (*recoveryOutput, error) {
+type recoveryInput struct {
+	RowFilter
+
+	State string `query:"state" enum:"started,launching,task-running,indeterminate,corrupt" doc:"Only operations in this state. All filters only apply to ops."`
+}
+
+func (a *recoveryAPI) filterRecovery(ctx context.Context, in *recoveryInput) (*recoveryOutput, error) {
+	matches, p := in.Compile(a.Routes)
+	if p != nil {
+		return nil, p
+	}
+	out, err := a.listRecovery(ctx)
+	if err == nil {
+		out.Body.Ops = slices.DeleteFunc(out.Body.Ops, func(it RecoveryItem) bool {
+			states := map[string]bool{"": true, it.State: true, "indeterminate": it.Indeterminate, "corrupt": it.Corrupt != ""}
+			return !states[in.State] || !matches(it.Nonce, it.Name, it.Target, it.Since)
+		})
+	}
+	return out, err
+}
+
+func (a *recoveryAPI) listRecovery(ctx context.Context) (*recoveryOutput, error) {
 	// Read the lag before the list, so that the list is at least that current.
 	lag := a.QueueLag()
 	left, waiting := a.left(), a.RecoveryEngine.Waiting()
@@ -310,7 +331,7 @@ func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue Recover
 }
 
 func (a *recoveryAPI) read(ctx context.Context) (Recovery, error) {
-	out, err := a.listRecovery(ctx, nil)
+	out, err := a.listRecovery(ctx)
 	if err != nil {
 		return Recovery{}, err
 	}

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
@@ -103,25 +101,28 @@ type RecycledList struct {
 type recycledOutput struct{ Body RecycledList }
 
 type binInput struct {
-	route.Query
+	ops.RowFilter
 	State string `query:"state" enum:"entering,waiting,due,destroying,stranded,leaving,running,ended,succeeded,failed,kept,replaced,open,submitted,withdrawn,expired" doc:"Only guests with this wait.state, state, status.phase or status.outcome. waiting only refers to wait.state."`
-	Guest string `query:"guest" maxLength:"254" doc:"Only the guests with this name or VMID."`
 }
 
-func (in *binInput) excludes(r request.Recycled) bool {
-	otherGuest := in.Guest != "" && !strings.EqualFold(in.Guest, r.Name) && in.Guest != strconv.Itoa(r.Guest.VMID)
+func (in *binInput) matchesState(r request.Recycled) bool {
 	hasStatus := r.Status != nil && r.Status.Is(in.State) && in.State != string(bin.StateWaiting)
-	hasState := slices.Contains([]string{"", string(r.Wait.State), string(r.State)}, in.State)
-	return otherGuest || (!hasState && !hasStatus)
+	return hasStatus || slices.Contains([]string{"", string(r.Wait.State), string(r.State)}, in.State)
 }
 
 func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error) {
+	matches, p := in.Compile(a.Routes)
+	if p != nil {
+		return nil, p
+	}
 	caller := requester(ctx)
 	all, unreadable, err := a.desk.UpdateAndListBin(ctx, caller)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
-	all = slices.DeleteFunc(all, in.excludes)
+	all = slices.DeleteFunc(all, func(r request.Recycled) bool {
+		return !in.matchesState(r) || !matches(string(r.Nonce), r.Name, ops.TargetOf(op.Target{Guest: &r.Guest}), r.Since)
+	})
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all)), Partial: !caller.ReadsAll}}
 	out.Body.Unreadable = unreadable
 	held, unmeasured := make(map[string]int64), make(map[string]bool)

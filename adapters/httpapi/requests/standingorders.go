@@ -255,14 +255,22 @@ func (a *standingAPI) addStanding(ctx context.Context, in *standingEnvelopeInput
 	return &standingOutput{Body: standingView(&s)}, nil
 }
 
-func (a *standingAPI) listStanding(ctx context.Context, _ *struct{}) (*standingListOutput, error) {
+type standingListInput struct {
+	route.Query
+
+	State string `query:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only standing orders in this state."`
+}
+
+func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (*standingListOutput, error) {
 	all, freeze, err := a.desk.List(ctx)
 	if err != nil {
 		return nil, a.standingProblem(ctx, err)
 	}
 	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all))}}
 	for i := range all {
-		out.Body.StandingOrders = append(out.Body.StandingOrders, standingView(&all[i]))
+		if v := standingView(&all[i]); in.State == "" || in.State == v.State {
+			out.Body.StandingOrders = append(out.Body.StandingOrders, v)
+		}
 	}
 	return out, nil
 }

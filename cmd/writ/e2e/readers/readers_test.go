@@ -66,7 +66,7 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	r := w.Requests()[0]
 	id, name := string(r.Nonce[:8]), strings.ToUpper(r.Status.Name)
 	run(w, "status "+id, console.ExitInFlight, "waiting for approval")
-	for query, want := range map[string]int{"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0} {
+	for query, want := range map[string]int{"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0, "id=00000000": 0} {
 		if got := get[requests.RecycledList](w, "/v1/bin?"+query).Guests; len(got) != want {
 			t.Errorf("%s: got %d guests, want %d", query, len(got), want)
 		}
@@ -96,16 +96,20 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	}
 
 	w.Until("the list of ops", func() bool { return len(get[ops.OpList](w, "/v1/ops?state=voided").Ops) > 0 })
+	w.Until("the applied keys", func() bool { return len(get[ops.AppliedList](w, "/v1/applied").Nonces) > 0 })
 	for query, want := range map[string]int{
 		"state=kept": 1, "state=declined": 0, "guest=105": 1, "guest=106": 0, "guest=" + name: 1, "guest=other": 0,
-		"id=" + id: 1, "id=00000000": 0, "from=2020-01-01": 1, "until=7d": 0, "state=ended": 1, "state=running": 0,
+		"id=" + id: 1, "id=00000000": 0, "from=2020-01-01": 1, "until=7d": 0, "state=ended": 1, "state=failed": 0,
 	} {
+		if got := get[ops.AppliedList](w, "/v1/applied?"+query).Nonces; len(got) != want {
+			t.Errorf("%s: got %d applied keys, want %d", query, len(got), want)
+		}
 		ofOps := get[ops.OpList](w, "/v1/ops?class=guest-destroy&"+query).Ops
 		if got := get[requests.OpRequestList](w, "/v1/requests?"+query).Requests; len(got) != want || len(ofOps) != want {
 			t.Errorf("%s: got %d requests and %d ops, want %d", query, len(got), len(ofOps), want)
 		}
 	}
-	for _, line := range []string{"ops --state kept", "requests --state kept --guest 105", "changes --outcome kept", "ops show " + id} {
+	for _, line := range []string{"ops --state kept", "requests --state kept --guest 105", "changes --outcome kept", "ops show " + id, "applied --guest 105"} {
 		run(w, line, console.ExitOK, " kept ")
 	}
 	marking := get[ops.OpList](w, "/v1/ops?class=guest-set-aside&state=ended").Ops[0] // which has no request
@@ -132,6 +136,7 @@ func TestWebhookNamesTheOrderOfADeclineAndOfASuccess(t *testing.T) {
 			t.Errorf("got %s, want the nonce and the status", body)
 		}
 	}
+	run(w, "requests --all", console.ExitOK, "succeeded")
 }
 
 func TestWebhookAnnouncesARequestThatWasApprovedFirst(t *testing.T) {

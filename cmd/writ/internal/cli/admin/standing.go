@@ -64,17 +64,24 @@ func newStandingLsCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List standing orders and what is left of them", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := f.Open()
+			c, query, err := f.OpenList(cmd, "state")
 			if err != nil {
 				return err
 			}
 			var list requests.StandingList
-			if err := c.Get(cmd.Context(), "/v1/standing", &list); err != nil {
+			if err := c.Get(cmd.Context(), "/v1/standing?"+query.Encode(), &list); err != nil {
 				return err
 			}
-			return a.Show(list, func(w io.Writer) { standingListText(w, list) })
+			return a.Show(list, func(w io.Writer) {
+				if len(query) > 0 && len(list.StandingOrders) == 0 {
+					fmt.Fprintln(w, "No matching standing order.")
+					return
+				}
+				standingListText(w, list)
+			})
 		},
 	}
+	cmd.Flags().String("state", "", "only those in this state, such as active or void")
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
 }

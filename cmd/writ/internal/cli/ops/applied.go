@@ -3,7 +3,6 @@ package ops
 import (
 	"fmt"
 	"io"
-	"net/url"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -17,9 +16,8 @@ import (
 
 func newAppliedCmd(a *app) *cobra.Command {
 	var (
-		f      apiclient.Flags
-		limit  int
-		cursor string
+		f     apiclient.Flags
+		limit int
 	)
 	cmd := &cobra.Command{
 		Use:   "applied",
@@ -30,30 +28,35 @@ the newest first. None of them can run again.`,
   writ --json applied --limit 500`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, "cursor"); err != nil {
-				return err
-			}
-			c, err := f.Open()
+			c, query, err := f.OpenList(cmd, "state", "guest", "cursor")
 			if err != nil {
 				return err
 			}
-			query := url.Values{}
 			if limit != 0 {
 				query.Set("limit", strconv.Itoa(limit))
 			}
-			if cursor != "" {
-				query.Set("cursor", cursor)
-			}
 			list, err := c.Applied(cmd.Context(), query)
+			for err == nil && len(list.Nonces) == 0 && list.Next != "" { // an empty page isn't always the last one
+				query.Set("cursor", list.Next)
+				list, err = c.Applied(cmd.Context(), query)
+			}
 			if err != nil {
 				return err
 			}
-			return a.Show(list, func(w io.Writer) { appliedText(w, list) })
+			return a.Show(list, func(w io.Writer) {
+				if len(list.Nonces) == 0 && list.CaughtUp && (query.Has("state") || query.Has("guest")) {
+					fmt.Fprintln(w, "No matching writ.")
+					return
+				}
+				appliedText(w, list)
+			})
 		},
 	}
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
+	cmd.Flags().String("state", "", "only writs in this state, such as succeeded or kept")
+	cmd.Flags().String("guest", "", "only writs for the guest with this name or VMID")
 	cmd.Flags().IntVar(&limit, "limit", 0, "the most writs to list, up to 500 (default 100)")
-	cmd.Flags().StringVar(&cursor, "cursor", "", "continue where the previous page ended")
+	cmd.Flags().String("cursor", "", "continue where the previous page ended")
 	return cmd
 }
 
@@ -76,6 +79,8 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		state := n.State
 		if n.Corrupt != "" {
 			state = "corrupt"
+		} else if n.Status != nil {
+			state = n.Status.Word()
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\n", op.Nonce(n.Nonce).Short(), state, console.ExactTime(n.Since), n.Attempt)
 	}

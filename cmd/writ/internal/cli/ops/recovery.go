@@ -53,17 +53,26 @@ func newRecoveryLsCmd(a *app) *cobra.Command {
 		Short: "List what is in flight, and why",
 		Args:  console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := f.Open()
+			c, query, err := f.OpenList(cmd, "state", "guest")
 			if err != nil {
 				return err
 			}
-			r, err := c.Recovery(cmd.Context())
-			if err != nil {
+			var r ops.Recovery
+			if err := c.Get(cmd.Context(), "/v1/recovery?"+query.Encode(), &r); err != nil {
 				return err
 			}
-			return a.Show(r, func(w io.Writer) { recoveryText(w, r, a.Now()) })
+			return a.Show(r, func(w io.Writer) {
+				if len(query) > 0 && len(r.Ops) == 0 {
+					printAlarms(console.SafeWriter{W: w}, r)
+					fmt.Fprintln(w, "No matching op.")
+					return
+				}
+				recoveryText(w, r, a.Now())
+			})
 		},
 	}
+	cmd.Flags().String("state", "", "only ops in this state, such as launching or indeterminate")
+	cmd.Flags().String("guest", "", "only ops on the guest with this name or VMID")
 	asof.Register(a.Console, cmd, &f, asof.Recovery)
 	return cmd
 }

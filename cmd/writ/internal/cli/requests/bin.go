@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -31,16 +30,7 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 	ls := &cobra.Command{
 		Use: "ls", Short: "List the guests in the recycle bin, the next to be destroyed first", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, "state", "guest"); err != nil {
-				return err
-			}
-			query := url.Values{}
-			for _, name := range []string{"state", "guest"} {
-				if flag := cmd.Flag(name); flag.Changed {
-					query.Set(name, flag.Value.String())
-				}
-			}
-			c, err := f.Open()
+			c, query, err := f.OpenList(cmd, "state", "guest")
 			if err != nil {
 				return err
 			}

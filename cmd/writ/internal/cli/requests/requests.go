@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,34 +29,20 @@ one with read sees all.`,
 
 func newRequestsLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
-	var state, guest, cursor string
+	var state string
 	var all bool
-	var limit int
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List the requests that wait for approval", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := console.OneOf(cmd, "all", "state"); err != nil {
 				return err
 			}
-			if err := console.NotEmpty(cmd, "state", "guest", "cursor", "limit"); err != nil {
-				return err
-			}
-			query := url.Values{}
-			if !all {
-				query.Set("state", state)
-			}
-			if limit != 0 {
-				query.Set("limit", strconv.Itoa(limit))
-			}
-			if guest != "" {
-				query.Set("guest", guest)
-			}
-			if cursor != "" {
-				query.Set("cursor", cursor)
-			}
-			c, err := f.Open()
+			c, query, err := f.OpenList(cmd, "state", "guest", "cursor", "limit")
 			if err != nil {
 				return err
+			}
+			if !all {
+				query.Set("state", state)
 			}
 			list, err := c.Requests(cmd.Context(), query)
 			for err == nil && len(list.Requests) == 0 && list.Next != "" { // an empty page isn't always the last one
@@ -74,10 +58,10 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 	asof.Register(a.Console, cmd, &f, asof.Guests)
 	fl := cmd.Flags()
 	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state, such as submitted, kept, declined or expired")
-	fl.StringVar(&guest, "guest", "", "only those for the guest with this name or VMID")
+	fl.String("guest", "", "only those for the guest with this name or VMID")
 	fl.BoolVar(&all, "all", false, "in every state")
-	fl.IntVar(&limit, "limit", 0, "the most requests to list, up to 200 (default 50)")
-	fl.StringVar(&cursor, "cursor", "", "continue after the previous page")
+	fl.Int("limit", 0, "the most requests to list, up to 200 (default 50)")
+	fl.String("cursor", "", "continue after the previous page")
 	console.Complete(cmd, "state", request.States())
 	return cmd
 }
@@ -91,7 +75,9 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
 			state := stateWord(&r)
-			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept && state != r.Wait.State {
+			if state == string(request.StateSubmitted) && r.Status != nil {
+				state += ", " + r.Status.Word()
+			} else if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept && state != r.Wait.State {
 				state += ", " + r.Wait.State
 			} else if r.Status != nil && r.Status.Blocked {
 				state += ", can't run"

@@ -82,7 +82,7 @@ Exit codes with an id:
 			return console.ExitWith(console.ExitFailed)
 		},
 	}
-	asof.Register(a.Console, cmd, &f, asof.Ops)
+	asof.Register(a.Console, cmd, &f, asof.Ops+", and "+asof.Guests)
 	cmd.Flags().StringVar(&wait, "wait", "", "with an id: wait for the next change, or for the end (change, end)")
 	console.Complete(cmd, "wait", []string{untilChange, untilEnd})
 	return cmd
