@@ -10,9 +10,9 @@ import (
 )
 
 func TestObstaclesAreNotComparedWithEmptyStrings(t *testing.T) {
-	compared := regexp.MustCompile(`\bwhy [=!]= ""`)
-	// These only put together or record a text, or are test support.
-	exempt := regexp.MustCompile(`_test\.go$|/(e2e|proxmoxtest)/|^domain/notice/(batch|sender)\.go$|^domain/bin/keeper/disks\.go$`)
+	compared := regexp.MustCompile(`(\b(why\w*|obstacle)|\b[wW]hy\w*\([^;\n]*\)(; \w+)?) [=!]= ""`)
+	// The simulator's refusals are the texts of the host's replies.
+	exempt := regexp.MustCompile(`_test\.go$|^adapters/pvesim/`)
 	for _, layer := range []string{"adapters", "cmd", "domain", "projections"} {
 		err := fs.WalkDir(os.DirFS(".."), layer, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {

@@ -146,7 +146,7 @@ func scriptDone(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	text, err = runWrit(ts, name+".why", "audit", "why", "--url", ts.Getenv("WRIT_URL"), nonce)
 	ts.Check(err)
-	if !strings.Contains(text, "were checked and hold") || !strings.Contains(text, " was done, once;") {
+	if !strings.Contains(text, "were checked and hold") || !strings.Contains(text, " was carried out, and") {
 		ts.Fatalf("audit why: got\n%s\nwant it done, and all of it to hold", text)
 	}
 	// The scope of the claim and of the launch rests on what is on record.

@@ -130,7 +130,7 @@ func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
 	if keep == nil || !strings.Contains(s.said, "for root@pam is in force until") {
 		t.Fatalf("got\n%s", s.said)
 	}
-	s.do("standing ls", 0, "20 of 20 within 1d")
+	s.do("standing ls", 0, "20 of 20 per day")
 	s.clicksRemove(keep[2])
 	s.do("bin --json", 0, `"standing":{"order":`, `"signed_by":["alice"]`)
 	s.do(keep[1], 0)
@@ -182,7 +182,7 @@ func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
 	s.asks("setup", reply("Password", stockPassword), reply("How long", ""), reply("Does stopping", ""), reply("Certificate", ""),
 		reply("Notices", ""), reply("Destroy removed guests after 14 days without asking again [yes]", ""), reply("Change it?", "y"))
 	s.wantOrders("14d active", "14d expired")
-	s.do("standing ls", 0, "19 of 20 within 1d")
+	s.do("standing ls", 0, "19 of 20 per day")
 	s.do("setup --yes --empty-bin no", 0, "will be voided")
 	s.wantOrders("14d void", "14d void")
 }

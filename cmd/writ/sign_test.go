@@ -194,7 +194,8 @@ func TestStandingOrderLimitsAcceptAnyDuration(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "alice.key")
 	mustRun(t, "keygen", "--no-passphrase", "--out", key)
 	for per, want := range map[string]string{
-		"1d": "within 1d", "24h": "within 24h", "2w": "within 14d", "1w2d": "within 9d", "1d12h": "within 36h", "1h30m": "within 90m",
+		"1d": "3 per day", "24h": "3 per day", "2w": "3 in 14 days", "1w2d": "3 in 9 days",
+		"1d12h": "3 in 1 day 12 hours", "1h30m": "3 in 1 hour 30 minutes",
 		"90s": "is not a time", "5": "is not a time", "1y": "is not a time", "-1d": "is not a time",
 	} {
 		terms := writtest.File(t, "terms.yaml",

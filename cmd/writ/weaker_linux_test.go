@@ -41,8 +41,8 @@ func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
 	const add = "gateway client add autosnap --credential root@pam"
 	s.do(add+" --own-snapshots --undo 14d", 2, "once for each")
 	s.asks(add, reply("Destroy the guests", "n"), reply("Let autosnap delete the snapshots", "y"), reply("Go on?", "y"))
-	s.do("standing ls", 0, "snapshot-delete", "1000 of 1000 within 1d")
-	s.do(add+" --own-snapshots --per-day 5 --yes", 0, "only the snapshots that it made", "at most 5 within 1d")
+	s.do("standing ls", 0, "snapshot-delete", "1000 of 1000 per day")
+	s.do(add+" --own-snapshots --per-day 5 --yes", 0, "only the snapshots that it made", "at most 5 per day")
 	s.wantOrders(" active", " expired")
 	if policy := read(t, s.conf.Policy.Path); strings.Count(policy, "standing: true") != 1 || s.policy().Roles["operator"].Allow[0].Standing {
 		t.Errorf("want one rule of its own:\n%s", policy)

@@ -62,7 +62,8 @@ func OfUsedUpOrders(orders []standing.Shown) (all []Entry) {
 		}
 		all = append(all, Entry{
 			Kind: Tool, Subject: "limit of " + s.Nonce.Short(), Notify: Elsewhere,
-			Text:   fmt.Sprintf("The standing order for %s has reached its limit of %d within %s", s.Order.Client, s.Limits[at].Ops, s.Limits[at].Per),
+			Text: fmt.Sprintf("The standing order for %s has reached its limit of %d %s",
+				s.Order.Client, s.Limits[at].Ops, standing.PeriodInWords(s.Limits[at].Per)),
 			Remedy: "For now, further removals need an approval. Wait, or sign a standing order with a higher limit",
 		})
 	}

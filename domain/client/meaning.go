@@ -87,7 +87,7 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	case match != op.MatchOther && slices.ContainsFunc(since, mayBeFound):
 		return unproven("%s knows this number as %s, so the guest was renamed or replaced", h.Client, m.guest)
 	}
-	return wrong("%s was shown %s there, and this is %s", h.Client, m.guest, found)
+	return wrong("%s knows this number as %s, but it now belongs to %s", h.Client, m.guest, found)
 }
 
 func unproven(format string, args ...any) Meaning {

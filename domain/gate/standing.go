@@ -209,7 +209,7 @@ func exceeded(limits []signedop.Limit, uses []StandingUse) op.Obstacle {
 		default:
 			free := uses[len(uses)-1-l.Ops].At.Add(per + LaunchWithin)
 			return op.Becausef("limits: the standing order is for %s in %s: the next is possible after %s",
-				text.Count(l.Ops, "op", "ops"), l.Per, stamp(free))
+				text.Count(l.Ops, "op", "ops"), text.DurationInWords(per), stamp(free))
 		}
 	}
 	return op.Obstacle{}

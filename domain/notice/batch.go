@@ -28,7 +28,7 @@ type batchMember struct {
 	batch   string // equal for all notices that belong together; empty: the notice stands alone
 	title   string // of the batch, with # for its size
 	warning string
-	why     string
+	intro   string
 	noUndo  bool
 	inBin   bool     // the request puts a guest into the recycle bin
 	request op.Nonce // to approve
@@ -45,7 +45,7 @@ func merge(all []Notice) Notice {
 		return mergeBurst(all)
 	}
 	title, warned := n.member.title, make(map[string]int)
-	var warnings, whys, lines, nonces, short []string
+	var warnings, intros, lines, nonces, short []string
 	noUndo := 0
 	for i, one := range all {
 		m := one.member
@@ -59,8 +59,8 @@ func merge(all []Notice) Notice {
 		if m.warning != "" && warned[m.warning] == 1 {
 			warnings = append(warnings, m.warning)
 		}
-		if m.why != "" && len(whys) < 3 && !slices.Contains(whys, m.why) {
-			whys = append(whys, m.why)
+		if m.intro != "" && len(intros) < 3 && !slices.Contains(intros, m.intro) {
+			intros = append(intros, m.intro)
 		}
 		if i < maxListed {
 			lines = append(lines, one.Title)
@@ -99,7 +99,7 @@ func merge(all []Notice) Notice {
 		lines = append(lines, "Approve or decline them: writ approve "+strings.Join(short, " "))
 		n.view = "together/" + strings.Join(nonces, ",")
 	}
-	n.Text = strings.Join(append(whys, lines...), "\n")
+	n.Text = strings.Join(append(intros, lines...), "\n")
 	return n
 }
 

@@ -140,7 +140,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	if waits && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)
 		n := w.entered(why)
-		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
+		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", intro: why, view: "bin"}
 		if entersBin(r.Request) && r.Since.Sub(r.MadeAt) <= promptEntry {
 			n.repeats = waitingID(r.Request)
 		}
@@ -169,7 +169,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 			text += "\n" + r.Why
 		}
 		n := w.notice(fmt.Sprint("tomorrow-", r.Wait.AnnouncedDay()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
-		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", why: text, view: "bin"}
+		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", intro: text, view: "bin"}
 		all = append(all, n)
 	}
 	return all

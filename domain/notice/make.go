@@ -21,7 +21,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	m := batchMember{
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
-		warning: titleWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
+		warning: titleWarning(d.Class, r.Plan), intro: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
 	}
 	title := strings.TrimSpace(IntentText(d) + "? " + m.warning)
 	if m.noUndo {
@@ -31,7 +31,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	for _, warning := range r.Plan.Warnings() {
 		lines = append(lines, strings.TrimPrefix(warning.String(), m.warning+" ")) // which the title has
 	}
-	lines = append(lines, m.why)
+	lines = append(lines, m.intro)
 	if len(r.Plan.Obstacles) > 0 {
 		lines = append(lines, "It can't run yet: "+Plain(r.Plan.Obstacles.String()))
 	}

@@ -290,13 +290,13 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 			case err == nil:
 				d.cfg.Observer.NoticeSent(d.to.Name)
 				// If the process ends before this, the notice is sent again.
-				return d.recordHandled(ctx, all, "")
+				return d.recordHandled(ctx, all, op.Obstacle{})
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.As(err, &refused) || old:
 				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", plainID(n.ID), "err", err)
 				d.cfg.Observer.NoticeGivenUp(d.to.Name)
-				return d.recordHandled(ctx, all, text.Shorten(err.Error(), 300))
+				return d.recordHandled(ctx, all, op.Because(text.Shorten(err.Error(), 300)))
 			}
 		}
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)
@@ -308,13 +308,13 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 }
 
 // recordHandled records that notices were sent, or why they were given up.
-func (d *delivery) recordHandled(ctx context.Context, all []Notice, why string) error {
+func (d *delivery) recordHandled(ctx context.Context, all []Notice, why op.Obstacle) error {
 	if d.reading != nil && d.held.ids == nil {
 		d.after = *d.reading // the record covers the notice's own event
 	}
-	d.probe = lossProbe{lost: why != "", triedAt: d.cfg.Clock.Now()}
+	d.probe = lossProbe{lost: why.Exists(), triedAt: d.cfg.Clock.Now()}
 	for _, n := range all {
-		if err := d.save(ctx, Handled{ID: plainID(n.ID), Kind: n.Kind, Why: why}); err != nil {
+		if err := d.save(ctx, Handled{ID: plainID(n.ID), Kind: n.Kind, Why: why.String()}); err != nil {
 			return err
 		}
 	}

@@ -160,7 +160,7 @@ func TestLimitsHold(t *testing.T) {
 		for vmid := 105; vmid < 108; vmid++ {
 			s.want(s.guest(vmid), job.Succeeded, "")
 		}
-		s.want(s.guest(108), 0, "3 ops in 1h")
+		s.want(s.guest(108), 0, "3 ops in 1 hour")
 		pass(time.Hour + gate.LaunchWithin)
 		s.want(s.guest(109), job.Succeeded, "")
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A State is the state of a standing order.
@@ -181,4 +182,15 @@ func notThisFreeze(r Registry, ends uint64) string {
 			ends, byWhom(r.Frozen.By, r.Frozen.Reason, r.Frozen.At), r.Frozen.Freeze)
 	}
 	return fmt.Sprintf("freeze: there was no freeze %d; the present one is %d", ends, r.Frozen.Freeze)
+}
+
+// PeriodInWords returns a limit's period for a sentence: "per day" for 1d, and "in 14 days" for 14d.
+func PeriodInWords(per string) string {
+	if d, err := text.ParseDuration(per); err == nil {
+		per = text.DurationInWords(d)
+	}
+	if per == "1 day" || per == "1 hour" {
+		return "per " + per[len("1 "):]
+	}
+	return "in " + per
 }

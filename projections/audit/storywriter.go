@@ -108,7 +108,7 @@ func headline(o *op.Op, sound bool) string {
 		if o.Keyless() {
 			return what + " was done; it needed no signature, so another call starts another op"
 		}
-		return what + " was done, once; it can never run again"
+		return what + " was carried out, and it can never run again"
 	case op.StateFailed:
 		if o.Keyless() {
 			return fmt.Sprintf("%s failed with effect %s; another call starts another op", what, o.Failed.Effect)

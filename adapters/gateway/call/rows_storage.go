@@ -200,8 +200,9 @@ func (m matched) inItsMode(v Verdict) Verdict {
 		return v
 	}
 	guest := op.Guest{VMID: id} // of a type that only the host knows
-	v.Why = m.whyNotOrderable()
-	if v.Why == "" {
+	obstacle := m.whyNotOrderable()
+	v.Why = obstacle.String()
+	if !obstacle.Exists() {
 		v.Kind = Orders
 		v.Intent = op.Intent{
 			Class: op.BackupOffline, Target: op.Target{Node: m.named["node"], Guest: &guest},
@@ -212,22 +213,22 @@ func (m matched) inItsMode(v Verdict) Verdict {
 	return v
 }
 
-// whyNotOrderable returns why a backup in stop mode can't be ordered while its guest is running, or "". An order has the
+// whyNotOrderable returns why a backup in stop mode can't be ordered while its guest is running. An order has the
 // choices that the host's page proposes.
-func (m matched) whyNotOrderable() string {
+func (m matched) whyNotOrderable() op.Obstacle {
 	usual := map[string]string{"mode": "stop", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
 		mayVary := slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups", "remove"}, name)
 		isDefault := usual[name] != "" && m.Params.Get(name) == usual[name]
 		if !mayVary && !isDefault {
-			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: " +
-				"leave this one as it was, or shut the guest down first"
+			return op.Because(clip(name) + ": a backup in stop mode of a running guest can only have the default options: " +
+				"leave this one as it was, or shut the guest down first")
 		}
 	}
 	if !m.Params.Has("storage") {
-		return "choose a storage for the backup"
+		return op.Because("choose a storage for the backup")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // keepsBackups returns a verdict that turns pruning off, with a parameter that the caller surely may send.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // CheckLogin returns an error if the service user can't log in.
@@ -63,16 +64,16 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 			}
 			known[k] = byPath[x.Object]
 		}
-		if problem := x.unmetBy(known[lookup{x.Launch, x.Object}]); problem != "" {
-			withToken := x.orToken && x.unmetBy(known[lookup{false, x.Object}]) == ""
-			missing = append(missing, MissingPrivilege{Need: x, Problem: problem, WithToken: withToken})
+		if problem := x.unmetBy(known[lookup{x.Launch, x.Object}]); problem.Exists() {
+			withToken := x.orToken && !x.unmetBy(known[lookup{false, x.Object}]).Exists()
+			missing = append(missing, MissingPrivilege{Need: x, Problem: problem.String(), WithToken: withToken})
 		}
 	}
 	return missing, nil
 }
 
-// unmetBy returns why the given privileges don't meet the need, or "" if they do.
-func (x Need) unmetBy(privileges api.Privileges) string {
+// unmetBy returns why the given privileges don't meet the need.
+func (x Need) unmetBy(privileges api.Privileges) op.Obstacle {
 	propagates, held := privileges[x.Privilege]
 	alternativePropagates, hasAlternative := privileges[x.Instead]
 	hasAlternative = hasAlternative && x.Instead != ""
@@ -80,11 +81,11 @@ func (x Need) unmetBy(privileges api.Privileges) string {
 	alternativeSuffices := hasAlternative && (bool(alternativePropagates) || !x.Propagates)
 	switch {
 	case suffices, alternativeSuffices:
-		return ""
+		return op.Obstacle{}
 	case held || hasAlternative:
-		return "it is not propagated"
+		return op.Because("it is not propagated")
 	}
-	return "it is missing"
+	return op.Because("it is missing")
 }
 
 // Exceptions returns where a deeper entry, such as NoAccess on a guest, removes a needed privilege.

@@ -69,13 +69,13 @@ func withOrphans(ctx context.Context, p *Probe, f host.Finding, now op.Observed)
 	if f.MayStillAct || now.Lock == "destroyed" || f.Evidence.Effect == op.EffectNone {
 		return f, nil
 	}
-	whyMayRun, _, err := p.orphanProcesses(ctx)
+	orphan, _, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	if whyMayRun != "" {
+	if orphan.Exists() {
 		f.MayStillAct = true
-		f.Evidence.Reasons = append(f.Evidence.Reasons, whyMayRun)
+		f.Evidence.Reasons = append(f.Evidence.Reasons, orphan.String())
 	}
 	return f, nil
 }
@@ -161,12 +161,12 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if len(reasons) > 1 {
 		return changedGuest(p, quorate, reasons, lacks.String()), nil
 	}
-	whyMayRun, proof, err := p.orphanProcesses(ctx)
+	orphan, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
-	case whyMayRun != "":
-		f := newFinding(op.EffectUnknown, nil, slices.DeleteFunc([]string{still, whyMayRun, lacks.String()}, isEmpty)...)
+	case orphan.Exists():
+		f := newFinding(op.EffectUnknown, nil, slices.DeleteFunc([]string{still, orphan.String(), lacks.String()}, isEmpty)...)
 		f.MayStillAct = true
 		return f, nil
 	}

@@ -213,20 +213,20 @@ func halfWiped(ctx context.Context, p *Probe, held string, before op.DiskSeen) (
 
 // unknownEffect returns an unknown effect. A child process of a killed task may still write.
 func unknownEffect(ctx context.Context, p *Probe, reasons ...string) (host.Finding, error) {
-	whyMayRun, proof, err := p.orphanProcesses(ctx)
+	orphan, proof, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
 	if p.ExitStatus != "" {
 		reasons = append(reasons, fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus)))
 	}
-	for _, more := range []string{whyMayRun, proof} {
+	for _, more := range []string{orphan.String(), proof} {
 		if more != "" {
 			reasons = append(reasons, more)
 		}
 	}
 	f := newFinding(op.EffectUnknown, nil, reasons...)
-	f.MayStillAct = whyMayRun != ""
+	f.MayStillAct = orphan.Exists()
 	return f, nil
 }
 

@@ -233,7 +233,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, error) {
 	pool := *p.Attempt.Target.Pool
 	still := fmt.Sprintf("%s is there, with the same size and members", pool)
-	whyMayRun, proof, err := p.orphanProcesses(ctx)
+	orphan, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
@@ -246,13 +246,13 @@ func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, erro
 			"some of its datasets may be unmounted: zfs mount -a"), nil
 	}
 	reasons := []string{still, said}
-	for _, more := range []string{whyMayRun, proof} {
+	for _, more := range []string{orphan.String(), proof} {
 		if more != "" {
 			reasons = append(reasons, more)
 		}
 	}
 	f := newFinding(op.EffectUnknown, nil, append(reasons, poolCheckAdvice(ctx, p))...)
-	f.MayStillAct = whyMayRun != ""
+	f.MayStillAct = orphan.Exists()
 	return f, nil
 }
 

@@ -200,7 +200,7 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 		return f, nil
 	}
-	whyMayRun, proof, err := p.orphanProcesses(ctx)
+	orphan, proof, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
@@ -208,8 +208,8 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	if now.CTime == 0 {
 		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
 	}
-	if whyMayRun != "" {
-		f := newFinding(op.EffectUnknown, nil, still, whyMayRun)
+	if orphan.Exists() {
+		f := newFinding(op.EffectUnknown, nil, still, orphan.String())
 		f.MayStillAct = true
 		return f, nil
 	}
@@ -272,12 +272,12 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	if err != nil {
 		return host.Finding{}, err
 	}
-	if move.Why == "" {
+	if !move.Why.Exists() {
 		return newFinding(op.EffectDone, nil, gone, said), nil
 	}
 	where := "no storage that could be asked lists a volume of its size and guest"
 	if found := m.Elsewhere(ctx, *before, move.Owners); len(found) > 0 {
 		where = "it may be what is listed as " + api.ClipTo(strings.Join(found, ", "), api.MaxReason)
 	}
-	return newFinding(op.EffectUnknown, nil, gone+", which does not prove that it was deleted: "+move.Why, where, said), nil
+	return newFinding(op.EffectUnknown, nil, gone+", which does not prove that it was deleted: "+move.Why.String(), where, said), nil
 }

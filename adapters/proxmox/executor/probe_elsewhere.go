@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // movingTasks move or rename a guest's volumes (qemu-server API2/Qemu.pm, pve-container API2/LXC.pm). Their ids begin
@@ -22,7 +23,7 @@ const maxNodeClockSkew = 10
 
 // volumeMove is what may have moved a guest's volumes since the announcement.
 type volumeMove struct {
-	Why string // for people; empty if there is none
+	Why op.Obstacle
 	// Owners are the guests that may have the volumes now.
 	Owners []int
 }
@@ -94,7 +95,7 @@ func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywher
 		}
 	}
 	slices.Sort(why)
-	m.Why = strings.Join(slices.Compact(why), "; ")
+	m.Why = op.Because(strings.Join(slices.Compact(why), "; "))
 	return m, nil
 }
 

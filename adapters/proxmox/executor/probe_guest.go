@@ -20,7 +20,7 @@ type guestResult struct {
 	// Killed: the task's worker was killed or interrupted, so its exit status doesn't show how far it got.
 	Killed bool
 	// leftover is why a killed worker may have left a running process.
-	leftover string
+	leftover op.Obstacle
 }
 
 // flockTexts are the errors of a task that didn't get a lock file. Then none of its processes is running.
@@ -103,11 +103,11 @@ func (s *guestResult) taskRan() bool { return s.Probe.ExitStatus != "" }
 
 // unclear returns a finding that leaves something undecided.
 func (s *guestResult) unclear(effect op.Effect, reasons ...string) host.Finding {
-	if s.leftover != "" {
-		reasons = append(reasons, s.leftover)
+	if s.leftover.Exists() {
+		reasons = append(reasons, s.leftover.String())
 	}
 	f := newFinding(effect, nil, reasons...)
-	f.MayStillAct = s.leftover != ""
+	f.MayStillAct = s.leftover.Exists()
 	return f
 }
 
@@ -135,7 +135,7 @@ func (p *Probe) succeededOnGoneGuest(gone string) host.Finding {
 
 // unchanged decides about a guest without a trace of the op.
 func (s *guestResult) unchanged(reason string) host.Finding {
-	if s.leftover != "" {
+	if s.leftover.Exists() {
 		return s.unclear(op.EffectUnknown, reason)
 	}
 	return newFinding(op.EffectNone, nil, withGainedUID(s.Now, reason)...)
@@ -151,53 +151,53 @@ func (s *guestResult) reached(ctx context.Context, reason string, made *op.Snaps
 				s.taskOutcome, s.Now.Node)), nil
 	}
 	own, rival, err := s.Probe.competingTask(ctx)
-	if err == nil && rival == "" && made != nil {
+	if err == nil && !rival.Exists() && made != nil {
 		rival = whyNotMadeByTask(own, made)
 	}
 	switch {
 	case err != nil:
 		return host.Finding{}, err
-	case rival != "":
-		return s.unclear(op.EffectUnknown, reason, s.taskOutcome+", and "+rival), nil
+	case rival.Exists():
+		return s.unclear(op.EffectUnknown, reason, s.taskOutcome+", and "+rival.String()), nil
 	}
 	return newFinding(op.EffectDone, nil, reason, s.taskOutcome,
 		fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
 }
 
-// whyNotMadeByTask returns why a snapshot may not be from a task that has ended, or "" if it was made while the task ran. A
+// whyNotMadeByTask returns why a snapshot may not be from a task that has ended, unless it was made while the task ran. A
 // snapshot's time is when its task wrote it into the configuration, by the same clock as the task's times
 // (pve-guest-common AbstractConfig.pm#__snapshot_prepare).
-func whyNotMadeByTask(r inventory.TaskRow, made *op.SnapshotSeen) string {
+func whyNotMadeByTask(r inventory.TaskRow, made *op.SnapshotSeen) op.Obstacle {
 	u, err := api.ParseUPID(r.UPID)
 	switch {
 	case err != nil:
-		return err.Error()
+		return op.Because(err.Error())
 	case r.End == nil:
-		return fmt.Sprintf("the end time of task %s is not listed yet: check again", r.UPID)
+		return op.Becausef("the end time of task %s is not listed yet: check again", r.UPID)
 	case made.Time < int64(u.Start) || made.Time > int64(*r.End):
-		return fmt.Sprintf("snapshot %s was made at %d by the node's clock, while task %s ran from %d to %d: another task made it",
+		return op.Becausef("snapshot %s was made at %d by the node's clock, while task %s ran from %d to %d: another task made it",
 			made.Name, made.Time, r.UPID, u.Start, int64(*r.End))
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // competingTask returns the attempt's task as its node lists it, and another task since the announcement that may have done
-// the same, or "". A task may be only in the cluster's log, where Sys.Syslog on / shows all.
-func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival string, err error) {
+// the same. A task may be only in the cluster's log, where Sys.Syslog on / shows all.
+func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival op.Obstacle, err error) {
 	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
-		return own, "", err
+		return own, op.Obstacle{}, err
 	}
 	rows, err := p.Host.ListTasks(ctx, p.Attempt.Node, url.Values{
 		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {tr.Type}, "vmid": {tr.ID},
 		"since": {fmt.Sprint(tr.From)},
 	})
 	if err != nil {
-		return own, "", err
+		return own, op.Obstacle{}, err
 	}
 	logged, err := p.Host.LoggedTasks(ctx)
 	if err != nil {
-		return own, "", err
+		return own, op.Obstacle{}, err
 	}
 	for _, row := range rows {
 		u, err := api.ParseUPID(row.UPID)
@@ -205,18 +205,18 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 			continue // a task is briefly in both lists
 		}
 		if own.UPID != "" || !tr.Matches(u) {
-			return own, "it may have been task " + row.UPID + ": compare their times", nil
+			return own, op.Becausef("it may have been task %s: compare their times", row.UPID), nil
 		}
 		own = row
 	}
 	if own.UPID == "" {
-		return own, fmt.Sprintf("node %s does not list it any more, nor what else was done", p.Attempt.Node), nil
+		return own, op.Becausef("node %s does not list it any more, nor what else was done", p.Attempt.Node), nil
 	}
 	for _, u := range logged {
 		doesTheSame := u.Node == tr.Node && u.Type == tr.Type && u.ID == tr.ID
 		if doesTheSame && int64(u.Start) >= tr.From && u.String() != own.UPID {
-			return own, "it may have been task " + u.String() + ", of which only the cluster's log knows: compare their times", nil
+			return own, op.Becausef("it may have been task %s, of which only the cluster's log knows: compare their times", u.String()), nil
 		}
 	}
-	return own, "", nil
+	return own, op.Obstacle{}, nil
 }

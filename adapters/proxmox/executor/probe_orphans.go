@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // ticksPerSecond is the unit of a UPID's process start (Linux: USER_HZ).
@@ -26,13 +27,13 @@ var killedTexts = api.WholeTexts(
 // The host can't list its processes. Only a restart of the node proves that none is left: its uptime was longer when
 // the task began than it is now. The kernel counts both from its start, so changed clocks don't matter.
 //
-// whyMayRun is empty if none can be running, and proof then says why.
-func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, err error) {
+// If none can be running, there is no obstacle, and proof says why.
+func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof string, err error) {
 	if !api.MatchAny(killedTexts, p.ExitStatus) {
-		return "", "", nil
+		return op.Obstacle{}, "", nil
 	}
 	if p.neverStarted != "" {
-		return "", p.neverStarted, nil
+		return op.Obstacle{}, p.neverStarted, nil
 	}
 	node := p.Attempt.Node
 	child, look := "lvremove, zfs or rbd, may still be removing a volume", "volumes"
@@ -43,30 +44,30 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 		api.Clip(p.ExitStatus), child)
 	found, err := p.tasks(ctx)
 	if err != nil {
-		return "", "", err
+		return op.Obstacle{}, "", err
 	}
 	up, err := p.Host.Uptime(ctx, node)
 	if err != nil {
-		return "", "", err
+		return op.Obstacle{}, "", err
 	}
 	if len(found) == 0 {
-		return what + fmt.Sprintf("; node %s lists no such task any more, "+
-			"so writ can't tell whether it has restarted since", node), "", nil
+		return op.Becausef("%s; node %s lists no such task any more, "+
+			"so writ can't tell whether it has restarted since", what, node), "", nil
 	}
 	for _, upid := range found {
 		u, err := api.ParseUPID(upid)
 		if err != nil {
-			return "", "", err
+			return op.Obstacle{}, "", err
 		}
 		// Equal isn't enough, as the shown uptime is rounded.
 		if began := u.PStart / ticksPerSecond; u.Node != node || up >= began {
-			return what + fmt.Sprintf("; node %s may not have restarted since "+
+			return op.Becausef("%s; node %s may not have restarted since "+
 				"(it is up for %d s, and was for %d s when the task began): "+
 				"restart it, or see that no such process of task %s is left, and look again at the %s",
-				node, up, began, upid, look), "", nil
+				what, node, up, began, upid, look), "", nil
 		}
 	}
-	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, "+
+	return op.Obstacle{}, fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, "+
 		"and no child of it is left",
 		api.Clip(p.ExitStatus), node), nil
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/go-json-experiment/json"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // contract is what one version of Proxmox VE accepts of writ's requests.
@@ -72,16 +74,18 @@ var Contracts = sync.OnceValues(func() ([]contract, error) {
 })
 
 // Complain returns why the host would refuse a call, or "".
-func (c contract) Complain(got Call) string {
+func (c contract) Complain(got Call) string { return c.check(got).String() }
+
+func (c contract) check(got Call) op.Obstacle {
 	for _, m := range c.methods {
 		if inPath, fits := m.match(got); fits {
-			if why := m.complain(got, inPath); why != "" {
-				return fmt.Sprintf("PVE %s: %s: %s", c.version, got, why)
+			if why := m.complain(got, inPath); why.Exists() {
+				return op.Becausef("PVE %s: %s: %s", c.version, got, why)
 			}
-			return ""
+			return op.Obstacle{}
 		}
 	}
-	return fmt.Sprintf("PVE %s: %s: no such call in testdata/contract, whose README.md says how to add it", c.version, got)
+	return op.Becausef("PVE %s: %s: no such call in testdata/contract, whose README.md says how to add it", c.version, got)
 }
 
 // match returns the parameters in a path that fits the method. Only a volume's name may have slashes.
@@ -114,17 +118,17 @@ func (m method) match(got Call) (inPath map[string]string, fits bool) {
 	return inPath, len(have) == len(want)
 }
 
-func (m method) complain(got Call, inPath map[string]string) string {
+func (m method) complain(got Call, inPath map[string]string) op.Obstacle {
 	if got.Token && !m.AllowToken {
-		return "it takes no API token"
+		return op.Because("it takes no API token")
 	}
 	if got.Body && (m.Method == "GET" || m.Method == "DELETE") {
-		return "it has a body"
+		return op.Because("it has a body")
 	}
 	given := maps.Clone(inPath)
 	for name, values := range got.Params {
 		if _, twice := given[name]; twice || len(values) != 1 {
-			return fmt.Sprintf("parameter %s is given twice", name)
+			return op.Becausef("parameter %s is given twice", name)
 		}
 		given[name] = values[0]
 	}
@@ -134,21 +138,21 @@ func (m method) complain(got Call, inPath map[string]string) string {
 			p, known = since93[name]
 		}
 		if !known {
-			return fmt.Sprintf("parameter %s is unknown", name)
+			return op.Becausef("parameter %s is unknown", name)
 		}
-		if why := p.complain(given[name]); why != "" {
-			return fmt.Sprintf("parameter %s: %q %s", name, given[name], why)
+		if why := p.complain(given[name]); why.Exists() {
+			return op.Becausef("parameter %s: %q %s", name, given[name], why)
 		}
 		if _, with := given[p.Requires]; p.Requires != "" && !with {
-			return fmt.Sprintf("parameter %s requires %s", name, p.Requires)
+			return op.Becausef("parameter %s requires %s", name, p.Requires)
 		}
 	}
 	for name, p := range m.Parameters {
 		if _, there := given[name]; !there && !p.Optional {
-			return fmt.Sprintf("parameter %s is missing", name)
+			return op.Becausef("parameter %s is missing", name)
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // formats are the API's own formats of writ's parameters.
@@ -169,46 +173,46 @@ var formats = map[string]*regexp.Regexp{
 	"pve-ha-resource-or-vm-id": regexp.MustCompile(`^(?:[a-z]+:\S+|[0-9]+)$`),
 }
 
-func (p parameter) complain(text string) string {
+func (p parameter) complain(text string) op.Obstacle {
 	switch p.Type {
 	case "boolean":
 		if text != "0" && text != "1" {
-			return "is not a boolean: it must be 0 or 1"
+			return op.Because("is not a boolean: it must be 0 or 1")
 		}
 	case "integer":
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || strconv.FormatInt(n, 10) != text {
-			return "is not an integer"
+			return op.Because("is not an integer")
 		}
 		tooSmall := p.Minimum != nil && float64(n) < *p.Minimum
 		tooLarge := p.Maximum != nil && float64(n) > *p.Maximum
 		if tooSmall || tooLarge {
-			return "is out of bounds"
+			return op.Because("is out of bounds")
 		}
 	case "string":
 		tooLong := p.MaxLen > 0 && len(text) > p.MaxLen
 		if len(text) < p.MinLen || tooLong {
-			return "is too short or too long"
+			return op.Because("is too short or too long")
 		}
 	default:
-		return "is of type " + p.Type + ", which this test does not know"
+		return op.Because("is of type " + p.Type + ", which this test does not know")
 	}
 	if len(p.Enum) > 0 && !slices.Contains(p.Enum, text) {
-		return fmt.Sprintf("is not one of %q", p.Enum)
+		return op.Becausef("is not one of %q", p.Enum)
 	}
 	if p.Pattern != "" && !perl(p.Pattern).MatchString(text) {
-		return "does not match " + p.Pattern
+		return op.Because("does not match " + p.Pattern)
 	}
 	if p.Format != "" {
 		form := formats[p.Format]
 		switch {
 		case form == nil:
-			return "is of format " + p.Format + ", which this test does not know"
+			return op.Because("is of format " + p.Format + ", which this test does not know")
 		case !form.MatchString(text):
-			return "is not of format " + p.Format
+			return op.Because("is not of format " + p.Format)
 		}
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // perl compiles a pattern for a whole text, like the host.

@@ -127,8 +127,8 @@ func (rec *recorder) check(t *testing.T) {
 	var said []string
 	for _, c := range rec.calls {
 		for _, contract := range all {
-			if why := contract.Complain(c); why != "" && !slices.Contains(said, why) {
-				said = append(said, why)
+			if why := contract.check(c); why.Exists() && !slices.Contains(said, why.Text) {
+				said = append(said, why.Text)
 				t.Error(why)
 			}
 		}

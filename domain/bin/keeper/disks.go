@@ -43,11 +43,11 @@ func (a *advance) findRecreation(ctx context.Context) (string, error) {
 	if checked := g.Check.OffAt.Add(-a.cfg.Engine.MaxClockSkew()); checked.After(since) {
 		since = checked
 	}
-	why, err := a.cfg.Host.Recreated(ctx, g.Order.Target, since)
-	if why != "" {
-		why = "the volume may be a new one with the same name: " + why
+	evidence, err := a.cfg.Host.Recreated(ctx, g.Order.Target, since)
+	if why := op.Because(evidence); why.Exists() {
+		return "the volume may be a new one with the same name: " + why.String(), err
 	}
-	return why, err
+	return "", err
 }
 
 // recordFirstList records the disks of a guest whose wait is about to begin, unless its days go on from an earlier order.

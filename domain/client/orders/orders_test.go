@@ -693,7 +693,7 @@ func TestPeopleMeanTheGuestTheyClickOn(t *testing.T) {
 				t.Errorf("clicked %t: got %v, and %d requests", page, err, len(w.asked))
 			}
 			for _, a := range w.asked {
-				if !strings.Contains(a.Reason, "was shown web (UUID aaaa) there, and this is web (UUID bbbb)") {
+				if !strings.Contains(a.Reason, "knows this number as web (UUID aaaa), but it now belongs to web (UUID bbbb)") {
 					t.Errorf("approvers read %q", a.Reason)
 				}
 			}

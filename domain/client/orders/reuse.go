@@ -83,7 +83,7 @@ func (d *Desk) otherUse(
 			}
 		}
 		if at := earlier.endedAt; last == nil || at.After(last.until) { // there can be a thousand older ones
-			did := "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still"
+			did := "destroyed another guest under number %d, or wanted to, %s ago, and may still mean that one"
 			if takes == class.TakesGuestByRestore {
 				did = "restored a backup over number %d, or wanted to, %s ago, and may mean the guest from before"
 			}
@@ -101,7 +101,7 @@ func (d *Desk) otherUse(
 			return nil, unavailable("%v; nothing was done", err)
 		}
 		if made.After(m.Shown) {
-			ended(made, "was shown a guest under number %d before another program began to make this one, %s ago: "+
+			ended(made, "saw a guest under number %d before another program began to make this one, %s ago: "+
 				"it may mean the earlier guest",
 				guest.VMID, d.ago(made))
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -44,8 +45,8 @@ func ParseKey(k gate.Key) (signedop.Key, bool) {
 	return key, err == nil
 }
 
-// WhyKeyDoesNotCount returns why a key isn't valid at a time, or "".
-func WhyKeyDoesNotCount(now time.Time, k gate.Key) string {
+// WhyKeyDoesNotCount returns why a key isn't valid at a time.
+func WhyKeyDoesNotCount(now time.Time, k gate.Key) op.Obstacle {
 	at := func(s string) time.Time {
 		t, err := time.Parse(time.RFC3339, s)
 		if err != nil {
@@ -55,11 +56,11 @@ func WhyKeyDoesNotCount(now time.Time, k gate.Key) string {
 	}
 	switch {
 	case k.RevokedAt != "" && !now.Before(at(k.RevokedAt)):
-		return "is revoked since " + k.RevokedAt
+		return op.Because("is revoked since " + k.RevokedAt)
 	case k.NotAfter != "" && !now.Before(at(k.NotAfter)):
-		return "expired at " + k.NotAfter
+		return op.Because("expired at " + k.NotAfter)
 	case k.NotBefore != "" && now.Before(at(k.NotBefore)):
-		return "counts only from " + k.NotBefore + " on"
+		return op.Because("counts only from " + k.NotBefore + " on")
 	}
-	return ""
+	return op.Obstacle{}
 }

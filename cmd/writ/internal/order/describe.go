@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -319,7 +320,7 @@ func limitsInWords(limits []signedop.Limit) string {
 	for i, l := range limits {
 		all[i] = fmt.Sprintf("%d in all", l.Ops)
 		if l.Per != "" {
-			all[i] = fmt.Sprintf("%d within %s", l.Ops, l.Per)
+			all[i] = fmt.Sprintf("%d %s", l.Ops, standing.PeriodInWords(l.Per))
 		}
 	}
 	return "at most " + strings.Join(all, " and ")

@@ -144,7 +144,7 @@ func (l look) policyFile(ctx context.Context) attention.PolicyFile {
 }
 
 func (l look) passkeyOrigins(k gate.Key) []string {
-	if config.WhyKeyDoesNotCount(l.now, k) != "" {
+	if config.WhyKeyDoesNotCount(l.now, k).Exists() {
 		return nil
 	}
 	key, _ := config.ParseKey(k) // the policy has compiled

@@ -87,7 +87,7 @@ func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
 		"privilege on one guest":   {steps{allow, demote, grantOne}, ""},
 		"another job":              {steps{name, demote}, ""},
 		"hidden from writ":         {steps{allow, demote, hideUsers}, ""},
-		"limit reached":            {steps{allow, useUp}, "limit of 1 within 1h"},
+		"limit reached":            {steps{allow, useUp}, "limit of 1 per hour"},
 		"another order takes over": {steps{allow, useUp, allow}, ""},
 	} {
 		t.Run(title, func(t *testing.T) {

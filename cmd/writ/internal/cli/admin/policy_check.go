@@ -145,8 +145,8 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 				State:       "counts",
 				Comment:     k.Comment,
 			}
-			if state := config.WhyKeyDoesNotCount(now, k); state != "" {
-				sum.State = state
+			if state := config.WhyKeyDoesNotCount(now, k); state.Exists() {
+				sum.State = state.String()
 			} else if until := config.KeyEnd(k); until != "" {
 				sum.until = until
 			}

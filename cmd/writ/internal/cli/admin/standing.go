@@ -287,7 +287,7 @@ func leftText(limits []requests.StandingLimit) string {
 	for i, l := range limits {
 		all[i] = fmt.Sprintf("%d of %d in all", l.Left, l.Ops)
 		if l.Per != "" {
-			all[i] = fmt.Sprintf("%d of %d within %s", l.Left, l.Ops, l.Per)
+			all[i] = fmt.Sprintf("%d of %d %s", l.Left, l.Ops, standing.PeriodInWords(l.Per))
 		}
 	}
 	return strings.Join(all, ", ")

@@ -121,7 +121,7 @@ func (r *restoration) listAccess() error {
 	people := policy.Document.People
 	for _, name := range slices.Sorted(maps.Keys(people)) {
 		for _, k := range people[name].Keys {
-			if key, valid := config.ParseKey(k); valid && config.WhyKeyDoesNotCount(r.Now(), k) == "" {
+			if key, valid := config.ParseKey(k); valid && !config.WhyKeyDoesNotCount(r.Now(), k).Exists() {
 				r.result.Keys = append(r.result.Keys, validAccess{
 					name, strings.TrimSpace(key.Fingerprint + " " + k.Format + " " + k.Comment),
 				})

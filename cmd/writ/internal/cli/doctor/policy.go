@@ -51,7 +51,7 @@ func (dr *doctor) checkPolicy() []Finding {
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		for _, k := range doc.People[name].Keys {
 			end, err := time.Parse(time.RFC3339, config.KeyEnd(k))
-			if config.WhyKeyDoesNotCount(now, k) == "" && err == nil && end.Sub(now) < keysSoon {
+			if !config.WhyKeyDoesNotCount(now, k).Exists() && err == nil && end.Sub(now) < keysSoon {
 				key, _ := config.ParseKey(k)
 				d.add(Warn, "keys", "enrol a new key of "+name+" before that",
 					"key %s of %s counts only until %s", key.Fingerprint, name, config.KeyEnd(k))
@@ -105,7 +105,7 @@ func (dr *doctor) warnOfClusterKeys(d *Diagnosis, people map[string]gate.Person)
 	nodes := slices.Collect(maps.Keys(dr.conf.Host.Proxmox.Nodes))
 	for _, name := range slices.Sorted(maps.Keys(people)) {
 		for _, k := range people[name].Keys {
-			if config.WhyKeyDoesNotCount(dr.now(), k) == "" && thisnode.IsClusterKey(k.Key, nodes) {
+			if !config.WhyKeyDoesNotCount(dr.now(), k).Exists() && thisnode.IsClusterKey(k.Key, nodes) {
 				key, _ := config.ParseKey(k)
 				d.add(Warn, "keys", "enrol a key of "+name+"'s own, and revoke this one", "key %s of %s is %s",
 					key.Fingerprint, name, thisnode.ClusterKeyText)

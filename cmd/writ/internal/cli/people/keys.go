@@ -22,7 +22,9 @@ type listedKey struct {
 
 func (k listedKey) String() string { return kindOfKey(k.Format) + " " + shortKey(k.fingerprint) }
 
-func (k listedKey) isValid(now time.Time) bool { return config.WhyKeyDoesNotCount(now, k.Key) == "" }
+func (k listedKey) isValid(now time.Time) bool {
+	return !config.WhyKeyDoesNotCount(now, k.Key).Exists()
+}
 
 func (k listedKey) isRevoked(now time.Time) bool {
 	at, err := time.Parse(time.RFC3339, k.RevokedAt)

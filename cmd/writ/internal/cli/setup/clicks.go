@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -46,7 +47,7 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 	stay, obstacle := g.policy.recycleBin(), g.whyNoOrderForClicks()
 	rule, _ := everyday.Rule(g.policy.InForce().Document())
 	unknown := service == nil && !g.fresh && rule.StandingUndo
-	offers := g.asks && obstacle == "" && !unknown && (hasOrder || !g.f.amends)
+	offers := g.asks && !obstacle.Exists() && !unknown && (hasOrder || !g.f.amends)
 	if g.f.emptyBin == "" && !offers {
 		switch {
 		case unknown && g.policy.Changed():
@@ -71,7 +72,7 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 	case !wanted:
 		g.clicks.voids = orders
 		return nil
-	case obstacle != "":
+	case obstacle.Exists():
 		return console.Usagef("--empty-bin: %s", obstacle)
 	}
 	terms := undoorder.Terms{Client: g.adminLogin(), Clicks: true, Undo: stay, PerDay: undoorder.PerDay}
@@ -100,22 +101,22 @@ func (g *guide) currentOrder(orders []undoorder.ClickOrder) (current signedop.St
 	return current, found
 }
 
-// whyNoOrderForClicks returns "" if the person can sign an order for their clicks.
-func (g *guide) whyNoOrderForClicks() string {
+// whyNoOrderForClicks returns why the person can't sign an order for their clicks.
+func (g *guide) whyNoOrderForClicks() op.Obstacle {
 	role := g.policy.Document().Roles[everydayRole]
 	switch {
 	case g.policy.recycleBin() == 0:
-		return "there is no recycle bin: add --recycle-bin 14d"
+		return op.Because("there is no recycle bin: add --recycle-bin 14d")
 	case g.f.key == passkeyInstead:
-		return "a passkey can't sign a standing order: name an SSH key with --key"
+		return op.Because("a passkey can't sign a standing order: name an SSH key with --key")
 	case g.f.start != "":
-		return "the service must run on this machine"
+		return op.Because("the service must run on this machine")
 	case g.route == nil && g.f.gatewayPort == 0 && g.conf.Serve.ProxmoxListen == "":
-		return "the gateway is off, so writ sees no clicks: add --certificate"
+		return op.Because("the gateway is off, so writ sees no clicks: add --certificate")
 	case !role.RequesterCounts || role.Quorum > 1 || !slices.Equal(role.Holders, []string{g.person}):
-		return "this is for a person who approves alone. A team signs its own terms: see Standing orders in docs/gateway.md"
+		return op.Because("this is for a person who approves alone. A team signs its own terms: see Standing orders in docs/gateway.md")
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // hasSSHKey reports whether the person can sign in the terminal.

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -148,8 +149,8 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 		return nil, err
 	}
 	var warnings []string
-	if warning := whyNotEnrolled(p, f); warning != "" {
-		warnings = append(warnings, warning)
+	if why := whyNotEnrolled(p, f); why.Exists() {
+		warnings = append(warnings, why.String())
 	}
 	if rule, _ := everyday.Rule(p.Document); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
 		warnings = append(warnings,
@@ -163,16 +164,16 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 	return warnings, nil
 }
 
-// whyNotEnrolled says how to add --person and --key to the policy. It returns "" if the policy has them.
-func whyNotEnrolled(p *config.PolicyFile, f setupFlags) string {
+// whyNotEnrolled says how to add --person and --key to the policy, unless the policy has them.
+func whyNotEnrolled(p *config.PolicyFile, f setupFlags) op.Obstacle {
 	people := p.Document.People
 	_, known := people[f.person]
 	line, key, err := order.ReadPublicKey(f.key)
 	if err != nil { // there is no --key
 		if known || f.person == "" {
-			return ""
+			return op.Obstacle{}
 		}
-		return fmt.Sprintf("--person: setup only enrols the first person. To add %[1]s, run writ invite %[1]s", f.person)
+		return op.Becausef("--person: setup only enrols the first person. To add %[1]s, run writ invite %[1]s", f.person)
 	}
 	same := func(k gate.Key) bool {
 		enrolled, _ := config.ParseKey(k)
@@ -182,9 +183,9 @@ func whyNotEnrolled(p *config.PolicyFile, f setupFlags) string {
 		switch {
 		case !slices.ContainsFunc(person.Keys, same):
 		case f.person == "" || f.person == name:
-			return ""
+			return op.Obstacle{}
 		default:
-			return fmt.Sprintf("--key: this key belongs to %s, so it was not added for %s", name, f.person)
+			return op.Becausef("--key: this key belongs to %s, so it was not added for %s", name, f.person)
 		}
 	}
 	warning := fmt.Sprintf("--key: setup only enrols the first person, so the key was not added. "+
@@ -194,5 +195,5 @@ func whyNotEnrolled(p *config.PolicyFile, f setupFlags) string {
 		warning += fmt.Sprintf(
 			"\n%s is new, so also add the name to people, and to the holders of a role (docs/policy.md).", f.person)
 	}
-	return warning
+	return op.Because(warning)
 }

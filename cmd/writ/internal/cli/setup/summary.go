@@ -50,7 +50,7 @@ func (g *guide) settings() []setting {
 	}
 	return slices.DeleteFunc(all, func(s setting) bool {
 		runsElsewhere := f.start != "" && (s.flag == "certificate" || s.flag == "notices")
-		return runsElsewhere || (s.flag == "empty-bin" && g.whyNoOrderForClicks() != "")
+		return runsElsewhere || (s.flag == "empty-bin" && g.whyNoOrderForClicks().Exists())
 	})
 }
 
