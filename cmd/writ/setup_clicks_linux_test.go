@@ -262,3 +262,10 @@ func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 		t.Errorf("ben will approve as operator:\n%s", said)
 	}
 }
+
+func TestSubmitShowsPeopleOneID(t *testing.T) {
+	s := newLonelySite(t)
+	if screen := s.asks("submit --class guest-start --qemu 100"); !strings.Contains(screen, "  nonce ") || strings.Contains(screen, "  op ") {
+		t.Errorf("want only the nonce:\n%s", screen)
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -61,6 +62,9 @@ func main() {
 // follow subscribes until ctx ends, and resumes after the last handled event.
 // It only returns errors that a retry can't fix.
 func follow(ctx context.Context, url string, wanted selection, c checkpoint) error {
+	if rest, ok := strings.CutPrefix(url, "kurrentdb"); ok { // this client only knows the older scheme
+		url = "esdb" + rest
+	}
 	conf, err := esdb.ParseConnectionString(url)
 	if err != nil {
 		return fmt.Errorf("SUBSCRIBE_TO: %w", err)

@@ -79,14 +79,15 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       element('label', {}, label, element('select', { name, onchange: event => context.go(go({ [name]: event.target.value })) },
         Object.entries(options).map(([value, text]) => element('option', { value, selected: value === chosen[name] }, text))));
     const sum = (groups, is = () => true) => groups.filter(is).reduce((n, g) => n + g.ops, 0);
-    const week = chartOf.groups.filter(g => g.day >= midnight(7)), blocked = sum(week, g => g.outcome === 'blocked');
+    const period = span === 'all' ? 'in all' : `in ${daysOf[span] ?? 30} days`;
+    const blocked = sum(counts.groups, g => g.outcome === 'blocked');
     const has = name => g => !name || g.outcome === name || g.class === name;
     const mixed = recorded && kind !== 'operation', decided = items.some(i => i.decision);
     const counted = name => (!mixed || !shared.includes(name)) && (name !== '' || !decided);
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
-      : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blockedText}`;
+      : `${atLeast(counts.complete, sum(counts.groups), 'operation', 'operations')} ${period}${blockedText}`;
     const mayBeUncounted = name => !counts.complete && ![recycled, 'refused', 'started'].includes(name);
     const mayOccur = name => !counted(name) || mayBeUncounted(name) || counts.groups.some(has(name));
     const present = Object.keys(outcomes)

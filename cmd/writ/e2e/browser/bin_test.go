@@ -103,7 +103,7 @@ func TestTheRecycleBin(t *testing.T) {
 	alice.goes("#/ops/cache-2///month")
 	alice.sees("for “cache-2”", "cache-2 was kept")
 	alice.goes("#/ops")
-	alice.sees("operations this week")
+	alice.sees("operations in 30 days")
 	alice.until("chooses the filter",
 		`() => { const link = document.querySelector('.filters a[href*="guest-set-aside"]'); link?.click(); return Boolean(link) }`)
 	alice.until("sees only what was put there",

@@ -220,7 +220,7 @@ func TestTheKeyboardIsEnough(t *testing.T) {
 	get[bool](alice, `(history.back(), true)`)
 	has("heading", "Nothing needs you")
 	alice.goes("#/ops")
-	has("heading", "No operations this week")
+	has("heading", "No operations in 30 days")
 	press(kb.Tab)
 	alice.until("is in the field", `() => document.activeElement.name === 'wanted'`)
 	press("107" + kb.Enter)

@@ -30,7 +30,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 
 	s.signs(alice.asksWhy(106, "OPS-124: <i>too old</i>"), alice)
 	alice.goes("#/ops")
-	alice.sees("Two operations this week", "cache-2 was destroyed", "web-3 was destroyed")
+	alice.sees("Two operations in 30 days", "cache-2 was destroyed", "web-3 was destroyed")
 	for _, wanted := range []string{"105", "web-3", "OPS-123", nonce[:9]} {
 		alice.goes("#/ops")
 		alice.sees("cache-2 was destroyed")
@@ -54,7 +54,7 @@ func (p *person) findsItAmongMany() {
 		p.t.Fatal("not all could be voided")
 	}
 	p.goes("#/ops")
-	p.sees("103 operations this week", "Show earlier activity")
+	p.sees("103 operations in 30 days", "Show earlier activity")
 	p.seesNo("web-3 was destroyed")
 	p.clicks("Show earlier activity")
 	p.clicks("web-3 was destroyed")
@@ -162,5 +162,5 @@ func TestSigningInLeadsWhereOneWasGoing(t *testing.T) {
 	p.open("/#/ops")
 	p.sees("Sign in", "writ token create YOU --web")
 	s.usesLink(p, "alice")
-	p.sees("No operations this week", "alice")
+	p.sees("No operations in 30 days", "alice")
 }

@@ -47,7 +47,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	alice.sees("Was cache-2 destroyed?", "payments-db was protected",
 		"The request was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
 	alice.goes("#/ops")
-	alice.sees("Five operations this week, one blocked", "cache-2 may have been destroyed", "mail-1: the request was declined")
+	alice.sees("Five operations in 30 days, one blocked", "cache-2 may have been destroyed", "mail-1: the request was declined")
 	alice.looks("activity")
 	if bars := get[int](alice, `document.querySelectorAll('.plot rect').length`); bars != 4 { // withdrawn ones never ran
 		t.Errorf("the chart has %d bars, want one for each outcome", bars)
@@ -127,7 +127,7 @@ func TestEveryViewRecoversFromAnOutage(t *testing.T) {
 	nonce := string(s.signs(alice.asksWhy(105, "OPS-123"), alice))
 	request := alice.asksWhy(106, "OPS-124")
 	views := map[string]string{
-		"#/": "Nothing needs you", "#/ops": "One operation this week", "#/op/" + nonce: "web-3 was destroyed",
+		"#/": "Nothing needs you", "#/ops": "One operation in 30 days", "#/op/" + nonce: "web-3 was destroyed",
 		request: "Destroy cache-2?", "#/request/" + nonce: "web-3 was destroyed",
 		"#/guest/106": "cache-2", "#/ask/qemu/106": "What this would do",
 		"#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is it sound?",

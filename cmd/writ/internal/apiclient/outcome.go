@@ -113,12 +113,16 @@ type OpOutcome struct {
 
 // Text prints the outcome for people.
 func (o OpOutcome) Text(w io.Writer) {
+	onTerminal := console.IsTerminal(w)
 	w = console.SafeWriter{W: w}
 	switch {
 	case o.Answer != nil:
 		answer := *o.Answer
 		if o.OfRequest {
 			answer.Nonce, answer.NonceShort = "", ""
+		}
+		if onTerminal && answer.Attempt == 1 { // people need only one id, but scripts may read this one
+			answer.OpID = ""
 		}
 		answerText(w, &answer)
 	case o.Problem != nil:
@@ -148,7 +152,9 @@ func answerText(w io.Writer, a *ops.Answer) {
 			fmt.Fprintf(w, "  %-9s %s\n", name, value)
 		}
 	}
-	row("op", fmt.Sprintf("%s, attempt %d", a.OpID, a.Attempt))
+	if a.OpID != "" {
+		row("op", fmt.Sprintf("%s, attempt %d", a.OpID, a.Attempt))
+	}
 	row("nonce", cmp.Or(a.Nonce, a.NonceShort))
 	row("state", fmt.Sprintf("%s since %s", a.State, console.ExactTime(a.Since)))
 	row("upid", a.UPID)

@@ -104,8 +104,9 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 func (a *app) offerCleanup(ctx context.Context, f *cleanupFlags, client string, doc gate.PolicyDocument) (withUndo bool, err error) {
 	if undo := undoorder.Shortest(doc); undo > 0 {
 		f.undo = text.FormatDuration(undo)
-		withUndo, err = a.Confirm(ctx, fmt.Sprintf("Destroy the guests that %s makes and removes after %s, without asking again?",
-			client, text.DurationInWords(undo)))
+		question := fmt.Sprintf("Destroy the guests that %s makes and removes after %s, without asking again",
+			client, text.DurationInWords(undo))
+		withUndo, err = a.YesOrNo(ctx, true, "undo", "", question, true) // as in setup; the user still confirms the signature
 	}
 	if err == nil && !withUndo && undoorder.CanRotate(doc) {
 		f.snapshots, err = a.Confirm(ctx, "Let "+client+" delete the snapshots that it makes itself, without asking again?")

@@ -179,6 +179,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	}
 	if r.Events != "" {
 		fmt.Fprintf(w, "\nSubscribers connect with this. Keep it secret, because they can read everything:\n\n  %s\n", r.Events)
+		fmt.Fprintln(w, "\nFor KurrentDB's clients, begin it with kurrentdb:// instead.")
 	}
 	forApprovers := func(n config.Notify) bool { return n.Name != auditorName }
 	if g.fresh && !slices.ContainsFunc(g.conf.Notify, forApprovers) && g.f.start == "" {
