@@ -46,6 +46,10 @@ x-serve-environment: &serve-environment
   WRIT_TLS_CERT_FILE: /run/tls/writ.crt
   WRIT_TLS_KEY_FILE: /run/secrets/writ.key
 
+# The paths that init usually prints are of no use outside of its container.
+x-init-environment: &init-environment
+  STACK_AFTER_INIT: The service reads its policy from site/policy.yaml. Continue as docs/containers.md says.
+
 x-site: &site
   type: bind
   source: ./site
@@ -66,15 +70,21 @@ x-kurrentdb: &kurrentdb
     - /bin/sh
     - -ec
     - |
-      KURRENTDB_DEFAULT_ADMIN_PASSWORD="$$(cat /run/secrets/eventstore-admin-password)"
+      password_file=/run/secrets/eventstore-admin-password kind=manual
+      if [ -e /run/stack/kind ]; then kind="$$(cat /run/stack/kind)"; fi
+      if [ "$$kind" != manual ]; then
+        password_file=/run/stack/eventstore-admin-password
+        export KURRENTDB_CERTIFICATE_FILE=/run/stack/node.crt KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE=/run/stack/node.key
+        export KURRENTDB_TRUSTED_ROOT_CERTIFICATES_PATH=/run/stack/ca
+        export KURRENTDB_RUN_PROJECTIONS=System KURRENTDB_START_STANDARD_PROJECTIONS=true
+      fi
+      KURRENTDB_DEFAULT_ADMIN_PASSWORD="$$(cat $$password_file)"
       KURRENTDB_DEFAULT_OPS_PASSWORD="$$(head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n')"
       export KURRENTDB_DEFAULT_ADMIN_PASSWORD KURRENTDB_DEFAULT_OPS_PASSWORD
-      kind="$$(cat /run/secrets/kind 2>/dev/null || echo manual)"
-      if [ "$$kind" != manual ]; then export KURRENTDB_RUN_PROJECTIONS=System KURRENTDB_START_STANDARD_PROJECTIONS=true; fi
       if [ "$$kind" = simulated ]; then export KURRENTDB_DB=/var/lib/simulator; fi
       exec /opt/kurrentdb/KurrentDB
   stop_grace_period: 60s
-  healthcheck:
+  healthcheck: &database-is-live
     test: [CMD, curl, --fail, --silent, --show-error, --cacert, /run/tls/ca/ca.crt, "https://localhost:2113/health/live"]
     interval: 5s
     timeout: 5s
@@ -156,8 +166,9 @@ services:
 
   # --- profile database: a single node ----------------------------------------------------
 
-  # Compose can't mount files that a new clone lacks. So this service puts the secrets into volumes: copies of those in the
-  # clone, or new ones. It runs as root, because only their owner can enter the folders that it reads.
+  # Compose refuses to start if the file of a secret is missing, as in a new clone. So this profile mounts ./secrets/* as volumes,
+  # for which an empty folder will do. A new stack gets its secrets from this service, in /run/stack. The service runs as root,
+  # because only their owner can enter the folders that it reads.
   prepare:
     <<: *owner
     profiles: [database, setup]
@@ -175,9 +186,9 @@ services:
       SIMULATOR: ${SIMULATOR:-yes}
     volumes:
       - {type: bind, source: ., target: /mnt/clone, read_only: true}
-      - home:/mnt/home:ro
+      - ./secrets:/mnt/secrets
+      # Never add another profile's volume: docker compose down --volumes would delete it.
       - writ:/mnt/writ:ro
-      - writ-cluster:/mnt/writ-cluster:ro
       - eventstore-data:/mnt/eventstore-data:ro
       - simulator:/mnt/simulator
       - simulator-data:/mnt/simulator-data
@@ -201,8 +212,19 @@ services:
       - eventstore-data:/var/lib/kurrentdb
       - eventstore-log:/var/log/kurrentdb
       - simulator-data:/var/lib/simulator
-      - eventstore-secrets:/run/secrets
-      - eventstore-secrets:/run/tls
+      - eventstore-secrets:/run/stack:ro
+      - ./secrets/ca.crt:/run/tls/ca/ca.crt:ro
+      - ./secrets/eventstore.crt:/run/tls/node.crt:ro
+      - ./secrets/eventstore.key:/run/secrets/node.key:ro
+      - ./secrets/eventstore-admin-password:/run/secrets/eventstore-admin-password:ro
+    healthcheck:
+      <<: *database-is-live
+      test:
+        - CMD-SHELL
+        - |
+          ca=/run/stack/ca/ca.crt
+          [ -f $$ca ] || ca=/run/tls/ca/ca.crt
+          curl --fail --silent --show-error --cacert $$ca https://localhost:2113/health/live
 
   eventstore-owner:
     <<: *owner
@@ -216,25 +238,30 @@ services:
     depends_on:
       eventstore: {condition: service_healthy}
     networks: [ledger, site]
-    ports: ["127.0.0.1:7420:7420", "127.0.0.1:7423:7423", "127.0.0.1:7424:7424"]
+    ports: ["127.0.0.1:7420:7420", "127.0.0.1:${SUBSCRIBERS_PORT:-7423}:7423", "127.0.0.1:${GATEWAY_PORT:-7424}:7424"]
     env_file: [{path: writ.env, required: false}]
     environment:
       <<: [*serve-environment, *choice]
       # For stacks with generated secrets: see cmd/writ/internal/stack.
-      STACK_SECRETS: /run/secrets
+      STACK_SECRETS: /run/stack
       STACK_DATABASE: eventstore:2113
       STACK_PAGE_URL: ${PAGE_URL:-http://localhost:7420}
-      STACK_SUBSCRIBERS: localhost:7423
+      STACK_SUBSCRIBERS: localhost:${SUBSCRIBERS_PORT:-7423}
       STACK_SUBSCRIBERS_LISTEN: 0.0.0.0:7423
-      STACK_GATEWAY_URL: ${GATEWAY_URL:-http://localhost:7424}
+      STACK_GATEWAY_URL: ${GATEWAY_URL:-http://localhost:${GATEWAY_PORT:-7424}}
       STACK_GATEWAY_LISTEN: 0.0.0.0:7424
       STACK_SIMULATOR: /var/lib/simulator
       STACK_SIMULATOR_LISTEN: 127.0.0.1:7425
     volumes:
       - writ:/var/lib/writ
       - simulator:/var/lib/simulator
-      - writ-secrets:/run/secrets
-      - writ-secrets:/run/tls
+      - writ-secrets:/run/stack:ro
+      - ./secrets/ca.crt:/run/tls/ca.crt:ro
+      - ./secrets/writ.crt:/run/tls/writ.crt:ro
+      - ./secrets/writ.key:/run/secrets/writ.key:ro
+      - ./secrets/eventstore-admin-password:/run/secrets/eventstore-admin-password:ro
+      - ./secrets/proxmox-token-secret:/run/secrets/proxmox-token-secret:ro
+      - ./secrets/proxmox-password:/run/secrets/proxmox-password:ro
       - *site
 
   init:
@@ -244,6 +271,7 @@ services:
     depends_on:
       eventstore: {condition: service_healthy}
     networks: [ledger]
+    environment: *init-environment
     command:
       - init
       - /var/lib/writ
@@ -364,6 +392,7 @@ services:
     restart: "no"
     depends_on: *all-nodes
     networks: [ledger]
+    environment: *init-environment
     command:
       - init
       - /var/lib/writ
@@ -419,6 +448,7 @@ services:
     profiles: [setup-sim]
     restart: "no"
     network_mode: none
+    environment: *init-environment
     command: [init, /var/lib/writ]
     volumes: ["writ-sim:/var/lib/writ"]
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The service prepare of docker-compose.yml. It decides what kind of stack this clone has, and gives writ and the database their
-# secrets. It runs in the folder in which the clone and the volumes are mounted.
+# The service prepare of docker-compose.yml. It decides what kind of stack this clone has, and generates the secrets of a
+# new stack. It runs in the folder in which the clone and the volumes are mounted.
 #
 #   manual     set up by hand, with secrets, site and writ.env in the clone
 #   guided     for a real host, with generated secrets and writ setup
@@ -19,6 +19,9 @@ in_use() {
   [ -n "$entries" ]
 }
 
+# is_file PATH accepts any link, because its target may only exist outside of this container.
+is_file() { [ -f "$1" ] || [ -L "$1" ]; }
+
 case ${SIMULATOR:-yes} in
 yes) kind=simulated ;;
 no) kind=guided ;;
@@ -27,11 +30,12 @@ esac
 
 # Any trace of an installation rules the simulator out, whatever .env says.
 found=
-for name in secrets writ.env; do
-  if [ -e "clone/$name" ] || [ -L "clone/$name" ]; then found="./$name"; fi
+for name in clone/writ.env clone/shell.token secrets/.gitignore secrets/*; do # the profile home leaves shell.token
+  if is_file "$name"; then found="./${name#clone/}"; fi
 done
+if [ -L clone/secrets ]; then found=./secrets; fi
 if in_use clone/site; then found=./site; fi
-for name in home writ-cluster eventstore-data writ; do
+for name in eventstore-data writ; do
   if in_use "$name"; then found="the volume $name"; fi
 done
 if [ -d generated-secrets/guided ]; then
@@ -43,10 +47,9 @@ elif [ $kind = simulated ] && { in_use simulator || in_use simulator-data; }; th
 fi
 
 from=generated-secrets/$kind
-for_writ=ca.crt
+needed='eventstore-admin-password eventstore.crt eventstore.key ca.crt'
 if [ $kind = manual ]; then
-  from=clone/secrets
-  for_writ='ca.crt writ.crt writ.key eventstore-admin-password proxmox-token-secret proxmox-password'
+  from=secrets needed="$needed writ.crt writ.key proxmox-token-secret proxmox-password"
 elif [ -z "$found" ] && [ ! -d $from ]; then
   # The folder gets its name last, so an interrupted run leaves no partial set of secrets.
   rm -rf $from.new
@@ -56,8 +59,8 @@ elif [ -z "$found" ] && [ ! -d $from ]; then
   mv $from.new $from
 fi
 
-for name in eventstore-admin-password eventstore.crt eventstore.key $for_writ; do
-  [ -f "$from/$name" ] || fail "${from#clone/}/$name is missing." \
+for name in $needed; do
+  is_file "$from/$name" || fail "$from/$name is missing." \
     "There is an installation in ${found:-the volume generated-secrets}, so no new secrets are made." \
     'Restore the file, or select the profile of that installation: see docs/containers.md.'
 done
@@ -68,20 +71,28 @@ give() {
   mv -f "$2.new" "$2"
 }
 
+if [ $kind = manual ]; then
+  rm -rf eventstore-secrets/* writ-secrets/* # copies from an earlier run on the simulator
+  echo 'Using the secrets in ./secrets.'
+  exit
+fi
+
+# Docker creates ./secrets as root, and an empty folder for each missing file. The clone's owner must be able to remove them.
+chown --reference=clone/. secrets/. || true
+
 mkdir -p eventstore-secrets/ca
 give ca.crt eventstore-secrets/ca/ca.crt
 give eventstore.crt eventstore-secrets/node.crt
 give eventstore.key eventstore-secrets/node.key
 give eventstore-admin-password eventstore-secrets/eventstore-admin-password
-for name in $for_writ; do give "$name" "writ-secrets/$name"; done
-if [ $kind != manual ]; then give eventstore-admin-password writ-secrets/$kind-password; fi
+give ca.crt writ-secrets/ca.crt
+give eventstore-admin-password writ-secrets/$kind-password
 for name in eventstore-secrets writ-secrets; do
   echo $kind >$name/kind.new
   mv -f $name/kind.new $name/kind
 done
 
 case $kind in
-manual) echo 'Using the secrets in ./secrets.' ;;
 guided) echo 'Using the generated secrets for a real host.' ;;
 simulated) echo 'No host is set up, so this stack uses a SIMULATED cluster.' ;;
 esac

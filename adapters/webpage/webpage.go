@@ -54,6 +54,13 @@ var headers = map[string]string{
 // Files returns a handler for each file, by its path.
 func Files() (map[string]http.Handler, error) { return filesOf(static) }
 
+// MarkSimulated changes the result of Files, so that every view says that the cluster is simulated.
+func MarkSimulated(files map[string]http.Handler) {
+	if index, ok := files["/"].(*file); ok {
+		files["/"] = newFile(index.kind, bytes.Replace(index.content, []byte(`id="simulated" hidden`), []byte(`id="simulated"`), 1))
+	}
+}
+
 func filesOf(from fs.FS) (map[string]http.Handler, error) {
 	files := make(map[string]http.Handler)
 	err := fs.WalkDir(from, "static", func(name string, entry fs.DirEntry, err error) error {

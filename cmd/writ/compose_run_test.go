@@ -356,7 +356,10 @@ func TestWithComposeServices(t *testing.T) {
 			for _, node := range way.nodes {
 				s.moved[node+":2113"] = strings.TrimSuffix(strings.TrimPrefix(database.URL, "esdb://"), "?tls=true")
 			}
-			s.run(way.init, s.file.Services[way.init].Command)
+			if said := s.run(way.init, s.file.Services[way.init].Command); strings.Contains(said, s.dir) {
+				t.Errorf("init prints paths of its container:\n%s", said)
+			}
+			// The service prepare never runs here, as after an upgrade with --no-deps.
 			s.firstSteps(way.serve, host)
 			s.serve(way.serve,
 				"WRIT_HOST_PROXMOX_URL="+host, "WRIT_HOST_PROXMOX_TOKEN_ID="+simcluster.TokenID,
@@ -431,7 +434,6 @@ func (s *stage) firstSteps(name, host string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.mustPrepare("manual")
 	said, _ := s.command(name, []string{"doctor"}, site...).CombinedOutput()
 	for _, command := range []string{"pveum role add Writ-", "pveum user token add writ@pve look-", "pveum passwd writ-"} {
 		if !strings.Contains(string(said), command) {
@@ -441,7 +443,6 @@ func (s *stage) firstSteps(name, host string) {
 	if err := os.WriteFile(secret, known, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	s.mustPrepare("manual")
 	if said := s.run(name, []string{"token", "create", "me", "--web"}, site...); !strings.Contains(said, "https://localhost:7420/") {
 		s.t.Errorf("%s: there is no link to the web page:\n%s", name, said)
 	}

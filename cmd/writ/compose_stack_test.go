@@ -3,6 +3,8 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +19,7 @@ import (
 func (s *stage) prepare(environ ...string) (said string, err error) {
 	s.t.Helper()
 	service, mounts := s.file.Services["prepare"], s.t.TempDir()
+	must(s.t, os.MkdirAll(s.path("secrets"), 0o700)) // as Docker does
 	for _, m := range service.Volumes {
 		must(s.t, os.Symlink(s.here(service).Replace(m.Target), filepath.Join(mounts, filepath.Base(m.Target))))
 	}
@@ -39,17 +42,21 @@ func (s *stage) mustPrepare(kind string, environ ...string) (password string) {
 func (s *stage) startDatabase() (projections string, stop func()) {
 	s.t.Helper()
 	service := s.file.Services["eventstore"]
-	here, env := s.here(service), service.Environment
-	script := strings.NewReplacer("$$", "$", "exec /opt/kurrentdb/KurrentDB",
-		`printf '%s\n%s' "${KURRENTDB_DB:-/var/lib/kurrentdb}" "$KURRENTDB_RUN_PROJECTIONS $KURRENTDB_START_STANDARD_PROJECTIONS"`,
-	).Replace(service.Entrypoint[2])
-	out, err := exec.Command("sh", "-ec", "KURRENTDB_RUN_PROJECTIONS="+env["KURRENTDB_RUN_PROJECTIONS"]+"\n"+here.Replace(script)).Output()
+	script := strings.NewReplacer("$$", "$", "exec /opt/kurrentdb/KurrentDB", "env").Replace(service.Entrypoint[2])
+	here := s.here(service)
+	cmd := exec.Command("sh", "-ec", here.Replace(script))
+	cmd.Env = append(s.command("eventstore", nil, "KURRENTDB_DB=/var/lib/kurrentdb").Env, "PATH="+os.Getenv("PATH"))
+	out, err := cmd.Output()
 	must(s.t, err)
-	folder, projections, _ := strings.Cut(string(out), "\n")
-	database, stop := startEventstore(s.t, "--store", folder, "--create", "--writable",
-		"--tls-cert", here.Replace(env["KURRENTDB_CERTIFICATE_FILE"]),
-		"--tls-key", here.Replace(env["KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE"]),
-		"--user", "admin", "--password-file", here.Replace("/run/secrets/eventstore-admin-password"))
+	env := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		env[strings.TrimPrefix(key, "KURRENTDB_")] = value
+	}
+	projections = env["RUN_PROJECTIONS"] + " " + env["START_STANDARD_PROJECTIONS"]
+	database, stop := startEventstore(s.t, "--store", env["DB"], "--create", "--writable",
+		"--tls-cert", env["CERTIFICATE_FILE"], "--tls-key", env["CERTIFICATE_PRIVATE_KEY_FILE"],
+		"--user", "admin", "--password-file", writtest.File(s.t, "password", env["DEFAULT_ADMIN_PASSWORD"]))
 	s.moved["eventstore:2113"] = strings.TrimSuffix(strings.TrimPrefix(database.URL, "esdb://"), "?tls=true")
 	return strings.TrimSpace(projections), stop
 }
@@ -58,8 +65,8 @@ func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
 	for _, trace := range []string{
-		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml", "volumes/home/writ.yaml",
-		"volumes/writ-cluster/writ.yaml", "volumes/eventstore-data/writer.chk", "volumes/generated-secrets/guided/ca.crt",
+		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml", "shell.token",
+		"secrets/ca.crt", "volumes/eventstore-data/writer.chk", "volumes/generated-secrets/guided/ca.crt",
 		"volumes/simulator/writ.yaml", "volumes/simulator-data/writer.chk",
 	} {
 		s := newClone(t)
@@ -75,8 +82,11 @@ func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
 	s := newStage(t)
-	if s.mustPrepare("manual", "SIMULATOR=no")+"\n" != read(t, s.path("secrets/eventstore-admin-password")) {
-		t.Error("the database has another password")
+	must(t, os.Remove(s.path("secrets/writ.key")))
+	must(t, os.Symlink("/outside/of/the/container", s.path("secrets/writ.key")))
+	said, err := s.prepare("SIMULATOR=no")
+	if copies, _ := filepath.Glob(s.path("volumes/*-secrets/*")); err != nil || len(copies) > 0 {
+		t.Errorf("got %v and the files %v, want no new or copied secret\n%s", err, copies, said)
 	}
 	projections, stop := s.startDatabase()
 	defer stop()
@@ -107,9 +117,16 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 			t.Errorf("writ %s has succeeded", command)
 		}
 	}
-	// serve checks health and the subscribers' port, and returns the log.
+	// serve checks health and the subscribers' port, and returns the log and the page.
 	serve := func() string {
-		_, stop := s.start("writ")
+		url, stop := s.start("writ")
+		ask, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+		must(t, err)
+		reply, err := http.DefaultClient.Do(ask)
+		must(t, err)
+		defer reply.Body.Close()
+		page, err := io.ReadAll(reply.Body)
+		must(t, err)
 		s.run("writ", s.file.Services["writ"].Healthcheck.Test[2:])
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM([]byte(read(t, s.path("volumes/writ-secrets/ca.crt"))))
@@ -118,19 +135,21 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 		must(t, err)
 		must(t, subscriber.Close())
 		stop()
-		return s.log.String()
+		return s.log.String() + string(page)
 	}
-	refuses("docker compose run --rm prepare", "serve")
+	must(t, os.MkdirAll(s.path("secrets/ca.crt"), 0o700)) // Docker creates it for the mount
 
 	simulated := s.mustPrepare("simulated")
 	projections, stop := s.startDatabase()
 	expect(projections, "System true")
 	for range 2 {
-		expect(serve(), "SIMULATED", "http://localhost:7420/#/sign-in/", "esdb://admin:"+simulated+"@localhost:7423")
+		expect(serve(), "SIMULATED", `id="simulated">`,
+			"http://localhost:7420/#/sign-in/", "kurrentdb://admin:"+simulated+"@localhost:7423")
 		s.mustPrepare("simulated")
 	}
 	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
 	expect(read(t, s.path("volumes/simulator/writ.yaml")), "agent: simulator")
+	expect(read(t, s.path("volumes/simulator/policy.yaml")), "\n        undo: 14d")
 	host, interrupt := startPvesim(t)
 	defer interrupt()
 	refuses("belongs to the simulator", "setup")
@@ -147,7 +166,9 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 		"--person", "alice", "--key", s.path("volumes/simulator/alice.key.pub"), "--yes",
 	}), "docker compose up")
 	s.mustPrepare("guided") // even if .env loses its line
-	if log := serve(); password == simulated || strings.Contains(log, password) || strings.Contains(log, "SIMULATED") {
+	log := serve()
+	expect(log, `id="simulated" hidden`)
+	if password == simulated || strings.Contains(log, password) || strings.Contains(log, "SIMULATED") {
 		t.Errorf("the real host's password is in a log, or the host is simulated:\n%s", log)
 	}
 }

@@ -53,6 +53,9 @@ func (m *composeMount) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind == yaml.ScalarNode {
 		m.Source, m.Target, _ = strings.Cut(n.Value, ":")
 		m.Target = strings.TrimSuffix(m.Target, ":ro")
+		if strings.HasPrefix(m.Source, "./") {
+			m.Type = "bind"
+		}
 		return nil
 	}
 	type plain composeMount
@@ -71,7 +74,7 @@ func readCompose(t *testing.T) (c composeFile, text string) {
 			s.Command[i] = strings.ReplaceAll(arg, "$$", "$")
 		}
 		for key, value := range s.Environment {
-			s.Environment[key] = regexp.MustCompile(`^\$\{\w+:-(.*)\}$`).ReplaceAllString(value, "$1")
+			s.Environment[key] = regexp.MustCompile(`\$\{\w+:-|\}`).ReplaceAllString(value, "") // leaves the defaults
 		}
 	}
 	return c, string(data)
@@ -140,6 +143,25 @@ func TestComposeKeepsReleasedNames(t *testing.T) {
 	}
 	if !strings.Contains(text, "\nname: writ\n") {
 		t.Error("the volumes' names no longer begin with writ_")
+	}
+}
+
+// docker compose down --volumes deletes every volume that a service of the profile mounts.
+func TestComposeProfilesShareNoVolume(t *testing.T) {
+	t.Parallel()
+	c, _ := readCompose(t)
+	owners := make(map[string]string)
+	for name, s := range c.Services {
+		for _, m := range s.Volumes {
+			profile := s.Profiles[0]
+			if m.Type == "bind" || strings.HasPrefix(profile, "setup") {
+				continue
+			}
+			if other, ok := owners[m.Source]; ok && other != profile {
+				t.Errorf("%s: the profiles %s and %s share the volume %s", name, profile, other, m.Source)
+			}
+			owners[m.Source] = profile
+		}
 	}
 }
 

@@ -264,8 +264,9 @@ func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 }
 
 func TestSubmitShowsPeopleOneID(t *testing.T) {
-	s := newLonelySite(t)
-	if screen := s.asks("submit --class guest-start --qemu 100"); !strings.Contains(screen, "  nonce ") || strings.Contains(screen, "  op ") {
+	s := newLonelySite(t, "--recycle-bin", "none")
+	s.do("sign --qemu 100 --reason test --requested-by alice --yes --key key --out stop.writ", 0)
+	if screen := s.asks("submit stop.writ"); !strings.Contains(screen, "  nonce ") || strings.Contains(screen, "  op ") {
 		t.Errorf("want only the nonce:\n%s", screen)
 	}
 }

@@ -17,6 +17,8 @@ set -eu
 dir=${1:-secrets}
 days=${DAYS:-825}
 
+# A run on the simulator leaves only empty folders.
+rmdir "$dir"/* "$dir" 2>/dev/null || true
 if [ -e "$dir" ]; then
   echo "$dir is there already: remove it yourself if it is no longer needed" >&2
   exit 1

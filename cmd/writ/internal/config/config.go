@@ -85,7 +85,8 @@ type Token struct {
 
 // A Host configures what operations act on.
 type Host struct {
-	Proxmox Proxmox `yaml:"proxmox"`
+	Proxmox   Proxmox `yaml:"proxmox"`
+	Simulated bool    `yaml:"simulated"` // the page and notices say that the cluster isn't real
 }
 
 // A Self lists what the service depends on. No operation may destroy it.

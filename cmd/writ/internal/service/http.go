@@ -66,6 +66,9 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 		if conf.WebPage, err = webpage.Files(); err != nil {
 			return err
 		}
+		if c.Host.Simulated {
+			webpage.MarkSimulated(conf.WebPage)
+		}
 		conf.Callers.SignIns = signin.NewBook(s.Store, clock.System{}, c.Instance)
 		conf.Callers.Passkeys = signin.NewPasskeys(s.Store, clock.System{}, c.Instance, s.Audience)
 	}

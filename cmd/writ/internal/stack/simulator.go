@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ func enterSimulator() error {
 	}
 	dir := os.Getenv("STACK_SIMULATOR")
 	return errors.Join(os.Chdir(dir), os.Setenv(config.PathVariable, filepath.Join(dir, config.FileName)),
-		os.Setenv("WRIT_HOST_PROXMOX_URL", "https://"+os.Getenv("STACK_SIMULATOR_LISTEN")))
+		os.Setenv("WRIT_HOST_SIMULATED", "true"), os.Setenv("WRIT_HOST_PROXMOX_URL", "https://"+os.Getenv("STACK_SIMULATOR_LISTEN")))
 }
 
 // serveSimulator runs the service beside a simulated cluster.
@@ -70,6 +71,15 @@ func (s *stack) createLedger(ctx context.Context, dir string) error {
 		}
 	}
 	db := s.database()
-	return s.run(ctx, io.Discard, "init", "--agent=simulator", "--pvesim="+dir, "--person=alice", "--key=alice.key.pub",
+	err := s.run(ctx, io.Discard, "init", "--agent=simulator", "--pvesim="+dir, "--person=alice", "--key=alice.key.pub",
 		"--eventstoredb="+db.Connection, "--eventstoredb-username="+db.Username, "--eventstoredb-password-file="+db.PasswordFile)
+	if err != nil {
+		return err
+	}
+	policy, err := os.ReadFile("policy.yaml")
+	if err != nil {
+		return err
+	}
+	// The template has the recycle bin as a comment.
+	return files.Replace("policy.yaml", bytes.Replace(policy, []byte("\n#        undo: 14d"), []byte("\n        undo: 14d"), 1))
 }

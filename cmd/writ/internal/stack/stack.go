@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/url"
 	"os"
@@ -21,9 +20,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// The kinds of stack, as packaging/compose-prepare.sh names them.
+// The kinds of stack with generated secrets, as packaging/compose-prepare.sh names them.
 const (
-	manual    = "manual"    // its owner keeps the secrets and settings in the clone
 	simulated = "simulated" // it has no host yet
 	guided    = "guided"    // writ setup connects it to a real host
 )
@@ -45,10 +43,10 @@ type stack struct {
 	kind    string
 }
 
-// Run runs a command, and returns its exit code. Outside of the default stack, it only calls the runner.
+// Run runs a command, and returns its exit code. Without generated secrets, it changes no setting.
 func Run(ctx context.Context, c *console.Console, args []string, runner Runner) int {
 	s := &stack{Console: c, runner: runner, secrets: os.Getenv("STACK_SECRETS")}
-	if s.secrets == "" {
+	if s.secrets == "" || files.Missing(filepath.Join(s.secrets, "kind")) {
 		return runner(ctx, args, c.In, c.Out, c.Err)
 	}
 	if err := s.dispatch(ctx, args); err != nil {
@@ -60,11 +58,11 @@ func Run(ctx context.Context, c *console.Console, args []string, runner Runner) 
 func (s *stack) dispatch(ctx context.Context, args []string) error {
 	kind, err := files.ReadToken(filepath.Join(s.secrets, "kind"))
 	if err != nil {
-		return fmt.Errorf("%w\nThis container has no secrets yet. Run: docker compose run --rm prepare", err)
+		return err
 	}
 	s.kind = string(kind)
 	at := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
-	if s.kind == manual || at < 0 || slices.Contains(args, "--help") {
+	if at < 0 || slices.Contains(args, "--help") {
 		return s.run(ctx, s.Out, args...)
 	}
 	if err := s.setEnvironment(); err != nil {
@@ -147,8 +145,9 @@ func (s *stack) serve(ctx context.Context, args []string) error {
 func (s *stack) printAddresses(subscriber *url.Userinfo) {
 	s.Say(`
   page         %s
-  subscribers  esdb://%s@%s?tls=true&tlsCAFile=writ-ca.crt
+  subscribers  kurrentdb://%s@%s?tls=true&tlsCAFile=writ-ca.crt
 
-Subscribers need this file: docker compose cp writ:/run/tls/ca.crt writ-ca.crt`,
+Subscribers need this file: docker compose cp writ:/run/stack/ca.crt writ-ca.crt
+For EventStoreDB's older clients, begin the string with esdb:// instead.`,
 		os.Getenv("WRIT_SERVE_URL"), subscriber, os.Getenv("STACK_SUBSCRIBERS"))
 }

@@ -234,6 +234,10 @@ func isShipped(m initResult) bool {
 
 func (m initResult) text(w io.Writer) {
 	fmt.Fprintf(w, "Made a new ledger.\n\n")
+	if next := os.Getenv("STACK_AFTER_INIT"); next != "" { // set by docker-compose.yml
+		fmt.Fprintf(w, "  ledger    %s\n  audience  %s\n\n%s\n", m.Ledger, m.Audience, next)
+		return
+	}
 	fmt.Fprintf(w, "  ledger    %s\n  audience  %s\n  store     %s\n  config    %s\n  policy    %s\n\n",
 		m.Ledger, m.Audience, m.Store, m.Config, m.Policy)
 	if m.ordersAlone != "" {
