@@ -40,12 +40,18 @@ func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entri
 	return nil
 }
 
-// IsUndoneBy reports whether a start with a policy file would allow more than the lost policy. The file needn't be old: people may
+// IsUndoneBy reports whether a start with a policy file would undo a veto of the lost policy. The file needn't be old: people may
 // have restored only the ledger.
 func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
 	staysUnloaded := p.Known.CheckFile(file, now) != nil
 	if staysUnloaded || file.IsWeakerThan(p.Policy) {
 		return true
+	}
+	// An unedited file only stays if it is stricter. If it has a retired key, it may also lack the key that has replaced it.
+	if newest := p.Known[len(p.Known)-1]; newest.At.Before(p.At) && file.SameAs(newest.Policy) && !file.SameAs(p.Policy) {
+		if len(p.RetiredSince(newest)) > 0 || !p.Policy.IsWeakerThan(file) {
+			return true
+		}
 	}
 	for name, role := range file.Roles {
 		for _, holder := range role.Holders {
@@ -56,6 +62,20 @@ func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// changedLater describes how people have changed roles and rules in the copy after the lost policy, as they can while it is halted.
+func (p *LostPolicy) changedLater() []string {
+	first := slices.IndexFunc(p.Known, func(l gate.Loaded) bool { return l.At.After(p.At) })
+	if first < 1 {
+		return nil
+	}
+	before, after := p.Known[first-1].Policy, p.Known[len(p.Known)-1].Policy
+	before.People = after.People // RetiredLater covers them
+	if after.SameAs(p.Policy) || !after.MayBeStricterThan(before) {
+		return nil
+	}
+	return gate.Diff(before, after)
 }
 
 // RetiredLater returns the keys that the lost policy must not bring back. People have retired them in the copy after that policy,

@@ -2,6 +2,7 @@ package restore_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,32 @@ func TestLostPolicyBringsBackNoKeyThatWasRetiredLater(t *testing.T) {
 		lost := restore.LostPolicy{Loaded: gate.Loaded{At: day(3), Policy: old}, Known: gate.History{{At: day(1), Policy: old}, c.newest}}
 		if got := lost.RetiredLater(c.file, day(5)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestLostPolicyReplacesUneditedFile(t *testing.T) {
+	old, newKey, lessSkew := policy(2, "al", "ben"), policy(1, "al", "ben"), policy(2, "al", "ben")
+	newKey.People["al"] = gate.Person{Keys: []gate.Key{{Key: "al's new phone"}}}
+	lessSkew.ClockSkew = "1s"
+	for name, doc := range map[string]gate.PolicyDocument{"replaces a key": newKey, "tolerates less skew": lessSkew} {
+		lost := restore.LostPolicy{Loaded: gate.Loaded{At: day(2), Policy: doc}, Known: gate.History{{At: day(1), Policy: old}}}
+		if !lost.IsUndoneBy(old, day(3)) {
+			t.Errorf("a policy that %s stays lost", name)
+		}
+	}
+}
+
+func TestWarningsNameLaterChangesThatLostPolicyUndoes(t *testing.T) {
+	old, stricter := policy(1, "al", "ben", "cy"), policy(2, "al", "cy")
+	for changedOn, want := range map[int]bool{2: false, 4: true} {
+		since := restore.Comparison{Policy: &restore.LostPolicy{
+			Loaded: gate.Loaded{At: day(3), Policy: policy(1, "al", "ben")},
+			Known:  gate.History{{At: day(1), Policy: old}, {At: day(changedOn), Policy: stricter}},
+		}}
+		got := strings.Join(since.Warnings(), "\n")
+		if strings.Contains(got, "2 approvals instead of 1") != want || strings.Contains(got, "ben can no longer") != want {
+			t.Errorf("changed on day %d: got %s", changedOn, got)
 		}
 	}
 }

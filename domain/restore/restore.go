@@ -111,6 +111,10 @@ func (c Comparison) Warnings() (all []string) {
 	}
 	if c.Policy != nil {
 		all = append(all, "the policy changed after this copy was made, so the newer one replaces the policy file if that allows more")
+		if later := c.Policy.changedLater(); len(later) > 0 {
+			all = append(all, "people have also changed this copy's policy since then. Retired keys stay retired, but if the file "+
+				"is replaced, repeat these changes before you start the service:\n  "+strings.Join(later, "\n  "))
+		}
 	}
 	if c.PolicyUnknown {
 		all = append(all, "the policy changed after this copy was made, and may have been stricter. "+

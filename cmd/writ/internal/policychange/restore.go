@@ -20,15 +20,19 @@ import (
 func Repeat(path string, since restore.Comparison, now time.Time) (warnings []string, _ error) {
 	file := config.PolicyOrNil(path)
 	if lost := since.Policy; lost != nil && (file == nil || lost.IsUndoneBy(file.Document(), now)) {
+		var revoked []string
 		c, err := reinstate(path, lost)
 		if err == nil {
-			c.retire(slices.Concat(since.Retired, lost.RetiredLater(file.Document(), now)), now)
+			revoked = c.retire(slices.Concat(since.Retired, lost.RetiredLater(file.Document(), now)), now)
 			err = c.Write()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("write the newer policy to %s: %w. Make its folder writable, and run this command again", path, err)
 		}
 		warnings = []string{path + " now has the newer policy:\n  " + strings.Join(gate.Diff(c.inForce.Document(), c.Document()), "\n  ")}
+		if len(revoked) > 0 {
+			warnings = append(warnings, "that policy lists keys that people have retired, so they stay revoked: "+strings.Join(revoked, ", "))
+		}
 		if c.aside != "" {
 			warnings = append(warnings, "the older policy file and its comments have moved to "+c.aside)
 		}
@@ -57,6 +61,12 @@ func reinstate(path string, lost *restore.LostPolicy) (_ *Change, err error) {
 	}
 	if c.onDisk, err = files.Read(path, files.MaxYAMLBytes); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
+	}
+	// Unlike a draft, this file was in force, so auditors need it.
+	if config.PolicyOrNil(path).Document().SameAs(newest.Policy) {
+		if err := config.KeepPolicy(path); err != nil {
+			return nil, err
+		}
 	}
 	return c, c.replaceFile(path, lost.Policy)
 }
