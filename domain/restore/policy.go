@@ -19,7 +19,7 @@ type LostPolicy struct {
 	Known gate.History // the copy's own policies; never empty
 }
 
-// addPolicy notes the trace of a lost policy. After a crash, the host can have two.
+// addPolicy notes the trace of a lost policy. After a crash or a rollback, the host can have several.
 func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entries host.Entries, trace leader.Trace) error {
 	loaded, found, err := trace.AttachedPolicy(ctx, ledger, entries)
 	c.PolicyUnknown = c.PolicyUnknown || !found

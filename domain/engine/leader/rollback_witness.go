@@ -125,7 +125,8 @@ func (r register) needed(ctx context.Context, traces []Trace) (names []string, _
 		}
 		t.Lasting = t.Lasting && !ended // under its other name, a restore doesn't repeat it
 		lasts := t.Lasting && !subjects[t.Stream+t.Key]
-		if lasts {
+		// A lost policy has the position of its acceptance, but people may have changed the halted copy's policy before that.
+		if lasts && !(t.lost && t.IsPolicy()) {
 			subjects[t.Stream+t.Key] = true
 		}
 		if lasts && bin.IsStream(t.Stream) {

@@ -231,6 +231,26 @@ func TestAcceptedLedgerLeavesTracesOfLostKeeps(t *testing.T) {
 	})
 }
 
+func TestPolicyOfHaltedCopyKeepsItsTraceAfterAcceptance(t *testing.T) {
+	t.Parallel()
+	withCopies(t, func(t *testing.T, copyWith func(...rawEvent) ledgerCopy) {
+		givenUp := copyWith(policyOf("al", "ben"), policyOf("al"))
+		givenUp.w.must(givenUp.start().Sync(t.Context(), true))
+		c := copyWith(policyOf("al", "ben"), policyOf("al", "ben", "cy"), policyOf("al", "cy"), aFreeze)
+		end, err := c.Store.Newest(t.Context())
+		c.w.must(err)
+		c.provenance.Accepted = make(map[string]eventstore.Position)
+		for _, credential := range c.foreign() {
+			c.provenance.Accepted[credential] = end
+		}
+		c.w.must(c.start().Sync(t.Context(), true))
+		c.wantOnHost("k-policy-r1 k-policy-r2 k-policy.person-r1 k-standing-r0")
+		c.record(policyOf("al"))
+		c.w.must(c.start().Sync(t.Context(), true))
+		c.wantOnHost("k-policy-r3 k-policy.person-r3 k-policy.person-r1 k-standing-r0")
+	})
+}
+
 func TestFreezeHoldsAndStatusWarnsUntilItsTraceIsWritten(t *testing.T) {
 	t.Parallel()
 	s := newLoadSite(t, 2, "")
