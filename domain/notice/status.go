@@ -46,7 +46,8 @@ func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice
 		return (d.to.Program && d.to.gets(k)) || (k != GuestRecycled && k != RequestWaiting && slices.Contains(d.to.Kinds, k))
 	}
 	usual, err := d.cfg.Make(ctx, e)
-	if err != nil || d.cfg.MakeStep == nil || !slices.ContainsFunc([]Kind{RequestWaiting, GuestRecycled, GuestKept, RequestDeclined}, wants) {
+	steps := []Kind{RequestWaiting, GuestRecycled, GuestKept, RequestDeclined}
+	if err != nil || d.cfg.MakeStep == nil || !slices.ContainsFunc(steps, wants) {
 		return usual, err
 	}
 	if n, err := d.cfg.MakeStep(ctx, e); err != nil || (n != nil && wants(n.Kind)) {

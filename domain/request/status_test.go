@@ -144,7 +144,7 @@ func TestStatusTable(t *testing.T) {
 			s.passHours(51)
 			s.row("its day", r)
 		}},
-		{"a backup that was demanded at the removal", in(func(t *testing.T) *world { return newBackupWorld(t, gate.BackupExists) }), func(s statusStory) {
+		{"a demanded backup", in(func(t *testing.T) *world { return newBackupWorld(t, gate.BackupExists) }), func(s statusStory) {
 			r := s.recycle()
 			s.row("approved", r)
 			s.preview("none is demanded", demand(gate.BackupNone))
@@ -165,7 +165,7 @@ func TestStatusTable(t *testing.T) {
 			s.preview("none is demanded", demand(gate.BackupNone))
 			demand(gate.BackupNone)(new(s.policy.Roles["operator"]))
 			s.enforce(s.service)
-			s.passHours(6)
+			s.reconcileUntilIdle()
 			if s.row("no longer demanded", r); s.inBin().NoBackup {
 				s.t.Error("the recycle bin still says that the guest needs a backup")
 			}

@@ -34,7 +34,8 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	case in.Obstacle.Exists():
 		s.WaitsFor, s.Why = NeedObstacle, in.Obstacle.String()
 	case !in.Backup.Meets(s.Backup) && g.State != bin.StateDestroying:
-		s.WaitsFor, s.Why = NeedBackup, cmp.Or(cmp.Or(in.Backup, new(bin.Backup)).Lacks, "it is destroyed on its day if writ finds one by then")
+		search := cmp.Or(in.Backup, new(bin.Backup))
+		s.WaitsFor, s.Why = NeedBackup, cmp.Or(search.Lacks, "it is destroyed on its day if writ finds one by then")
 	case h.hasWait() && (g.Request == "" || g.State == bin.StateEntering):
 		s.WaitsFor, s.WillRun = NeedEntry, true
 	case now.Before(s.RunsAt):

@@ -228,3 +228,10 @@ export const listText = (names, last = 'and') =>
 
 // underOrderOf names the people whose standing order allowed an operation. They have not approved the operation itself.
 export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';
+
+// fateText says what happens to an approved guest in the recycle bin.
+export function fateText({ will_run: willRun, waits_for: need, blocked } = {}) {
+  const when = willRun ? 'On its day'
+    : { backup: 'Once its day has come and it has a backup,', obstacle: 'Once nothing holds it back,' }[need];
+  return !blocked && when && `${when} it is destroyed for good, unless it is kept. `;
+}

@@ -236,8 +236,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 
 // gatherService adds what this process knows.
 func (a *advance) gatherService() {
-	if a.guest.Terms.AtLeast(a.terms.BackupDemand).Backup == gate.BackupNone { // an earlier policy may have demanded one
-		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.backup = nil })
+	needsNone := a.guest.Terms.AtLeast(a.terms.BackupDemand).Backup == gate.BackupNone
+	if needsNone && a.cachedGuest(a.guest.Stream).backup != nil { // only an earlier policy has demanded a backup
+		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.backup, entry.retryAt = nil, time.Time{} })
 	}
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
 	l.Wanted = entry.readWanted

@@ -16,7 +16,7 @@ import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
-  askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
+  askerText, capital, fateText, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
   plain, quotedReason, targetText, underOrderOf, whyText,
 } from '../words.js';
 
@@ -440,9 +440,3 @@ export function standing(request, order, policy, session) {
 
 // awaitsFirstApproval reports whether a request for the recycle bin is open, and has no approval yet.
 const awaitsFirstApproval = r => r.set_aside && r.approvals.length === 0 && r.state === 'open';
-
-// fateText says what happens to an approved guest in the recycle bin.
-function fateText({ will_run: willRun, waits_for: need, blocked } = {}) {
-  const when = willRun ? 'On its day' : { backup: 'Once its day has come and it has a backup,', obstacle: 'Once nothing holds it back,' }[need];
-  return !blocked && when && `${when} it is destroyed for good, unless it is kept. `;
-}

@@ -196,7 +196,8 @@ func (w *world) judgeReport() {
 			notes = append(notes, strings.ToLower(m[1]))
 		}
 		if outcome := outcomes[nonce[:8]]; !want.fitsReport(outcome, notes) {
-			w.breach("law 6, readers differ", "of order %.8s, the report's row says %q, its notes %q, and the status %s", nonce, outcome, notes, want)
+			w.breach("law 6, readers differ", "of order %.8s, the report's row says %q, its notes %q, and the status %s",
+				nonce, outcome, notes, want)
 		}
 	}
 }
@@ -204,7 +205,9 @@ func (w *world) judgeReport() {
 // fitsReport compares a status with the outcome in its row of the CSV, and with its words in the lists of waiting and declined requests.
 func (s orderStatus) fitsReport(outcome string, notes []string) bool {
 	word := cmp.Or(s.Outcome, s.Phase)
-	allowed, hasRun := map[string][]string{"succeeded": {"done"}, "running": {"not-ended"}, "failed": {"no-effect", "partial", "unknown"}}[word]
+	allowed, hasRun := map[string][]string{
+		"succeeded": {"done"}, "running": {"not-ended"}, "failed": {"no-effect", "partial", "unknown"},
+	}[word]
 	if !hasRun {
 		allowed = []string{"", "no-effect"}
 	}
@@ -219,7 +222,8 @@ func (s orderStatus) fitsReport(outcome string, notes []string) bool {
 func (w *world) judgeWillRun(g *guest) {
 	s := g.row.Status
 	byRule := g.waits() && g.row.Standing.Order == "" && !slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce })
-	if byRule && w.isQuiet() && w.policyAt.Before(w.predictedAt) && w.policy.Roles[operator].Allow[0].Backup != "" && !g.backedUp && !g.touched {
+	demanded := w.policyAt.Before(w.predictedAt) && w.policy.Roles[operator].Allow[0].Backup != ""
+	if byRule && demanded && w.isQuiet() && !g.backedUp && !g.touched {
 		w.breach("law 6, prediction", "%s lacks the backup that people demand, but its status says %s", g, s)
 	}
 	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy {

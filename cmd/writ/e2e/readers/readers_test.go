@@ -66,7 +66,9 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	r := w.Requests()[0]
 	id, name := string(r.Nonce[:8]), strings.ToUpper(r.Status.Name)
 	run(w, "status "+id, console.ExitInFlight, "waiting for approval")
-	for query, want := range map[string]int{"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0, "id=00000000": 0} {
+	for query, want := range map[string]int{
+		"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0, "id=00000000": 0,
+	} {
 		if got := get[requests.RecycledList](w, "/v1/bin?"+query).Guests; len(got) != want {
 			t.Errorf("%s: got %d guests, want %d", query, len(got), want)
 		}
@@ -109,7 +111,9 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 			t.Errorf("%s: got %d requests and %d ops, want %d", query, len(got), len(ofOps), want)
 		}
 	}
-	for _, line := range []string{"ops --state kept", "requests --state kept --guest 105", "changes --outcome kept", "ops show " + id, "applied --guest 105"} {
+	for _, line := range []string{
+		"ops --state kept", "requests --state kept --guest 105", "changes --outcome kept", "ops show " + id, "applied --guest 105",
+	} {
 		run(w, line, console.ExitOK, " kept ")
 	}
 	marking := get[ops.OpList](w, "/v1/ops?class=guest-set-aside&state=ended").Ops[0] // which has no request

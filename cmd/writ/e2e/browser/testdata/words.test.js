@@ -12,7 +12,7 @@ import { missingIn } from '../static/phrases.js';
 import { burstsOf, earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, whyText } from '../static/words.js';
+import { fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, fateText, whyText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
@@ -276,4 +276,9 @@ test('a size of 0 is unknown', () => {
 test('recorded times read as people write them, except in names', () => {
   assert.equal(fullStop('vm/100/2027-01-25T16:28:01Z stays until 2027-01-25T16:28:01Z').replaceAll('\u00a0', ' '),
     'Vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 17:28:01 CET.');
+});
+
+test('a guest that waits for a backup is not shown as safe', () => {
+  assert.match(fateText({ will_run: false, waits_for: 'backup' }), /has a backup, it is destroyed/);
+  assert.ok(!fateText({ will_run: false, waits_for: 'backup', blocked: true }));
 });

@@ -142,8 +142,9 @@ func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
 	running, due := string(guests[0].Nonce[:8]), string(guests[1].Nonce[:8])
 	shows := []string{"ops show " + running, "recovery show " + running, "status " + running, "status " + due, "requests show " + due}
 	for line, text := range map[string]string{
-		"recovery ls --state task-running --guest 105": running, "recovery ls --state indeterminate": "No matching", "recovery ls --guest 911": "No matching",
-		"bin --state running": "qemu 105", "ops --state running": running, "standing ls --state active": "terraform", "standing ls --state void": "No matching",
+		"recovery ls --state task-running --guest 105": running, "recovery ls --state indeterminate": "No matching",
+		"recovery ls --guest 911": "No matching", "bin --state running": "qemu 105", "ops --state running": running,
+		"standing ls --state active": "terraform", "standing ls --state void": "No matching",
 	} {
 		want(t, 0, text, append(strings.Fields(line), "--url", w.Service.URL)...)
 	}
