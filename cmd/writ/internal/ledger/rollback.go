@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
@@ -60,7 +61,8 @@ func CompareWithHost(
 	return restore.Compare(ctx, l, host.Entries(), guests, lost)
 }
 
-// AcceptRollback records that an old copy of the ledger is the valid one, and returns its new audience.
+// AcceptRollback records that an old copy of the ledger is the valid one, and returns its new audience. The policy file must
+// already have the vetoes that the copy lacks.
 func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason string, since restore.Comparison) (string, error) {
 	var id [8]byte
 	_, _ = rand.Read(id[:])
@@ -71,8 +73,18 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 		return "", err
 	}
 	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: "accept-rollback"}
-	if err := since.Record(ctx, feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {}), clock.System{}, who); err != nil {
+	store := feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {})
+	if err := since.Record(ctx, store, clock.System{}, who); err != nil {
 		return "", err
+	}
+	if since.Policy != nil { // once the file's policy is on record, no instance starts with an older file
+		file, err := config.ReadPolicy(c.Policy.Path)
+		if who.Instance = c.Instance; err == nil {
+			_, err = engine.NewPolicyBook(store, who, clock.System{}).Enforce(ctx, file.Document, file.Source)
+		}
+		if err != nil {
+			return "", err
+		}
 	}
 	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {
 		return leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)
