@@ -64,20 +64,6 @@ func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
 	return false
 }
 
-// changedLater describes how people have changed roles and rules in the copy after the lost policy, as they can while it is halted.
-func (p *LostPolicy) changedLater() []string {
-	first := slices.IndexFunc(p.Known, func(l gate.Loaded) bool { return l.At.After(p.At) })
-	if first < 1 {
-		return nil
-	}
-	before, after := p.Known[first-1].Policy, p.Known[len(p.Known)-1].Policy
-	before.People = after.People // RetiredLater covers them
-	if after.SameAs(p.Policy) || !after.MayBeStricterThan(before) {
-		return nil
-	}
-	return gate.Diff(before, after)
-}
-
 // RetiredLater returns the keys that the lost policy must not bring back. People have retired them in the copy after that policy,
 // or in the file.
 func (p *LostPolicy) RetiredLater(file gate.PolicyDocument, now time.Time) (all []gate.RetiredKey) {

@@ -106,14 +106,17 @@ func (c Comparison) Warnings() (all []string) {
 	if c.Frozen {
 		all = append(all, "people froze the standing orders after this copy was made, so they stay frozen until writ unfreeze")
 	}
+	if len(c.keptVolumes) > 0 {
+		all = append(all, "people kept volumes after this copy was made, and they stay kept")
+	}
 	if len(c.Retired) > 0 {
 		all = append(all, "people retired keys after this copy was made, so the policy file revokes them again")
 	}
 	if c.Policy != nil {
 		all = append(all, "the policy changed after this copy was made, so the newer one replaces the policy file if that allows more")
-		if later := c.Policy.changedLater(); len(later) > 0 {
-			all = append(all, "people have also changed this copy's policy since then. Retired keys stay retired, but if the file "+
-				"is replaced, repeat these changes before you start the service:\n  "+strings.Join(later, "\n  "))
+		if _, later := c.Policy.Merged(); len(later) > 0 {
+			all = append(all, "people have also changed this copy's policy, and the two conflict. Retired keys stay retired, but if "+
+				"the file is replaced, repeat these changes before you start the service:\n  "+strings.Join(later, "\n  "))
 		}
 	}
 	if c.PolicyUnknown {

@@ -16,7 +16,7 @@ import (
 )
 
 // Repeat writes into the policy file what a restore or rollback has undone: a stricter policy, and retired keys. It returns
-// warnings for people. The service must be stopped, and loads the file at its next start.
+// warnings for people. The service must be stopped.
 func Repeat(path string, since restore.Comparison, now time.Time) (warnings []string, _ error) {
 	file := config.PolicyOrNil(path)
 	if lost := since.Policy; lost != nil && (file == nil || lost.IsUndoneBy(file.Document(), now)) {
@@ -68,7 +68,8 @@ func reinstate(path string, lost *restore.LostPolicy) (_ *Change, err error) {
 			return nil, err
 		}
 	}
-	return c, c.replaceFile(path, lost.Policy)
+	merged, _ := lost.Merged() // Comparison.Warnings has the rest
+	return c, c.replaceFile(path, merged)
 }
 
 // retire revokes keys, and names those that were still valid.

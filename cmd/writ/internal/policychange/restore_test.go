@@ -39,6 +39,9 @@ func TestRepeatSaysThatRemovedPersonStaysRemoved(t *testing.T) {
 	since, withoutBen := lostAfter(old.Document()), old.Document()
 	withoutBen.People = maps.Clone(withoutBen.People)
 	delete(withoutBen.People, "ben")
+	role := withoutBen.Roles["operator"]
+	role.MaxLifetime = "12h" // which conflicts with the lost policy, so the two aren't merged
+	withoutBen.Roles = map[string]gate.Role{"operator": role}
 	since.Policy.Known = append(since.Policy.Known, gate.Loaded{At: day(3), Serial: 2, Policy: withoutBen})
 	warnings, err := Repeat(path, since, day(4))
 	must(t, err)
