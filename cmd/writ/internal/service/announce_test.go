@@ -113,7 +113,8 @@ func TestGuestInRecycleBinIsAnnounced(t *testing.T) {
 	t.Parallel()
 	w := servicetest.NewRecyclingWorld(t)
 	w.Remove(105)
-	if all := w.Service.CurrentNotices(t.Context()); len(all) != 1 || all[0].Kind != notice.GuestRecycled {
-		t.Errorf("people are notified of %+v, want the guest in the recycle bin", all)
-	}
+	sitetest.Stop(t, w.Service)
+	await := w.Hook(config.Notify{Name: "hook"}) // a new recipient gets no earlier events, only the present state
+	w.Start()
+	await(string(notice.GuestRecycled))
 }

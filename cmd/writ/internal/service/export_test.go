@@ -34,8 +34,6 @@ func (s *Service) KnowsOfRemoval(person string) bool {
 	return s.pastPolicies.Removed(person, time.Time{})
 }
 
-func (s *Service) CurrentNotices(ctx context.Context) []notice.Notice { return s.notifier.current(ctx) }
-
 func (s *Service) EnforcedPolicy(ctx context.Context) (*gate.Policy, error) {
 	return s.policies.Current(ctx)
 }

@@ -36,7 +36,7 @@ func (s ciSite) notify(to ...notice.Recipient) (stop func()) {
 	sender := notice.NewSender(notice.Config{
 		Store: v.Store, Recipients: to, End: collectors{v}.endOfLedger, Make: v.feed().NoticeOf, Now: v.notifier.current,
 		Streams: eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix}},
-		Clock:   clock.System{}, Observer: v.metrics.Notices(nil), Log: slog.New(slog.DiscardHandler),
+		Clock:   clock.System{}, Observer: v.metrics.Notices(nil), Log: slog.New(slog.DiscardHandler), Bin: v.Desk.UpdateAndListBin,
 	})
 	ctx, cancel := context.WithCancel(s.tb.Context())
 	var running sync.WaitGroup
