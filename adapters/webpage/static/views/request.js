@@ -82,8 +82,9 @@ export async function show(place, [nonce], context) {
     const label = deciding ? 'What you sign' : !request.standing && (approved() || request.state === 'submitted') ? 'What was signed'
       : 'The request';
     const first = shutdown?.order.signed && shutdown.order;
-    const wayOut = stay && (deciding && declines() ? 'Decline to keep it.' : keep.button(stay));
-    const inBin = stay && stayNote({ ...stay, missing: '' }, wayOut, again.button(stay));
+    const inBin = stay && (deciding && declines()
+      ? stayNote({ ...stay, missing: '', why: stay.why || 'If you decline, it is kept' }, undefined, again.button(stay))
+      : stayNote({ ...stay, missing: '' }, keep.button(stay), again.button(stay)));
     renew(place,
       element('div', { class: open ? 'column request' : 'column', key: 'column' },
         element('header', { class: 'head' }, open && hasNoUndo(order) && noUndoBand(', no undo'),
