@@ -1,10 +1,11 @@
 package restore
 
 import (
-	"encoding/json"
 	"maps"
 	"reflect"
 	"slices"
+
+	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
