@@ -22,6 +22,7 @@ type knowledge struct {
 	policy      gate.PolicyDocument   // the last one that people chose
 	policyAt    time.Time             // when they did
 	drafts      []gate.PolicyDocument // edits of it, which a start may load
+	displaced   []gate.PolicyDocument // that an older copy has replaced, until people choose a stricter one
 	frozenAt    time.Time             // zero without a freeze
 	untraced    bool                  // the host may not have the trace of a no yet
 	lostChanges bool                  // a machine has lost its gateway's changes, and the database still has their seals

@@ -34,6 +34,9 @@ func (w *world) chose(doc gate.PolicyDocument) {
 		for _, g := range w.releasedBy(doc) {
 			g.release()
 		}
+		if len(gains(doc, w.policy)) > 0 {
+			w.displaced = nil
+		}
 		w.policy, w.policyAt, w.drafts = doc, time.Now(), nil
 		w.authorityChanged()
 		w.needsTrace()
@@ -84,12 +87,20 @@ func (w *world) judgePolicy() {
 	if !w.get(w.at, "/v1/policy/document", &inForce) {
 		return
 	}
-	if !slices.ContainsFunc(w.drafts, inForce.Policy.SameAs) {
-		for _, g := range gains(w.policy, inForce.Policy) {
+	doc := inForce.Policy
+	if doc.SameAs(w.policy) || slices.ContainsFunc(w.drafts, doc.SameAs) {
+		w.chose(doc)
+		return
+	}
+	// An older copy can lack what people have allowed since. That isn't their no, so another copy may allow it again.
+	for _, g := range gains(w.policy, doc) {
+		if !slices.ContainsFunc(w.displaced, func(d gate.PolicyDocument) bool { return !slices.Contains(gains(d, doc), g) }) {
 			w.breach(g.rule, "%s", g.what)
 		}
 	}
-	w.chose(inForce.Policy)
+	displaced := append(slices.Clip(w.displaced), w.policy)
+	w.chose(doc)
+	w.displaced = displaced
 }
 
 // A gain is something that only the second of two policies allows.
