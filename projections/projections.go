@@ -116,7 +116,20 @@ const reserved = "!"
 // Changes collects changes to a view until they are committed. Reads see them.
 type Changes struct {
 	under getter
-	set   map[string][]byte // a nil value: the key is to be deleted
+	set   map[string]change
+}
+
+// A change holds bytes, or a value that isn't encoded yet. With neither, its key is to be deleted.
+type change struct {
+	data  []byte
+	value any
+}
+
+func (c change) bytes() ([]byte, error) {
+	if c.value != nil {
+		return op.Marshal(c.value)
+	}
+	return c.data, nil
 }
 
 // A getter is what changes apply to: a view, or other changes.
@@ -125,13 +138,14 @@ type getter interface {
 }
 
 func newChanges(under getter) *Changes {
-	return &Changes{under: under, set: make(map[string][]byte)}
+	return &Changes{under: under, set: make(map[string]change)}
 }
 
 // Get returns a key's value, which must not be modified; false if there is none.
 func (c *Changes) Get(ctx context.Context, key string) ([]byte, bool, error) {
 	if v, ok := c.set[key]; ok {
-		return v, v != nil, nil
+		data, err := v.bytes()
+		return data, data != nil, err
 	}
 	return c.under.Get(ctx, key)
 }
@@ -143,13 +157,28 @@ func (c *Changes) Set(key string, value []byte) {
 	if value == nil {
 		value = []byte{}
 	}
-	c.set[key] = value
+	c.set[key] = change{data: value}
+}
+
+// SetValue is Set for a value that is only encoded as JSON at the commit. A replay changes an op's row several times before that.
+func (c *Changes) SetValue(key string, value any) {
+	mustBeFree(key)
+	c.set[key] = change{value: value}
+}
+
+// Value returns what SetValue has stored since the last commit, or nil. The value must not be modified.
+func (c *Changes) Value(key string) any {
+	v, changed := c.set[key]
+	if under, ok := c.under.(*Changes); ok && !changed {
+		return under.Value(key)
+	}
+	return v.value
 }
 
 // Delete removes a key, if it exists.
 func (c *Changes) Delete(key string) {
 	mustBeFree(key)
-	c.set[key] = nil
+	c.set[key] = change{}
 }
 
 func mustBeFree(key string) {
@@ -159,14 +188,18 @@ func mustBeFree(key string) {
 }
 
 // batch returns all changes, in key order.
-func (c *Changes) batch() Batch {
+func (c *Changes) batch() (Batch, error) {
 	var b Batch
 	for _, key := range slices.Sorted(maps.Keys(c.set)) {
-		if v := c.set[key]; v != nil {
+		v, err := c.set[key].bytes()
+		if err != nil {
+			return b, err
+		}
+		if v != nil {
 			b.Set = append(b.Set, Entry{Key: key, Value: v})
 		} else {
 			b.Delete = append(b.Delete, key)
 		}
 	}
-	return b
+	return b, nil
 }

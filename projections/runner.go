@@ -293,7 +293,10 @@ func (r *Runner) commit(ctx context.Context, b *batch, live bool) error {
 	if err != nil {
 		return fmt.Errorf("encode the checkpoint: %w", err)
 	}
-	changes := b.changes.batch()
+	changes, err := b.changes.batch()
+	if err != nil {
+		return fmt.Errorf("encode an entry of the view: %w", err)
+	}
 	changes.Set = append(changes.Set, Entry{Key: checkpointKey, Value: text})
 	if err := r.view.Commit(ctx, changes); err != nil {
 		return fmt.Errorf("commit the view: %w", err)

@@ -1,9 +1,11 @@
 package op
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // The stored types of events about operations in other streams.
@@ -132,13 +134,24 @@ type StoreClosed struct {
 	To string    `json:"to"` // the new store, without secrets
 }
 
-// TimeOf returns the time in an event of any type, and false if there is none.
-func TimeOf(data []byte) (time.Time, bool) {
-	var dated struct {
-		At time.Time `json:"at"`
+// TimeOf returns the time in an event of any type, and false if there is none. It stops reading there, which is usually in the header.
+func TimeOf(data []byte) (at time.Time, _ bool) {
+	dec := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true)) // Decode rejects them
+	if begin, err := dec.ReadToken(); err != nil || begin.Kind() != jsontext.KindBeginObject {
+		return at, false
 	}
-	if err := json.Unmarshal(data, &dated); err != nil {
-		return time.Time{}, false
+	for {
+		name, err := dec.ReadToken()
+		if err != nil || name.Kind() != jsontext.KindString {
+			return at, false
+		}
+		isTime := name.String() == "at"
+		value, err := dec.ReadValue()
+		if err != nil || (isTime && json.Unmarshal(value, &at) != nil) {
+			return time.Time{}, false
+		}
+		if isTime {
+			return at, !at.IsZero()
+		}
 	}
-	return dated.At, !dated.At.IsZero()
 }

@@ -66,6 +66,16 @@ func readBack[T encoder](payload []byte) (v T, ok bool) {
 	return v, err == nil && bytes.Equal(payload, again)
 }
 
+// RecordedDocument returns the document of a writ that the gate has accepted, for lists. It doesn't repeat the checks of [Parse],
+// so no decision may rest on it.
+func RecordedDocument(raw []byte) (d Document, _ error) {
+	env, err := parseEnvelope(raw, kindOp)
+	if err == nil {
+		err = json.Unmarshal(env.payload, &d, strictly)
+	}
+	return d, err
+}
+
 // parseClosely checks each rule, to report which one a payload breaks. It accepts the same payloads as readBack.
 func parseClosely[T encoder](what string, payload []byte, required []string) (T, error) {
 	var v, none T

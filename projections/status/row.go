@@ -173,8 +173,8 @@ func requestedDocument(payload []byte) (d signedop.Document, ok bool) {
 
 // readDocument keeps what lists show of the signed document. A keyless op has none.
 func (r *row) readDocument(envelope []byte) {
-	if u, err := signedop.Parse(envelope); err == nil {
-		r.describe(u.UnverifiedDocument()) // the gate has verified it
+	if d, err := signedop.RecordedDocument(envelope); err == nil {
+		r.describe(d)
 	}
 }
 

@@ -154,15 +154,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	r := begin(e.Recorded)
 	if known {
-		data, found, err := view.Get(ctx, rows+string(at))
-		switch {
-		case err != nil:
-			return err
-		case !found:
-			return errors.New("the view lacks the row of an op that it knows, rebuild the view")
-		}
-		r = row{}
-		if err := r.parse(data); err != nil || r.Corrupt != "" {
+		if r, err = readRow(ctx, view, rows+string(at)); err != nil || r.Corrupt != "" {
 			return err
 		}
 	}
@@ -185,13 +177,9 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		at = []byte(sortKeyOf(r.Began, e.Position))
 		view.Set(nonceKey, at)
 	}
-	data, err := op.Marshal(r)
-	if err != nil {
-		return err
-	}
-	view.Set(rows+string(at), data)
+	view.SetValue(rows+string(at), &r)
 	if slices.Contains(unendedStates, r.state()) {
-		view.Set(unended+string(at), data)
+		view.SetValue(unended+string(at), &r)
 	} else {
 		view.Delete(unended + string(at))
 	}
@@ -205,6 +193,22 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	indexKeep(view, &r, at)
 	indexLeftovers(view, &r, e)
 	return nil
+}
+
+func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {
+	if uncommitted, ok := view.Value(key).(*row); ok {
+		return *uncommitted, nil
+	}
+	var r row
+	data, found, err := view.Get(ctx, key)
+	switch {
+	case err != nil:
+	case !found:
+		err = errors.New("the view lacks the row of an op that it knows, rebuild the view")
+	default:
+		err = r.parse(data)
+	}
+	return r, err
 }
 
 // follow keeps the document of a request while its op can be withdrawn.
