@@ -57,7 +57,7 @@ func TestToolThatReadContainerIsRefusedItsSuccessor(t *testing.T) {
 	w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
 	w.Sim.DestroyGuest(300)
 	w.makeContainer(w.Host)
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300"); !strings.Contains(a.Status, "was shown ci (uid ") {
+	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300"); !strings.Contains(a.Status, "knows this number as ci (uid ") {
 		t.Errorf("got %+v, want a refusal with both uids", a)
 	}
 }

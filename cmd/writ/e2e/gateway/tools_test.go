@@ -222,7 +222,7 @@ func TestWithProxmoxer(t *testing.T) {
 	if _, err := in.Write([]byte("\n")); err != nil {
 		t.Fatal(err)
 	}
-	if got := next(); !strings.HasPrefix(got, "400 ") || !strings.Contains(got, "was shown target") {
+	if got := next(); !strings.HasPrefix(got, "400 ") || !strings.Contains(got, "knows this number as target") {
 		t.Errorf("a destroy of another guest: %s", got)
 	}
 	if got := next(); got != "local:iso/boot.iso" {
@@ -382,7 +382,7 @@ func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.replace911("911 a stranger's machine")
-	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "was shown target") ||
+	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "knows this number as target") ||
 		errors.Is(err, proxmox.ErrNotFound) {
 		t.Errorf("a late round with another guest at the VMID: %v", err)
 	}
