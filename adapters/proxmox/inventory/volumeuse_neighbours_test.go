@@ -3,6 +3,7 @@ package inventory_test
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
@@ -64,8 +65,11 @@ func TestRequestsIgnoreChangesToOtherGuests(t *testing.T) {
 		for name, change := range changes {
 			for n := range reads {
 				add(r, pvesim.QEMU)
-				r.Calls.After(n, func() { change(r) })
-				if got, err := prepare(); err != nil || got != want {
+				var once sync.Once
+				r.Calls.After(n, func() { once.Do(func() { change(r) }) })
+				got, err := prepare()
+				once.Do(func() {}) // if this round took fewer reads, its change must not happen in the next one
+				if err != nil || got != want {
 					t.Errorf("%s, other guest %s after %d reads: got plan %s, %v; want %s", in.Class, name, n, got, err, want)
 					break
 				}
