@@ -43,7 +43,11 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 // noticeOf returns the recipient's notice of an event, or nil.
 func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice, error) {
 	wants := func(k Kind) bool {
-		return (d.to.Program && d.to.gets(k)) || (k != GuestRecycled && k != RequestWaiting && slices.Contains(d.to.Kinds, k))
+		if d.to.Program {
+			return d.to.gets(k)
+		}
+		onlyForPrograms := k == GuestRecycled || k == RequestWaiting
+		return !onlyForPrograms && slices.Contains(d.to.Kinds, k)
 	}
 	usual, err := d.cfg.Make(ctx, e)
 	steps := []Kind{RequestWaiting, GuestRecycled, GuestKept, RequestDeclined}

@@ -27,6 +27,7 @@ func (f RowFilter) Compile(r *route.Routes) (func(nonce, name string, t Target, 
 	from, until, p := r.ParsePeriod(f.From, f.Until)
 	return func(nonce, name string, t Target, since time.Time) bool {
 		onGuest := f.Guest == "" || strings.EqualFold(f.Guest, name) || (t.Guest != nil && f.Guest == strconv.Itoa(t.Guest.VMID))
-		return onGuest && strings.HasPrefix(nonce, id) && !since.Before(from) && (until.IsZero() || since.Before(until))
+		inPeriod := !since.Before(from) && (until.IsZero() || since.Before(until))
+		return onGuest && inPeriod && strings.HasPrefix(nonce, id)
 	}, p
 }

@@ -223,7 +223,8 @@ func (w *world) judgeWillRun(g *guest) {
 	s := g.row.Status
 	byRule := g.waits() && g.row.Standing.Order == "" && !slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce })
 	demanded := w.policyAt.Before(w.predictedAt) && w.policy.Roles[operator].Allow[0].Backup != ""
-	if byRule && demanded && w.isQuiet() && !g.backedUp && !g.touched {
+	lacksBackup := byRule && demanded && !g.backedUp
+	if lacksBackup && w.isQuiet() && !g.touched {
 		w.breach("law 6, prediction", "%s lacks the backup that people demand, but its status says %s", g, s)
 	}
 	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy {
@@ -253,7 +254,7 @@ func (w *world) judgeChange(g *guest, before, now orderStatus) {
 		w.breach("law 6, outcome", "an order of %s has changed from %s to %s", g, before, now)
 	case now.Outcome == "succeeded" && exists, now.WillRun && precedes(g.goneAt, time.Now().Add(-noticing)) && w.calm > noticing:
 		w.breach("law 6, outcome", "the host disagrees with %s about %s", now, g)
-	case before.WillRun && now.isOver() && exists && w.isQuiet() && w.healthy() && !g.touched:
+	case before.WillRun && now.isOver() && exists && w.isUndisturbed(g):
 		w.breach("law 6, prediction", "no one has acted, but an order of %s has changed from %s to %s", g, before, now)
 	}
 }
@@ -268,3 +269,5 @@ func (w *world) judgePrediction(g *guest) {
 		w.breach("law 6, prediction", "no one has acted, but no status has predicted the destroy of %s: %v", g, g.statuses)
 	}
 }
+
+func (w *world) isUndisturbed(g *guest) bool { return w.isQuiet() && w.healthy() && !g.touched }

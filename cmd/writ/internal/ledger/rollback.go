@@ -79,10 +79,11 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 	}
 	if since.Policy != nil { // once the file's policy is on record, no instance starts with an older file
 		file, err := config.ReadPolicy(c.Policy.Path)
-		if who.Instance = c.Instance; err == nil {
-			_, err = engine.NewPolicyBook(store, who, clock.System{}).Enforce(ctx, file.Document, file.Source)
-		}
 		if err != nil {
+			return "", err
+		}
+		policies := engine.NewPolicyBook(store, journal.Identity{Site: who.Site, Instance: c.Instance}, clock.System{})
+		if _, err := policies.Enforce(ctx, file.Document, file.Source); err != nil {
 			return "", err
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/writ-pve/writ/domain/restore"
 )
 
-// Repeat writes into the policy file what a restore or rollback has undone: a stricter policy, and retired keys. It returns
+// RestoreVetoes writes into the policy file what a restore or rollback has undone: a stricter policy, and retired keys. It returns
 // warnings for people. The service must be stopped.
-func Repeat(path string, since restore.Comparison, now time.Time) (warnings []string, _ error) {
+func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnings []string, _ error) {
 	file := config.PolicyOrNil(path)
 	if lost := since.Policy; lost != nil && (file == nil || lost.IsUndoneBy(file.Document(), now)) {
 		var revoked []string

@@ -24,9 +24,9 @@ func lostAfter(old gate.PolicyDocument) restore.Comparison {
 	}}
 }
 
-func TestRepeatKeepsReplacedPolicyForAuditors(t *testing.T) {
+func TestRestoreVetoesKeepsReplacedPolicyForAuditors(t *testing.T) {
 	path, old := twoPeople(t)
-	_, err := Repeat(path, lostAfter(old.Document()), day(3))
+	_, err := RestoreVetoes(path, lostAfter(old.Document()), day(3))
 	must(t, err)
 	kept, _ := config.KeptPolicies(path)
 	if !slices.ContainsFunc(kept, func(version string) bool { return config.PolicyOrNil(version).Document().SameAs(old.Document()) }) {
@@ -34,7 +34,7 @@ func TestRepeatKeepsReplacedPolicyForAuditors(t *testing.T) {
 	}
 }
 
-func TestRepeatSaysThatRemovedPersonStaysRemoved(t *testing.T) {
+func TestRestoreVetoesSaysThatRemovedPersonStaysRemoved(t *testing.T) {
 	path, old := twoPeople(t)
 	since, withoutBen := lostAfter(old.Document()), old.Document()
 	withoutBen.People = maps.Clone(withoutBen.People)
@@ -43,7 +43,7 @@ func TestRepeatSaysThatRemovedPersonStaysRemoved(t *testing.T) {
 	role.MaxLifetime = "12h" // which conflicts with the lost policy, so the two aren't merged
 	withoutBen.Roles = map[string]gate.Role{"operator": role}
 	since.Policy.Known = append(since.Policy.Known, gate.Loaded{At: day(3), Serial: 2, Policy: withoutBen})
-	warnings, err := Repeat(path, since, day(4))
+	warnings, err := RestoreVetoes(path, since, day(4))
 	must(t, err)
 	if config.PolicyOrNil(path).Document().HasPerson("ben", day(4)) || !strings.Contains(strings.Join(warnings, "\n"), "revoked: ben's key") {
 		t.Errorf("got %q", warnings)

@@ -105,7 +105,7 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
-	warnings, err := policychange.Repeat(c.Policy.Path, since, a.Now())
+	warnings, err := policychange.RestoreVetoes(c.Policy.Path, since, a.Now())
 	if err != nil {
 		return err
 	}

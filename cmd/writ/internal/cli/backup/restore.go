@@ -332,7 +332,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.confirmOlderPolicy(ctx, since); err != nil {
 		return err
 	}
-	warnings, err := policychange.Repeat(r.conf.Policy.Path, since, r.Now())
+	warnings, err := policychange.RestoreVetoes(r.conf.Policy.Path, since, r.Now())
 	if err := errors.Join(err, r.listChanges(ctx, store, since)); err != nil {
 		return err
 	}

@@ -47,7 +47,8 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 	stay, obstacle := g.policy.recycleBin(), g.whyNoOrderForClicks()
 	rule, _ := everyday.Rule(g.policy.InForce().Document())
 	unknown := service == nil && !g.fresh && rule.StandingUndo
-	offers := g.asks && !obstacle.Exists() && !unknown && (hasOrder || !g.f.amends)
+	canOffer := g.asks && !obstacle.Exists() && !unknown
+	offers := canOffer && (hasOrder || !g.f.amends)
 	if g.f.emptyBin == "" && !offers {
 		switch {
 		case unknown && g.policy.Changed():
