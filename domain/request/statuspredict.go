@@ -35,7 +35,7 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 		s.WaitsFor, s.Why = NeedObstacle, in.Obstacle.String()
 	case !in.Backup.Meets(s.Backup) && g.State != bin.StateDestroying:
 		search := cmp.Or(in.Backup, new(bin.Backup))
-		s.WaitsFor, s.Why = NeedBackup, cmp.Or(search.Lacks, "it is destroyed on its day if writ finds one by then")
+		s.WaitsFor, s.Why = NeedBackup, cmp.Or(search.Lacks, "it is destroyed on its day if writ finds a backup by then")
 	case h.hasWait() && (g.Request == "" || g.State == bin.StateEntering):
 		s.WaitsFor, s.WillRun = NeedEntry, true
 	case now.Before(s.RunsAt):

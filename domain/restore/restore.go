@@ -113,7 +113,7 @@ func (c Comparison) Warnings() (all []string) {
 		all = append(all, "people retired keys after this copy was made, so the policy file revokes them again")
 	}
 	if c.Policy != nil {
-		all = append(all, "the policy changed after this copy was made, so the newer one replaces the policy file if that allows more")
+		all = append(all, "people changed the policy after this copy was made, and their restrictions stay in force")
 		if _, later := c.Policy.Merged(); len(later) > 0 {
 			all = append(all, "people have also changed this copy's policy, and the two conflict. Retired keys stay retired, but if "+
 				"the file is replaced, repeat these changes before you start the service:\n  "+strings.Join(later, "\n  "))

@@ -272,7 +272,7 @@ func (row *Operation) launched(in op.Intent, e *op.Launching) {
 	}
 }
 
-// ended words the status of an op whose attempt has ended. A row describes that attempt, even if the request leads to another one.
+// ended fills a row from the status of an op whose attempt has ended. A row describes that attempt, even if the request leads to another one.
 func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Resolved) {
 	s := request.StatusOf(request.Streams{Op: *o, Writ: row.writ}, nil, time.Time{})
 	row.Ended, row.Outcome, row.Evidence, row.writ = s.EndedAt, Unknown, text(s.Why), nil

@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
-// OpenList is Open for a command that lists. It also returns those of some flags that were given, as parameters of the same names.
+// OpenList is Open for a command that lists. It also turns each named flag that is set into a query parameter.
 func (f Flags) OpenList(cmd *cobra.Command, flags ...string) (*Client, url.Values, error) {
 	if err := console.NotEmpty(cmd, flags...); err != nil {
 		return nil, nil, err

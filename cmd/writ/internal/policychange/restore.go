@@ -34,7 +34,7 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 			warnings = append(warnings, "that policy lists keys that people have retired, so they stay revoked: "+strings.Join(revoked, ", "))
 		}
 		if c.aside != "" {
-			warnings = append(warnings, "the older policy file and its comments have moved to "+c.aside)
+			warnings = append(warnings, "the previous policy file and its comments have moved to "+c.aside)
 		}
 		return warnings, nil
 	}
