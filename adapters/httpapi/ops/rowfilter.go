@@ -25,6 +25,7 @@ func (f RowFilter) Compile(r *route.Routes) (func(nonce, name string, t Target, 
 		return nil, p
 	}
 	from, until, p := r.ParsePeriod(f.From, f.Until)
+	f.Guest = strings.TrimSpace(f.Guest)
 	return func(nonce, name string, t Target, since time.Time) bool {
 		onGuest := f.Guest == "" || strings.EqualFold(f.Guest, name) || (t.Guest != nil && f.Guest == strconv.Itoa(t.Guest.VMID))
 		inPeriod := !since.Before(from) && (until.IsZero() || since.Before(until))

@@ -67,6 +67,7 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 	id, name := string(r.Nonce[:8]), strings.ToUpper(r.Status.Name)
 	run(w, "status "+id, console.ExitInFlight, "waiting for approval")
 	for query, want := range map[string]int{
+		"guest=%20105":  1,
 		"guest=" + name: 1, "guest=106": 0, "state=waiting": 1, "state=due": 0, "state=open": 1, "state=failed": 0, "id=00000000": 0,
 	} {
 		if got := get[requests.RecycledList](w, "/v1/bin?"+query).Guests; len(got) != want {
