@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -126,8 +128,29 @@ func TestStatusNoticesProtectionRemovedOnTheHost(t *testing.T) {
 	onDiskSite(t, "before the daily check", func(s diskSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
-		s.call("PUT", onPVE1+"/config", "protection", "0")
+		s.sim.EditGuest(105, map[string]string{"protection": "0"})
 		s.wantAttention("")
+		s.wantState(bin.GuestStream(105), bin.StateKept, "in use again")
+	})
+}
+
+func TestStatusChecksProtectionOfFullBinOnceAMinute(t *testing.T) {
+	onDiskSite(t, "300 guests", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		guests, _, err := s.service.Desk.ListBin(s.t.Context(), request.Caller{Name: "status", ReadsAll: true})
+		s.must(err)
+		stranded := request.Recycled{Request: request.Request{Wait: &keeper.Wait{State: bin.StateStranded}}}
+		guests = append(guests, slices.Repeat([]request.Recycled{stranded}, 299)...)
+		began := time.Now()
+		checkAfter := func(d time.Duration) {
+			look{service: s.service, now: began.Add(d), askHost: true}.unprotected(s.t.Context(), guests)
+		}
+		checkAfter(0)
+		s.sim.EditGuest(105, map[string]string{"protection": "0"})
+		checkAfter(59 * time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
+		checkAfter(time.Minute)
 		s.wantState(bin.GuestStream(105), bin.StateKept, "in use again")
 	})
 }
