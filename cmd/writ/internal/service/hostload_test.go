@@ -50,7 +50,8 @@ func (s loadSite) inBubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	now := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		sleep(time.Until(now.Add(time.Minute))) // the ledger was made by the real clock
+		// The ledger was made by the real clock. Guests' days are rounded to seconds, so the test must not inherit its fraction.
+		sleep(time.Until(now.Add(time.Minute).Truncate(time.Second)))
 		s.tb = t
 		s.startInBubble()
 		sleep(20 * time.Second) // until the service's first checks are over
