@@ -10,7 +10,7 @@ import (
 )
 
 func TestObstaclesAreNotComparedWithEmptyStrings(t *testing.T) {
-	compared := regexp.MustCompile(`(\b(why\w*|obstacle)|\b[wW]hy\w*\([^;\n]*\)(; \w+)?) [=!]= ""`)
+	compared := regexp.MustCompile(`(\b(why\w*|obstacle|problem|blocked|lacks|refusal|failure)| fault|\b[wW]hy\w*\([^;\n]*\)(; \w+)?) [=!]= ""`)
 	// The simulator's refusals are the texts of the host's replies.
 	exempt := regexp.MustCompile(`_test\.go$|^adapters/pvesim/`)
 	for _, layer := range []string{"adapters", "cmd", "domain", "projections"} {

@@ -56,21 +56,21 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 			ID: b.VolID, Began: startTimeOf(b), Verified: b.Verification.State == "ok", Protected: q.Protect && bool(b.Protected),
 			Volumes: restorable(config, archive),
 		}
-		var fault string
+		var fault op.Obstacle
 		switch missing := missingIn(found, q.Volumes, config); {
 		case b.Verification.State != "" && !found.Verified:
-			fault = "is damaged: its verification failed"
+			fault = op.Because("is damaged: its verification failed")
 		case missing != "":
-			fault = "lacks " + missing
+			fault = op.Because("lacks " + missing)
 		case q.Verified && !found.Verified:
-			fault = "is not verified yet: only a Proxmox Backup Server does that, for example in a verify job"
+			fault = op.Because("is not verified yet: only a Proxmox Backup Server does that, for example in a verify job")
 		case q.Protect && !found.Protected:
 			fault = noRoomToProtect(b, all, storages)
 		}
-		if fault == "" {
+		if !fault.Exists() {
 			return host.Backup{Seen: found, Node: b.Node}, nil
 		}
-		lacks = cmp.Or(lacks, api.Clip(b.VolID)+" "+fault)
+		lacks = cmp.Or(lacks, api.Clip(b.VolID)+" "+fault.Text)
 	}
 	if len(unreadable) > 0 {
 		return host.Backup{}, errors.New(strings.Join(unreadable, "; "))
@@ -101,9 +101,9 @@ func candidates(all []inventory.ListedBackup, q host.BackupQuery) []inventory.Li
 // (pve-storage Storage.pm#get_max_protected_backups). An attempt's token never has that.
 const defaultMaxProtected = 5
 
-// noRoomToProtect returns why the host would refuse to protect one of a VMID's backups; empty if it wouldn't. The host writes
-// a backup's notes before it counts, so it is better not asked.
-func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, storages []inventory.Storage) string {
+// noRoomToProtect returns why the host would refuse to protect one of a VMID's backups. The host changes a backup's notes
+// before it checks its limit, so writ checks first.
+func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, storages []inventory.Storage) op.Obstacle {
 	name, _, _ := strings.Cut(b.VolID, ":")
 	limit, protected := defaultMaxProtected, 0
 	for _, s := range storages {
@@ -118,9 +118,9 @@ func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, sto
 		}
 	}
 	if limit < 0 || protected < limit {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("can't be protected: storage %s allows %d protected backups for each VMID, and this one has %d. "+
+	return op.Becausef("can't be protected: storage %s allows %d protected backups for each VMID, and this one has %d. "+
 		"Remove the protection of one, or raise the storage's max-protected-backups", name, limit, protected)
 }
 

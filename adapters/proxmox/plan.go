@@ -53,7 +53,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 		p.Obstacles = append(p.Obstacles, op.Obstacle{Text: unsettled.Error()})
 	}
 	p.Obstacles = append(p.Obstacles, h.SetupObstacles(ctx, in)...)
-	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
+	if lacks := op.Because(h.LacksIdentity(ctx, in, seen)); lacks.Exists() {
 		p.Obstacles = append(p.Obstacles, op.Obstaclef("identity", "%s", lacks))
 	}
 	if !seen.Found {

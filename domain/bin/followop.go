@@ -24,11 +24,11 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 		return record(&Destroyed{OpID: o.OpID}), true
 	case succeeded: // an older version has launched it
 		return record(&Vanished{}), true
-	case destroying && failure == "":
+	case destroying && !failure.Exists():
 		return record(g.interruption(l)), true
 	case destroying:
-		return g.endFailedDestroy(l, failure, now), true
-	case failure != "" && g.State != StateStranded:
+		return g.endFailedDestroy(l, failure.Text, now), true
+	case failure.Exists() && g.State != StateStranded:
 		return record(g.strand(l, cause, "%s", failure)), true
 	}
 	return Step{}, false
@@ -37,23 +37,23 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 // isOwnOp reports whether an op with the order's nonce is pinned to the order's document, or isn't pinned yet.
 func (g Guest) isOwnOp(o *op.Op) bool { return !o.Pinned || o.Payload == g.Order.Document }
 
-// failureOf returns why the order's op can never succeed; empty if it can, or if [Guest.expire] returns the reason.
-func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
+// failureOf returns why the order's op can never succeed. It leaves an expired order to [Guest.expire].
+func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, op.Obstacle) {
 	voided := o.State == op.StateVoided
 	expired := !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying
 	failedForGood := o.Failed != nil && (o.State == op.StateFailed || o.Failed.Kind != op.KindInterrupted)
 	triedAgain := g.InBin() && WasFencedOff(o)
 	switch {
 	case !g.isOwnOp(o):
-		return StrandedRefused, "another writ was submitted with its nonce"
+		return StrandedRefused, op.Because("another writ was submitted with its nonce")
 	case voided && expired:
-		return "", ""
+		return "", op.Obstacle{}
 	case voided:
-		return StrandedRefused, cmp.Or(o.Voided.Reason, "its request is void")
+		return StrandedRefused, op.Because(cmp.Or(o.Voided.Reason, "its request is void"))
 	case failedForGood && !triedAgain:
-		return StrandedFailed, "its operation has failed: " + o.Failed.Message
+		return StrandedFailed, op.Because("its operation has failed: " + o.Failed.Message)
 	}
-	return "", ""
+	return "", op.Obstacle{}
 }
 
 // WasFencedOff reports whether an op's request never reached the host, for example because writ crashed right before it. The

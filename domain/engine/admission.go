@@ -88,7 +88,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
 	}
-	if lock == nil && blocked == "" {
+	if lock == nil && !blocked.Exists() {
 		return e.termEnded()
 	}
 	if why := e.recovery.whyFenced(l.job.Intent()); why.Exists() && lock != nil {
@@ -97,7 +97,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		return job.TargetLocked{NotNow: why.String()}
 	}
 	l.target = lock
-	return job.TargetLocked{Blocked: blocked}
+	return job.TargetLocked{Blocked: blocked.String()}
 }
 
 func turnOf(in op.Intent) turn {

@@ -235,7 +235,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	}
 	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), inTurn)
 	if lock == nil {
-		return errors.New(cmp.Or(blocked, "an op is at work on the guest"))
+		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}
 	defer e.targets.Unlock(lock)
 	if why := e.recovery.whyFenced(in); why.Exists() {

@@ -60,15 +60,15 @@ func (t *targetLock) grant() {
 
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
-func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *targetLock, whyBlocked string) {
+func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *targetLock, whyBlocked op.Obstacle) {
 	lock, locked := l.LockBlocked(ctx, key, turn, func() {})
 	if !locked {
 		l.Unlock(lock)
-		return nil, ""
+		return nil, op.Obstacle{}
 	}
 	if why := l.whyBlocked(key); why.Exists() {
 		l.Unlock(lock)
-		return nil, why.String()
+		return nil, why
 	}
 	if !lock.joined { // all slots may be taken by shutdowns that hang
 		select {
@@ -80,13 +80,13 @@ func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *ta
 	// Checked again, as select picks any of several ready cases.
 	if ctx.Err() != nil {
 		l.Unlock(lock)
-		return nil, ""
+		return nil, op.Obstacle{}
 	}
 	if why := l.whyBlocked(key); why.Exists() {
 		l.Unlock(lock)
-		return nil, why.String()
+		return nil, why
 	}
-	return lock, ""
+	return lock, op.Obstacle{}
 }
 
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued

@@ -26,9 +26,9 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		go func() {
 			held, why := locks.Lock(t.Context(), guest, inTurn)
 			if held != nil {
-				why = "nothing: it has the target"
+				why.Text = "nothing: it has the target"
 			}
-			next <- why
+			next <- why.Text
 		}()
 		synctest.Wait()
 
@@ -64,7 +64,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 	} {
 		locks.Unblock(guest, step.ends)
 		held, why := locks.Lock(t.Context(), guest, inTurn)
-		if why != step.want {
+		if why.Text != step.want {
 			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
 		}
 		if held != nil {

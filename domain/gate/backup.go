@@ -67,7 +67,7 @@ func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts,
 			continue
 		}
 		fault := backupFault(s.backup, doc, facts.Backup, record)
-		if fault == "" {
+		if !fault.Exists() {
 			return BackupDemand{}, op.Obstacle{}
 		}
 		if !why.Exists() || s.backup.easier(least) {
@@ -79,19 +79,19 @@ func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts,
 	return least, why
 }
 
-// backupFault returns why a backup doesn't meet a demand; empty if it does.
-func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, record *op.SetAside) string {
+// backupFault returns why a backup doesn't meet a demand.
+func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, record *op.SetAside) op.Obstacle {
 	switch {
 	case demand.Backup == BackupNone:
-		return ""
+		return op.Obstacle{}
 	case b == nil:
-		return "there is none since then"
+		return op.Because("there is none since then")
 	case !time.Unix(b.Began, 0).After(record.At):
-		return b.ID + " began earlier"
+		return op.Because(b.ID + " began earlier")
 	case demand.Backup == BackupVerified && !b.Verified:
-		return b.ID + " is not verified"
+		return op.Because(b.ID + " is not verified")
 	case demand.ProtectBackup && !b.Protected:
-		return b.ID + " is not protected (protect_backup)"
+		return op.Because(b.ID + " is not protected (protect_backup)")
 	}
 	var lacks []string
 	for _, volid := range doc.Expect.Volumes {
@@ -100,9 +100,9 @@ func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, r
 		}
 	}
 	if len(lacks) > 0 {
-		return b.ID + " lacks " + strings.Join(lacks, ", ")
+		return op.Because(b.ID + " lacks " + strings.Join(lacks, ", "))
 	}
-	return ""
+	return op.Obstacle{}
 }
 
 // LacksBackup returns the backup that a guest in the recycle bin still needs before it may be destroyed, by the facts.

@@ -38,16 +38,16 @@ func OfSuspension(why error, now time.Time) Notice {
 	return OfAttention(attention.Occurrence{Entry: halted, Key: why.Error() + now.UTC().Format(time.DateOnly), Since: now})
 }
 
-// allClear returns the notice that an alarm is over. problem is its last text, or empty if that is unknown.
-func allClear(alarm string, kind attention.Kind, sent time.Time, problem string, now time.Time) Notice {
+// allClear returns the notice that an alarm is over. lastText is what the alarm said, or empty if that is unknown.
+func allClear(alarm string, kind attention.Kind, sent time.Time, lastText string, now time.Time) Notice {
 	n := Notice{
 		ID: clearMark + alarm, Kind: AlarmCleared, At: now,
 		Title:   "All clear: " + kind.Problem() + " is over",
 		Text:    "The alarm of " + Time(sent) + " no longer applies",
 		Details: map[string]string{"attention": string(kind), "alarm": alarm},
 	}
-	if problem != "" {
-		n.Text += ". It was about this: " + Plain(problem)
+	if lastText != "" {
+		n.Text += ". It was about this: " + Plain(lastText)
 	}
 	return n
 }

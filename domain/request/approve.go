@@ -119,7 +119,7 @@ func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
 	n := h.Made.Nonce
 	g, err := d.assignOrder(ctx, epoch, h)
 	if err != nil {
-		d.setProblem(n, err.Error())
+		d.setProblem(n, op.Because(err.Error()))
 	} else if g.Request == n {
 		_, _ = d.keeper.Advance(ctx, epoch, g.Stream)
 	}

@@ -24,11 +24,11 @@ type cacheEntry struct {
 
 	// The schedule.
 	checkedAt    time.Time
-	submitAt     time.Time // not earlier
-	dirty        bool      // the op may have an end that the request lacks
-	isGuestOrder bool      // the guest's stream drives the request
-	tooFewUnder  uint64    // serial of the policy by which the approvals are too few; 0: unknown
-	problem      string    // why the op could not be submitted, for readers
+	submitAt     time.Time   // not earlier
+	dirty        bool        // the op may have an end that the request lacks
+	isGuestOrder bool        // the guest's stream drives the request
+	tooFewUnder  uint64      // serial of the policy by which the approvals are too few; 0: unknown
+	problem      op.Obstacle // why the op could not be submitted, for readers
 
 	// The quota.
 	countsUntil  time.Time // if the request has ended by then
@@ -79,7 +79,7 @@ func (d *Desk) updateCache(h History) {
 	entry.hasApprovals = len(h.Approvals) > 0
 	entry.tooFewUnder = 0
 	if entry.ended {
-		entry.problem = ""
+		entry.problem = op.Obstacle{}
 	}
 }
 
@@ -107,9 +107,9 @@ func (d *Desk) cachedRequest(n op.Nonce) cacheEntry {
 }
 
 // problemOf returns why the leader could not submit a request's op. What a standby has cached is from a term that is over.
-func (d *Desk) problemOf(n op.Nonce) string {
+func (d *Desk) problemOf(n op.Nonce) op.Obstacle {
 	if !d.cfg.Engine.Leadership().Leads {
-		return ""
+		return op.Obstacle{}
 	}
 	return d.cachedRequest(n).problem
 }
@@ -161,19 +161,19 @@ func (d *Desk) markTooFewApprovals(h History, policy uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if entry := d.cache[h.Made.Nonce]; entry != nil && entry.events == h.events() {
-		entry.tooFewUnder, entry.problem = policy, ""
+		entry.tooFewUnder, entry.problem = policy, op.Obstacle{}
 	}
 }
 
 // setProblem caches why an op could not be submitted, and reports whether the reason is new. Reconcile tries again.
-func (d *Desk) setProblem(n op.Nonce, problem string) bool {
+func (d *Desk) setProblem(n op.Nonce, problem op.Obstacle) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	entry := d.cache[n]
 	if entry == nil {
-		return problem != ""
+		return problem.Exists()
 	}
-	isNew := problem != "" && problem != entry.problem
+	isNew := problem.Exists() && problem != entry.problem
 	entry.tooFewUnder, entry.problem = 0, problem
 	return isNew
 }

@@ -229,7 +229,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	}
 	if awaits, err := d.awaitsShutdown(ctx, h); awaits || err != nil {
 		d.deferSubmit(n, d.cfg.Clock.Now().Add(shutdownPollInterval))
-		d.setProblem(n, waitsForShutdown)
+		d.setProblem(n, op.Because(waitsForShutdown))
 		return h, err
 	}
 	if h.waits() {
@@ -238,7 +238,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		if found := d.findObstacles(ctx, h.Made.Document, h.Made.Plan); len(found) > 0 {
 			now := d.cfg.Clock.Now()
 			d.deferSubmit(n, now.Add(min(lastObstaclePause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
-			d.setProblem(n, "its day has come, but it can't run: "+found.String())
+			d.setProblem(n, op.Becausef("its day has come, but it can't run: %s", found))
 			return h, nil
 		}
 	}
@@ -247,10 +247,10 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	case err != nil:
 		return h, err
 	case a.Outcome == job.QueueFull, a.Outcome == job.Unavailable, a.Outcome == job.Corrupt:
-		d.setProblem(n, fmt.Sprintf("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
+		d.setProblem(n, op.Becausef("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
 		return h, nil
 	}
-	d.setProblem(n, "") // from now on, the op's record shows any problem
+	d.setProblem(n, op.Obstacle{}) // from now on, the op's record shows any problem
 	if h.Order.Expect.Run != nil {
 		d.recheckAll() // other requests may be for the same run
 	}

@@ -45,7 +45,7 @@ func (d *Desk) reconcileRequests(ctx context.Context, epoch, policy uint64) erro
 		if ctx.Err() != nil {
 			break
 		}
-		if err := d.reconcileRequest(ctx, epoch, n); err != nil && d.setProblem(n, err.Error()) {
+		if err := d.reconcileRequest(ctx, epoch, n); err != nil && d.setProblem(n, op.Because(err.Error())) {
 			errs = append(errs, fmt.Errorf("request %s: %w", n.Short(), err))
 		}
 	}
@@ -166,7 +166,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 		}
 	}
 	if err == nil {
-		d.setProblem(n, "")
+		d.setProblem(n, op.Obstacle{})
 		enteredBin := g.InBin() && g.State != bin.StateEntering
 		keeperDrives := g.State == bin.StateWaiting || enteredBin
 		d.editCacheEntry(n, func(entry *cacheEntry) { entry.isGuestOrder = own && h.Order.Target.Guest != nil && keeperDrives })

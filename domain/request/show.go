@@ -277,14 +277,14 @@ func (r *Request) addApprovals(h History, count gate.Approvals) {
 }
 
 // whyOpen returns the Why of an open request. Problem is why the leader could not submit it.
-func (r *Request) whyOpen(in *Streams, problem string, now time.Time) string {
+func (r *Request) whyOpen(in *Streams, problem op.Obstacle, now time.Time) string {
 	const retried = "The op could not start yet and is tried again: "
 	approved, s := r.Missing == "", cmp.Or(r.Status, new(Status))
 	switch {
 	case s.WaitsFor == NeedCall && !s.Blocked:
 		return awaitsCall(in.Request)
-	case problem != "":
-		return problem
+	case problem.Exists():
+		return problem.String()
 	case s.Blocked, approved && s.WaitsFor == NeedApproval:
 		return s.Why
 	case interrupted(&in.Op) && r.StandingOrder != "":

@@ -59,7 +59,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	case in.Guest.Request == h.Made.Nonce:
 		in.Obstacle, in.Backup = d.keeper.Findings(ctx, in.Guest)
 	case h.waits():
-		in.Obstacle = op.Because(d.problemOf(h.Made.Nonce))
+		in.Obstacle = d.problemOf(h.Made.Nonce)
 	}
 	return in
 }

@@ -34,7 +34,7 @@ func ReadTarget(ctx context.Context, at TargetReader, in op.Intent) (op.Observed
 	case in.Params.Archive != "" && seen.Archive == nil:
 		return op.Observed{}, refused(reasonNotThere, "params.archive", "%s: node %s has no such backup", in.Params.Archive, seen.Node)
 	}
-	if lacks := at.LacksIdentity(ctx, in, seen); lacks != "" {
+	if lacks := op.Because(at.LacksIdentity(ctx, in, seen)); lacks.Exists() {
 		return op.Observed{}, refused(reasonNoIdentity, "", "this can't be ordered: %s", lacks)
 	}
 	return seen, nil

@@ -44,7 +44,7 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 			return unavailable("the open requests are still being counted; nothing was done, so try again")
 		}
 		if err != nil { // the others can still go on
-			d.setProblem(n, err.Error())
+			d.setProblem(n, op.Because(err.Error()))
 		}
 	}
 	d.mu.Lock()

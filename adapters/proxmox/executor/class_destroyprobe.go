@@ -159,7 +159,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		reasons = append(reasons, stopped)
 	}
 	if len(reasons) > 1 {
-		return changedGuest(p, quorate, reasons, lacks.String()), nil
+		return changedGuest(p, quorate, reasons, lacks), nil
 	}
 	orphan, proof, err := p.orphanProcesses(ctx)
 	switch {
@@ -199,9 +199,9 @@ func onlyUnprotected(ctx context.Context, p *Probe, now op.Observed) (bool, erro
 }
 
 // changedGuest decides about a guest that may not be as it was announced. Lacks says which snapshots may be gone.
-func changedGuest(p *Probe, quorate bool, reasons []string, lacks string) host.Finding {
-	if lacks != "" {
-		reasons = append(reasons, lacks)
+func changedGuest(p *Probe, quorate bool, reasons []string, lacks op.Obstacle) host.Finding {
+	if lacks.Exists() {
+		reasons = append(reasons, lacks.String())
 	}
 	if inBin(p.Attempt) && p.ExitStatus != "" && quorate {
 		// The guest stays unprotected until the op has ended. So the op doesn't wait for people: it has certainly done a part.

@@ -125,7 +125,7 @@ func (j *ConditionChecker) Unprotected(ctx context.Context, name string, person 
 		return nil
 	}
 	// While an op has the guest, its fence may come to rely on this protection.
-	mayUnprotectLater := own != nil || (person && j.Protects(at) == "")
+	mayUnprotectLater := own != nil || (person && !op.Because(j.Protects(at)).Exists())
 	if !mayUnprotectLater {
 		return nil
 	}

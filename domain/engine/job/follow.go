@@ -151,8 +151,9 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			// an op on that one.
 			break
 		}
-		j.task.alarm = j.beganTooLate(in.Finding)
-		if j.task.alarm != "" {
+		late := j.beganTooLate(in.Finding)
+		j.task.alarm = late.Text
+		if late.Exists() {
 			return j.indeterminate(said + ", but " + j.task.alarm)
 		}
 		return j.record(phaseEnd, &op.Succeeded{
@@ -212,11 +213,11 @@ const (
 	maxOldClockSkew = 30 * time.Second
 )
 
-// beganTooLate returns why the task may have acted on another target than the announced one; empty if it
-// can't have, or if its start is unknown.
-func (j *Job) beganTooLate(f host.Finding) string {
+// beganTooLate returns why the task may have acted on another target than the announced one. A task whose start is unknown
+// doesn't count as late.
+func (j *Job) beganTooLate(f host.Finding) op.Obstacle {
 	if !f.IdentityUnproven || j.task.beganAt.IsZero() {
-		return ""
+		return op.Obstacle{}
 	}
 	looked, most := j.lastLook()
 	if f.Looked.After(looked) {
@@ -224,9 +225,9 @@ func (j *Job) beganTooLate(f host.Finding) string {
 	}
 	late := j.task.beganAt.Sub(looked)
 	if late <= most {
-		return ""
+		return op.Obstacle{}
 	}
-	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: "+
+	return op.Becausef("it began %s after the last look at the target, so the request was held up on its way: "+
 		"by then the name may have belonged to another target, "+
 		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second),
 		j.task.beganAt.UTC().Format(time.RFC3339))
