@@ -79,6 +79,8 @@ type Config struct {
 	Ready []Check
 	// Attention returns what needs attention; nil disables its route.
 	Attention func(ctx context.Context) []attention.Entry
+	// Simulated makes the status say that the cluster isn't real.
+	Simulated bool
 	// Audience is what op documents must name.
 	Audience string
 	// Policy returns the current policy; optional.

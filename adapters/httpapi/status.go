@@ -17,6 +17,7 @@ const statusPath = "/v1/status"
 type ServiceStatus struct {
 	OK        bool             `json:"ok" doc:"The list is empty, or only has suggestions."`
 	Partial   bool             `json:"partial,omitzero" doc:"The caller lacks the scope read. The list only has what stops all operations, and the caller's own guests."`
+	Simulated bool             `json:"simulated,omitzero" doc:"The cluster is simulated, so no operation affects a real guest."`
 	Attention []AttentionEntry `json:"attention" nullable:"false" doc:"The most urgent entry comes first."`
 }
 
@@ -44,7 +45,7 @@ func (a *API) registerStatus() {
 
 func (a *API) status(ctx context.Context, _ *struct{}) (*statusOutput, error) {
 	caller := route.CallerFrom(ctx)
-	s := ServiceStatus{OK: true, Partial: !caller.May(route.ScopeRead), Attention: []AttentionEntry{}}
+	s := ServiceStatus{OK: true, Partial: !caller.May(route.ScopeRead), Simulated: a.cfg.Simulated, Attention: []AttentionEntry{}}
 	for _, e := range a.cfg.Attention(ctx) {
 		level := e.Kind.Level()
 		isOwn := !caller.IsAgent() && slices.Contains(e.Requesters, caller.Name)

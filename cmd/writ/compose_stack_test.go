@@ -117,7 +117,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 			t.Errorf("writ %s has succeeded", command)
 		}
 	}
-	// serve checks health and the subscribers' port, and returns the log and the page.
+	// serve checks health and the subscribers' port, and returns the log, the page and the status.
 	serve := func() string {
 		url, stop := s.start("writ")
 		ask, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -134,8 +134,9 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 		subscriber, err := dialer.DialContext(t.Context(), "tcp", s.moved["0.0.0.0:7423"])
 		must(t, err)
 		must(t, subscriber.Close())
+		status, _ := s.command("writ", []string{"status"}).Output() // exits with 1 if anything needs attention
 		stop()
-		return s.log.String() + string(page)
+		return s.log.String() + string(page) + string(status)
 	}
 	must(t, os.MkdirAll(s.path("secrets/ca.crt"), 0o700)) // Docker creates it for the mount
 
@@ -143,7 +144,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	projections, stop := s.startDatabase()
 	expect(projections, "System true")
 	for range 2 {
-		expect(serve(), "SIMULATED", `id="simulated">`,
+		expect(serve(), "SIMULATED", `id="simulated">`, "</html>\nThis cluster is simulated.",
 			"http://localhost:7420/#/sign-in/", "kurrentdb://admin:"+simulated+"@localhost:7423")
 		s.mustPrepare("simulated")
 	}
@@ -167,7 +168,10 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	}), "docker compose up")
 	s.mustPrepare("guided") // even if .env loses its line
 	log := serve()
-	expect(log, `id="simulated" hidden`)
+	expect(log, `id="simulated" hidden`, "The page: ")
+	if strings.Contains(log, "</html>\nThis cluster is simulated.") {
+		t.Error("the status calls the real host simulated")
+	}
 	if password == simulated || strings.Contains(log, password) || strings.Contains(log, "SIMULATED") {
 		t.Errorf("the real host's password is in a log, or the host is simulated:\n%s", log)
 	}

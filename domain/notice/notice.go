@@ -117,6 +117,8 @@ type Recipient struct {
 	People []string
 	// Program: it gets each notice of a batch, at once.
 	Program bool
+	// Simulated marks each notice, so that its reader doesn't fear for a real guest.
+	Simulated bool
 }
 
 func (r Recipient) gets(k Kind) bool {
@@ -144,6 +146,9 @@ func (r Recipient) Send(ctx context.Context, n Notice, page string) error {
 		n.Link = page + "/#/" + n.view
 	}
 	n.Title, n.Text = PlainTimes(n.Title), PlainTimes(n.Text)
+	if r.Simulated {
+		n.Title = "Simulated: " + n.Title
+	}
 	n.ID, n.Details = plainID(n.ID), maps.Clone(n.Details)
 	for name, value := range n.Details {
 		n.Details[name] = strings.TrimSuffix(value, ellipsis)

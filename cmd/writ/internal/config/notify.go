@@ -1,7 +1,6 @@
 package config
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -145,10 +144,9 @@ func (c *Config) Recipients(now func() time.Time) ([]notice.Recipient, error) {
 			return nil, fmt.Errorf("notify: %s: %w", n.Name, err)
 		}
 		for i, t := range targets {
-			if c.Host.Simulated {
-				t = simulatedTarget{t}
+			r := notice.Recipient{
+				Name: n.Name, Target: t, Kinds: n.Of, People: n.People, Program: n.Type == "webhook", Simulated: c.Host.Simulated,
 			}
-			r := notice.Recipient{Name: n.Name, Target: t, Kinds: n.Of, People: n.People, Program: n.Type == "webhook"}
 			if i > 0 { // a mailbox that is full delays no other
 				r.Name, r.Follows = n.Name+"/"+n.Mail.To[i], n.Name
 			}
@@ -158,14 +156,6 @@ func (c *Config) Recipients(now func() time.Time) ([]notice.Recipient, error) {
 		}
 	}
 	return all, nil
-}
-
-// A simulatedTarget marks each notice, so that its reader doesn't fear for a real guest.
-type simulatedTarget struct{ notice.Target }
-
-func (t simulatedTarget) Send(ctx context.Context, n notice.Notice) error {
-	n.Title = "Simulated: " + n.Title
-	return t.Target.Send(ctx, n)
 }
 
 // collects reports whether it is a collector.

@@ -79,7 +79,8 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		}
 		args = slices.Insert(args, at+1, "--start=docker compose up -d --wait --force-recreate writ\n# "+inviteHint)
 	}
-	if s.kind == simulated {
+	saysSoItself := slices.Equal(args, []string{"status"})
+	if s.kind == simulated && !saysSoItself {
 		s.Say("This cluster is simulated.")
 	}
 	return s.run(ctx, s.Out, args...)

@@ -25,8 +25,9 @@ import (
 
 // A status is the output of writ status.
 type status struct {
-	OK       bool     `json:"ok"` // there is no problem
-	Problems []string `json:"problems"`
+	OK        bool     `json:"ok"` // there is no problem
+	Problems  []string `json:"problems"`
+	Simulated bool     `json:"simulated,omitempty"`
 	// Partial means that the caller may only see their own requests, and not every problem.
 	Partial bool   `json:"partial,omitempty"`
 	Person  string `json:"person,omitempty"` // empty if the service doesn't know the caller's
@@ -151,6 +152,7 @@ func (s *status) problem(format string, args ...any) {
 
 func (s *status) addAttention(said httpapi.ServiceStatus, err error) {
 	s.Attention, s.Partial = append([]httpapi.AttentionEntry{}, said.Attention...), said.Partial
+	s.Simulated = said.Simulated
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
 		s.problem("The service is older than this program, so its problems are unknown. Upgrade and restart it")
 	} else if err != nil {
@@ -208,6 +210,9 @@ const (
 )
 
 func (s *status) text(w io.Writer) {
+	if s.Simulated {
+		fmt.Fprintln(w, "This cluster is simulated.")
+	}
 	switch {
 	case !s.OK:
 		fmt.Fprintf(w, "%s attention:\n", console.Count(len(s.Problems), "thing needs", "things need"))
