@@ -162,7 +162,8 @@ services:
       WRIT_SERVE_PROXMOX_LISTEN: 0.0.0.0:8006
       WRIT_SERVE_PROXMOX_PLAIN: "true" # the gateway, too
       WRIT_HOST_PROXMOX_WEB_URL: ${GATEWAY_URL:-http://localhost:8007}
-    volumes: ["home:/var/lib/writ"]
+    # The marker shows the service prepare that this installation exists, even if .env has lost its profile.
+    volumes: ["home:/var/lib/writ", "home-marker:/var/lib/marker"]
 
   # --- profile database: a single node ----------------------------------------------------
 
@@ -187,7 +188,8 @@ services:
     volumes:
       - {type: bind, source: ., target: /mnt/clone, read_only: true}
       - ./secrets:/mnt/secrets
-      # Never add another profile's volume: docker compose down --volumes would delete it.
+      # Never add another profile's data: docker compose down --volumes would delete it.
+      - home-marker:/mnt/home-marker:ro
       - writ:/mnt/writ:ro
       - eventstore-data:/mnt/eventstore-data:ro
       - simulator:/mnt/simulator
@@ -459,6 +461,7 @@ networks:
 
 volumes:
   home: {}
+  home-marker: {}
   eventstore-data: {}
   eventstore-log: {}
   node1-data: {}

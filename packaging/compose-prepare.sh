@@ -30,7 +30,7 @@ esac
 
 # Any trace of an installation rules the simulator out, whatever .env says.
 found=
-for name in clone/writ.env clone/shell.token secrets/.gitignore secrets/*; do # the profile home leaves shell.token
+for name in clone/writ.env secrets/.gitignore secrets/*; do
   if is_file "$name"; then found="./${name#clone/}"; fi
 done
 if [ -L clone/secrets ]; then found=./secrets; fi
@@ -42,6 +42,9 @@ if [ -d generated-secrets/guided ]; then
   kind=guided found='the volume generated-secrets'
 elif [ -n "$found" ]; then
   kind=manual
+elif in_use home-marker || is_file clone/shell.token; then
+  fail 'The volume home-marker or the file shell.token shows an installation of the profile home, so no new stack is made.' \
+    'To use that installation, run: echo COMPOSE_PROFILES=home >>.env'
 elif [ $kind = simulated ] && { in_use simulator || in_use simulator-data; }; then
   found='the volumes simulator and simulator-data'
 fi

@@ -65,7 +65,7 @@ func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
 	for _, trace := range []string{
-		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml", "shell.token",
+		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml",
 		"secrets/ca.crt", "volumes/eventstore-data/writer.chk", "volumes/generated-secrets/guided/ca.crt",
 		"volumes/simulator/writ.yaml", "volumes/simulator-data/writer.chk",
 	} {
@@ -76,6 +76,31 @@ func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 			t.Errorf("with %s: got %v, want a missing secret\n%s", trace, err, said)
 		}
 	}
+}
+
+func TestComposeHomeInstallationNeverBecomesSimulator(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	refuses := func(s *stage) {
+		t.Helper()
+		if said, err := s.prepare(); err == nil || !strings.Contains(said, "COMPOSE_PROFILES=home") {
+			t.Errorf("got %v, want advice to select the profile home\n%s", err, said)
+		}
+	}
+	s := newClone(t)
+	must(t, os.WriteFile(s.path("shell.token"), nil, 0o600))
+	refuses(s)
+
+	// Docker fills an empty volume with what the image has at its place.
+	s = newClone(t)
+	_, inImage, _ := strings.Cut(read(t, filepath.Join(repository, "Dockerfile")), "RUN mkdir -p /out")
+	inImage, _, _ = strings.Cut(inImage, "\n")
+	marker := s.here(s.file.Services["writ-home"]).Replace("/var" + inImage)
+	if !strings.HasPrefix(marker, s.dir) {
+		t.Fatalf("no volume of writ-home covers %s", marker)
+	}
+	must(t, os.Mkdir(marker, 0o700))
+	refuses(s)
 }
 
 func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
