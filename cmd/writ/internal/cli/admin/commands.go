@@ -3,8 +3,11 @@
 package admin
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -45,10 +48,23 @@ func newPolicyCmd(a *app) *cobra.Command {
 		Short: "Work with policy files",
 	}
 	cmd.AddCommand(&cobra.Command{
-		Use:   "check FILE",
+		Use:   "check [FILE]",
 		Short: "Check a policy file and show who may do what",
-		Args:  console.OneArg("the policy file"),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.policyCheck(cmd.Context(), args[0]) },
+		Long:  "Checks a policy file, and shows who may do what. The default is the file that the configuration names.",
+		Args:  cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				c, err := config.Load(config.DefaultPath(), os.Environ())
+				if err != nil {
+					return console.Usagef("name the policy file, because the configuration can't be read: %v", err)
+				}
+				args = []string{c.Policy.Path}
+			}
+			if err := console.OneArg("the policy file")(cmd, args); err != nil {
+				return err
+			}
+			return a.policyCheck(cmd.Context(), args[0])
+		},
 	})
 	return cmd
 }
