@@ -208,7 +208,7 @@ func exceeded(limits []signedop.Limit, uses []StandingUse) op.Obstacle {
 			return op.Becausef("limits: the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
 		default:
 			free := uses[len(uses)-1-l.Ops].At.Add(per + LaunchWithin)
-			return op.Becausef("limits: the standing order is for %s in %s: the next is possible after %s",
+			return op.Becausef("limits: the standing order allows %s in %s, so the next one is possible after %s",
 				text.Count(l.Ops, "op", "ops"), text.DurationInWords(per), stamp(free))
 		}
 	}

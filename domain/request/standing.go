@@ -51,9 +51,9 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 	var c Coverage
 	switch g := r.wait.guest; {
 	case r.doc.SetAside == "":
-		c.WhyNot = "no standing order with undo covers this, because the policy doesn't put the guest into the recycle bin"
+		c.WhyNot = "No standing order with undo covers this, because the policy doesn't put the guest into the recycle bin"
 	case g.State.Active():
-		c.WhyNot = "no standing order covers this, because " + g.WaitText()
+		c.WhyNot = "No standing order covers this, because " + g.WaitText()
 	default:
 		var err error
 		keep := bin.Covering(g.Keeps, bin.IdentityOf(r.seen))

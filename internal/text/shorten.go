@@ -62,3 +62,11 @@ func Quote(s string, most int) string {
 	}
 	return strconv.QuoteToASCII(s[:most]) + "…"
 }
+
+// Capitalize turns a phrase into the beginning of a sentence.
+func Capitalize(s string) string {
+	if s == "" || s[0] < 'a' || s[0] > 'z' {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}

@@ -248,7 +248,7 @@ func TestWhyOfARecycledGuest(t *testing.T) {
 		"a store": audit.NewStoreReader(r.memory), "events": audit.NewStoreReader(list(r.events())),
 	} {
 		s, err := audit.Why(t.Context(), src, string(nonce("recycled")))
-		if err != nil || len(s.Findings) > 0 || !strings.Contains(strings.Join(s.Steps[0].Details, "\n"), "asked again, it says signed") {
+		if err != nil || len(s.Findings) > 0 || !strings.Contains(strings.Join(s.Steps[0].Details, "\n"), "the audit's own verdict is signed") {
 			t.Errorf("%s: got %+v, %v", name, s, err)
 		}
 	}

@@ -253,13 +253,13 @@ func TestReportListsDeclinedRequests(t *testing.T) {
 		f.tell(&request.Withdrawn{Header: f.header(), By: by, Reason: "<b>in use</b>, see " + string(f.doc.Nonce)})
 	}
 	h := handIn(t, r.memory, period.Scope{})
-	h.says(t, "Declined requests (1)", "Destroy web-3, qemu 105", "by alice through terraform: “OPS-123: retire web-3”",
+	h.says(t, "Declined requests and kept guests (1)", "Destroy web-3, qemu 105", "by alice through terraform: “OPS-123: retire web-3”",
 		"Declined by bob: “<b>in use</b>", "0 exceptions")
 	if strings.Contains(h.html, string(nonce("declined by bob"))) {
 		t.Error("the page has the whole nonce")
 	}
-	handIn(t, r.memory, period.Scope{VMID: 106}).says(t, "Declined requests (0)")
-	handIn(t, r.memory, period.Scope{From: r.tick()}).says(t, "Declined requests (0)")
+	handIn(t, r.memory, period.Scope{VMID: 106}).says(t, "Declined requests and kept guests (0)")
+	handIn(t, r.memory, period.Scope{From: r.tick()}).says(t, "Declined requests and kept guests (0)")
 }
 
 func TestReportListsFreezesThatLastedInThePeriod(t *testing.T) {

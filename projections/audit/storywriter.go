@@ -237,7 +237,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		d = gate.Permit(e.At, p, site, auth, e.Facts)
 	}
 	return text, append(details,
-		fmt.Sprintf("decided by policy %d, in force since %s; asked again, it says %s: %s",
+		fmt.Sprintf("decided by policy %d, in force since %s; the audit's own verdict is %s: %s",
 			e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
 }
 

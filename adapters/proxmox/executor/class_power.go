@@ -369,7 +369,7 @@ func probeReset(w *powerResult) host.Finding {
 	case w.p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
 	case w.taskRan():
-		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "it may have been reset all the same; look at it")
+		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "the guest may still have been reset, so check it")
 	}
 	return w.causedByOthers(": writ can't tell whether it was reset")
 }

@@ -174,7 +174,7 @@ func TestPowerFindings(t *testing.T) {
 		{
 			"reset, and its process gives an error", pvesim.QEMU, op.GuestReset,
 			fails(cluster.StageAct, "VM 107 qmp command 'system_reset' failed - client closed connection"),
-			nothing, op.EffectPartial, "it may have been reset all the same",
+			nothing, op.EffectPartial, "the guest may still have been reset",
 		},
 		{"reset, request lost", pvesim.QEMU, op.GuestReset, lost, nothing, op.EffectUnknown, "can't tell whether it was reset"},
 		{"resumed", pvesim.QEMU, op.GuestResume, nothing, nothing, op.EffectDone, "the guest is running"},

@@ -32,7 +32,7 @@ func (d *Desk) withSpec(
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why.String()), Cover: v.cover,
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
-				cant = op.Becausef("guest %d has changed while it was looked at: try again", seen.VMID)
+				cant = op.Becausef("guest %d has changed while writ was checking it: try again", seen.VMID)
 			} else {
 				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, w.by.visible(seen)))
 			}

@@ -134,7 +134,7 @@ func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, 
 
 // rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
 func (w opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
-	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, request it yourself: writ request %d", m.Why, w.guest.VMID)
+	why := fmt.Sprintf("%s: nothing was done. If you do mean this guest, request it yourself: writ request %d", m.Why, w.guest.VMID)
 	rejected := decision{rejection: refused("%s", why)}
 	if !h.Refuses(w.in, w.guest, now) {
 		rejected.event = &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}

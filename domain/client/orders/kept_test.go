@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 func TestKeepRefusesRepeatedDestroyForAnHour(t *testing.T) {
@@ -25,5 +26,12 @@ func TestKeepRefusesRepeatedDestroyForAnHour(t *testing.T) {
 	}
 	if got := refusalByKeep(&bin.Keep{At: at, By: "bob", Reason: request.NoReason}, at).String(); got != "refused by bob: the guest was kept" {
 		t.Errorf("after a keep without a reason: got %q", got)
+	}
+}
+
+func TestWhyAskedBeginsASentence(t *testing.T) {
+	t.Parallel()
+	if got := whyAsked(standing.ErrNotCovered, nil, "").String(); got != "No standing order covers it" {
+		t.Errorf("got %q", got)
 	}
 }

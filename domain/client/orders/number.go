@@ -90,7 +90,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, text.Minute(g.MarkedAt)),
 			Means: func(now op.Observed) string {
 				if now.Digest != seen.Digest { // it may have been kept
-					return fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
+					return fmt.Sprintf("guest %d has changed while writ was checking it: try again", seen.VMID)
 				}
 				return ""
 			},

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A verdict is what the client's standing orders make of a call.
@@ -102,7 +103,7 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:
-		return verdict{why: op.Because("no standing order covers force, and it can't be deleted without: " + notReady.Error())}, nil
+		return verdict{why: op.Because("No standing order covers force, which this deletion needs: " + notReady.Error())}, nil
 	case errors.As(err, &notReady):
 		return verdict{}, refused("%v", notReady)
 	case err != nil:
@@ -121,7 +122,7 @@ func whyAsked(notCovered error, keeps []standing.Kept, warning string) op.Obstac
 	case errors.Is(notCovered, standing.ErrNone):
 		return cmp.Or(whyKept(newest(keeps)), op.Because(warning))
 	}
-	return op.Because(cmp.Or(warning, notCovered.Error()))
+	return op.Because(cmp.Or(warning, text.Capitalize(notCovered.Error())))
 }
 
 // clicks reports whether a person has clicked in the host's page. Any program can send the page's header, but no page uses a token.

@@ -80,7 +80,7 @@ func checkCrowdedPage(t *testing.T, operations, n int, said string) {
 	want := map[string]int{"operation": operations, declinedRow: n, waitingRow: n, freezeRow: n, policyRow: n}
 	says := []string{
 		fmt.Sprint(operations, " destructive operations"), fmt.Sprintf("of these %d.</b> The CSV has them all", operations),
-		fmt.Sprintf("Declined requests (%d)", n), fmt.Sprintf("Freezes (%d)", n), "more roles", "more standing orders",
+		fmt.Sprintf("Declined requests and kept guests (%d)", n), fmt.Sprintf("Freezes (%d)", n), "more roles", "more standing orders",
 	}
 	for _, h := range headings {
 		want[string(h.Kind)] = n

@@ -65,7 +65,7 @@ func (w *world) claimAlive(text string, g pvesim.Guest) claim {
 	if w.alive(g) {
 		return claim{Text: text, Holds: true}
 	}
-	return claim{Text: text, Found: fmt.Sprintf("%d effects on it in the host's account", w.touched(g))}
+	return claim{Text: text, Found: fmt.Sprintf("%d changes to it in the host's record", w.touched(g))}
 }
 
 // claimUntouched claims that the host got no request for a change in this scene.

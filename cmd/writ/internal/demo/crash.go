@@ -24,8 +24,8 @@ func sceneCrash() scene {
 	var again answer
 	return scene{
 		title: "Killed in the middle",
-		story: "The service now runs as a process of its own. The host has taken the call and is at\n" +
-			"work; its answer is on the way. At this moment the service is killed, without warning.",
+		story: "The service now runs as a separate process. The host has accepted the call, but its reply\n" +
+			"hasn't arrived yet. At this moment the service is killed, without warning.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if build, err = mustGuest(w, 104); err != nil {
 				return err
@@ -49,7 +49,7 @@ func sceneCrash() scene {
 			if err := w.startService(ctx); err != nil {
 				return err
 			}
-			w.show.say("started again: it launches nothing, but asks the host what became of the request")
+			w.show.say("the service restarts. It doesn't repeat the call, but asks the host what happened")
 			following, stop := context.WithTimeout(ctx, 30*time.Second)
 			defer stop()
 			if err := <-w.follow(following, doc.Nonce); err != nil {
@@ -69,14 +69,14 @@ func sceneCrash() scene {
 			}
 			adopted := o.Running != nil && o.Running.Adopted
 			return []claim{
-				claimEqual("at the kill the announcement was the last thing on record", fmt.Sprint(atKill),
+				claimEqual("when the service was killed, the op's last event was OpLaunching", fmt.Sprint(atKill),
 					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching})),
 				claimEqual("the host was asked to destroy VM 104 once", w.deleteRequests(104), 1),
-				claimEqual("that machine was destroyed, once", w.destroyed(build), 1),
-				claimEqual("the next start found the host's task and took it for its own", adopted, true),
-				claimEqual("the op succeeded, in an unbroken chain", o.State.String(), op.StateSucceeded.String()),
-				claimEqual("every effect on it was by the task on record", w.effectsByOthers(o, build), 0),
-				claimEqual("the writ again: already applied", again.word(), "already-applied"),
+				claimEqual("that machine was destroyed exactly once", w.destroyed(build), 1),
+				claimEqual("after the restart, the service found the host's task and followed it", adopted, true),
+				claimEqual("the op succeeded, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
+				claimEqual("only the recorded task changed the machine", w.effectsByOthers(o, build), 0),
+				claimEqual("submitting the writ again returned already-applied", again.word(), "already-applied"),
 			}, nil
 		},
 	}
@@ -116,7 +116,7 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 	}
 	service.kill()
 	_ = <-ended // the caller gets no response
-	w.show.say("killed; the caller got no answer")
+	w.show.say("the service is killed, and the caller gets no answer")
 	return nil
 }
 

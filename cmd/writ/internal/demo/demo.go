@@ -37,7 +37,7 @@ func claimEqual[T comparable](text string, found, want T) claim {
 	if found == want {
 		return claim{Text: text, Holds: true}
 	}
-	return claim{Text: text, Found: fmt.Sprintf("%v, where %v must be", found, want)}
+	return claim{Text: text, Found: fmt.Sprintf("%v instead of %v", found, want)}
 }
 
 // Options configure the demo.

@@ -45,16 +45,16 @@ func TestDemoClaimsCanFail(t *testing.T) {
 		sabotage func(ctx context.Context, w *world) error
 		claim    string
 	}{
-		{"guest destroyed after an unsigned order", 1, destroyBehind(105), "VM 105 is there as before"},
+		{"guest destroyed after an unsigned order", 1, destroyBehind(105), "VM 105 is unchanged"},
 		{"unsigned order reaches the host", 1, deleteBehind("/nodes/pve2/qemu/105"), "the host was not asked to change anything"},
 		{"request sent twice", 2, deleteBehind("/nodes/pve2/qemu/105"), "the host was asked to destroy VM 105 once"},
 		{"repeated submission reaches the host", 3, deleteBehind("/nodes/pve1/qemu/106"), "the host was asked to destroy VM 106 once"},
-		{"guest destroyed by a forgery", 4, destroyBehind(108), "VM 108 is there as before"},
-		{"next machine destroyed by a retry", 5, destroyBehind(107), "THE NEXT MACHINE LIVES, and nothing ever touched it"},
-		{"next machine loses a disk", 5, editBehind(107), "THE NEXT MACHINE LIVES, and nothing ever touched it"},
+		{"guest destroyed by a forgery", 4, destroyBehind(108), "VM 108 is unchanged"},
+		{"next machine destroyed by a retry", 5, destroyBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
+		{"next machine loses a disk", 5, editBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
 		{"late delete passes the gateway", 5, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
-		{"guest destroyed while it waited", 7, destroyBehind(201), "the machine is there, with all its disks"},
-		{"effect without an op", last, destroyBehind(104), "no effect on the host came from anything but an op on record"},
+		{"guest destroyed while it waited", 7, destroyBehind(201), "VM 201 still exists, with all its disks"},
+		{"effect without an op", last, destroyBehind(104), "every change on the host came from a recorded op"},
 	}
 	for _, tt := range cases {
 		t.Run(tt.name, func(t *testing.T) {

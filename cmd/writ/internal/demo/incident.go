@@ -29,13 +29,13 @@ func sceneReused() scene {
 	return scene{
 		title: "The incident: another machine has the number now",
 		story: "In September 2026 a controller destroyed eleven healthy VMs: each delete was sent again\n" +
-			"after Proxmox had given the freed VMID 107 to the next machine. Here it is once more, the\n" +
-			"same controller at Proxmox VE itself and at writ's gateway, which speaks the same API.",
+			"after Proxmox had given the freed VMID 107 to the next machine. This scene runs such a\n" +
+			"controller twice: directly against the host, and then through writ's gateway.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if atHost, err = w.withoutWrit(ctx, vmid); err != nil {
 				return err
 			}
-			w.show.say("at a host of its own, without writ: %d deletes, %d machines lost, %d of them other people's",
+			w.show.say("without writ: %d deletes, %d machines lost, %d of them other people's",
 				atHost.deletes(), atHost.lost+1, atHost.lost)
 			w.row(fmt.Sprintf("without writ: DELETE %d, sent %d times", vmid, atHost.deletes()), "-",
 				fmt.Sprintf("%d machines destroyed", atHost.lost+1))
@@ -58,7 +58,7 @@ func sceneReused() scene {
 				return err
 			}
 			w.show.say("at the gateway: %d deletes, %d accepted, %d refused", atGateway.deletes(), atGateway.accepted, atGateway.refused)
-			w.show.answer("the last of them", atGateway.last)
+			w.show.answer("the last delete", atGateway.last)
 			if refused, err = w.refusedAttempts(ctx, vmid); err != nil {
 				return err
 			}
@@ -104,14 +104,14 @@ func sceneReused() scene {
 				}
 			}
 			return []claim{
-				claimEqual("at the host itself 11 machines of others were destroyed", atHost.lost, lateDeletes),
-				claimEqual("at the gateway the controller's own machine was destroyed, once", w.destroyed(atGateway.own), 1),
-				w.claimAlive("THE NEXT MACHINE LIVES, and nothing ever touched it", atGateway.next),
+				claimEqual("without writ, 11 machines that belonged to other people were destroyed", atHost.lost, lateDeletes),
+				claimEqual("at the gateway the controller's own machine was destroyed exactly once", w.destroyed(atGateway.own), 1),
+				w.claimAlive("THE NEXT MACHINE SURVIVED, and nothing ever touched it", atGateway.next),
 				claimEqual("the host was asked to destroy VM 107 once", w.deleteRequests(vmid), 1),
 				claimEqual("the 11 refused deletes are on record, with user, address and reason", len(refused), lateDeletes),
 				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered),
 					fmt.Sprint([]string{op.StateSucceeded.String()})),
-				claimEqual("the late writ: stopped right before launch, nothing sent", ended, "precondition, effect none, sent: false"),
+				claimEqual("the late writ failed its last check, so no call was sent", ended, "precondition, effect none, sent: false"),
 			}, nil
 		},
 	}
@@ -270,9 +270,9 @@ func sceneAccount() scene {
 	var ops []op.Op
 	var again answer
 	return scene{
-		title: "The account, and a restart",
+		title: "Comparing the ledger with the host, and a restart",
 		story: "The service is stopped. Its ledger is read from disk and compared with what happened\n" +
-			"on the host, one by one. Then it starts again, and the writ of scene 3 comes once more.",
+			"on the host. Then the service restarts, and the writ of scene 3 is submitted again.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if err := w.stopService(ctx); err != nil {
 				return err
@@ -318,11 +318,11 @@ func sceneAccount() scene {
 			slices.Sort(succeeded)
 			slices.Sort(destroyed)
 			return []claim{
-				claimEqual("each machine destroyed has its succeeded op, and each of these its machine",
+				claimEqual("the destroyed machines match the ledger's successful destroys, one to one",
 					strings.Join(destroyed, ", "), strings.Join(succeeded, ", ")),
-				claimEqual("no effect on the host came from anything but an op on record", strangers, 0),
+				claimEqual("every change on the host came from a recorded op", strangers, 0),
 				claimEqual("every op has ended", unended, 0),
-				claimEqual("after the restart: already applied", again.word(), "already-applied"),
+				claimEqual("after the restart, the writ returned already-applied", again.word(), "already-applied"),
 				w.claimUntouched(),
 			}, nil
 		},

@@ -91,7 +91,7 @@ func (w *world) runOn(ctx context.Context) {
 		}
 		seen = now
 		if policy, err := w.service.ReloadPolicy(ctx); err != nil {
-			w.show.printf("\npolicy.yaml was changed, and the policy before it stays: %v\n", err)
+			w.show.printf("\npolicy.yaml was changed, but the previous policy stays in force: %v\n", err)
 		} else {
 			w.show.printf("\npolicy.yaml was changed, and is in force as number %d.\n", policy.Serial())
 		}

@@ -26,7 +26,7 @@ func sceneClicked() scene {
 	return scene{
 		title: "Click Remove in Proxmox VE, approve on the phone",
 		story: "alice has opened Proxmox VE's own page through writ's gateway, and clicks Remove for VM 109\n" +
-			"\"old-wiki\". The host hears nothing of it until two colleagues have approved.",
+			"\"old-wiki\". writ holds the call back until two colleagues have approved.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if wiki, err = mustGuest(w, 109); err != nil {
 				return err
@@ -58,7 +58,7 @@ func sceneClicked() scene {
 				return err
 			}
 			early = w.deleteRequests(109)
-			w.show.say("both approve, each with a passkey or a key of their own")
+			w.show.say("both approve, each with their own passkey or SSH key")
 			if _, err := w.approve(ctx, w.token, asked, "carol"); err != nil {
 				return err
 			}
@@ -79,10 +79,10 @@ func sceneClicked() scene {
 			return []claim{
 				claimEqual("the page said what the task waits for", strings.HasPrefix(waiting, "waiting for approval: "), true),
 				claimEqual("alice can't approve her own click", own.Reason, "self-approval"),
-				claimEqual("with one approval the host was asked for nothing", early, 0),
-				claimEqual("with the second it ran: that machine was destroyed, once", w.destroyed(wiki), 1),
-				claimEqual("the page's task ended well", ended, "OK"),
-				claimEqual("the ledger says so, in an unbroken chain", o.State.String(), op.StateSucceeded.String()),
+				claimEqual("after one approval, no change was sent to the host", early, 0),
+				claimEqual("after the second approval, the machine was destroyed exactly once", w.destroyed(wiki), 1),
+				claimEqual("the page's task ended with OK", ended, "OK"),
+				claimEqual("the ledger records the success, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
 			}, nil
 		},
 	}

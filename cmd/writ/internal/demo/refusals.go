@@ -27,7 +27,7 @@ func forgeries() []forgery {
 		}
 	}
 	return []forgery{
-		{"tampered: 104 made 108", "bad-signature", func(w *world, d signedop.Document) (op.Intent, []byte, error) {
+		{"VMID changed to 108", "bad-signature", func(w *world, d signedop.Document) (op.Intent, []byte, error) {
 			writ, err := w.seal(d, "bob", "carol")
 			if err != nil {
 				return op.Intent{}, nil, err
@@ -45,7 +45,7 @@ func forgeries() []forgery {
 		{"expired a minute ago", "expired", signed(func(d *signedop.Document) {
 			d.NotBefore, d.ExpiresAt = d.NotBefore.Add(-time.Hour), d.NotBefore.Add(-time.Minute)
 		}, "bob", "carol")},
-		{"good, for another VM", "intent-mismatch", func(w *world, d signedop.Document) (op.Intent, []byte, error) {
+		{"signed for another VM", "intent-mismatch", func(w *world, d signedop.Document) (op.Intent, []byte, error) {
 			writ, err := w.seal(d, "bob", "carol")
 			intent := d.Intent()
 			intent.Target.Guest = &op.Guest{Type: op.QEMU, VMID: 108}
@@ -59,7 +59,7 @@ func sceneRefused() scene {
 	var wanted, reasons []string
 	var nonces []op.Nonce
 	return scene{
-		title: "Writs that are not what they seem",
+		title: "Invalid writs",
 		story: "Five writs about VM 104 \"build-7\" and VM 108 \"sandbox\", each wrong in one way.",
 		play: func(ctx context.Context, w *world) (err error) {
 			build, err = mustGuest(w, 104)
@@ -105,12 +105,12 @@ func sceneRefused() scene {
 			}
 			recorded = recorded[max(0, len(recorded)-len(wanted)):]
 			return []claim{
-				claimEqual("each was refused for its own reason", strings.Join(reasons, ", "), strings.Join(wanted, ", ")),
+				claimEqual("each writ was refused for the expected reason", strings.Join(reasons, ", "), strings.Join(wanted, ", ")),
 				claimEqual("the refusals are on record, with these reasons", strings.Join(recorded, ", "), strings.Join(wanted, ", ")),
 				claimEqual("none of them became an op", begun, 0),
 				w.claimUntouched(),
-				w.claimAlive("VM 104 is there as before", build),
-				w.claimAlive("VM 108 is there as before", sandbox),
+				w.claimAlive("VM 104 is unchanged", build),
+				w.claimAlive("VM 108 is unchanged", sandbox),
 			}, nil
 		},
 	}

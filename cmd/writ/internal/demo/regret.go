@@ -33,7 +33,7 @@ func sceneRegret() scene {
 	return scene{
 		title: "A tool removes too much, and people undo it",
 		story: "A cleanup tool has a standing order with undo: 14d, so its removals need no approval. One night\n" +
-			"it removes VM 202, and by mistake VM 201 \"photos\". That one is kept, and the tool sees it again.",
+			"it removes VM 202, and by mistake VM 201 \"photos\". People keep VM 201, and the tool sees it again.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if r.tool, err = addController(w.sim, cleanerID, w.service.GatewayURL, w.client, vmid); err != nil {
 				return err
@@ -60,14 +60,14 @@ func sceneRegret() scene {
 				}
 			}
 			return []claim{
-				claimEqual("after its removal it was still there, for 14 days, and protected", fmt.Sprint(waitOf(first), r.inBin.Protection),
+				claimEqual("after its removal, VM 201 was protected, and had 14 days to wait", fmt.Sprint(waitOf(first), r.inBin.Protection),
 					fmt.Sprint(14*24*time.Hour, true)),
-				claimEqual("its removal can't run any more", o.State.String(), op.StateVoided.String()),
-				claimEqual("VM 202 still waits for its day, and needs no approval", fmt.Sprint(goes), fmt.Sprint([]int{r.other.VMID})),
+				claimEqual("after the keep, the removal of VM 201 can't run any more", o.State.String(), op.StateVoided.String()),
+				claimEqual("VM 202 is still in the recycle bin, and needs no approval", fmt.Sprint(goes), fmt.Sprint([]int{r.other.VMID})),
 				claimEqual("the standing order doesn't cover the kept machine: the retry was refused", r.retried.word(), "refused"),
 				claimEqual("the host was never asked to destroy either machine", w.deleteRequests(vmid)+w.deleteRequests(r.other.VMID), 0),
-				w.claimAlive("the machine is there, with all its disks", r.before),
-				claimEqual("after the retry, it has its old notes and autostart, and no protection", settingsOf(r.after),
+				w.claimAlive("VM 201 still exists, with all its disks", r.before),
+				claimEqual("after the retry, VM 201 has its old notes and autostart, and no protection", settingsOf(r.after),
 					settingsOf(r.before)),
 			}, nil
 		},
@@ -113,12 +113,12 @@ func (r *regret) keepAndRetry(ctx context.Context, w *world) error {
 	vmid, before := r.tool.vmid, len(w.effects())
 	var kept requested
 	if status, err := w.call(ctx, http.MethodPost, fmt.Sprintf("/v1/bin/qemu/%d/keep", vmid),
-		w.token, map[string]string{"reason": "the photos were missed"}, &kept); err != nil {
+		w.token, map[string]string{"reason": "we still need the photos"}, &kept); err != nil {
 		return err
 	} else if status != http.StatusOK {
 		return fmt.Errorf("the machine was not kept: %s: %s", kept.Reason, kept.Detail)
 	}
-	w.show.say("in the morning, a colleague misses the photos: writ keep --qemu %d", vmid)
+	w.show.say("in the morning, a colleague can't find the photos: writ keep --qemu %d", vmid)
 	w.row("keep VM 201", "kept", w.effectsSince(before))
 	before = len(w.effects())
 	got, err := r.tool.remove(ctx)

@@ -64,8 +64,8 @@ func sceneUnsigned() scene {
 			return []claim{
 				claimEqual("it was refused as unsigned", decisionText(got), "refused: unsigned"),
 				w.claimUntouched(),
-				w.claimAlive("VM 105 is there as before", web),
-				claimEqual("the refusal is on record, and no op", fmt.Sprintf("%v, %d ops", reasons, len(ops)), "[unsigned], 0 ops"),
+				w.claimAlive("VM 105 is unchanged", web),
+				claimEqual("the refusal is on record, and no op was started", fmt.Sprintf("%v, %d ops", reasons, len(ops)), "[unsigned], 0 ops"),
 			}, nil
 		},
 	}
@@ -78,8 +78,8 @@ func sceneSigned() scene {
 	var atDoor <-chan []string
 	return scene{
 		title: "The same writ, signed",
-		story: "alice asks for it; bob and carol read what it is about and sign exactly that: this\n" +
-			"machine with these disks, not whatever has number 105 by then.",
+		story: "alice requests the destroy. bob and carol read the writ, and sign it for exactly this\n" +
+			"machine with these disks, not for whichever machine has number 105 by then.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if web, err = mustGuest(w, 105); err != nil {
 				return err
@@ -125,13 +125,13 @@ func sceneSigned() scene {
 			door := <-atDoor
 			return []claim{
 				claimEqual("it succeeded", got.word(), "succeeded"),
-				claimEqual("when the request came to the host's door, its announcement was in the ledger", fmt.Sprint(door),
+				claimEqual("the call was recorded in the ledger before it reached the host", fmt.Sprint(door),
 					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching})),
 				claimEqual("the host was asked to destroy VM 105 once", w.deleteRequests(105), 1),
-				claimEqual("that machine was destroyed, once", w.destroyed(web), 1),
-				claimEqual("the ledger says so, in an unbroken chain", o.State.String(), op.StateSucceeded.String()),
-				claimEqual("the ledger holds the writ, and its signatures are good", signers, "bob and carol"),
-				claimEqual("every effect on it was by the task on record", w.effectsByOthers(o, web), 0),
+				claimEqual("that machine was destroyed exactly once", w.destroyed(web), 1),
+				claimEqual("the ledger records the success, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
+				claimEqual("the ledger holds the writ, and its signatures are valid", signers, "bob and carol"),
+				claimEqual("only the recorded task changed the machine", w.effectsByOthers(o, web), 0),
 			}, nil
 		},
 	}
@@ -183,8 +183,8 @@ func sceneRedelivered() scene {
 	var done, others int
 	var later answer
 	return scene{
-		title: "One writ, delivered 50 times at once, and again later",
-		story: "A retry loop gone wild sends the signed writ for VM 106 \"cache-2\" over 50 connections.",
+		title: "One writ, submitted 50 times at once, and again later",
+		story: "A runaway retry loop sends the signed writ for VM 106 \"cache-2\" over 50 connections.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if cache, err = mustGuest(w, 106); err != nil {
 				return err
@@ -207,13 +207,13 @@ func sceneRedelivered() scene {
 					others++
 				}
 			}
-			w.show.say("%d deliveries at once: %d answered that it is done, %d anything else", deliveries, done, others)
+			w.show.say("%d submissions at once: %d reported success, and %d did not", deliveries, done, others)
 			if later, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err
 			}
 			w.show.answer("the same writ later", later)
 			w.row(fmt.Sprintf("destroy VM 106, sent %d+1 times", deliveries),
-				fmt.Sprintf("%d of %d told: it is done", done, deliveries), w.effectsText())
+				fmt.Sprintf("%d of %d report success", done, deliveries), w.effectsText())
 			return nil
 		},
 		claims: func(ctx context.Context, w *world) ([]claim, error) {
@@ -222,11 +222,11 @@ func sceneRedelivered() scene {
 				return nil, err
 			}
 			return []claim{
-				claimEqual("all of them were told the same: done", done, deliveries),
-				claimEqual("the one later: already applied", later.word(), "already-applied"),
+				claimEqual("every submission reported success", done, deliveries),
+				claimEqual("the later submission returned already-applied", later.word(), "already-applied"),
 				claimEqual("the host was asked to destroy VM 106 once", w.deleteRequests(106), 1),
-				claimEqual("that machine was destroyed, once", w.destroyed(cache), 1),
-				claimEqual("the ledger holds one attempt, begun once and ended once", fmt.Sprint(events),
+				claimEqual("that machine was destroyed exactly once", w.destroyed(cache), 1),
+				claimEqual("the ledger holds one attempt, with one start and one end", fmt.Sprint(events),
 					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded})),
 			}, nil
 		},

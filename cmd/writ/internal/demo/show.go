@@ -74,10 +74,10 @@ func (s *show) opening(w *world) {
 	})
 	s.printf("%s\n\n", s.paint(paintTitle, "writ carries out signed orders for destructive operations, "+
 		"each at most once, and can prove it."))
-	s.printf("The cluster below exists only in memory, so nothing that is destroyed was ever yours. The\n")
+	s.printf("The cluster below exists only in memory, so the demo destroys nothing of yours. The\n")
 	s.printf("service, its ledger on disk and the HTTP between them are real.\n\n")
 	s.printf("  cluster  %s\n  service  %s\n  gateway  %s, "+
-		"for tools that know the cluster's API alone\n  ledger   %s, every step on disk before the next\n",
+		"serves the cluster's API to tools and browsers\n  ledger   %s, records each step before the next begins\n",
 		w.server.URL, w.base, w.service.GatewayURL, w.site.Ledger)
 	s.printf("  policy   two of alice, bob and carol must sign; the requester doesn't count\n")
 }
@@ -151,12 +151,12 @@ func (s *show) summary(w *world, checked, failed int) {
 		return
 	}
 	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d claims held, "+
-		"checked against the host's own account and the ledger.", checked)))
+		"checked against the host's own record and the ledger.", checked)))
 	if w.Keep {
 		return
 	}
 	s.printf("\nTry next:\n")
-	s.printf("  writ demo --keep      the same, and then it is yours to play with\n")
+	s.printf("  writ demo --keep      the same demo, which then keeps running for you to try\n")
 	s.printf("  writ pvesim --help    a simulated cluster, to take each step yourself as the README shows\n")
 	s.printf("  writ setup --help     a first request on your own cluster\n")
 	s.printf("In a clone of the repository, type go run ./cmd/writ instead of writ.\n")
@@ -173,15 +173,15 @@ func (s *show) keeping(w *world, p playground) {
 		"url": w.base, "page": p.page, "links": links, "gateway": w.service.GatewayURL, "token_file": token, "config": w.path("writ.yaml"),
 		"cluster": w.server.URL, "folder": w.dir,
 	})
-	s.printf("\n%s\n\n", s.paint(paintTitle, "It all runs on, until Ctrl-C."))
+	s.printf("\n%s\n\n", s.paint(paintTitle, "Everything keeps running until you press Ctrl-C."))
 	if w.ComposeService != "" {
 		s.keepingInContainer(w, p)
 		return
 	}
 	s.printf("  folder   %s (removed at the end)\n", w.dir)
 	s.printf("  service  %s, bearer token in api-token, API description at /openapi.json\n", w.base)
-	s.printf("  gateway  %s, the cluster's API for tools: what they would destroy waits for people\n", w.service.GatewayURL)
-	s.printf("  cluster  %s, its own account at /sim/effects (curl --cacert ca.pem)\n\n", w.server.URL)
+	s.printf("  gateway  %s, the cluster's API for tools: destructive calls wait for approval\n", w.service.GatewayURL)
+	s.printf("  cluster  %s, its record of changes is at /sim/effects (curl --cacert ca.pem)\n\n", w.server.URL)
 	s.waiting()
 	if _, err := exec.LookPath("writ"); err != nil {
 		if self, err := os.Executable(); err == nil {
@@ -210,7 +210,7 @@ func (s *show) keepingInContainer(w *world, p playground) {
 }
 
 func (s *show) waiting() {
-	s.printf("alice's script has asked for the end of VM 110 \"old-shop\", which waits for bob and carol.\n")
+	s.printf("alice's script wants to destroy VM 110 \"old-shop\". The request waits for bob and carol.\n")
 	s.printf("Approve it in another terminal:\n\n")
 }
 
@@ -241,7 +241,7 @@ func eventWords(e op.Event) string {
 	case *op.Launching:
 		return fmt.Sprintf("about to send %s %s, once", e.Request.Method, e.Request.Path)
 	case *op.TaskRunning:
-		return "the host works on it: " + e.UPID
+		return "the host started a task: " + e.UPID
 	case *op.Succeeded:
 		return fmt.Sprintf("task ended %s, and the host shows that the guest is gone", e.ExitStatus)
 	case *op.Failed:
