@@ -66,6 +66,25 @@ func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
 	})
 }
 
+func TestWrongParametersNameWhatWorks(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	for path, want := range map[string]string{
+		"/v1/requests?vmid=100":                 "use guest, which takes a name or VMID$",
+		"/v1/ops?name=web-1":                    "use guest, which takes a name or VMID$",
+		"/v1/ops?colour=red":                    "this route takes .*cursor",
+		"/v1/ops?state=failed,red":              "^[^;]*$", // the parameter exists
+		"/v1/ops/" + string(nonce) + "?name=x":  "this route takes none$",
+		"/v1/ops/" + string(nonce) + "?wait=1s": `GET /v1/orders/ID\?wait=`,
+		"/v1/ops/" + string(nonce[:8]):          "GET /v1/orders/ID takes a short id",
+	} {
+		p := problemOf(t, s.do(get(path)))
+		if p.Status != http.StatusUnprocessableEntity || !regexp.MustCompile(want).MatchString(p.Error()) {
+			t.Errorf("%s: got %d and %q, want 422 and %q", path, p.Status, p.Error(), want)
+		}
+	}
+}
+
 func TestExamplesInTheManualMatchTheirSchemas(t *testing.T) {
 	page, err := os.ReadFile("../../docs/http.md")
 	examples, names := regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1), []string{"Order", "Webhook"}

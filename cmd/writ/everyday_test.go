@@ -160,7 +160,10 @@ roles:
 	if said, code := runs(t, "void", now, "--reason", "x"); code != console.ExitRefused {
 		t.Errorf("writ void %s: exit code %d, want to hear that it has run: %s", now, code, said)
 	}
-	e.do("ops show 00000000", 1, "there is no op with an id that begins with 00000000")
+	e.do("ops show 00000000", 1, "there is no op with an id that begins with 00000000.* writ status 00000000")
+	for _, list := range []string{"applied", "standing ls", "requests", "bin", "recovery ls"} {
+		e.do(list+" --state bogus", 1, `--state: .*one of .*\(got "bogus"\)`)
+	}
 	e.do("ops show nonsense", 2, "is not an id")
 
 	// A keep has one name everywhere.

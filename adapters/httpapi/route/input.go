@@ -54,6 +54,9 @@ type NonceInput struct {
 // ParseNonce reads the nonce in a path.
 func ParseNonce(s string) (op.Nonce, *Problem) {
 	n, err := op.ParseNonce(s)
+	if err != nil && idForm.MatchString(s) {
+		err = fmt.Errorf("%w; for an op or request, GET /v1/orders/ID takes a short id, and returns the whole nonce", err)
+	}
 	if err != nil {
 		return "", InvalidField("path.nonce", err)
 	}

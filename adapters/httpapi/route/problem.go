@@ -1,10 +1,12 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -122,7 +124,7 @@ func NewProblem(status int, reason, detail string) *Problem {
 }
 
 // ProblemFromHuma converts huma's errors. It doesn't quote the request, which may hold an envelope.
-func ProblemFromHuma(_ huma.Context, _ string, v any) (any, error) {
+func ProblemFromHuma(ctx huma.Context, _ string, v any) (any, error) {
 	m, ok := v.(*huma.ErrorModel)
 	if !ok {
 		return v, nil
@@ -139,9 +141,33 @@ func ProblemFromHuma(_ huma.Context, _ string, v any) (any, error) {
 		if i == maxErrors {
 			break
 		}
-		p.Errors = append(p.Errors, FieldError{Location: Clip(e.Location), Message: Clip(e.Message)})
+		p.Errors = append(p.Errors, FieldError{Location: Clip(e.Location), Message: Clip(e.Message + parameterHint(ctx, e.Location))})
 	}
 	return p, nil
+}
+
+// parameterHint says what to use instead of an unknown query parameter. For any other location, it is empty.
+func parameterHint(ctx huma.Context, location string) string {
+	name, inQuery := strings.CutPrefix(location, "query.")
+	if !inQuery || ctx == nil {
+		return ""
+	}
+	name, _, _ = strings.Cut(name, "[") // an item of a list
+	var known []string
+	for _, p := range ctx.Operation().Parameters {
+		if p.In == "query" {
+			known = append(known, p.Name)
+		}
+	}
+	switch {
+	case slices.Contains(known, name):
+		return ""
+	case name == "wait":
+		return "; to wait for an op or request, use GET /v1/orders/ID?wait=5m"
+	case (name == "name" || name == "vmid") && slices.Contains(known, "guest"):
+		return "; use guest, which takes a name or VMID"
+	}
+	return "; this route takes " + cmp.Or(strings.Join(known, ", "), "none")
 }
 
 // Clip shortens a text that is only for people.

@@ -312,6 +312,9 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 			if name, ok := strings.CutPrefix(e.Location, "query."); ok { // query parameters are flags here
 				name, _, _ = strings.Cut(name, "[")
 				r.Problem.Errors[i].Location = "--" + strings.ReplaceAll(name, "_", "-")
+				if given := resp.Request.URL.Query().Get(name); given != "" { // the service doesn't quote requests
+					r.Problem.Errors[i].Message += fmt.Sprintf(" (got %q)", given)
+				}
 			}
 		}
 		switch {

@@ -158,6 +158,9 @@ func answerText(w io.Writer, a *ops.Answer) {
 	row("nonce", cmp.Or(a.Nonce, a.NonceShort))
 	row("state", fmt.Sprintf("%s since %s", a.State, console.ExactTime(a.Since)))
 	row("upid", a.UPID)
+	if a.OpID != "" { // a separate row, because scripts parse the two ids above
+		row("listed as", strings.TrimSuffix(a.NonceShort, "…"))
+	}
 	console.PrintWarnings(w, a.Warnings)
 	for _, volume := range a.LeftBehind {
 		row("left", volume)

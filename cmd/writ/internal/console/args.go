@@ -192,6 +192,9 @@ func flagError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("--%s %q is not %s", wrong.GetFlag().Name, wrong.GetValue(), takes)
 }
 
+// FlagHints are a command's annotations for flags that people expect, but that it lacks. Each says what to use instead.
+type FlagHints = map[string]string
+
 func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	name, dashes := unknown.GetSpecifiedName(), "--"
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
@@ -200,7 +203,9 @@ func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	var known []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 	meant := "."
-	if near := text.Nearest(name, known); near != "" {
+	if hint, ok := cmd.Annotations["--"+name]; ok {
+		meant = ". " + hint + "."
+	} else if near := text.Nearest(name, known); near != "" {
 		meant = "; did you mean --" + near + "?"
 	}
 	return fmt.Errorf("%s has no flag %s%s%s See %s --help", cmd.CommandPath(), dashes, name, meant, cmd.CommandPath())

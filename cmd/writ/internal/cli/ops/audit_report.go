@@ -40,8 +40,9 @@ exceptions, such as an approval by the requester alone or with a new key.
 
 The exit code is 0 if the ledger is sound, even with exceptions, and 10 if it isn't. If the ledger
 can't be read to its end, the exit code is 1, and nothing is written.`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.auditReport(cmd, &f) },
+		Args:        console.NoArgs,
+		Annotations: console.FlagHints{"--guest": "Give the guest's number with --vmid; writ audit why NAME shows that number"},
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.auditReport(cmd, &f) },
 	}
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)

@@ -43,8 +43,9 @@ Each instance records the changes that pass its own gateway. Add those of others
 
 The exit code is 0 if the ledger is sound, 10 if something is wrong, and 1 if it could not be read
 completely.`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.auditVerify(cmd, &f) },
+		Args:        console.NoArgs,
+		Annotations: console.FlagHints{"--until": "For a period, use writ audit report. For a past state, use writ ops --all --as-of TIME"},
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.auditVerify(cmd, &f) },
 	}
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)

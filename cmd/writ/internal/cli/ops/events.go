@@ -42,8 +42,9 @@ still be submitted.`,
 		Example: `  writ events tail --follow --from now
   writ --json events tail --types OpSucceeded,OpFailed
   writ events tail --streams gate- --follow`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.tail(cmd.Context(), f) },
+		Args:        console.NoArgs,
+		Annotations: console.FlagHints{"--export": "To see an op's events in an export, run writ ops show ID --export FILE"},
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.tail(cmd.Context(), f) },
 	}
 	f.Register(cmd)
 	fl := cmd.Flags()

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -21,13 +22,17 @@ func newOpsShowCmd(a *app) *cobra.Command {
 		Short: "Show an op with its events",
 		Long: `Shows the state of an operation and its events. Give the eight digits that lists show, or what
 writ submit or writ inspect has printed.`,
-		Args: console.OneArg("the id that lists show"),
+		Args:        console.OneArg("the id that lists show"),
+		Annotations: console.FlagHints{"--wait": "To wait for the op, run writ status ID --wait end"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
 				return err
 			}
 			nonce, err := c.FindNonce(cmd.Context(), args[0])
+			if errors.Is(err, apiclient.ErrUnknownID) {
+				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s", err, args[0])
+			}
 			if err != nil {
 				return err
 			}

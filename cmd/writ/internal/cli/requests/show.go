@@ -15,7 +15,8 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "Show what a request orders, who has approved, and what became of it",
-		Args: console.OneArg("the request's id, or its guest"),
+		Args:        console.OneArg("the request's id, or its guest"),
+		Annotations: console.FlagHints{"--wait": "To wait for the request, run writ status ID --wait end"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
