@@ -253,7 +253,7 @@ func (c *Client) DoWith(ctx context.Context, header http.Header, method, path st
 	if err != nil {
 		return Reply{}, fmt.Errorf("ask %s: read the answer: %w", c.Base, err)
 	}
-	return c.readReply(resp, data)
+	return c.readReply(path, resp, data)
 }
 
 // send sends a request with the caller's token.
@@ -296,7 +296,7 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
+func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply, error) {
 	r := Reply{Status: resp.StatusCode, Body: data}
 	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && s > 0 && s <= 3600 {
 		r.RetryAfter = time.Duration(s) * time.Second
@@ -308,12 +308,14 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 		if err := json.Unmarshal(data, r.Problem); err != nil || r.Problem.Status != resp.StatusCode {
 			return Reply{}, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
 		}
+		_, encoded, _ := strings.Cut(path, "?")
+		query, _ := url.ParseQuery(encoded) // only used to quote a wrong value
 		for i, e := range r.Problem.Errors {
 			if name, ok := strings.CutPrefix(e.Location, "query."); ok { // query parameters are flags here
 				name, _, _ = strings.Cut(name, "[")
 				r.Problem.Errors[i].Location = "--" + strings.ReplaceAll(name, "_", "-")
-				if given := resp.Request.URL.Query().Get(name); given != "" { // the service doesn't quote requests
-					r.Problem.Errors[i].Message += fmt.Sprintf(" (got %q)", given)
+				if given := strconv.Quote(query.Get(name)); query.Has(name) && !strings.Contains(e.Message, given) {
+					r.Problem.Errors[i].Message += " (got " + given + ")"
 				}
 			}
 		}

@@ -67,7 +67,7 @@ func (c *Client) Stream(ctx context.Context, path, lastID string, take func(Mess
 		if err != nil {
 			return disconnected(ctx, err)
 		}
-		r, err := c.readReply(resp, data)
+		r, err := c.readReply(path, resp, data)
 		if err == nil && r.Problem != nil {
 			return r.Problem
 		}
@@ -187,7 +187,7 @@ func (c *Client) download(ctx context.Context, method, path string) (*http.Respo
 	}
 	data, _ := io.ReadAll(io.LimitReader(resp.Body, MaxReplyBytes)) // what it says is only shown
 	_ = resp.Body.Close()
-	r, err := c.readReply(resp, data)
+	r, err := c.readReply(path, resp, data)
 	switch {
 	case err != nil:
 		return nil, err

@@ -89,6 +89,10 @@ func exportOf(lines ...string) string {
 		text, ledgerID, len(lines), last, sha256.Sum256([]byte(text)))
 }
 
+func TestWrongFilterIsQuoted(t *testing.T) {
+	want(t, 1, `(got "bogus")`, "applied", "--export", sample, "--state", "bogus")
+}
+
 func TestMomentIsChosenByTimesThatTheChainCovers(t *testing.T) {
 	usual := []string{"alarms 09:00", "alarms 10:00", "alarms 11:00"}
 	for name, tt := range map[string]struct {
