@@ -32,6 +32,10 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			e.Kind = Stuck
 			e.Text = name + " is stranded in the recycle bin"
 			e.Remedy = "Keep it, or request it again"
+			if g.Status != nil && g.Status.Damage != nil {
+				e.Text += ". Its destroy has failed, and it may have lost disks or snapshots"
+				e.Remedy = "See writ bin for the details. Then keep it, or request it again"
+			}
 		case state == bin.StateDue && g.Why != "":
 			e.Text, e.Remedy = name+" is overdue: "+g.Why, "Remove the cause, or keep the guest"
 		case state == bin.StateWaiting && g.Missing != "" && now.After(g.Wait.Day):
@@ -50,6 +54,9 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			}
 		default:
 			continue
+		}
+		if e.Kind == Overdue && g.Wait.RetryAt.After(now) { // until then, the entry stays even if its cause is gone
+			e.Remedy += ". writ checks again by " + g.Wait.RetryAt.UTC().Format(time.RFC3339)
 		}
 		all = append(all, e)
 	}

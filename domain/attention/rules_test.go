@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/leftover"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -37,6 +38,22 @@ func TestStrandedAndOverdueGuestsNeedAttention(t *testing.T) {
 			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
 		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
 	}, 0, now), "web-1 (100) is stranded", "is overdue: no backup", "is overdue: 1 more")
+}
+
+func TestOnlyHalfDestroyedGuestIsListedWithAWarning(t *testing.T) {
+	for _, damage := range []*request.Damage{nil, {}} {
+		r := request.Request{Wait: &request.Wait{State: bin.StateStranded}, Status: &request.Status{Damage: damage}}
+		if got := OfBin([]request.Recycled{{Request: r}}, 0, now)[0].Text; strings.Contains(got, "may have lost") != (damage != nil) {
+			t.Errorf("damaged: %t, got %q", damage != nil, got)
+		}
+	}
+}
+
+func TestLeftoverDiskRaisesAnAlarm(t *testing.T) {
+	e := OfLeftovers([]leftover.Disk{{Volume: "tank:vm-100-disk-0"}})[0]
+	if e.Notify != WhenFirstSeen || e.Kind.Level() != Problem || !strings.Contains(e.Remedy, "--volume tank:vm-100-disk-0") {
+		t.Errorf("got %+v, want a problem with a notice, and the command that deletes the disk", e)
+	}
 }
 
 func TestExpiringTokensNeedAttention(t *testing.T) {

@@ -89,6 +89,9 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 		if len(e.Residue) > 0 {
 			n.Title += ", but disks were left behind"
 			n.Text = "Proxmox VE left behind: " + strings.Join(e.Residue, ", ")
+			if h.Class == op.GuestDestroy {
+				n.Text += "\nTo see how to delete them, run: writ status"
+			}
 			break
 		}
 		title := "# " + plural(d) + " were " + d.Intent().About().Outcome

@@ -78,6 +78,14 @@ func TestNoticesReadLikeMessages(t *testing.T) {
 	}
 }
 
+func TestNoticeOfLeftoverDisksHasItsOwnTitleAndANextStep(t *testing.T) {
+	_, d := requestFor(1, "")
+	n := notice.OfOp(&op.Succeeded{Header: op.Header{Class: d.Class, Target: d.Target}, Residue: []string{"tank:vm-101-disk-0"}}, d)
+	if !strings.Contains(n.Title, "left behind") || !strings.Contains(n.Text, "tank:vm-101-disk-0") || !strings.Contains(n.Text, "writ status") {
+		t.Errorf("got %q and %q", n.Title, n.Text)
+	}
+}
+
 var jargon = regexp.MustCompile(`(?i)\b(nonces?|quorate|fenc(e|es|ed)|epoch)\b`)
 
 func TestNoticesUseEverydayWords(t *testing.T) {

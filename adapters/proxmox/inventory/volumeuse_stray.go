@@ -26,7 +26,8 @@ func (st *Storages) stray(ctx context.Context, node string, guest op.Guest, own 
 		case why.Exists():
 			return nil, fmt.Errorf(
 				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
-					"bring the storage back, disable it if it is gone for good, or leave destroy_unreferenced_disks out",
+					"bring the storage back, or leave destroy_unreferenced_disks out. "+
+					"If the storage is gone for good, disable it: any disks on it then stay behind",
 				why)
 		}
 		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)

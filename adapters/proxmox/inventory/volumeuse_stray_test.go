@@ -63,7 +63,8 @@ func TestDestroySparesUnreferencedDisksInUse(t *testing.T) {
 			r.Sim.AddStorage(pvesim.Storage{
 				ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images"}, Offline: true,
 			})
-		}, "the host would stop half-way"},
+		}, "is not active on node pve1: bring the storage back, or leave destroy_unreferenced_disks out. " +
+			"If the storage is gone for good, disable it: any disks on it then stay behind"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)

@@ -44,3 +44,7 @@ export const isAboutBackups = gap => gap.what.startsWith('backups');
 
 // isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
 export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');
+
+// isByNamedTool reports whether a tool that has a name at the gateway made a request. It mirrors request.ShownRequester.
+export const isByNamedTool = ({ asked_by: caller, reason = '' }) =>
+  reason.startsWith(`${caller} asked Proxmox VE for this`) && !caller.includes('@');

@@ -3,7 +3,7 @@
 import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
-import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
+import { decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
 import { rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
 
@@ -24,9 +24,11 @@ export function targetText({ class: cls, target, name }) {
 
 export const kindText = ({ type }) => type === 'lxc' ? 'container' : 'virtual machine';
 
-// askerText names the author of a request's reason, which may be an AI agent.
-export const askerText = r =>
-  !r.by_agent ? r.requested_by : `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
+// askerText names the author of a request's reason, which may be a tool or an AI agent.
+export function askerText(r) {
+  if (r.by_agent) return `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
+  return isByNamedTool(r) ? r.asked_by : r.requested_by;
+}
 
 // titleOf describes a host-call. Lists of requests have no parameters, and use the service's words.
 const titleOf = op => op.params ? callTitle(op.params) : op.title;

@@ -32,6 +32,8 @@ type Wait struct {
 	Remark string
 	// Failures is how many tries in a row have not moved the guest on. Only the leader knows it.
 	Failures int
+	// RetryAt is when the leader tries again after a failure, at the latest.
+	RetryAt time.Time
 	// ProtectedUntil is set while a kept guest stays protected against a lost request.
 	ProtectedUntil time.Time
 	// Missing is what a kept guest's configuration names, and its storages have lost.
@@ -49,7 +51,7 @@ func (w *Wait) JustMoved() bool {
 // WaitOf returns the wait of a guest.
 func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	entry := k.shownEntry(ctx, g)
-	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g)}
+	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g), RetryAt: entry.retryAt}
 	w.Failures, w.Slip, w.Detaching = entry.failures, time.Duration(g.Slip)*time.Second, g.Detaching != nil
 	if g.Began != nil {
 		w.Since = g.Began.Since

@@ -492,6 +492,29 @@ func TestAnOrderToStopAGuestEndsWithItsRun(t *testing.T) {
 	})
 }
 
+func TestWarningAfterAFailedCreationClaimsNoEarlierGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, web := newWorld(t), op.Guest{Type: op.QEMU, VMID: 911}
+		for range 2 { // the first creation fails
+			if err := w.book.Begins(t.Context(), "terraform", web); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.book.Record(t.Context(), "terraform", func(*client.History) (client.Event, error) {
+			return &client.MadeGuest{Guest: client.GuestOf(w.guest), Node: "pve1", UPID: "UPID:second"}, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		task, err := w.order(op.GuestDestroy, op.Target{Node: "pve1", Guest: &web})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := w.asked[task.Order.Nonce].Reason; !strings.Contains(got, "used or tried the number") || strings.Contains(got, "earlier guest") {
+			t.Errorf("approvers read %q", got)
+		}
+	})
+}
+
 // Volumes are named after their guests, so a late call finds the next guest's under the same name.
 func TestALateVolumeDeleteWaitsForPeople(t *testing.T) {
 	web := &op.Guest{Type: op.QEMU, VMID: 911}

@@ -25,3 +25,13 @@ func TestFindRequestNeverGuesses(t *testing.T) {
 		t.Errorf("an id and a guest's name: got %s, want an error", n)
 	}
 }
+
+func TestFindRequestSaysHowAGuestsRequestsDiffer(t *testing.T) {
+	c := &Client{HTTP: http.DefaultClient, Base: writtest.Answers(t, map[string]string{"/v1/requests": `{"requests":[
+		{"nonce":"aaaaaaaa000000000000000000000000","state":"open","standing":{},"target":{"guest":{"type":"qemu","vmid":421}}},
+		{"nonce":"bbbbbbbb000000000000000000000000","state":"open","at_once":true,"target":{"guest":{"type":"qemu","vmid":421}}}]}`})}
+	_, err := c.FindRequest(t.Context(), "421")
+	if err == nil || !strings.Contains(err.Error(), "needs no approval), bbbbbbbb") || !strings.HasSuffix(err.Error(), "at once)") {
+		t.Errorf("got %v, want a note on each request", err)
+	}
+}

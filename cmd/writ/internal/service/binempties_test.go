@@ -52,6 +52,7 @@ func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
 				})
 				sleep(away)
 				s.wantAttention(cause)
+				s.wantAttention("writ checks again by ")
 				s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Disabled, st.Offline = false, false })
 				sleep(time.Minute)
 				s.wantState(bin.GuestStream(105), bin.StateGone, "")

@@ -12,7 +12,7 @@ import { missingIn } from '../static/phrases.js';
 import { burstsOf, earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, fateText, whyText } from '../static/words.js';
+import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, fateText, whyText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
@@ -24,6 +24,13 @@ test('every class has words', () => {
       assert.ok(!text.includes(name) && !/undefined|null/.test(text), `${name}: ${text}`);
     }
   }
+});
+
+test('lists name a tool, and not its user on the host', () => {
+  const asked = (caller, reason = `${caller} asked Proxmox VE for this`) => askerText({ asked_by: caller, requested_by: 'tf', reason });
+  assert.equal(asked('terraform'), 'terraform');
+  assert.equal(asked('tf@pve!ci'), 'tf');
+  assert.equal(asked('portal', 'terraform asked Proxmox VE for this'), 'tf');
 });
 
 test('what becomes of an operation', () => {

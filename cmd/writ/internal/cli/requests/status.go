@@ -260,7 +260,7 @@ func (s *status) requestsText(w io.Writer) {
 		if r.NoUndo {
 			what = request.NoBinLabel + ": " + what
 		}
-		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, r.RequestedBy))
+		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason)))
 	}
 	printRest(w, len(s.ToApprove)-statusRows, "writ requests")
 	if s.ForOthers > 0 {
