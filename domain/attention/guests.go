@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 const runAudit = "Run writ audit verify, which names the cause"
@@ -70,7 +71,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 	return all
 }
 
-// OfUnprotected is the entry of a guest that has lost its protection, while that isn't on record as a keep.
+// OfUnprotected reports a waiting guest whose protection was removed on the host, but whose keep couldn't be recorded.
 func OfUnprotected(g *request.Recycled) Entry {
 	return Entry{
 		Kind: Stuck, Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
@@ -86,9 +87,4 @@ func GuestName(name string, vmid int) string {
 	return fmt.Sprintf("%s (%d)", name, vmid)
 }
 
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
+func count(n int, one, many string) string { return text.Count(n, one, many) }

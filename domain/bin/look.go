@@ -133,6 +133,14 @@ const (
 	ByStop  = "(shutdown)"
 )
 
+// CallerOrNone returns a recorded name, or "" if it is one of the service's own.
+func CallerOrNone(name string) string {
+	if !IsCaller(name) {
+		return ""
+	}
+	return name
+}
+
 // IsCaller reports whether a caller voided an order, not the service. The parentheses are part of the recorded format. A
 // user of the host may begin with one, but ends with a realm.
 func IsCaller(voidedBy string) bool {

@@ -47,7 +47,7 @@ func (s *Status) end(how Outcome, at time.Time, why string) {
 	s.Phase, s.Outcome, s.EndedAt, s.Why = PhaseEnded, how, at, why
 }
 
-// subject returns what was ordered, and on whose authority. The op's record counts most: another writ can use a request's nonce.
+// subject returns what was ordered, and on whose authority. The op's record takes precedence: another writ can use a request's nonce.
 func (in *Streams) subject() Status {
 	s := Status{Nonce: in.Op.Nonce}
 	if c := in.Call; c != nil && in.Request.State == "" && in.Op.State == op.Absent {
@@ -77,7 +77,7 @@ func (in *Streams) subject() Status {
 		s.StandingOrder = e.Standing.Order
 	}
 	if in.Request.State == "" {
-		s.RequestedBy = callerOrNone(e.SubmittedBy)
+		s.RequestedBy = bin.CallerOrNone(e.SubmittedBy)
 		if in.Writ == nil {
 			in.Writ, _ = signedop.Parse(e.Envelope) // benign ops have none
 		}
@@ -94,18 +94,11 @@ func (s *Status) addApprover(person string) {
 	}
 }
 
-// callerOrNone returns a recorded name, unless it is one of the service's own.
-func callerOrNone(name string) string {
-	if !bin.IsCaller(name) {
-		return ""
-	}
-	return name
-}
-
 // addWait adds what has become of the order's guest.
 func (in *Streams) addWait(s *Status) {
 	g := in.Wait
-	// The guest's stream hides it from its tool, and records the marks a moment after the stay does.
+	// The marks are recorded in the stay's stream first, and in the guest's stream a moment later. Only the second record hides the
+	// guest from its tool, so the guest doesn't count as recycled before that.
 	entering := in.Guest.Order.SetAside == in.Request.Order.SetAside && in.Guest.State == bin.StateEntering && !in.Guest.Removed()
 	if in.Stay.SetAside != nil && !entering {
 		s.RecycledAt = in.Stay.SetAside.At
@@ -115,7 +108,7 @@ func (in *Streams) addWait(s *Status) {
 		s.Guest = bin.StateKept // even if it has vanished since
 	}
 	if s.GuestKept() {
-		s.KeptBy = callerOrNone(in.keep().By)
+		s.KeptBy = bin.CallerOrNone(in.keep().By)
 	}
 	if i := slices.Index(g.Replaced, s.Nonce); i >= 0 {
 		s.ReplacedBy = append(slices.Clip(g.Replaced), g.Request)[i+1]
@@ -125,7 +118,8 @@ func (in *Streams) addWait(s *Status) {
 	}
 }
 
-// keep returns the keep that has ended the order's wait. The guest's state only has its newest repetition.
+// keep returns the keep that has ended the order's wait. It prefers the op's void, because a repeated keep overwrites the first
+// one in the guest's state.
 func (in *Streams) keep() bin.Keep {
 	for _, o := range append([]op.Op{in.Op}, in.Others...) {
 		if o.Nonce == in.Wait.Request && bin.Keeps(&o) {
@@ -183,7 +177,7 @@ func (in *Streams) endByWait(s *Status) bool {
 	case s.GuestKept() || beingKept:
 		k := in.keep()
 		s.end(OutcomeKept, k.At, k.Reason)
-		s.EndedBy = callerOrNone(k.By)
+		s.EndedBy = bin.CallerOrNone(k.By)
 	case g.State == bin.StateGone:
 		s.end(OutcomeVanished, g.At, g.Name()+" was destroyed outside writ, or by another operation")
 	case g.State == bin.StateStranded:
@@ -204,7 +198,7 @@ func (in *Streams) endByRecord(s *Status) bool {
 		s.end(OutcomeExpired, h.Order.ExpiresAt, "its request has expired")
 	case void != nil:
 		s.end(in.outcomeOf(void), void.At, void.Reason)
-		s.EndedBy = callerOrNone(void.VoidedBy)
+		s.EndedBy = bin.CallerOrNone(void.VoidedBy)
 	case withdrawn != nil: // a restore can lose the void
 		s.end(OutcomeCanceled, withdrawn.At, withdrawn.Reason)
 	case h.State != "" || in.Call == nil:

@@ -113,7 +113,7 @@ func (r *row) follow(rec projections.Event) {
 			r.Unmarks = e.Intent.Params.SetAside
 		}
 		if e.Keyless {
-			r.RequestedBy = callerOf(e.SubmittedBy)
+			r.RequestedBy = bin.CallerOrNone(e.SubmittedBy)
 		}
 		if e.Standing != nil {
 			r.Standing = e.Standing.Order
@@ -140,7 +140,7 @@ func (r *row) follow(rec projections.Event) {
 		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && op.DecodeObstacles(e.Evidence.Reasons).Has(op.FieldExpect)
 		r.Recalled = e.Class == op.GuestSetAside && e.Reason == string(gate.NotPermitted)
 	case *op.Voided:
-		r.Message, r.VoidedBy = text.Clip(e.Reason, maxMessage), callerOf(e.VoidedBy)
+		r.Message, r.VoidedBy = text.Clip(e.Reason, maxMessage), bin.CallerOrNone(e.VoidedBy)
 	}
 }
 
@@ -184,14 +184,6 @@ func (r *row) describe(d signedop.Document) {
 	r.Title = d.Params.CallTitle()
 	r.Values = change.ApprovedValues(d.Params)
 	r.Identity = cmp.Or(d.Expect.SMBIOSUUID, d.Expect.WritID)
-}
-
-// callerOf returns a recorded caller, or nothing for the service itself.
-func callerOf(name string) string {
-	if !bin.IsCaller(name) {
-		return ""
-	}
-	return name
 }
 
 // IdentityOf returns what distinguishes a guest from others that had its number: the SMBIOS UUID of a

@@ -23,16 +23,6 @@ import (
 	"github.com/writ-pve/writ/domain/restore"
 )
 
-// LostAttempts is UnknownAttempts without those that people have accepted as lost before.
-func LostAttempts(ctx context.Context, l *Ledger, was leader.Provenance, host *proxmox.Host) ([]string, error) {
-	return UnknownAttempts(ctx, l, func(known func(string) bool) ([]string, error) {
-		return host.ForeignAttempts(ctx, func(c string) bool {
-			_, accepted := was.Accepted[c]
-			return accepted || known(c)
-		})
-	})
-}
-
 // CompareWithHost finds out what the host knows and a copy of the ledger doesn't. It calls visit for each guest, unless that is nil.
 func CompareWithHost(
 	ctx context.Context, l *Ledger, host *proxmox.Host, visit func(op.Guest, inventory.GuestConfig),
@@ -41,7 +31,12 @@ func CompareWithHost(
 	if err != nil {
 		return c, err
 	}
-	lost, err := LostAttempts(ctx, l, was, host)
+	lost, err := UnknownAttempts(ctx, l, func(known func(string) bool) ([]string, error) {
+		return host.ForeignAttempts(ctx, func(credential string) bool {
+			_, accepted := was.Accepted[credential] // as lost, at an earlier restore
+			return accepted || known(credential)
+		})
+	})
 	if err != nil {
 		return c, err
 	}
