@@ -131,7 +131,7 @@ func (v *linkView) ReadStream(
 // linkPage is how many events of the store one page of links covers. The next page skips ahead, so rare types are read quickly.
 const linkPage = 256
 
-// page returns the links to the first of some positions, and to those that follow closely. The first link has the revision from.
+// page returns the links to the events at the first positions, as many as one page covers. The first link gets the revision from.
 func (v *linkView) page(
 	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision, positions []eventstore.Position,
 ) (links []eventstore.Recorded, _ error) {
@@ -158,8 +158,8 @@ func (v *linkView) page(
 	return links, nil
 }
 
-// seenIn returns a stream's link to an event. If the stream has no such link, it returns the event.
-func (v *linkView) seenIn(ctx context.Context, stream eventstore.StreamID, e eventstore.Recorded) (eventstore.Recorded, error) {
+// linkFor returns a stream's link to an event. If the stream has no such link, it returns the event.
+func (v *linkView) linkFor(ctx context.Context, stream eventstore.StreamID, e eventstore.Recorded) (eventstore.Recorded, error) {
 	if !isLinkStream(stream) || !slices.Contains(linkStreamsOf(e), stream) {
 		return e, nil
 	}

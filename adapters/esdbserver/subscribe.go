@@ -63,7 +63,7 @@ func (v *subscription) run(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case n.Kind == eventstore.NewEvent:
-			if n.Event, err = v.service.view.seenIn(ctx, v.stream, n.Event); err == nil {
+			if n.Event, err = v.service.view.linkFor(ctx, v.stream, n.Event); err == nil {
 				err = v.see(ctx, n.Event)
 			}
 		case n.Kind == eventstore.CaughtUp:

@@ -34,10 +34,11 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 	return false
 }
 
-// refuseBorrowed refuses a disk that a waiting guest has under another VMID's name. It reports whether it has answered.
+// refuseBorrowed refuses to attach a disk that a waiting guest uses, but that is named after another VMID. It reports whether it
+// has answered.
 //
-// A destroy spares such a disk, so tools use it for data that outlives a guest. The tool that has removed the guest can't see it
-// to detach the disk, and may hand the disk on.
+// A destroy spares such a disk, so tools use it for data that outlives a guest. The tool that has removed the guest can no longer
+// see that guest to detach the disk, so this tool may attach the disk elsewhere.
 func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment) bool {
 	all := g.recycled(r.Context())
 	if len(all) == 0 || a.Volume == "" || a.To == 0 {
@@ -66,11 +67,11 @@ func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.
 }
 
 func (g *Gateway) isBorrowedBy(ctx context.Context, a call.Attachment, guest *bin.Guest) (bool, error) {
-	isSpelled := func(volid string) bool {
+	mayBeNamed := func(volid string) bool {
 		_, name, _ := strings.Cut(volid, ":")
 		return strings.Contains(a.Volume, path.Base(name)) || strings.Contains(a.Volume, strings.ReplaceAll(name, "-", "--"))
 	}
-	disks, node, err := g.cfg.Orders.BorrowedDisks(ctx, guest, a.To, isSpelled)
+	disks, node, err := g.cfg.Orders.BorrowedDisks(ctx, guest, a.To, mayBeNamed)
 	if err != nil || len(disks) == 0 {
 		return false, err
 	}
@@ -125,12 +126,12 @@ func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids 
 		}
 	}
 	// Storage plugins of other vendors don't name volumes after their guests.
-	isSpelled := func(d bin.Disk) bool {
+	mayBeNamed := func(d bin.Disk) bool {
 		_, name, _ := strings.Cut(d.ID, ":")
 		return op.Target{Volume: d.ID}.Owner() == 0 && strings.Contains(spelling, name)
 	}
 	for vmid, guest := range g.recycled(ctx) {
-		if slices.ContainsFunc(guest.Order.Disks, isSpelled) {
+		if slices.ContainsFunc(guest.Order.Disks, mayBeNamed) {
 			vmids = append(vmids, vmid)
 		}
 	}

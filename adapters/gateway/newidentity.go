@@ -49,7 +49,8 @@ func (g *Gateway) carryKeep(w http.ResponseWriter, r *http.Request, c call.Call,
 	if slices.Contains(deletedBy(c), param) {
 		values = append(values, "")
 	}
-	// The guest may already differ from its keep in this value, and only be known by those that the call changes.
+	// Record the present identity first. The keep may have an older hostname or UUID, and only match the guest by other values that
+	// this call changes.
 	err := g.cfg.CarryKeep(r.Context(), at, func(id bin.Identity) bin.Identity { return id })
 	for _, value := range values {
 		if err == nil && len(value) <= maxIdentityValue {

@@ -221,7 +221,7 @@ func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, 
 	}
 }
 
-// thenRecordSnapshot returns a function that has a new snapshot recorded as its client's own, and calls then.
+// thenRecordSnapshot wraps the callback then, so that the new snapshot is also recorded as its client's own.
 func (g *Gateway) thenRecordSnapshot(r *http.Request, at op.Target, name string, then func(HostAnswer)) func(HostAnswer) {
 	return func(a HostAnswer) {
 		if upid := taskOf(a); upid != "" {

@@ -78,7 +78,7 @@ func (g *Gateway) awaitExit(r *http.Request, node string, a HostAnswer) string {
 		}
 		select {
 		case <-r.Context().Done():
-			return "its stop hasn't ended"
+			return "the task that stops it hasn't ended"
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

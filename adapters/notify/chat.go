@@ -53,7 +53,7 @@ func Slack(address string, cas *x509.CertPool) (notice.Target, error) {
 	}
 	if strings.HasSuffix(strings.TrimSuffix(p.address.Path, "/"), "/slack") {
 		if strings.HasPrefix(p.address.Path, "/api/webhooks/") {
-			p.waitUnit = time.Millisecond // an address without a version gets version 6 of Discord's API, and seconds came with 8
+			p.waitUnit = time.Millisecond // this address gets version 6 of Discord's API, which counts in milliseconds
 		}
 		return &slack{poster: p, most: discordMost}, nil
 	}

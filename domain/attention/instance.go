@@ -64,7 +64,8 @@ func OfInstance(i Instance) []Entry {
 	}}
 }
 
-// OfMissingTrace is the entry of a veto that only the ledger knows. The cause may be nil.
+// OfMissingTrace reports a keep, void, freeze or stricter policy that is in the ledger, but has no trace on the host yet. The
+// cause may be nil.
 func OfMissingTrace(cause error) Entry {
 	e := Entry{
 		Kind: Background, Subject: "trace", Notify: IfLasting,

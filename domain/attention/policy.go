@@ -44,7 +44,7 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 		return []Entry{{
 			Kind: Policy, Subject: "outdated",
 			Text: "This instance goes on under the ledger's policy, because its policy file " + file.Outdated,
-			Remedy: "Only reload it if you mean that. Otherwise copy the current file to " + file.Path +
+			Remedy: "Only reload the file if you want that change. Otherwise copy the current file to " + file.Path +
 				", or write the policy in force there: sudo writ setup --load-draft no",
 		}}
 	}

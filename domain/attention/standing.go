@@ -79,7 +79,7 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 		}
 	}
 	e := expiry(OrderEnds, what, o.ExpiresAt, now, remedy)
-	// The signers of a short order know that it ends. So it sends no notice, and leaves the list with its end.
+	// The signers of a short order expect it to expire. So the entry sends no notice, and disappears when the order expires.
 	if o.ExpiresAt.Sub(o.NotBefore) <= orderNotice {
 		e.Notify = Elsewhere
 		return e, left > 0

@@ -32,8 +32,9 @@ func OfUnreachableOrders(orders []standing.Shown, clients []Client) (all []Entry
 		}
 		all = append(all, Entry{
 			Kind: OrderEnds, Subject: "client of " + s.Nonce.Short(), Notify: IfLasting,
-			Text:   "The standing order for " + name + " doesn't apply, because " + why,
-			Remedy: fmt.Sprintf("It applies again if the name changes. To end it: writ standing void %.8s --reason TEXT", string(s.Nonce)),
+			Text: "The standing order for " + name + " doesn't apply, because " + why,
+			Remedy: fmt.Sprintf("It applies again if the client gets its old name back. "+
+				"To end it: writ standing void %.8s --reason TEXT", string(s.Nonce)),
 		})
 	}
 	return all
@@ -44,14 +45,15 @@ func AllowsRemovals(s *standing.Shown) bool {
 	return s.State == standing.StateActive && slices.Contains(s.Order.Classes, op.GuestDestroy)
 }
 
-// OfUsedUpOrders lists the standing orders for removals that have reached a limit per period, unless another order takes over. They
-// send no notice, because each further removal sends its own. orders has the newest first.
+// OfUsedUpOrders lists the standing orders for removals that have reached a limit per period, unless another order takes over.
+// These entries send no notice, because each further removal already sends the notice of its request. orders has the newest
+// first.
 func OfUsedUpOrders(orders []standing.Shown) (all []Entry) {
 	usedUp := func(l standing.LimitLeft) bool { return l.Left == 0 }
 	for i := range orders {
 		s, others := &orders[i], orders
 		if s.Order.Undo != "" {
-			others = orders[:i] // it hands no guest to an older order
+			others = orders[:i] // older orders never take over from an order with undo
 		}
 		takesOver := func(o standing.Shown) bool {
 			return AllowsRemovals(&o) && o.Order.HasTargetsOf(s.Order) && !slices.ContainsFunc(o.Limits, usedUp)

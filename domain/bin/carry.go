@@ -86,7 +86,7 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 	return &KeepCarried{Guest: op.Guest{Type: seen.Type, VMID: seen.VMID}, Identity: next, Keep: new(keep.Revision)}
 }
 
-// CarryKeep appends the event that decide returns, if any. The event only bars orders, so its writer needn't lead.
+// CarryKeep appends the event that decide returns, if any. The event can only block orders, so a standby may append it too.
 func CarryKeep(
 	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, stream string, decide func(Guest) *KeepCarried,
 ) error {
@@ -116,12 +116,13 @@ type MarksFound struct {
 // Type implements journal.Event.
 func (*MarksFound) Type() string { return TypeMarksFound }
 
-// AdoptsMarks reports whether a guest's protection is no obstacle to marking it, because a stay that a restore has lost set it.
+// AdoptsMarks reports whether the service is adopting a guest that entered the recycle bin after the restored backup was made.
+// writ has protected that guest itself, so the protection is no obstacle.
 func AdoptsMarks(askedBy string, seen op.Observed) bool {
 	return askedBy == ByRestore && seen.InBin != ""
 }
 
-// HasLostMarks reports whether a guest still has the marks that its order is to adopt.
+// HasLostMarks reports whether a guest that is being adopted still has the marks from before the restore.
 func (g Guest) HasLostMarks(seen op.Observed) bool {
 	return AdoptsMarks(g.Order.AskedBy, seen) && !g.hasBinNote(seen)
 }

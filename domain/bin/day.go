@@ -9,7 +9,8 @@ import (
 )
 
 // No destroy comes as a surprise. After a new order, a late approval or the end of a freeze, people have time to keep the guest.
-// Outages stop that time, and don't start it again. Otherwise a machine that is off every night would never destroy anything.
+// An outage pauses this notice period, but doesn't reset it. Otherwise a machine that is off every night would never destroy
+// anything.
 
 // maxNotice is that time, unless the whole wait is shorter.
 const maxNotice = 24 * time.Hour
@@ -40,8 +41,8 @@ func (g Guest) approvedLate(at time.Time) bool {
 	return at.Add(g.noticePeriod()).After(g.Day) && !g.Order.AtOnce
 }
 
-// noticeLeft returns how much of the notice period was left when an outage began. It returns false if the outage took none of
-// it, or if the guest's day allows for that already.
+// noticeLeft returns how much of the notice period was left when an outage began. It returns false if the outage didn't overlap
+// the notice period, or if the guest's day has already moved to make up for it.
 func (g Guest) noticeLeft(o Outage) (left time.Duration, lost bool) {
 	left = min(g.noticePeriod(), g.Day.Sub(later(o.From, g.Counted)))
 	return left, g.State == StateWaiting && left > 0 && o.Until.Add(left).After(g.Day)
@@ -85,7 +86,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	return e
 }
 
-// followMove applies a later day. The seconds that a restart adds aren't news.
+// followMove applies a later day. People aren't notified of the few seconds that a restart adds.
 func (g *Guest) followMove(e *DayMoved) error {
 	g.Counted = e.At
 	g.Slip += e.Day.Unix() - g.Day.Unix()

@@ -229,7 +229,8 @@ type (
 		Missing   []string `json:"missing,omitempty"`  // what its configuration names, and its storages have lost
 		// Uncovered are the backup jobs that included the guest when it began to wait, and no longer do.
 		Uncovered []string `json:"uncovered,omitempty"`
-		// Successors are other guests with one of its addresses. With AutostartOff, they or a lost disk kept its autostart off.
+		// Successors are other guests with one of its addresses. AutostartOff means that its autostart stayed off, because of those
+		// guests or a lost disk.
 		Successors   []string `json:"successors,omitempty"`
 		AutostartOff bool     `json:"autostart_off,omitzero"`
 	}

@@ -62,7 +62,7 @@ type Guest struct {
 	// Terms are the strictest since the order. A later policy can only tighten them.
 	Terms Terms     `json:"terms"`
 	Day   time.Time `json:"day"`
-	// Counted is the time up to which Day allows for all outages. [Next] moves the day before it records a check.
+	// Counted is the time up to which all outages have been added to Day. [Next] moves the day before it records a check.
 	Counted time.Time `json:"counted,omitzero"`
 	// Slip is how many seconds short outages have added to the day of which people were last notified.
 	Slip int64 `json:"slip,omitzero"`

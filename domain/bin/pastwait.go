@@ -10,8 +10,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// WaitOf returns the guest as of the last event of the wait in which a request was an order. It returns the zero Guest if the
-// request never was one. An earlier wait is folded alone, so it lacks the keeps from before it.
+// WaitOf returns the guest's state after the last event of the wait to which a request belongs. It returns the zero Guest if the
+// guest never waited for that request. An earlier wait is folded alone, so it lacks the keeps from before it.
 func (g Guest) WaitOf(ctx context.Context, from journal.Ledger, request op.Nonce, madeAt time.Time) (Guest, error) {
 	switch {
 	case g.hadOrder(request):

@@ -22,7 +22,8 @@ func (l Look) barsAutostart() bool {
 	return len(l.Successors) > 0 || slices.ContainsFunc(l.Missing, isDisk)
 }
 
-// isDisk tells disks from files, which are recorded as "ide2 (local:iso/a.iso)" or "cicustom user (…)".
+// isDisk reports whether a missing item is a disk rather than a file. Files are recorded as "ide2 (local:iso/a.iso)" or "cicustom
+// user (…)".
 func isDisk(missing string) bool {
 	return !strings.HasPrefix(missing, "cicustom ") && !strings.Contains(missing, ":iso/")
 }

@@ -59,7 +59,8 @@ func (*LostSnapshot) Type() string { return TypeLostSnapshot }
 type SnapshotHost interface {
 	// ReadSnapshot returns nil if there is no such snapshot.
 	ReadSnapshot(ctx context.Context, node string, g op.Guest, name string) (*op.SnapshotSeen, error)
-	// CheckNotRemade returns an error unless the node's tasks rule out that a task's snapshot was replaced by the end of a second.
+	// CheckNotRemade returns an error unless the node's tasks rule out that the snapshot of the task upid was replaced up to and
+	// including the given UNIX second.
 	CheckNotRemade(ctx context.Context, upid string, second int64) error
 }
 
@@ -79,7 +80,7 @@ func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Ta
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.book.Patience, recordTimeout))
 	defer cancel()
 	wanted, err := m.Snapshots.Wanted(ctx, client)
-	earlier, _ := SnapshotOnRecord(ctx, m.book.store, m.clock, at.Guest.VMID, name) // its time still tells it from this one
+	earlier, _ := SnapshotOnRecord(ctx, m.book.store, m.clock, at.Guest.VMID, name) // a stale record can't match: it has another time
 	if err != nil || (!wanted && earlier == nil) {
 		return
 	}

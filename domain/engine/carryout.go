@@ -209,7 +209,7 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 		ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 		defer cancel()
 		if err := e.cfg.Launched(ctx, c.Attempt.Intent); err != nil {
-			e.cfg.Log.Warn("can't record what a launch has ended", "class", c.Announced.Class, "err", err)
+			e.cfg.Log.Warn("can't update the clients' records after a launch", "class", c.Announced.Class, "err", err)
 		}
 	}
 	return job.LaunchDone{UPID: upid, Err: err}

@@ -8,8 +8,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A removal's ops read the host in two looks, besides the last one. The gate continues the submitter's look. The second look begins
-// once the job holds its target, and serves the check for starts, the facts and the survey.
+// Before its last look, an op of a removal reads the host twice. The first look is for the gate, and reuses the submitter's
+// answers. The second look begins once the job holds its target, and serves the check for starts, the facts and the survey.
 
 // withLook returns a context for reads that belong to the job's present look, and the age of that look. The surveys of other classes
 // read some paths twice in order to notice changes, so they share nothing.

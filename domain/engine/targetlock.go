@@ -162,7 +162,7 @@ func (l *targetLocks) Unblock(key, blocker string) {
 	}
 }
 
-// whyBlocked returns why a target is blocked, if so.
+// whyBlocked returns why a target is blocked, or no obstacle.
 func (l *targetLocks) whyBlocked(key string) op.Obstacle {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -218,7 +218,7 @@ func has(data jsontext.Value, path []string, is func(jsontext.Value) bool) bool 
 	return path[0] == "*" && slices.ContainsFunc(elements, func(v jsontext.Value) bool { return has(v, path[1:], is) })
 }
 
-// ordered is parameter for one that clients of the gateway can order.
+// ordered returns the marks of a parameter that clients of the gateway can also send.
 func ordered(name string) []mark {
 	return append(parameter(name), member(client.TypeOrdered, "intent.params."+name), member(client.TypeRefused, "intent.params."+name))
 }

@@ -57,7 +57,7 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 }
 
 // scope checks the classes and targets of a rule. Misplaced returns why a class is not
-// allowed in it, if so. An empty list is an error even where the list is optional:
+// allowed in it, or no obstacle. An empty list is an error even where the list is optional:
 // readers could take "none" for "any".
 func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) op.Obstacle) scope {
 	s := scope{classes: c.classes(path+".classes", said.Classes, misplaced)}

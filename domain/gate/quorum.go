@@ -219,7 +219,7 @@ func (p *Policy) hasKey(person string, is func(enrolled) bool) bool {
 	return false
 }
 
-// accepts returns why a person's signature does not count in the role, if so. It
+// accepts returns why a person's signature does not count in the role, or no obstacle. It
 // ignores the state of the key.
 func (r *role) accepts(requestedBy string, s signature) (fault Fault, why op.Obstacle) {
 	switch {

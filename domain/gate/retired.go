@@ -92,7 +92,7 @@ func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
 // CheckFile returns an *OutdatedError if a policy file would bring back a person, a key, or a version that a stricter one has
 // replaced. Such a file may come from a backup, so only a reload shows that people mean it.
 func (h History) CheckFile(file PolicyDocument, now time.Time) error {
-	// Going back to a stricter version takes no veto back. Neither does a new installation, which begins with the template.
+	// Going back to a stricter version undoes no restriction. Neither does a new installation, which begins with the template.
 	stricter := func(earlier PolicyDocument, later Loaded) bool {
 		onlyWeaker := every(Changes(earlier, later.Policy), func(c Change) bool { return c.Weaker }) && !earlier.IsWeakerThan(later.Policy)
 		return !earlier.IsTemplate() && !later.Policy.IsTemplate() && !onlyWeaker && later.Policy.MayBeStricterThan(earlier)
@@ -113,7 +113,7 @@ func (h History) CheckFile(file PolicyDocument, now time.Time) error {
 
 const editOfReplaced = "is an edit of a version that was replaced"
 
-// wasReplaced reports whether a statement was true of an earlier policy, and a policy that counts has been recorded since.
+// wasReplaced finds the newest policy for which isTrue holds, and reports whether counts accepts any policy after it.
 func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(earlier PolicyDocument, later Loaded) bool) bool {
 	for i, l := range slices.Backward(h) {
 		if isTrue(l.Policy) {

@@ -12,7 +12,7 @@ import (
 
 // This file says what a policy, or a change of it, does to a standing order. The results are advice: no op is decided by them.
 
-// A Lapse is the end that a policy puts to a standing order.
+// A Lapse says when and why the policy stops accepting a standing order.
 type Lapse struct {
 	At  time.Time // when a key ends; zero if the policy rejects the order already
 	Why string
@@ -20,8 +20,8 @@ type Lapse struct {
 	Restored bool
 }
 
-// LapseOf returns when and why the policy rejects a standing order; nil if it never will. It ignores the order's own dates, which
-// its guests in the recycle bin outlast.
+// LapseOf returns when and why the policy rejects a standing order; nil if it never will. It ignores the order's own expiry,
+// because its guests can wait in the recycle bin beyond that.
 func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop.StandingOrder]) *Lapse {
 	order := u.Unverified()
 	terms := termsOfStandingOrder(order, order.Classes...)
@@ -31,7 +31,7 @@ func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop
 	}
 	for _, c := range order.Classes {
 		if len(p.rulesFor(order, c)) == 0 {
-			return &Lapse{Why: fmt.Sprintf("on: no rule of role %s allows it %s on any of its targets", order.Role, c)}
+			return &Lapse{Why: fmt.Sprintf("on: no rule of role %s allows %s on any of the order's targets", order.Role, c)}
 		}
 	}
 	var ends []time.Time
@@ -64,7 +64,8 @@ type StandingChange struct {
 	What string
 }
 
-// ChangeOfStandingOrder compares a standing order under two policies. It returns nil if the order neither ends nor gains.
+// ChangeOfStandingOrder compares a standing order under two policies. It returns nil unless the new policy ends the order, or
+// lets it allow more.
 func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unproven[signedop.StandingOrder]) *StandingChange {
 	order := u.Unverified()
 	var site Site
@@ -92,11 +93,11 @@ func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unp
 		case !every(has, hadTargets):
 			return &StandingChange{What: fmt.Sprintf("it allows %s on more targets", c)}
 		case order.Undo != "" && !every(had, keepsBackup):
-			return &StandingChange{What: "its guests no longer need the same backup"}
+			return &StandingChange{What: "the policy has lowered its demand for a backup of the order's guests"}
 		}
 	}
 	if was != nil && was.At.Before(order.ExpiresAt) && (is == nil || is.At.After(was.At)) {
-		return &StandingChange{What: "it no longer ends with a key at " + stamp(was.At)}
+		return &StandingChange{What: "it stays valid after " + stamp(was.At) + ", when a signer's key would have ended it"}
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func TestPolicyChangeSaysWhatAStandingOrderGains(t *testing.T) {
 	}{
 		"a longer undo":  {func(u *underOrder) { rule(u).Undo = "15d" }, true, "it had ended"},
 		"an ended key":   {keyEnds(-time.Hour), true, "it had ended"},
-		"an ending key":  {keyEnds(time.Hour), false, "no longer ends with a key"},
+		"an ending key":  {keyEnds(time.Hour), false, "a signer's key would have ended it"},
 		"other guests":   {func(u *underOrder) { rule(u).On = gate.On{VMIDs: []string{"900"}} }, true, "it had ended"},
 		"fewer guests":   {func(u *underOrder) { rule(u).On = gate.On{VMIDs: []string{"105"}} }, false, "more targets"},
 		"a backup":       {func(u *underOrder) { rule(u).Backup = gate.BackupExists }, false, "backup"},
@@ -58,7 +58,7 @@ func TestOrderForOtherClassesAdvisesAnotherOrder(t *testing.T) {
 	u := dueRemoval()
 	withoutBin(u)
 	u.standing.Classes, u.standing.Undo = []op.Class{op.GuestStop}, ""
-	if d := u.decide(); !strings.Contains(d.Detail, "allow that in another one") {
+	if d := u.decide(); !strings.Contains(d.Detail, "allow that class in another standing order") {
 		t.Errorf("got %q", d.Detail)
 	}
 }

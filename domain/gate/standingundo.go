@@ -24,7 +24,7 @@ func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
 	i := slices.IndexFunc(r.rules, func(s scope) bool { return s.standingUndo && slices.Contains(s.classes, c) })
 	switch {
 	case !slices.Contains(order.Classes, c):
-		return fmt.Sprintf("classes: the standing order is for %v, not for %s: allow that in another one", order.Classes, c)
+		return fmt.Sprintf("classes: the standing order is for %v, not for %s: allow that class in another standing order", order.Classes, c)
 	case i >= 0 && (order.Undo != "" || c == op.GuestDestroy):
 		undo := text.FormatDuration(r.rules[i].undo)
 		return fmt.Sprintf("undo: role %s only allows %s in standing orders with an undo of at least %s: sign one with undo: %s",
@@ -35,10 +35,11 @@ func (r *role) whyNoStanding(c op.Class, order signedop.StandingOrder) string {
 	return fmt.Sprintf("role: no rule of %s allows %s with standing: true: sign in a role that has one", r.name, c)
 }
 
-// withBackups returns the role with the strictest backup of the rules that count in each rule with standing_undo. A policy can't
-// name a tool's own guests, so a rule for one tool also matches other removals, which must keep their backup.
+// withBackups returns a copy of the role in which each rule with standing_undo demands the strictest backup. That backup is taken
+// from the guest's rules for which counts returns true. A policy can't name a tool's own guests, so a rule for one tool also
+// matches other removals, which must keep their backup.
 //
-// Only the terms of a guest's wait come from this, and the recycle bin enforces them. Permit accepts any one rule, because the
+// The result only sets the terms of a guest's wait, which the recycle bin enforces. Permit accepts any one rule, because the
 // audit repeats it for the ops of older versions.
 func (r *role) withBackups(t op.Target, facts op.Facts, counts func(scope) bool) *role {
 	var strictest BackupDemand

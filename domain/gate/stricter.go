@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file finds out what a policy takes back.
+// This file finds the permissions that a new policy withdraws.
 
 // MayBeStricterThan reports whether a policy does more than add people, keys, holders and roles to an earlier one. Even a new rule
 // can be stricter, because it can demand undo. The template, which a new installation begins with, doesn't count.

@@ -85,7 +85,7 @@ func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
 	}
 	n := &Notice{
 		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At, Title: nameOf(d) + " was kept, and won't be destroyed",
-		Text:    Plain(e.Reason) + "\nIf it should still go, request that again.",
+		Text:    Plain(e.Reason) + "\nIf you still want it destroyed, make a new request.",
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}
 	n.Details["state"] = string(bin.StateKept)

@@ -100,14 +100,14 @@ func UnderUndo(n *Notice, undo time.Duration) *Notice {
 	return n
 }
 
-// beginsShortWait reports whether an event begins a wait that notices of the present state miss, unless that state is fresh.
+// beginsShortWait reports whether an event begins a wait so short that the next regular read of the recycle bin could miss it.
 func beginsShortWait(e eventstore.Recorded) bool {
 	var began bin.Began
 	return e.Type == bin.TypeBegan && op.Unmarshal(e.Data, &began) == nil && began.Day.Sub(began.At) < minAnnouncedUndo
 }
 
 // readBin returns the notices about the recycle bin once a minute, and none in between. A list reads several streams for each guest.
-// Bursts of guests that only wait briefly can't be a minute late, so they shorten the pause.
+// If guests only wait briefly, their combined notice must not be a minute late, so the next read comes earlier.
 func (d *delivery) readBin(ctx context.Context) (all []Notice) {
 	now := d.cfg.Clock.Now()
 	if d.cfg.Bin == nil || (!d.shortWait.Swap(false) && now.Sub(d.binReadAt).Abs() < d.binPause) {

@@ -55,7 +55,7 @@ type Notice struct {
 	Link  string // where to look; empty if there is no page
 	// Details are for programs.
 	Details map[string]string
-	// Nonce names the order that it is about, if any. Status is that order's when the notice is sent; nil if it can't be read.
+	// Nonce names the order that it is about, if any. Status is that order's status when the notice is sent; nil if it can't be read.
 	Nonce  op.Nonce
 	Status *request.Status
 
@@ -65,8 +65,8 @@ type Notice struct {
 	burst  burstMember
 	// coveredBy is the kind of notice that says the same to people; empty if there is none.
 	coveredBy Kind
-	// alsoFor is another kind whose human readers get it. A person who chose to hear of requests or alarms must not miss a removal
-	// because it needed no request, or a problem because it is about the recycle bin.
+	// alsoFor is a second kind: people who have chosen that kind also get this notice. A person who chose to hear of requests or
+	// alarms must not miss a removal because it needed no request, or a problem because it is about the recycle bin.
 	alsoFor Kind
 	// repeats is the id of a notice that says the same. People who got that one don't get this one.
 	repeats string

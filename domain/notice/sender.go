@@ -51,7 +51,8 @@ type Config struct {
 	Page string
 	// Make returns the notice of an event, if there is one and it still matters, or nil.
 	Make func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
-	// MakeStep is Make for [OfStep], [OfDecline] and [OfPastRequest]. Recipients that want its notice get that instead. Optional.
+	// MakeStep is like Make, but returns the notices of [OfStep], [OfDecline] and [OfPastRequest]. A recipient that wants such a
+	// notice gets it in place of the one from Make. Optional.
 	MakeStep func(ctx context.Context, e eventstore.Recorded) (*Notice, error)
 	// Status reads the status of an order. Optional.
 	Status func(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
@@ -124,7 +125,7 @@ type delivery struct {
 
 	binReadAt time.Time // only for pollState, like binPause
 	binPause  time.Duration
-	shortWait atomic.Bool // one has begun since the recycle bin was read
+	shortWait atomic.Bool // a short wait has begun since the recycle bin was read
 }
 
 func newDelivery(cfg Config, to Recipient) *delivery {

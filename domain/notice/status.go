@@ -60,8 +60,9 @@ func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice
 	return usual, nil
 }
 
-// OfStep returns the notice of an event of a waiting guest, however the guest has fared since; nil if the event has none. Notices of the
-// present state miss a guest that comes and goes between two reads. Both have the same id, so programs get only one of them.
+// OfStep returns the notice for an event of a waiting guest, even if the guest has left since; nil if the event has none.
+// [OfRecycled] only sees the present state, and misses a guest that comes and goes between two reads. Both functions use the same
+// ids, so programs get each notice once.
 func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	at := e.Head().At
 	w := waitingTarget{r, d.Target, nameOf(d)}

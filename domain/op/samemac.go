@@ -33,7 +33,7 @@ type Successor struct {
 
 	Guest Guest
 	Name  string // of that guest
-	IP    string // set in place of Interface if that is what they share
+	IP    string // set in place of Interface if the two guests share an IP address
 }
 
 // String names the guest, such as "web-4 (qemu 106)".

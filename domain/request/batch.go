@@ -27,8 +27,8 @@ type aheadReader interface {
 	ReadAhead(ctx context.Context, in op.Intent)
 }
 
-// lookFor returns the look that a removal shares from its call to its mark; nil for other requests. It is also nil if the keeper may
-// have changed the guest since the caller's look began.
+// lookFor returns the look that the steps of a removal share until its guest is in the recycle bin; nil for other requests. It is
+// also nil if the keeper may have changed the guest since the caller's look began.
 func (d *Desk) lookFor(ctx context.Context, in op.Intent) *host.Look {
 	if in.Class != op.GuestDestroy || in.Target.Guest == nil {
 		return nil

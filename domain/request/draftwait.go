@@ -29,7 +29,7 @@ type draftWait struct {
 func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
 	w, undo := draftWait{wait: spec.In}, terms.Undo()
 	if by.Name == bin.ByRestore && undo == 0 {
-		return w, refused(reasonNotNow, "", "no rule of the policy has undo for it")
+		return w, refused(reasonNotNow, "", "no rule of the policy puts this guest into the recycle bin (undo)")
 	}
 	seen.Protection = seen.Protection && !bin.AdoptsMarks(by.Name, seen)
 	waits := undo > 0 || (spec.In > 0 && canWait(in))

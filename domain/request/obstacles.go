@@ -90,8 +90,8 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	return append(found, d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
 }
 
-// clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. It may follow the others there. On
-// its day, the keeper and the engine both hold it for any clone that still exists.
+// clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. Clones that are already in the bin
+// don't count. On the template's day, the keeper and the engine both hold it back while any clone still exists.
 func (d *Desk) clonesOutsideBin(ctx context.Context, clones []string) []string {
 	return slices.DeleteFunc(slices.Clone(clones), func(volume string) bool {
 		g, err := d.keeper.Load(ctx, bin.GuestStream(op.Target{Volume: volume}.Owner()))

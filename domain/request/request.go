@@ -77,7 +77,7 @@ func (c Caller) checkWithdraw(h History) error {
 		return ErrNotFound
 	case !may:
 		return refused(reasonScopeMissing, "",
-			"%s has asked for it: withdrawing it takes their token, or one with the scope void", h.Made.AskedBy)
+			"%s made this request: to withdraw it, use their token, or one with the scope void", h.Made.AskedBy)
 	}
 	return nil
 }

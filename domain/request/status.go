@@ -34,7 +34,7 @@ const (
 	NeedDay        Need = "day"
 	NeedUnfreeze   Need = "unfreeze"
 	NeedBackup     Need = "backup"   // that the policy demands, and the service hasn't seen yet
-	NeedObstacle   Need = "obstacle" // the end of one, usually on the host
+	NeedObstacle   Need = "obstacle" // an obstacle must be removed, usually on the host
 	NeedLaunch     Need = "launch"   // the service submits it as soon as the target allows
 	NeedRetry      Need = "retry"    // the same, after an attempt that couldn't start
 	NeedSettlement Need = "settlement"

@@ -12,7 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An Index finds orders that no stream is named after. A Lister may implement it.
+// An Index finds orders that can't be read by a stream's name: those given by a short id, and calls at the gateway. A Lister may
+// implement it.
 type Index interface {
 	// WithPrefix returns the nonces of the requests and gateway calls that begin with some digits.
 	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)

@@ -75,8 +75,8 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 	if h.State != "" {
 		errs = append(errs, in.loadWait(ctx, l.Store, guest), in.parseWrit())
 	}
-	// The request's end and the guest's follow the op's, so the op is read last. Otherwise a guest that it has just destroyed would
-	// seem to have vanished.
+	// An op's end is recorded before the ends of its request and its guest's wait, so the op is read last. Otherwise a guest that
+	// the op has just destroyed would seem to have vanished.
 	in.Op = loadOp(n)
 	for _, other := range append(slices.Clip(in.Wait.Replaced), in.Wait.Request) {
 		if other != n && other != "" {

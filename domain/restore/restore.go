@@ -1,4 +1,5 @@
-// Package restore compares an older copy of the ledger with the host, and repeats in it the vetoes that it lacks.
+// Package restore compares an older copy of the ledger with the host, and records again the keeps, freezes and stricter policies
+// that the copy lacks.
 package restore
 
 import (
@@ -85,7 +86,7 @@ func ownerOf(stream string, guests []Guest) bin.Identity {
 
 func (c *Comparison) add(g Guest, recorded bin.Guest, hasTrace bool) {
 	hasLine := g.Seen.InBin != ""
-	unprotected := g.Unread == nil && !g.Seen.Protection && (hasLine || recorded.Removed()) // which keeps a guest
+	unprotected := g.Unread == nil && !g.Seen.Protection && (hasLine || recorded.Removed()) // removing the protection counts as a keep
 	kept := hasTrace || unprotected
 	if kept {
 		c.KeptSince = append(c.KeptSince, g)

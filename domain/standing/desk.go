@@ -215,7 +215,7 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 		end, known := b.ends[l.Order]
 		return l.Client == client && (!known || !end.Before(longAgo))
 	}
-	// Except that an order which has ended still overrules those that were added before its end.
+	// An order that has ended still overrules the orders that were added before its end, so look further back.
 	if i := slices.IndexFunc(r.Orders, matters); i >= 0 && r.Orders[i].At.Before(longAgo) {
 		longAgo = r.Orders[i].At
 	}

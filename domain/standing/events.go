@@ -81,7 +81,8 @@ type Used struct {
 	DocumentSHA256 op.Digest `json:"document_sha256"`
 	// Own proves that the client made the guest; nil if nothing does.
 	Own *OwnEvidence `json:"own,omitempty"`
-	// Snapshot is the client's own one under the name that the op deletes. Only orders with only.own_snapshots record it.
+	// Snapshot is the snapshot that the client has made under the name that the op deletes. Only orders with only.own_snapshots
+	// record it.
 	Snapshot *client.Snapshot `json:"snapshot,omitzero"`
 	// DestroyedHere is the latest time at which the client's previous use of the VMID can have ended;
 	// nil if it had none.

@@ -21,7 +21,8 @@ type History struct {
 	Voided *Voided
 
 	at time.Time // of the newest event
-	// counted has the nonces of Uses, so that reading a long stream takes linear time. Copies share it, so it may have more.
+	// counted has the nonces of Uses, so that reading a long stream takes linear time. Copies of the history share the map, so it
+	// may also have nonces that this copy lacks.
 	counted *sync.Map
 }
 

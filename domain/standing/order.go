@@ -137,7 +137,8 @@ type candidate struct {
 	own    *OwnEvidence
 	policy *gate.Policy
 	facts  op.Facts
-	// snapshot is the client's own one under the name that the op deletes; nil if there is none, or the order doesn't ask.
+	// snapshot is the snapshot that the client has made under the name that the op deletes. It is nil if there is none, or if the
+	// order lacks only.own_snapshots.
 	snapshot *client.Snapshot
 	// removal is the request desk's draft if the guest goes into the recycle bin; nil if the op runs at once.
 	removal *signedop.Document

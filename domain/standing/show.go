@@ -38,7 +38,7 @@ type Shown struct {
 	AddedBy  string
 	// RenewedBy is the newer order with undo that replaces this one, now or from a later day; empty if there is none.
 	RenewedBy op.Nonce
-	// Lapse is the end that the policy puts to an order that is neither void nor expired; nil if none is known.
+	// Lapse says when the policy stops accepting the order. It is nil if no such time is known, or the order is void or expired.
 	Lapse *gate.Lapse
 
 	Used int // ops that were counted

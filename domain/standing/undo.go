@@ -73,7 +73,7 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 		return nil, false, unavailable("the target can't be read: %v; nothing was done", err)
 	}
 	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
-	for _, undo := range naming(withUndo, doc, own, facts, now) {
+	for _, undo := range ordersNamingGuest(withUndo, doc, own, facts, now) {
 		atOnce = slices.DeleteFunc(atOnce, func(h History) bool { return !h.Made.At.After(undo.endsAt()) })
 	}
 	if len(atOnce) == 0 {
@@ -82,8 +82,8 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 	return atOnce, false, nil
 }
 
-// naming returns the orders with undo that have begun, and whose terms name a document's guest.
-func naming(orders []History, doc signedop.Document, own *OwnEvidence, facts op.Facts, now time.Time) []History {
+// ordersNamingGuest returns the orders with undo that have begun, and whose terms name a document's guest.
+func ordersNamingGuest(orders []History, doc signedop.Document, own *OwnEvidence, facts op.Facts, now time.Time) []History {
 	var made *signedop.GuestIdentity
 	if own != nil {
 		made = &own.Guest
@@ -151,7 +151,7 @@ func (w candidate) orderFor(orders []History, now time.Time) (History, bool) {
 	if i := slices.IndexFunc(orders, func(h History) bool { return h.Use(w.Nonce) > 0 }); i >= 0 {
 		return orders[i], true
 	}
-	orders = append(naming(orders, *w.removal, w.own, w.facts, now), orders...)
+	orders = append(ordersNamingGuest(orders, *w.removal, w.own, w.facts, now), orders...)
 	if len(orders) == 0 {
 		return History{}, false
 	}

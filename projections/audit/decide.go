@@ -24,12 +24,12 @@ const (
 
 // Why decisions can't be repeated. Programs read these texts: they are members of the report.
 const (
-	notRerunPolicy    = "the policy that decided is unreadable on record, or was replaced many times before"
+	notRerunPolicy    = "the record of the policy that decided is unreadable, or that policy was replaced many times before"
 	notRerunFacts     = "the facts of that moment are not on record, and those of the claim do not decide"
 	notRerunEnvelope  = "a refused writ is on record as a digest only"
 	notRerunUnclaimed = "the claim itself could not be confirmed"
 	notRerunRecycling = "the request that it belongs to is not among these events"
-	notRerunStanding  = "the standing order under which a program ordered it is unreadable on record"
+	notRerunStanding  = "the record of its standing order is unreadable"
 )
 
 // checkClaim repeats the decision about a claim.
@@ -216,7 +216,7 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 		seen.Protection = false // writ removes it right before the request
 	}
 	if e.Class == op.GuestSetAside && s.op.Started.SubmittedBy == bin.ByRestore {
-		seen.Protection = false // it is from a stay that a restore has lost
+		seen.Protection = false // writ set the protection itself, and the restored ledger lacks that op
 	}
 	for _, u := range launch.Unmet(s.allowed.Document().Expect, s.op.Started.Intent, seen) {
 		w.find(ExpectationUnmet, ev, e.OpID, u.Expected, u.Found)

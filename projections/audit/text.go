@@ -26,7 +26,7 @@ func (r *Report) Verdict() string {
 		return fmt.Sprintf("SOUND: %s, and all of them hold", plural(r.Counts.Events, "event", "events"))
 	case n == 0:
 		return fmt.Sprintf("NOT READ TO THE END: nothing was found in the first %s", plural(r.Counts.Events, "event", "events"))
-	case r.mayOnlyBeNewer(): // which the ledger only claims, so the findings stay
+	case r.mayOnlyBeNewer(): // a forged ledger can claim a newer version too, so the findings stay
 		return fmt.Sprintf("NOT CHECKED: a newer writ has written this ledger, so audit it with that version. This one has %s",
 			plural(uint64(n), "finding", "findings"))
 	}

@@ -69,7 +69,8 @@ func (f Ledger) policyBefore(ctx context.Context, revision eventstore.Revision) 
 	return gate.Loaded{}, nil
 }
 
-// effectsOnOrders names the standing orders that a new policy ends or widens. After an edit of the file, no command has done that.
+// effectsOnOrders names the standing orders that a new policy ends or widens. If people edited the policy file by hand, no
+// command has warned them of these effects.
 func (f Ledger) effectsOnOrders(ctx context.Context, before, after gate.Loaded) []string {
 	if f.StandingOrders == nil {
 		return nil

@@ -67,10 +67,10 @@ func (l *List) lookUp(
 // Call implements [request.Index].
 func (l *List) Call(ctx context.Context, n op.Nonce) (found *client.Order, _ error) {
 	add := func(e eventstore.Recorded) {
-		event, of := callIn(e)
-		if ordered, ok := event.(*client.Ordered); ok && of == n {
+		event, nonce := callIn(e)
+		if ordered, ok := event.(*client.Ordered); ok && nonce == n {
 			found = &client.Order{Ordered: *ordered}
-		} else if refused, ok := event.(*client.Refused); ok && of == n && found != nil {
+		} else if refused, ok := event.(*client.Refused); ok && nonce == n && found != nil {
 			found.Refused = refused
 		}
 	}

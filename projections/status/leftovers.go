@@ -33,8 +33,8 @@ func clearLeftover(view *projections.Changes, e eventstore.Recorded) {
 	}
 }
 
-// Leftovers returns the disks that destroys have left behind, except those that were cleared. It waits until the view has
-// the last of those, so that people don't find a disk that they have just dismissed.
+// Leftovers returns the disks that destroys have left behind, except those that were cleared. It waits until the view has the
+// newest leftover.Cleared, so that people don't find a disk that they have just dismissed.
 func (o *Ops) Leftovers(ctx context.Context, ledger eventstore.Store) (all []leftover.Disk, _ error) {
 	last, err := ledger.Head(ctx, leftover.ClearedStream)
 	if err == nil {

@@ -37,7 +37,7 @@ type Query struct {
 
 	Name string // of the guest, regardless of case
 	ID   string // the beginning of the nonce
-	// Selects is a further filter, for what the view doesn't know. It is asked last. Optional.
+	// Selects is a further filter, for what the view doesn't know. It only runs for ops that pass all other filters. Optional.
 	Selects func(*Op) bool
 
 	Outcomes []Outcome // any of these

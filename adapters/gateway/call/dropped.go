@@ -64,7 +64,7 @@ var (
 	}
 )
 
-// invalidDropped returns why the host would refuse a parameter that an op drops, if so.
+// invalidDropped returns why the host would refuse a parameter that an op drops, or no obstacle.
 func (m matched) invalidDropped() op.Obstacle {
 	s := droppedParams[m.row]
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {

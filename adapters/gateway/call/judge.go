@@ -35,7 +35,7 @@ func (m matched) judge(judge rule) Verdict {
 	case v.Depends == nil:
 		return refuse("%s", invalid)
 	}
-	return m.depends(func(h Host) (Verdict, error) { // if the call passes, the host decides, which may know newer values
+	return m.depends(func(h Host) (Verdict, error) { // a newer host may accept the value, so a harmless call still passes
 		if final, err := v.Depends(h); err != nil || final.Kind == Passes {
 			return final, err
 		}
@@ -68,7 +68,7 @@ func refused(why string) rule {
 	return func(matched) Verdict { return refuse("%s", why) }
 }
 
-// An objection returns why a call is refused and what to do instead, or an empty string.
+// An objection returns why a call is refused and what to do instead, or no obstacle.
 type objection func(matched) op.Obstacle
 
 func passesUnless(objections ...objection) rule {

@@ -14,8 +14,8 @@ import (
 
 // The row of an op doesn't say why it was voided, or whether it is tried again. Lists take that from the status of its order.
 
-// StatusWords returns the words of request.Status by which lists of ops also filter, besides running and ended. Only ops that
-// haven't run have them.
+// StatusWords returns the phases and outcomes of orders whose op hasn't run. Lists of ops accept them as filters, as well as
+// running and ended.
 func StatusWords() []string {
 	return []string{"waiting", "stranded", "kept", "declined", "replaced", "expired", "refused", "vanished", "canceled"}
 }
@@ -31,7 +31,7 @@ func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error)
 	return &s, nil
 }
 
-// statusesOf reads the statuses for the rows of a page. A list also answers while the ledger is down, and they are nil then.
+// statusesOf reads the statuses for the rows of a page. While the ledger is down, the statuses are nil, so that the list still works.
 func (a *api) statusesOf(ctx context.Context, rows int, nonceOf func(row int) op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up
 	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
@@ -59,7 +59,7 @@ func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
 	return items
 }
 
-// filterByState adds the states of ops and the words of their orders to a query.
+// filterByState limits a query to the given states of ops, and to the given phases and outcomes of their orders.
 func (a *api) filterByState(ctx context.Context, q *status.Query, asked []string) {
 	q.States = statesOf(asked)
 	if !slices.ContainsFunc(asked, func(word string) bool {

@@ -147,7 +147,7 @@ func (a *ordersAPI) complete(ctx context.Context, prefix string) (all []op.Nonce
 	return slices.Compact(all), nil
 }
 
-// await returns the status once it differs from the version seen, or else once the order is over.
+// await waits until the status has another version than seen. If seen is empty, it waits until the order is over.
 func (a *ordersAPI) await(ctx context.Context, s request.Status, seen string, wait time.Duration) (_ request.Status, err error) {
 	select {
 	case a.waiters <- struct{}{}:

@@ -23,7 +23,7 @@ func ReadAgain(ctx context.Context) context.Context { return host.WithLook(ctx, 
 
 type sinceKey struct{}
 
-// ReadSince returns how old an answer may be under a context: as old as the first use of its look, or not older than now. The
+// ReadSince returns the time from which answers count as fresh: the first use of the context's look, or now if there is no look. The
 // look's own time comes from the domain's clock, which may lack a monotonic reading.
 func ReadSince(ctx context.Context) time.Time { return shared(ctx, sinceKey{}, time.Now()) }
 

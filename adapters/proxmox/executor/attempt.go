@@ -28,8 +28,8 @@ type Attempt struct {
 
 	Token attemptToken
 
-	// recheck is empty until the attempt's token has its right. The configuration that is read then also serves the write that follows
-	// at once, and names its digest. Nil for other launches.
+	// recheck caches the guest's configuration, which is read after the attempt's token has got its privilege. The write that
+	// follows reuses that read, and sends its digest. It is nil unless the launch is for the recycle bin.
 	recheck *host.Look
 }
 

@@ -282,7 +282,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 		}
 	}
 	for _, volid := range vols.Unclear {
-		why := notRemovedText(p, volid)
+		why := whyNotRemoved(p, volid)
 		if !why.Exists() && !logHasAllWarnings(p) && slices.Contains(vols.Unusable, volid) {
 			why = op.Because("no log of the task says that it was removed")
 		}
@@ -327,8 +327,8 @@ func unremovedVolume(line string) string {
 	return ""
 }
 
-// notRemovedText returns the task's warning that it could not remove a volume; empty if there is none.
-func notRemovedText(p *Probe, volid string) op.Obstacle {
+// whyNotRemoved returns the task's warning that it could not remove a volume; empty if there is none.
+func whyNotRemoved(p *Probe, volid string) op.Obstacle {
 	i := slices.IndexFunc(p.Log, func(line string) bool { return unremovedVolume(line) == volid })
 	if i < 0 {
 		return op.Obstacle{}

@@ -21,7 +21,7 @@ type Rules struct {
 	Err error
 }
 
-// check returns why a node may show a chain, or why not.
+// check returns the basis on which a node's certificate chain is trusted, or an error if it isn't trusted.
 func (r *Rules) check(n Node, chain []*x509.Certificate) (Basis, error) {
 	if r.Err != nil {
 		return "", r.Err

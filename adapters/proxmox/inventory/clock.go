@@ -26,8 +26,8 @@ type (
 	clockReading struct{ there, here time.Time }
 )
 
-// runningTime is NodeTime, but continues a reading that the look has just made. If this machine has slept since, or its clock was set
-// by more than host.MaxLookAge, it reads again.
+// runningTime is like NodeTime, but if the look has just read the node's clock, it adds the elapsed time to that reading. If this
+// machine has slept since, or its clock was set by more than host.MaxLookAge, it reads again.
 func (cl *Cluster) runningTime(ctx context.Context, node string) (time.Time, error) {
 	if l := host.LookOf(ctx); l != nil {
 		stored, _ := l.Answers.Load(clockOf(node))

@@ -64,8 +64,9 @@ func (r reader) rights(ctx context.Context, object string) (map[string]bool, err
 	return held, nil
 }
 
-// privileges is rights, with whether each propagates. The list for all objects grows with the cluster, so it is only used if the look
-// has it anyway. An object that it lacks may still inherit privileges (pve-access-control RPCEnvironment.pm#get_effective_permissions).
+// privileges is like rights, but also reports whether each privilege propagates. The list for all objects grows with the cluster,
+// so it is only used if the look has it anyway. An object that it lacks may still inherit privileges (pve-access-control
+// RPCEnvironment.pm#get_effective_permissions).
 func (r reader) privileges(ctx context.Context, object string) (api.Privileges, error) {
 	typed := r.h.Typed()
 	if r.user != nil {

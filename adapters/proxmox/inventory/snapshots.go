@@ -64,8 +64,8 @@ func (cl *Cluster) ReadSnapshot(ctx context.Context, node string, g op.Guest, na
 	return nil, nil //nolint:nilnil // no such snapshot is an answer
 }
 
-// CheckNotRemade implements client.SnapshotHost. Tasks name their guest, but not their snapshot. So any other snapshot of the guest
-// in that time counts, if a further task can have freed the name.
+// CheckNotRemade implements client.SnapshotHost. Tasks name their guest, but not their snapshot. So the check fails if, in that
+// time, one task made another snapshot of the guest, and a second task may have deleted the original.
 func (cl *Cluster) CheckNotRemade(ctx context.Context, upid string, second int64) error {
 	own, err := api.ParseUPID(upid)
 	if err == nil {

@@ -49,7 +49,7 @@ func (cl *Cluster) OfflineNodes(ctx context.Context) (offline []string, err erro
 // Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
 func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Since) (string, error) {
 	vmid := target.Guest.VMID
-	// Only the guest's own node answers for its configuration.
+	// Only the guest's own node returns its configuration, so a cached read proves where the guest is.
 	at, found := target, api.HasRead(ctx, cl.At(target.Node), api.GuestPath(target.Node, *target.Guest)+"/config")
 	if !found {
 		var err error

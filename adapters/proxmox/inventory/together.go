@@ -6,7 +6,7 @@ import (
 )
 
 // Together runs independent reads side by side, and waits for all. It returns the error of the first one in the list that fails,
-// so that each look reports the same.
+// so that the error doesn't depend on timing.
 func Together(reads ...func() error) error {
 	errs := make([]error, len(reads))
 	var readers sync.WaitGroup

@@ -23,7 +23,7 @@ type guestEntry struct {
 	woken  bool
 	policy uint64      // the serial of the policy under which it was last taken up
 	why    op.Obstacle // it isn't moving on
-	held   bool        // why names an obstacle, and neither a missing backup nor something that the ledger shows
+	held   bool        // why is an obstacle that the ledger doesn't show, other than a missing backup
 	vmid   int         // 0 while it needn't be watched
 	volume bool
 
@@ -33,7 +33,7 @@ type guestEntry struct {
 	// historyLost is the result of the last look. It only postpones a new order's day: bin.Next detects the gap.
 	historyLost bool
 	clones      []int     // the VMIDs of the linked clones that hold it back
-	counted     time.Time // the end of the last outage that its recorded day allows for
+	counted     time.Time // the end of the last outage that was added to its recorded day
 	backup      *bin.Backup
 	failures    int
 	retryAt     time.Time // the host isn't asked earlier
@@ -114,9 +114,10 @@ func (k *Keeper) Track(stream string) { k.editGuestEntry(stream, func(*guestEntr
 const (
 	firstPause = 5 * time.Second
 	lastPause  = 3 * time.Hour
-	// What only a survey finds seldom passes soon. Those pauses begin at 20 minutes, grow twice as fast, and end at a day.
+	// Obstacles that only a survey finds usually last long. The pauses after them begin at 20 minutes, grow twice as fast, and end
+	// at a day.
 	surveyPauses = 8
-	// One pause of 40 seconds comes first. A storage can be back before watchReturns has seen that it was away.
+	// One pause of 40 seconds comes first. A storage can be back before watchAvailability has seen that it was away.
 	firstSurveyPause = 3
 	lastSurveyPause  = 24 * time.Hour
 )
@@ -159,27 +160,27 @@ func (k *Keeper) reserveRoutineRead(now time.Time) time.Time {
 
 // A watch is the cached state of all guests in one term.
 type watch struct {
-	epoch      uint64 // of the term whose guests were listed
-	routineAt  time.Time
-	listedAt   time.Time
-	reach      reach // as watchReturns last read it
-	unfrozenAt time.Time
-	guests     map[int]host.ListedGuest // the last answer of Host.GuestStates
-	starts     map[int]time.Time        // the last answer of Host.FollowStarts
+	epoch        uint64 // of the term whose guests were listed
+	routineAt    time.Time
+	listedAt     time.Time
+	availability availability // as watchAvailability last read it
+	unfrozenAt   time.Time
+	guests       map[int]host.ListedGuest // the last answer of Host.GuestStates
+	starts       map[int]time.Time        // the last answer of Host.FollowStarts
 
 	term    uint64 // in which the keeper last worked
 	aliveAt time.Time
 	// outage only postpones days, and DayMoved records that. A new process counts from Config.AliveAt, which is saved only after
 	// stableAfter. So a restart or another instance sees a longer outage, and gives people more time.
 	outage  bin.Outage
-	counted bool // the recorded days of all guests allow for the outage
+	counted bool // the outage was added to the recorded days of all guests
 }
 
 // Reconcile takes up the guests whose time has come.
 func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{k.listGuests(ctx, epoch)}
 	k.watchHost(ctx)
-	k.watchReturns(ctx)
+	k.watchAvailability(ctx)
 	k.watchFreeze(ctx)
 	for _, stream := range k.takeDueGuests(policy) {
 		if ctx.Err() != nil {

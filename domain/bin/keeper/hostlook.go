@@ -14,8 +14,8 @@ type hostLooks struct {
 	present *host.Look
 	// guest is what present has seen; nil if it has only read the clock.
 	guest *op.Observed
-	// borrowed: present is older than the request. It can show that the guest should be marked, and nothing else. That op takes a last
-	// look of its own, and the guest is read again afterwards.
+	// borrowed means that the present look is older than the request. Such a look may only lead to marking the guest. The op that
+	// marks it reads the guest itself, and the keeper reads it again afterwards.
 	borrowed bool
 	marked   bool // the advance has just marked the guest
 }
@@ -41,8 +41,9 @@ func (a *advance) beginRead() {
 	}
 }
 
-// noteGuest completes a read of the guest. If only the marks have changed it, its facts and disks come from the look that has led to
-// them. The guest's wait counts from that write, and both are read again on its day.
+// noteGuest completes a read of the guest. If only the marks of the recycle bin have changed the guest, its facts and disks are
+// reused from the look before the marks were written. The guest's wait begins with that write, and facts and disks are read again
+// on its day.
 func (l *hostLooks) noteGuest(seen op.Observed, before hostLooks) {
 	l.guest = &seen
 	if before.marked && seen.Node == before.guest.Node && seen.Config.Matches(before.guest.Config.Fingerprint) {

@@ -21,9 +21,10 @@ func (k *Keeper) MarkDown() {
 	k.watch.term = 0
 }
 
-// Heartbeat saves that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
+// Heartbeat records that this process is working, and returns its last outage. The caller has just read the ledger.
 //
-// A day only moves while the host confirms the time. Until all have moved, neither a restart nor the next outage forgets this one.
+// A guest's day can only move while the host confirms the time. So the outage is remembered, across restarts and further outages,
+// until the days of all guests have moved.
 func (k *Keeper) Heartbeat() bin.Outage {
 	now, term := k.cfg.Clock.Now().Round(0), k.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
 	k.mu.Lock()
@@ -49,7 +50,7 @@ func (k *Keeper) Heartbeat() bin.Outage {
 	return outage
 }
 
-// noteCounted notes when the days of all guests of a term allow for the last outage.
+// noteCounted marks the last outage as counted, once it has been added to the days of all guests.
 func (k *Keeper) noteCounted(epoch uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -82,7 +83,7 @@ func (k *Keeper) watchFreeze(ctx context.Context) {
 	}
 }
 
-// gatherReleases adds when people last took away something that held the guest.
+// gatherReleases finds out when people last ended a freeze, or relaxed the backup that the policy demands of the guest.
 func (a *advance) gatherReleases(ctx context.Context) (err error) {
 	g := a.guest
 	if !g.InBin() || (g.State != bin.StateWaiting && g.State != bin.StateDue) {
@@ -99,7 +100,7 @@ func (a *advance) gatherReleases(ctx context.Context) (err error) {
 	return err
 }
 
-// relaxedAt returns when the last policy ended that demanded more of the overdue guest than the present one; zero if none did.
+// relaxedAt returns when the policy last lowered its demand for a backup of the overdue guest; zero if it never did.
 func (a *advance) relaxedAt(ctx context.Context) (time.Time, error) {
 	g := a.guest
 	demandOf := func(p *gate.Policy) gate.BackupDemand {

@@ -36,7 +36,7 @@ type claim struct {
 
 // lanesOf returns the storages that a guest's destroy works on.
 func (k *Keeper) lanesOf(ctx context.Context, g bin.Guest) (all []lane) {
-	listed, _ := bin.LoadDisks(ctx, k.cfg.Store, g.Order.Target.Owner(), g.Began.Since) // without it, all may be shared
+	listed, _ := bin.LoadDisks(ctx, k.cfg.Store, g.Order.Target.Owner(), g.Began.Since) // without the list, every storage counts as shared
 	for _, d := range g.Order.Disks {
 		var l lane
 		l.storage, _, _ = strings.Cut(d.ID, ":")
@@ -129,7 +129,7 @@ func (a *advance) inQueueBatch(ctx context.Context) context.Context {
 	return a.cfg.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.Day))))
 }
 
-// seemsQueued reports whether the ledger shows a standby that a guest waits for its storages.
+// seemsQueued reports whether a guest is waiting for another destroy on its storages. It is for standbys, and only reads the ledger.
 func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bool {
 	if g.State != bin.StateDue || !g.InBin() {
 		return false
@@ -142,7 +142,7 @@ func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bo
 	return slices.ContainsFunc(k.lanesOf(ctx, g), func(l lane) bool { return slices.ContainsFunc(seen.lanes, l.overlaps) })
 }
 
-// readBusyLanes returns the storages on which destroys are running. After an error, their queues are shown as held.
+// readBusyLanes returns the storages on which destroys are running. If a read fails, the queued guests are shown as held instead.
 func (k *Keeper) readBusyLanes(ctx context.Context, now time.Time) (all []lane) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

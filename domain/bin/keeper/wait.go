@@ -40,7 +40,8 @@ type Wait struct {
 	Missing []string
 }
 
-// AnnouncedDay returns the day of which people are notified, in UNIX seconds. It tells their notices apart.
+// AnnouncedDay returns the day of which people are notified, in UNIX seconds. It is part of the ids of notices, so that each new
+// day gets its own notice.
 func (w *Wait) AnnouncedDay() int64 { return w.Day.Add(-w.Slip).Unix() }
 
 // JustMoved reports whether the day has moved to within a notice period. The notice of that move is also the reminder.

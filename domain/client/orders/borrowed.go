@@ -10,7 +10,8 @@ import (
 )
 
 // BorrowedDisks returns the disks of other VMIDs that are still attached to a waiting guest, and the guest's node. It leaves out
-// those that another guest, the receiver, already shares. It only asks the host if the guest's request lists a disk that matters.
+// those that another guest, the receiver, already shares. It only asks the host if matters returns true for a disk in the guest's
+// request.
 func (d *Desk) BorrowedDisks(
 	ctx context.Context, g *bin.Guest, receiver int, matters func(volid string) bool,
 ) (disks []string, node string, _ error) {

@@ -13,7 +13,7 @@ import (
 const withoutNetworkCard = "standing orders recognise a container by its MAC address, and this one has no network card: " +
 	"approve this request, and create such containers with a disconnected card (link_down=1)"
 
-// A recycler is Requests with a recycle bin.
+// A recycler is an implementation of Requests that has a recycle bin.
 type recycler interface {
 	WouldRecycle(ctx context.Context, by request.Caller, spec request.Spec) (bool, error)
 }

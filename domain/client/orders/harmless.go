@@ -182,7 +182,7 @@ func (j *ConditionChecker) TakeBack(ctx context.Context, l Evidence) error {
 	})
 }
 
-// unmet returns why a condition isn't met, if so.
+// unmet returns why a condition isn't met, or no obstacle.
 func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Condition) (op.Obstacle, error) {
 	switch cond.Fact {
 	case Stopped:
@@ -232,7 +232,7 @@ func (j *ConditionChecker) isStopped(ctx context.Context, vmid int) (bool, error
 	return j.Host.HasNoGuest(ctx, vmid)
 }
 
-// foreignProtection returns why a client may not take off a guest's protection, if so.
+// foreignProtection returns why a client may not take off a guest's protection, or no obstacle.
 func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, cond Condition, err error) (op.Obstacle, error) {
 	protects := false
 	if err == nil && l.Own != nil {
@@ -270,7 +270,7 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	return op.Obstacle{}, nil
 }
 
-// unsafeToDelete returns why a client may not delete a disk of a guest, if so.
+// unsafeToDelete returns why a client may not delete a disk of a guest, or no obstacle.
 func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond Condition) (op.Obstacle, error) {
 	disk := l.Seen.Volume
 	switch {

@@ -177,7 +177,7 @@ func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedEr
 	})
 }
 
-// whyCannotRun returns why an op can't run, in plain words, if so. Such an op is not put up for
+// whyCannotRun returns why an op can't run, in plain words, or no obstacle. Such an op is not put up for
 // approval.
 func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacles) op.Obstacle {
 	for _, why := range obstacles {

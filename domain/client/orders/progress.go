@@ -46,7 +46,7 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 		return p, nil
 	}
 	call := *o
-	if d.isPreparing(o.Nonce) { // ask this first, as the new judgement may end in a request
+	if d.isPreparing(o.Nonce) { // a refused call is being judged again; check before the read, as it may become a request
 		call.Refused = nil
 	}
 	var in request.Streams
@@ -101,7 +101,7 @@ func (d *Desk) addWaits(ctx context.Context, t *Task) error {
 	return err
 }
 
-// taskOf words a status as the host would.
+// taskOf converts an order's status to a task like those of Proxmox VE.
 func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 	doc, at := in.Request.Order, cmp.Or(s.EndedAt, in.Op.Since, in.Wait.At)
 	t := Task{Order: o, untried: !o.Needless && in.Request.State == "" && in.Op.State == op.Absent}

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Numbers are used again, and a call can be late: its client sent it while it meant another guest under the same
+// VMIDs are reused, and a call can be late: its client sent it while it meant another guest under the same
 // number. So every use of a number counts: a guest that the client destroyed, one that vanished, a creation that
 // failed. While a call may mean another use than the guest that has the number now, no standing order lets it
 // run: people are asked.
@@ -121,7 +121,7 @@ func (d *Desk) otherUse(
 		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
 	}
 	late := func(at time.Time) bool { return at.Sub(last.until) < gate.VMIDCooldown }
-	// A client that repeats its call for hours still means what it meant at first.
+	// A client that repeats its call for hours still means the guest of its first call.
 	beganLateCall := func(o *client.Order) bool {
 		if !w.matches(o) || !late(o.At) {
 			return false
@@ -153,7 +153,7 @@ func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) 
 	return obstacle.String(), err
 }
 
-// A keepCheck returns why a guest's keep stops a call, if so.
+// A keepCheck returns why a guest's keep stops a call, or no obstacle.
 type keepCheck func(ctx context.Context, seen op.Observed) (op.Obstacle, error)
 
 func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, kept keepCheck) (op.Obstacle, error) {

@@ -230,7 +230,7 @@ type (
 		Credential string
 		NoExecutor bool
 		Err        error
-		// LookAge is how old the look was that a survey has continued.
+		// LookAge is the age of the cached answers that a survey has reused.
 		LookAge time.Duration
 	}
 	// LaunchDone is the answer of Executor.Launch. NotSent is why nothing was sent, and nothing will be.

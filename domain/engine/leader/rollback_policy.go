@@ -16,7 +16,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A name can't hold roles and rules. So the trace of a policy has the whole policy attached, and a restore puts it in force again.
+// The name of a trace is too short for roles and rules. So the trace of a policy has the whole policy attached, and a restore
+// puts it in force again.
 
 // maxUnpacked limits the size to which an attachment can expand.
 const maxUnpacked = 1 << 20

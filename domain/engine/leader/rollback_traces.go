@@ -33,7 +33,7 @@ func NewTraces(ctx context.Context, store eventstore.Reader, entries host.Entrie
 // Missing reports whether the host may lack the trace of a veto. It doesn't ask the host.
 func (t *Traces) Missing(ctx context.Context) (bool, error) {
 	pending, err := t.catchUp(ctx)
-	return slices.ContainsFunc(pending, func(trace Trace) bool { return !trace.onlyTidies }), err
+	return slices.ContainsFunc(pending, func(trace Trace) bool { return !trace.cleanupOnly }), err
 }
 
 // Add makes the next Sync check the trace of an event.
@@ -71,7 +71,7 @@ func (t *Traces) Sync(ctx context.Context, mayWrite bool) error {
 }
 
 // findEarlier finds the vetoes whose traces an earlier process may not have written. The host always keeps its newest trace and
-// its newest attempt. Each of them reveals every copy that is older, so the search begins there.
+// its newest attempt. Either one is enough to halt every older copy of the ledger, so the search begins at the later of the two.
 func (t *Traces) findEarlier(ctx context.Context) error {
 	if t.compared {
 		return nil

@@ -38,10 +38,10 @@ type Trace struct {
 	revision uint64
 	digest   string
 
-	position   eventstore.Position // at which the ledger has recorded the veto, or accepted its loss
-	lost       bool
-	credential string // its full name on the host
-	onlyTidies bool   // the event is no veto, but may have ended one
+	position    eventstore.Position // at which the ledger has recorded the veto, or accepted its loss
+	lost        bool
+	credential  string // its full name on the host
+	cleanupOnly bool   // the event is no veto, but may have ended one
 }
 
 var traceForm = regexp.MustCompile(`!([kn])-([^.]+)(?:\.(key|person)\.([0-9a-f]{16}))?-r(\d+)-([0-9a-f]{16})$`)
@@ -99,7 +99,7 @@ func tracesOf(ctx context.Context, store eventstore.Reader, e eventstore.Recorde
 	case bin.TypeKept, bin.TypeKeepCarried, bin.TypeReplaced, typeFrozen, typeStandingVoided:
 		return []Trace{traceOf(e)}, nil
 	case typeUnfrozen:
-		return []Trace{{position: e.Position, onlyTidies: true}}, nil
+		return []Trace{{position: e.Position, cleanupOnly: true}}, nil
 	case op.TypeVoided: // an older copy would repeat the service's own voids, such as at an expiry
 		var voided op.Voided
 		if op.Unmarshal(e.Data, &voided) == nil && bin.IsCaller(voided.VoidedBy) {
@@ -124,7 +124,7 @@ func tracesOfPolicy(ctx context.Context, store eventstore.Reader, e eventstore.R
 		return traces, nil
 	}
 	if !after.Policy.MayBeStricterThan(before.Policy) {
-		return []Trace{{position: e.Position, onlyTidies: true}}, nil
+		return []Trace{{position: e.Position, cleanupOnly: true}}, nil
 	}
 	for _, retired := range after.RetiredSince(before) {
 		trace := traces[0]

@@ -68,7 +68,7 @@ func (r register) list(ctx context.Context) (known []Trace, _ error) {
 	return known, nil
 }
 
-// ensure writes those of some traces that the host needs and lacks, and removes the traces that it no longer needs.
+// ensure writes each of the given traces that the host needs and lacks, and removes the traces that it no longer needs.
 func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) error {
 	onHost, err := r.list(ctx)
 	if err != nil {
@@ -111,7 +111,7 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) err
 // needed returns the names of the traces that the host must have, the newest first. Those are the newest lasting trace of each
 // subject, and the newest of all: a ledger that has its event has all earlier ones.
 func (r register) needed(ctx context.Context, traces []Trace) (names []string, _ error) {
-	traces = slices.DeleteFunc(traces, func(t Trace) bool { return t.onlyTidies })
+	traces = slices.DeleteFunc(traces, func(t Trace) bool { return t.cleanupOnly })
 	// The trace of a policy is written after those of its keys.
 	slices.SortStableFunc(traces, func(a, b Trace) int { return cmp.Or(cmp.Compare(b.position, a.position), cmp.Compare(a.Key, b.Key)) })
 	newest, subjects, keeps := newestRecorded(traces), make(map[string]bool), 0
@@ -120,10 +120,10 @@ func (r register) needed(ctx context.Context, traces []Trace) (names []string, _
 		if err != nil {
 			return nil, err
 		}
-		if ended && t.lost { // people have only accepted it under its present name
+		if ended && t.lost { // renaming it would halt this ledger, which has only accepted its present name
 			continue
 		}
-		t.Lasting = t.Lasting && !ended // under its other name, a restore doesn't repeat it
+		t.Lasting = t.Lasting && !ended // this renames the trace, so that a restore doesn't repeat the ended veto
 		lasts := t.Lasting && !subjects[t.Stream+t.Key]
 		// A lost policy has the position of its acceptance, but people may have changed the halted copy's policy before that.
 		if lasts && !(t.lost && t.IsPolicy()) {
@@ -140,7 +140,7 @@ func (r register) needed(ctx context.Context, traces []Trace) (names []string, _
 	return names, nil
 }
 
-// newestRecorded returns the position of the newest veto among some traces that the ledger has, or 0. The traces of keys don't
+// newestRecorded returns the position of the newest trace whose veto is in the ledger, or 0. The traces of keys don't
 // count, because one policy can need several.
 func newestRecorded(traces []Trace) (newest eventstore.Position) {
 	for _, t := range traces {

@@ -22,7 +22,7 @@ type Note struct {
 
 // asked is what a request adds to its operation.
 type asked struct {
-	document []byte // also of a request that contradicts itself, which streams lacks
+	document []byte // kept here, because streams omits a request that contradicts itself
 	made     time.Time
 	streams  request.Streams // as far as the replay has come
 	digest   op.Digest

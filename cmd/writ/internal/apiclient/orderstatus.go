@@ -12,7 +12,7 @@ func StatusText(s *request.Status) string {
 	}
 	line := s.Word() + map[request.Need]string{
 		request.NeedApproval: " for approval", request.NeedCall: " for its caller to repeat the call",
-		request.NeedShutdown: " for the guest's shutdown", request.NeedEntry: " for the guest's days to begin",
+		request.NeedShutdown: " for the guest's shutdown", request.NeedEntry: " for the guest's waiting period to begin",
 		request.NeedDay: " for its day", request.NeedUnfreeze: " for the end of the freeze", request.NeedLaunch: " for its launch",
 		request.NeedBackup: " for a backup", request.NeedObstacle: " until an obstacle is gone",
 		request.NeedRetry: " for the next attempt", request.NeedSettlement: ", with an unknown outcome (writ recovery ls)",

@@ -46,7 +46,7 @@ func originProblem(key, address string) *keyError {
 	case u.User != nil || hasSuffix:
 		return badAddress(key, address, "has more than a host and a port", "write "+origin)
 	case strings.ContainsFunc(origin, func(r rune) bool { return r > '~' }):
-		return badAddress(key, address, "has letters that addresses write in another way", "write the host as browsers send it: it begins with xn--")
+		return badAddress(key, address, "has non-ASCII letters", "write the host as browsers send it: it begins with xn--")
 	case address != origin:
 		return badAddress(key, address, "is not written as browsers send it", "write "+origin)
 	}
@@ -68,7 +68,7 @@ func pageProblem(key, address string) *keyError {
 		return badAddress(key, address, "is an IP address, for which browsers make no passkeys", "give the machine a name, "+exampleURL+
 			"; on the machine itself use http://localhost and the port")
 	case u.Scheme == "http" && host != "localhost":
-		return badAddress(key, address, "is not encrypted, and browsers make no passkeys there", "use https; http is for localhost alone")
+		return badAddress(key, address, "is not encrypted, and browsers make no passkeys there", "use https; http only works on localhost")
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// This file replaces what only a running service has. The embedded engine and host are nil: only changes and the leader use their
-// other methods, and RoundTrip rejects every change.
+// This file replaces what only a running service has. The embedded engine and host are nil: their other methods are only called
+// by the leader and by routes that write, and RoundTrip rejects those routes.
 
 // An idleEngine never leads, and only knows what is on record.
 type idleEngine struct {

@@ -58,7 +58,7 @@ func (l *loader) load(ctx context.Context, src audit.Reader) error {
 		}
 	}
 	if err := l.store.writer.Flush(); err != nil {
-		return fmt.Errorf("%w; $TMPDIR names another folder for temporary files", err)
+		return fmt.Errorf("%w; set $TMPDIR to use another folder for temporary files", err)
 	}
 	return l.finish()
 }

@@ -52,7 +52,7 @@ func Load(
 ) (_ *Ledger, release func(), err error) {
 	dir, err := os.MkdirTemp("", "writ-past-")
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w; $TMPDIR names another folder for temporary files", err)
+		return nil, nil, fmt.Errorf("%w; set $TMPDIR to use another folder for temporary files", err)
 	}
 	s := &store{id: src.LedgerID(), streams: make(map[eventstore.StreamID]*stream)}
 	l := &Ledger{IsEnd: true, store: s, newMeter: newMeter}

@@ -43,7 +43,7 @@ func (c *Change) errDraft() error {
 		"To move them to another file, add --%[2]s no", c.Path, loadDraftFlag)
 }
 
-// replaceFile builds the change on a policy instead of the file, and on the retirements that wait for it.
+// replaceFile bases the change on doc instead of the policy file. It also applies the key retirements that aren't in force yet.
 func (c *Change) replaceFile(path string, doc gate.PolicyDocument) error {
 	text, err := TextOf(path, doc)
 	if err == nil {
@@ -134,7 +134,8 @@ func (c *Change) noteAgreed() error {
 	if err := files.Replace(agreedPath(c.Path), []byte(agreedText(serial, base.Document)+agreedText(serial, c.Document()))); err != nil {
 		return err
 	}
-	// The service's user reads the note at its start. If it can't, it only refuses more files, and writ status says so.
+	// The service's user reads the note at its start. If the note is unreadable, the service may refuse to load the policy file, and
+	// writ status says so.
 	if folder := files.Stat(config.PolicyVersions(c.Path)); folder != nil {
 		_ = os.Chmod(config.PolicyVersions(c.Path), folder.Mode()|0o011)
 	}

@@ -68,7 +68,7 @@ func reinstate(path string, lost *restore.LostPolicy) (_ *Change, err error) {
 			return nil, err
 		}
 	}
-	merged, _ := lost.Merged() // Comparison.Warnings has the rest
+	merged, _ := lost.Merged() // Comparison.Warnings reports the dropped changes
 	return c, c.replaceFile(path, merged)
 }
 

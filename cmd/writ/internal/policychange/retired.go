@@ -89,7 +89,7 @@ func withRetirements(path, text string) (string, error) {
 	return d.Text, d.Err
 }
 
-// applyTo revokes a person's key with an index.
+// applyTo revokes k, which is the person's key at index i, in the draft.
 func (r retirement) applyTo(d *yamledit.Draft, name string, i int, k gate.Key) {
 	end := r.At.UTC().Format(time.RFC3339)
 	d.Set(strconv.Quote(end), "people", name, "keys", i, "revoked_at")

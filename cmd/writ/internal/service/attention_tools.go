@@ -26,7 +26,7 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 	file, unreadable := s.opts.Config.ReadGatewayClients()
 	policy, err := s.policyInForce(ctx)
 	if unreadable != nil || err != nil {
-		return nil // both have their own entries
+		return nil // other sources report both errors
 	}
 	var clients []attention.Client
 	hasOrder := make(map[string]bool)
@@ -44,7 +44,7 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 		switch {
 		case s.opts.Config.Serve.ProxmoxListen == "":
 			why, remedy = errors.New("the gateway is off"), "Set serve.proxmox_listen, and restart the service"
-		case !mayDestroy && !hasOrder[name]: // otherwise its order shows that it has another job
+		case !mayDestroy && !hasOrder[name]: // a tool with a standing order may be meant for other classes
 			why, remedy = fmt.Errorf("no role allows %s", op.GuestDestroy), "Add that class to a rule of the policy"
 		}
 		if why != nil {
@@ -54,8 +54,8 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 	return slices.Concat(all, attention.OfUsedUpOrders(orders), attention.OfUnreachableOrders(orders, clients))
 }
 
-// toolCredentials returns the credentials of each tool, and the tools whose standing orders let them remove guests. It omits what
-// it can't read, because that has its own entry.
+// toolCredentials returns the credentials of each tool, and the tools whose standing orders let them remove guests. It ignores
+// read errors, because other sources report them.
 func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]config.GatewayClient, removes map[string]bool) {
 	file, err := s.opts.Config.ReadGatewayClients()
 	if err != nil {

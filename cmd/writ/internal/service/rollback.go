@@ -86,7 +86,7 @@ func (l look) restore(ctx context.Context) ([]attention.Entry, error) {
 		return nil, nil
 	}
 	if err := l.service.Desk.SettleRestore(ctx); err != nil {
-		return []attention.Entry{attention.Adopting.Failed(err)}, nil // the entry has it
+		return []attention.Entry{attention.Adopting.Failed(err)}, nil // the entry reports the error
 	}
 	return nil, nil
 }

@@ -91,7 +91,7 @@ type Service struct {
 	background       background
 	alarms           *alarms
 
-	peekedAt atomic.Pointer[time.Time] // see look.unprotected
+	protectionCheckedAt atomic.Pointer[time.Time] // see look.unprotected
 }
 
 // parts lists the whole running program. The parts start in this order, and stop in reverse: see [sequence.stop].

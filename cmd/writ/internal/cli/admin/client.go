@@ -268,7 +268,7 @@ token from the host.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.removeGatewayClient(cmd.Context(), f, args[0]) },
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)
-	cmd.Flags().StringVar(&f.credential, "credential", "", "remove this credential alone")
+	cmd.Flags().StringVar(&f.credential, "credential", "", "remove only this credential")
 	cmd.Flags().BoolVarP(&f.cleanup.yes, "yes", "y", false, "do not ask, even if standing orders then apply again")
 	return cmd
 }
@@ -278,11 +278,11 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	if err != nil {
 		return err
 	}
-	goes := func(g config.GatewayClient) bool {
+	isRemoved := func(g config.GatewayClient) bool {
 		return g.Name == name && (f.credential == "" || f.credential == g.Credential)
 	}
 	// Scripts aren't asked, because released versions had no --yes.
-	if a.listRevivedOrders(ctx, c, goes) && a.CanAsk() && !f.cleanup.yes {
+	if a.listRevivedOrders(ctx, c, isRemoved) && a.CanAsk() && !f.cleanup.yes {
 		if ok, err := a.Confirm(ctx, "Remove the name anyway?"); !ok {
 			return cmp.Or(err, errors.New("the client keeps its name"))
 		}
@@ -290,10 +290,10 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	removed := []string{}
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		file.Clients = slices.DeleteFunc(file.Clients, func(g config.GatewayClient) bool {
-			if goes(g) {
+			if isRemoved(g) {
 				removed = append(removed, g.Credential)
 			}
-			return goes(g)
+			return isRemoved(g)
 		})
 		if len(removed) == 0 {
 			return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
@@ -309,7 +309,7 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 }
 
 // listRevivedOrders names the standing orders that apply again once some credentials lose their name. It reports whether it found any.
-func (a *app) listRevivedOrders(ctx context.Context, c *config.Config, goes func(config.GatewayClient) bool) (found bool) {
+func (a *app) listRevivedOrders(ctx context.Context, c *config.Config, isRemoved func(config.GatewayClient) bool) (found bool) {
 	const title = "Without the name, these standing orders apply again. writ standing void ends them:"
 	file, unreadable := c.ReadGatewayClients()
 	service, err := apiclient.Local(c)
@@ -317,7 +317,7 @@ func (a *app) listRevivedOrders(ctx context.Context, c *config.Config, goes func
 		return false
 	}
 	for _, g := range file.Clients {
-		if goes(g) && a.listOrdersOf(ctx, service, g.Credential, "", title) {
+		if isRemoved(g) && a.listOrdersOf(ctx, service, g.Credential, "", title) {
 			found = true
 		}
 	}

@@ -290,7 +290,7 @@ func (r *restoration) confirm(ctx context.Context) error {
 	return err
 }
 
-// confirmOlderPolicy asks before the restore undoes a policy that it can't repeat.
+// confirmOlderPolicy asks for confirmation if the policy has changed since the backup, and the newer one can't be recovered.
 func (r *restoration) confirmOlderPolicy(ctx context.Context, since restore.Comparison) error {
 	if !since.PolicyUnknown || r.f.yes { // the report has the same warnings
 		return nil

@@ -37,7 +37,7 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 	return nil
 }
 
-// showOrder prints the status of an order. While it waits, it prints each status that it leaves behind to standard error.
+// showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
 	var o requests.Order
 	if err := c.Get(ctx, "/v1/orders/"+url.PathEscape(id), &o); err != nil {

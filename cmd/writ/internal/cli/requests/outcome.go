@@ -132,10 +132,10 @@ func awaitRequest(
 	return r, err
 }
 
-// poll calls read for as long as goesOn is true. It survives restarts of the service.
-func poll(ctx context.Context, wait func(context.Context, time.Duration) error, goesOn func() bool, read func() error) error {
+// poll calls read for as long as isPending is true. It survives restarts of the service.
+func poll(ctx context.Context, wait func(context.Context, time.Duration) error, isPending func() bool, read func() error) error {
 	pause := 250 * time.Millisecond
-	for away := time.Duration(0); goesOn(); {
+	for away := time.Duration(0); isPending(); {
 		if wait(ctx, pause) != nil {
 			return console.ErrInterrupted
 		}

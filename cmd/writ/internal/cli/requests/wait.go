@@ -44,7 +44,8 @@ func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefor
 
 const kept = "kept"
 
-// stateWord returns a request's state. On record, a keep, a decline and many other ends are withdrawals, so the status names those.
+// stateWord returns a request's state. The ledger records a keep, a decline and many other outcomes as withdrawals, so for those
+// it returns the order's status.
 func stateWord(r *requests.OpRequest) string {
 	if r.State == string(request.StateWithdrawn) && r.Status != nil {
 		return r.Status.Word()

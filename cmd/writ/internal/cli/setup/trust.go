@@ -201,7 +201,7 @@ func (r *certificateReview) ask(ctx context.Context, compared []string) error {
 // record returns the trust file with the accepted certificates. The entries of other nodes stay.
 func (r *certificateReview) record(ctx context.Context, path string) hosttrust.Record {
 	var record hosttrust.Record
-	if r.conf.Host.Proxmox.FollowsRenewals() { // an unused file may be from another time
+	if r.conf.Host.Proxmox.FollowsRenewals() { // otherwise the file isn't in use, and may be outdated
 		record, _ = trustfiles.ReadRecord(path) // a damaged file trusts nothing, and is replaced
 	}
 	for _, s := range r.nodes {
