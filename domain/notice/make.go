@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // OfRequest returns the notice that a request waits for approval; nil if no one can approve it any more.
@@ -150,7 +151,7 @@ func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, s
 	return Notice{
 		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since, Nonce: n,
 		Title:   title,
-		Text:    capitalize(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + shortNonce(n),
+		Text:    text.Capitalize(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + shortNonce(n),
 		Details: map[string]string{"op": opID, "request": n.Short()},
 		view:    "op/" + string(n), people: append([]string{}, resolvers...),
 	}

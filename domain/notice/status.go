@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // update adds the status of its order to a notice that is about to be sent, and reports whether the notice still holds.
@@ -33,7 +34,7 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 		n.Title += " yet"
 		n.Text += "\nwrit tries again by itself. To prevent that: writ decline " + shortNonce(n.Nonce)
 	case n.Kind != OpFailed && s.GuestKept() && s.Damage != nil:
-		n.Text += "\n" + capitalize(s.Damage.String())
+		n.Text += "\n" + text.Capitalize(s.Damage.String())
 	case s.Blocked:
 		n.Text = "As things stand, it can't run: " + Plain(s.Why) + "\n" + n.Text
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // nameOf returns what people call a target: "web-1", or "virtual machine 105" if it has no name.
@@ -59,16 +60,9 @@ func IntentText(d signedop.Document) string {
 func outcomeText(d signedop.Document, verb string) string {
 	object, means := objectOf(d)
 	if object != d.Expect.Name {
-		object = capitalize(object)
+		object = text.Capitalize(object)
 	}
 	return fmt.Sprintf("%s %s %s%s", object, verb, cmp.Or(d.Intent().About().Outcome, "changed"), means)
-}
-
-func capitalize(s string) string {
-	if s == "" || s[0] < 'a' || s[0] > 'z' {
-		return s
-	}
-	return strings.ToUpper(s[:1]) + s[1:]
 }
 
 // titleWarning returns the worst that approvers must know, for a notice's title; empty if all is well.
