@@ -176,6 +176,8 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
 	expect(read(t, s.path("volumes/simulator/writ.yaml")), "agent: simulator")
 	expect(read(t, s.path("volumes/simulator/policy.yaml")), "\n        undo: 14d")
+	diagnosis, _ := s.command("writ", []string{"doctor", "--all"}).Output() // fails, because the simulator has stopped
+	expect(string(diagnosis), " can be used\n")                             // doctor can't know whether a service uses the database
 	host, interrupt := startPvesim(t)
 	defer interrupt()
 	refuses("belongs to the simulator", "setup")

@@ -130,6 +130,8 @@ func (dr *doctor) service() (*apiclient.Client, error) { return dr.options.Clien
 func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	if err := store.Health(ctx); err != nil {
 		dr.diagnosis.add(Fail, "ledger", "see docs/incidents.md, Alarms", "%v", err)
+	} else if dr.conf.Store.Remote() { // a database can be opened while a service uses it
+		dr.diagnosis.ok("ledger", "%s can be used", store.LedgerID())
 	} else {
 		dr.diagnosis.ok("ledger", "%s can be used; no service holds it", store.LedgerID())
 	}
