@@ -191,7 +191,7 @@ func (p *Policy) checkUse(
 	return "", ""
 }
 
-// exceeded describes the limit that the last use exceeds; empty if none.
+// exceeded describes the limit that the last use exceeds, if any.
 func exceeded(limits []signedop.Limit, uses []StandingUse) op.Obstacle {
 	last := uses[len(uses)-1].At
 	for _, l := range limits {
@@ -205,10 +205,10 @@ func exceeded(limits []signedop.Limit, uses []StandingUse) op.Obstacle {
 			return op.Because("limits: " + err.Error())
 		case n <= l.Ops:
 		case per == 0:
-			return op.Becausef("limits: the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
+			return op.Becausef("the standing order is for %s, and is used up: sign a new one", text.Count(l.Ops, "op", "ops"))
 		default:
 			free := uses[len(uses)-1-l.Ops].At.Add(per + LaunchWithin)
-			return op.Becausef("limits: the standing order allows %s in %s, so the next one is possible after %s",
+			return op.Becausef("the standing order allows %s in %s, so the next one is possible after %s",
 				text.Count(l.Ops, "op", "ops"), text.DurationInWords(per), stamp(free))
 		}
 	}

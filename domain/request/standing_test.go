@@ -178,7 +178,7 @@ func TestRemovalsBeyondTheLimitNeedApproval(t *testing.T) {
 		w.addOrder(func(s *signedop.StandingOrder) { s.Undo = "" })
 		w.remove(106)
 		w.remove(107)
-		w.wantOrdinary(w.remove(105), "limits: the standing order allows 2 ops in 1 day")
+		w.wantOrdinary(w.remove(105), "…: the standing order allows 2 ops in 1 day")
 		w.passHours(15)
 		if w.host.See(106).Found || w.host.See(107).Found || !w.host.See(105).Found {
 			t.Error("want only the counted guests destroyed")

@@ -76,7 +76,7 @@ func (l lineage) left(h History, limit signedop.Limit, now time.Time) int {
 	return max(0, left)
 }
 
-// whyNoUse returns why its lineage keeps an order from taking one more op; empty if it doesn't. The gate only sees one order.
+// whyNoUse returns why its lineage keeps an order from taking one more op. The gate only sees one order.
 func (l lineage) whyNoUse(h History, now time.Time) op.Obstacle {
 	if why := l.whyReplaced(now); why.Exists() {
 		return why
@@ -86,7 +86,7 @@ func (l lineage) whyNoUse(h History, now time.Time) op.Obstacle {
 		return gate.Left(limit, h.Uses, now) > 0 && l.left(h, limit, now) == 0
 	}
 	if i := slices.IndexFunc(limits, usedUp); i >= 0 {
-		return op.Becausef("limits: its %s used up, with those under the standing order that it renews",
+		return op.Becausef("its %s used up, counting those under the standing order that it renews",
 			text.Count(limits[i].Ops, "op is", "ops are"))
 	}
 	return op.Obstacle{}

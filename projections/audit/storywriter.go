@@ -225,7 +225,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	}
 	p, err := gate.Compile(l.Policy, e.PolicySerial)
 	if err != nil {
-		return text, append(details, fmt.Sprintf("decided by policy %d, which is unreadable on record", e.PolicySerial))
+		return text, append(details, fmt.Sprintf("decided by policy %d, whose record can't be read", e.PolicySerial))
 	}
 	if e.Standing != nil || e.Class.Recycles() { // that also depended on other records
 		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))
