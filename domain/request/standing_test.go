@@ -475,7 +475,7 @@ func TestRenewalStrandsNoGuestAndDoublesNoLimit(t *testing.T) {
 				if left := w.shownOrder(renewed.Nonce).Limits[0].Left; left != 1 || w.remove(106).StandingOrder != renewed.Nonce {
 					t.Errorf("%d left, want one removal under the new order", left)
 				}
-				w.wantOrdinary(w.remove(107), "with those under the standing order that it renews")
+				w.wantOrdinary(w.remove(107), "counting those under the standing order that it renews")
 				// The old order has room, but must not come back.
 				if _, err := w.standing.Void(t.Context(), "desk", renewed.Nonce, "stop"); err != nil {
 					t.Fatal(err)
