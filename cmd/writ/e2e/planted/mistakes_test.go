@@ -349,7 +349,7 @@ var mistakes = []mistake{
 	{
 		is:   "order without undo takes over beyond the limit",
 		cost: "the excess of a runaway tool is destroyed at once",
-		in:   "standing.decidersOf", change: replacedCall("naming", "naming(nil, doc, own, facts, now)"),
+		in:   "standing.decidersOf", change: replacedCall("ordersNamingGuest", "ordersNamingGuest(nil, doc, own, facts, now)"),
 		test: "TestRemovalsBeyondTheLimitNeedApproval",
 	},
 	{
@@ -387,7 +387,7 @@ var mistakes = []mistake{
 	{
 		is:   "voided order hands its guests to an older one",
 		cost: "after people void the order of a runaway tool, it destroys guests at once",
-		in:   "standing.naming", change: replacedCall("hasUndo", "(h.hasUndo() && h.Voided == nil)"),
+		in:   "standing.ordersNamingGuest", change: replacedCall("hasUndo", "(h.hasUndo() && h.Voided == nil)"),
 		test: "TestLawsHoldInKnownHistories",
 	},
 	{
