@@ -110,7 +110,7 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 	onDiskSite(t, "the day comes during the call", func(s diskSite) {
 		s.removeWorker()
 		s.mustDetach(func() {
-			sleep(diskUndo + 10*time.Second)
+			s.pass(diskUndo + 10*time.Second)
 			s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
 			s.unlink()
 		})
@@ -133,7 +133,7 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 		if sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", s.unlink); sent || err == nil {
 			s.t.Fatalf("got %t, %v; want an error", sent, err)
 		}
-		sleep(time.Minute)
+		s.pass(time.Minute)
 		s.wantOnItsDay("")
 	})
 	for name, lost := range map[string]map[string]string{
@@ -146,7 +146,7 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 			s.wantProtection(false)
 			s.check()
 			s.wantProtection(true)
-			sleep(time.Minute)
+			s.pass(time.Minute)
 			s.wantOnItsDay("")
 		})
 	}
@@ -185,7 +185,7 @@ func TestOtherChangesDuringDetachStillCount(t *testing.T) {
 		onDiskSite(t, name, func(s diskSite) {
 			s.removeWorker()
 			s.mustDetach(func() { use(s) })
-			sleep(10 * time.Second)
+			s.pass(10 * time.Second)
 			s.wantState(bin.GuestStream(105), bin.StateKept, "")
 			s.wantProtection(false)
 		})
@@ -195,14 +195,14 @@ func TestOtherChangesDuringDetachStillCount(t *testing.T) {
 		s.inject(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: onPVE1 + "/config", Point: cluster.PointArrival, Delay: 4 * time.Second})
 		var person sync.WaitGroup
 		person.Go(func() {
-			sleep(time.Second)
+			s.pass(time.Second)
 			s.call("PUT", onPVE1+"/config", "delete", "protection")
 		})
 		if sent, _ := s.detach(s.t.Context(), op.QEMU, "scsi1", s.unlink); sent {
 			s.t.Error("the call was sent")
 		}
 		person.Wait()
-		sleep(10 * time.Second)
+		s.pass(10 * time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateKept, "")
 	})
 }
@@ -212,7 +212,7 @@ func (s diskSite) loseDestroy() op.Op {
 	s.t.Helper()
 	s.inject(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: onPVE1})
 	for range 600 {
-		sleep(time.Second)
+		s.pass(time.Second)
 		o, err := journal.LoadOp(s.t.Context(), s.service.Store, s.service.Store.LedgerID(), sitetest.LoadWait(s.t, s.service.Store, 105).Request)
 		s.must(err)
 		if o.FenceStands() {
@@ -231,7 +231,7 @@ func TestDetachNeverLiftsFence(t *testing.T) {
 			if void {
 				s.service.Engine.Void(s.t.Context(), o.Nonce, "(gate)", "a test")
 			}
-			sleep(10 * time.Second)
+			s.pass(10 * time.Second)
 			sent, err := s.detach(s.t.Context(), op.QEMU, "scsi1", func() {})
 			if sent || err == nil || !strings.Contains(err.Error(), "stays protected") {
 				s.t.Errorf("got %t, %v; want the protection to stay", sent, err)
@@ -244,13 +244,13 @@ func TestLostDestroyOfGuestInRecycleBinIsTriedAgain(t *testing.T) {
 	onDiskSite(t, "after the fence", func(s diskSite) {
 		s.removeWorker()
 		o := s.loseDestroy()
-		sleep(10 * time.Second)
+		s.pass(10 * time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateDue, "is tried again")
 		s.wantProtection(true)
 		if r, err := s.service.Desk.Get(s.t.Context(), loadCaller, o.Nonce); err != nil || r.State != request.StateOpen {
 			s.t.Errorf("the request is %s, %v; want it open", r.State, err)
 		}
-		sleep(15 * time.Minute)
+		s.pass(15 * time.Minute)
 		s.wantOnItsDay("")
 	})
 }

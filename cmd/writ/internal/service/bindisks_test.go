@@ -61,6 +61,13 @@ func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
 	})
 }
 
+// pass lets time pass, and waits until the service is idle. Its timers can fire at the same instant as the test's, and the test's
+// next step must not race with them.
+func (s diskSite) pass(d time.Duration) {
+	sleep(d)
+	synctest.Wait()
+}
+
 // call sends a request to the host as root, with pairs of names and values. It then lets two seconds pass, because the host's
 // times are whole seconds.
 func (s diskSite) call(method, path string, params ...string) {
@@ -77,7 +84,7 @@ func (s diskSite) call(method, path string, params ...string) {
 	if reply.Status != http.StatusOK {
 		s.t.Fatalf("%s %s: got %d %s %s", method, path, reply.Status, reply.Reason, reply.Body)
 	}
-	sleep(2 * time.Second)
+	s.pass(2 * time.Second)
 }
 
 func (s diskSite) createVM(drives ...string) {
@@ -94,7 +101,7 @@ func (s diskSite) migrateAndBack() {
 // setVolume puts a new volume in the place of an old one, without a task. A zero time means now.
 func (s diskSite) setVolume(node, volid string, size, ctime int64) {
 	s.t.Helper()
-	sleep(2 * time.Second)
+	s.pass(2 * time.Second)
 	s.sim.DropVolume(node, volid)
 	s.must(s.sim.AddVolume(pvesim.Volume{VolID: volid, Node: node, VMID: 105, Size: size, CTime: ctime}))
 }
@@ -111,7 +118,7 @@ func (s diskSite) remove() {
 	s.t.Helper()
 	s.approve(sitetest.Destroy105())
 	s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
-	sleep(2 * time.Second)
+	s.pass(2 * time.Second)
 }
 
 // check is the guest's daily check.
@@ -134,7 +141,7 @@ func (s diskSite) wantState(stream string, state bin.State, reason string) {
 // wantOnItsDay checks that the guest is stranded for a reason; without one, that it is destroyed.
 func (s diskSite) wantOnItsDay(stranded string) {
 	s.t.Helper()
-	sleep(diskUndo + 10*time.Second)
+	s.pass(diskUndo + 10*time.Second)
 	state := bin.StateGone
 	if stranded != "" {
 		state = bin.StateStranded
@@ -229,7 +236,7 @@ func TestMigrationBeforeLaterDay(t *testing.T) {
 			spec.Intent.Target.Guest.VMID, spec.In = 106, diskUndo
 			s.approve(spec)
 			s.call("POST", "/nodes/pve1/qemu/106/migrate", "target", "pve2")
-			sleep(diskUndo + 10*time.Second)
+			s.pass(diskUndo + 10*time.Second)
 			s.wantState(bin.GuestStream(106), bin.StateGone, "")
 		})
 	}
@@ -317,7 +324,7 @@ func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
 		s.createVM()
 		s.remove()
 		s.sim.SetHA(105, "ignored")
-		sleep(diskUndo + 10*time.Second)
+		s.pass(diskUndo + 10*time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateDue, "")
 	})
 }
@@ -395,7 +402,7 @@ func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 			s.setVolume("pve1", rbd, gib, 0)
 		}, "a task has deleted it"},
 		"the history is too short": {zfs, true, func(s diskSite) {
-			sleep(2 * time.Second)
+			s.pass(2 * time.Second)
 			for range 1500 {
 				s.must(s.sim.MoveGuest(100, "pve2"))
 				s.must(s.sim.MoveGuest(100, "pve1"))
@@ -409,7 +416,7 @@ func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 			s.setVolume("pve1", c.volid, gib, 0)
 			r, err := s.service.Desk.Make(s.t.Context(), loadCaller, deletionOf(c.volid))
 			s.must(err)
-			sleep(2 * time.Second)
+			s.pass(2 * time.Second)
 			c.change(s)
 			sitetest.Sign(s.t, s.service.Desk, faultSigner(), r)
 			a := s.service.Engine.Wait(s.t.Context(), r.Nonce)
@@ -427,12 +434,12 @@ func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 			spec := deletionOf(zfs)
 			spec.In = diskUndo
 			s.approve(spec)
-			sleep(2 * time.Second)
+			s.pass(2 * time.Second)
 			if state == bin.StateStranded {
 				free(s, "pve1", zfs)
 				s.setVolume("pve1", zfs, gib, 0)
 			}
-			sleep(diskUndo + 10*time.Second)
+			s.pass(diskUndo + 10*time.Second)
 			s.wantState(bin.StreamOf(spec.Intent.Target), state, "")
 		})
 	}

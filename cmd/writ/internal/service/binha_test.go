@@ -21,7 +21,7 @@ func TestGuestInHAGoesIntoRecycleBin(t *testing.T) {
 		spec.Intent.Params.Purge = new(true)
 		s.approve(spec)
 		s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
-		sleep(2 * time.Second)
+		s.pass(2 * time.Second)
 	}
 	onDiskSite(t, "and is destroyed on its day", func(s diskSite) {
 		remove(s)
@@ -31,13 +31,13 @@ func TestGuestInHAGoesIntoRecycleBin(t *testing.T) {
 		remove(s)
 		s.call("PUT", "/cluster/ha/resources/105", "state", "started")
 		s.call("PUT", "/cluster/ha/resources/105", "state", "stopped")
-		sleep(diskUndo + 10*time.Second)
+		s.pass(diskUndo + 10*time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateKept, "")
 	})
 	onDiskSite(t, "and is held while HA may start it", func(s diskSite) {
 		remove(s)
 		s.sim.SetHA(105, "started")
-		sleep(diskUndo + 10*time.Second)
+		s.pass(diskUndo + 10*time.Second)
 		s.wantState(bin.GuestStream(105), bin.StateDue, "")
 	})
 }
