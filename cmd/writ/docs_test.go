@@ -143,6 +143,9 @@ func TestReadmeCommands(t *testing.T) {
 	needTools(t, "bash")
 	text, walk := readmesWalk(t)
 	const theEnd = "kill %1 %2"
+	for _, row := range regexp.MustCompile("(?m)\\| `(writ .*)` \\|$").FindAllStringSubmatch(text, -1) {
+		walk += row[1] + "\n" // from the table below the walk
+	}
 
 	dir := t.TempDir()
 	shell := exec.CommandContext(t.Context(), "bash", "-e")
@@ -164,6 +167,9 @@ func TestReadmeCommands(t *testing.T) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() && lines.Text() != done {
 		said.WriteString(lines.Text() + "\n")
+	}
+	if lines.Text() != done {
+		t.Fatalf("a command has failed:\n%s", said.String())
 	}
 	rest := said.String()
 	for _, promised := range []string{"succeeded", "already-applied", "SOUND"} {
