@@ -23,7 +23,7 @@ func (s StandingOrder) UndoTime() time.Duration {
 	return undo
 }
 
-// LastDestroy returns the time after which the order destroys nothing. Guests that wait when it expires still go on their day.
+// LastDestroy returns the time after which the order destroys nothing. Guests that wait when it expires are still destroyed when due.
 func (s StandingOrder) LastDestroy() time.Time {
 	if s.Undo == "" {
 		return s.ExpiresAt

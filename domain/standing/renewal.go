@@ -12,7 +12,7 @@ import (
 )
 
 // A renewable order replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
-// guests still go on their day. Their uses count against the newer order's limits.
+// guests are still destroyed when due. Their uses count against the newer order's limits.
 
 // A lineage holds the orders that renew one another.
 type lineage struct{ earlier, later []History }

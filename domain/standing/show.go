@@ -20,7 +20,7 @@ const (
 	StateFrozen  State = "frozen"  // like all others
 	StateLater   State = "later"   // not valid yet
 	StateRefused State = "refused" // the newest policy rejects it
-	StateExpired State = "expired" // or replaced; guests in the recycle bin still go on their day
+	StateExpired State = "expired" // or replaced; guests in the recycle bin are still destroyed when due
 	StateVoid    State = "void"
 )
 

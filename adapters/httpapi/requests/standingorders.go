@@ -37,7 +37,7 @@ type StandingOrder struct {
 
 	Classes     []string        `json:"classes,omitempty" nullable:"false"`
 	Undo        string          `json:"undo,omitempty" example:"14d" doc:"How long each guest waits in the recycle bin. If omitted, guests are destroyed at once."`
-	RenewedBy   string          `json:"renewed_by,omitempty" doc:"The nonce of the newer standing order that replaces this one. Guests in the recycle bin still go on their day."`
+	RenewedBy   string          `json:"renewed_by,omitempty" doc:"The nonce of the newer standing order that replaces this one. Guests in the recycle bin are still destroyed when they are due."`
 	Limits      []StandingLimit `json:"limits,omitempty" nullable:"false" doc:"All limits apply."`
 	Used        int             `json:"used" doc:"The total number of operations counted so far."`
 	LastUsed    time.Time       `json:"last_used,omitzero"`
