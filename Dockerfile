@@ -22,7 +22,7 @@ RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
 # A new volume takes owner and mode from the folder that it covers. COPY creates its target with mode
 # 0755, and keeps the modes of what is in it.
 RUN mkdir /out/lib && mkdir -m 0700 /out/lib/writ
-# Docker copies this folder into the volume home-marker of docker-compose.yml.
+# Docker copies this folder into the volumes home-marker and cluster-marker of docker-compose.yml.
 RUN mkdir -p /out/lib/marker/installed
 
 FROM scratch

@@ -185,11 +185,13 @@ services:
         chown 1001:1001 simulator-data
     environment: &choice # when it changes, Compose replaces the containers that have it
       SIMULATOR: ${SIMULATOR:-yes}
+      STACK_PROJECT: ${COMPOSE_PROJECT_NAME:-writ}
     volumes:
       - {type: bind, source: ., target: /mnt/clone, read_only: true}
       - ./secrets:/mnt/secrets
       # Never add another profile's data: docker compose down --volumes would delete it.
       - home-marker:/mnt/home-marker:ro
+      - cluster-marker:/mnt/cluster-marker:ro
       - writ:/mnt/writ:ro
       - eventstore-data:/mnt/eventstore-data:ro
       - simulator:/mnt/simulator
@@ -386,6 +388,7 @@ services:
     secrets: [eventstore-admin-password, writ.key, proxmox-token-secret, proxmox-password]
     volumes:
       - writ-cluster:/var/lib/writ
+      - cluster-marker:/var/lib/marker
       - *site
 
   init-cluster:
@@ -404,7 +407,7 @@ services:
     configs:
       - {source: ca.crt, target: /run/tls/ca.crt}
     secrets: [eventstore-admin-password]
-    volumes: ["writ-cluster:/var/lib/writ"]
+    volumes: ["writ-cluster:/var/lib/writ", "cluster-marker:/var/lib/marker"]
 
   # --- profile sim: a simulated host, the embedded ledger ---------------------------------
 
@@ -429,6 +432,7 @@ services:
     healthcheck: *asks-itself-plainly
     environment:
       WRIT_INSTANCE: writ-sim
+      WRIT_HOST_SIMULATED: "true"
       WRIT_SERVE_URL: http://localhost:7421
       WRIT_LISTEN: 0.0.0.0:7420 # plain HTTP: it is published on loopback alone
       WRIT_TOKENS_FILE: tokens.yaml
@@ -462,6 +466,7 @@ networks:
 volumes:
   home: {}
   home-marker: {}
+  cluster-marker: {}
   eventstore-data: {}
   eventstore-log: {}
   node1-data: {}

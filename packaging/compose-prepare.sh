@@ -45,6 +45,9 @@ elif [ -n "$found" ]; then
 elif in_use home-marker || is_file clone/shell.token; then
   fail 'The volume home-marker or the file shell.token shows an installation of the profile home, so no new stack is made.' \
     'To use that installation, run: echo COMPOSE_PROFILES=home >>.env'
+elif in_use cluster-marker; then
+  fail 'The volume cluster-marker shows an installation of the profile cluster, so no new stack is made.' \
+    'Use the clone that has its secrets, with COMPOSE_PROFILES=cluster in .env.'
 elif [ $kind = simulated ] && { in_use simulator || in_use simulator-data; }; then
   found='the volumes simulator and simulator-data'
 fi
@@ -62,10 +65,25 @@ elif [ -z "$found" ] && [ ! -d $from ]; then
   mv $from.new $from
 fi
 
+# advice prints what to do about a missing secret.
+advice() {
+  if [ $kind = simulated ]; then
+    echo "To start with a new simulator, run docker compose down, and remove these volumes:"
+    echo "  docker volume rm ${STACK_PROJECT}_simulator ${STACK_PROJECT}_simulator-data ${STACK_PROJECT}_generated-secrets"
+  elif [ $kind = guided ]; then
+    echo "Restore the volume ${STACK_PROJECT}_generated-secrets."
+  elif in_use writ || in_use eventstore-data; then
+    echo 'If its secrets are in another clone, run docker compose up -d there: this command may have stopped its containers.'
+    echo "Otherwise restore the file, or the volume ${STACK_PROJECT}_generated-secrets if you used writ setup."
+  else
+    echo 'Restore the file, or select the profile of that installation: see docs/containers.md.'
+    echo 'If you were only trying writ out, move writ.env and the files in site and secrets away.'
+  fi
+}
+
 for name in $needed; do
   is_file "$from/$name" || fail "$from/$name is missing." \
-    "There is an installation in ${found:-the volume generated-secrets}, so no new secrets are made." \
-    'Restore the file, or select the profile of that installation: see docs/containers.md.'
+    "There is an installation in ${found:-the volume generated-secrets}, so no new secrets are made." "$(advice)"
 done
 
 # give NAME TARGET replaces the target atomically, because its container may be running.

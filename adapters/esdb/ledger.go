@@ -61,6 +61,9 @@ func (id identity) check() error {
 // ErrExists means that the database already holds a ledger.
 var ErrExists = errors.New("the database holds a ledger already")
 
+// ErrNoLedger means that the database has answered, and holds no ledger.
+var ErrNoLedger = errors.New("the database holds no ledger: create one with writ init")
+
 // Create creates a ledger by appending its record, the first event of [LedgerStream]. When it returns nil,
 // the ledger is durable. If the database already holds a ledger, it returns ErrExists. After any other
 // error the ledger may exist: try [Open].
@@ -135,7 +138,7 @@ func (c *client) readIdentity(ctx context.Context, l *nodeConn) (identity, error
 	defer cancel()
 	page, err := c.pageOver(ctx, l, LedgerStream, 0, 1)
 	if errors.Is(err, eventstore.ErrStreamNotFound) {
-		return identity{}, errors.New("the database holds no ledger: create one with writ init")
+		return identity{}, ErrNoLedger
 	}
 	if err != nil {
 		return identity{}, err

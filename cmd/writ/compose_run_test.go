@@ -298,6 +298,12 @@ func TestWithComposeServices(t *testing.T) {
 		if said := s.run("writ-sim", []string{"token", "create", "me", "--web"}); !strings.Contains(said, "http://localhost:7421/") {
 			t.Errorf("there is no link to the web page:\n%s", said)
 		}
+		s.uses = append(s.uses, func(string) {
+			status, _ := s.command("writ-sim", []string{"status"}).Output() // exits with 1 if anything needs attention
+			if !strings.Contains(string(status), "This cluster is simulated.") {
+				t.Errorf("the status doesn't mention the simulator:\n%s", status)
+			}
+		})
 		s.serve("writ-sim")
 	})
 	t.Run("profile demo", func(t *testing.T) { s.within(t).demo() })

@@ -24,7 +24,7 @@ func (s *stage) prepare(environ ...string) (said string, err error) {
 		must(s.t, os.Symlink(s.here(service).Replace(m.Target), filepath.Join(mounts, filepath.Base(m.Target))))
 	}
 	cmd := exec.Command("sh", "clone/packaging/compose-prepare.sh")
-	cmd.Dir, cmd.Env = mounts, append(environ, "PATH="+os.Getenv("PATH"))
+	cmd.Dir, cmd.Env = mounts, append(environ, "PATH="+os.Getenv("PATH"), "STACK_PROJECT="+service.Environment["STACK_PROJECT"])
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -64,43 +64,89 @@ func (s *stage) startDatabase() (projections string, stop func()) {
 func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
-	for _, trace := range []string{
-		"secrets/.gitignore", "site/policy.yaml", "writ.env", "volumes/writ/writ.yaml",
-		"secrets/ca.crt", "volumes/eventstore-data/writer.chk", "volumes/generated-secrets/guided/ca.crt",
-		"volumes/simulator/writ.yaml", "volumes/simulator-data/writer.chk",
+	const selectProfile, removeSimulator = "select the profile", "docker volume rm writ_simulator writ_simulator-data"
+	for trace, advice := range map[string]string{
+		"secrets/.gitignore": selectProfile, "secrets/ca.crt": selectProfile, "site/policy.yaml": selectProfile, "writ.env": selectProfile,
+		"volumes/writ/writ.yaml": "another clone", "volumes/eventstore-data/writer.chk": "another clone",
+		"volumes/generated-secrets/guided/ca.crt": "Restore the volume writ_generated-secrets",
+		"volumes/simulator/writ.yaml":             removeSimulator, "volumes/simulator-data/writer.chk": removeSimulator,
 	} {
 		s := newClone(t)
 		must(t, os.MkdirAll(filepath.Dir(s.path(trace)), 0o700))
 		must(t, os.WriteFile(s.path(trace), nil, 0o600))
-		if said, err := s.prepare(); err == nil || !strings.Contains(said, "eventstore-admin-password is missing") {
-			t.Errorf("with %s: got %v, want a missing secret\n%s", trace, err, said)
+		said, err := s.prepare()
+		if err == nil || !strings.Contains(said, "eventstore-admin-password is missing") || !strings.Contains(said, advice) {
+			t.Errorf("with %s: got %v, want a missing secret and %q\n%s", trace, err, advice, said)
 		}
 	}
 }
 
-func TestComposeHomeInstallationNeverBecomesSimulator(t *testing.T) {
+func TestComposeInstallationOfOtherProfileNeverBecomesSimulator(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
-	refuses := func(s *stage) {
+	refuses := func(s *stage, profile string) {
 		t.Helper()
-		if said, err := s.prepare(); err == nil || !strings.Contains(said, "COMPOSE_PROFILES=home") {
-			t.Errorf("got %v, want advice to select the profile home\n%s", err, said)
+		if said, err := s.prepare(); err == nil || !strings.Contains(said, "COMPOSE_PROFILES="+profile) {
+			t.Errorf("got %v, want advice to select the profile %s\n%s", err, profile, said)
 		}
 	}
 	s := newClone(t)
 	must(t, os.WriteFile(s.path("shell.token"), nil, 0o600))
-	refuses(s)
+	refuses(s, "home")
 
 	// Docker fills an empty volume with what the image has at its place.
-	s = newClone(t)
 	_, inImage, _ := strings.Cut(read(t, filepath.Join(repository, "Dockerfile")), "RUN mkdir -p /out")
 	inImage, _, _ = strings.Cut(inImage, "\n")
-	marker := s.here(s.file.Services["writ-home"]).Replace("/var" + inImage)
-	if !strings.HasPrefix(marker, s.dir) {
-		t.Fatalf("no volume of writ-home covers %s", marker)
+	for service, profile := range map[string]string{"writ-home": "home", "writ-cluster": "cluster", "init-cluster": "cluster"} {
+		s := newClone(t)
+		marker := s.here(s.file.Services[service]).Replace("/var" + inImage)
+		if !strings.HasPrefix(marker, s.dir) {
+			t.Fatalf("no volume of %s covers %s", service, marker)
+		}
+		must(t, os.Mkdir(marker, 0o700))
+		refuses(s, profile)
 	}
-	must(t, os.Mkdir(marker, 0o700))
-	refuses(s)
+}
+
+func TestComposeNamesLostVolume(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	const removeSimulator = "docker volume rm writ_simulator writ_simulator-data\n"
+	for _, c := range []struct {
+		kind, simulator, volume      string
+		commands                     []string
+		withoutLedger, withoutConfig string
+	}{
+		{"simulated", "yes", "simulator", []string{"serve"}, removeSimulator, removeSimulator},
+		{"guided", "no", "writ", []string{"serve", "setup"}, "Restore the volume writ_eventstore-data", "Restore the volume writ_writ."},
+	} {
+		t.Run(c.kind, func(t *testing.T) {
+			s := newClone(t)
+			s.mustPrepare(c.kind, "SIMULATOR="+c.simulator)
+			_, stop := s.startDatabase()
+			defer stop()
+			wantAdvice := func(advice string) {
+				t.Helper()
+				for _, command := range c.commands {
+					said, err := s.command("writ", []string{command}).CombinedOutput()
+					if err == nil || !strings.Contains(string(said), advice) {
+						t.Errorf("writ %s: got %v, want %q\n%s", command, err, advice, said)
+					}
+				}
+			}
+			configFile := s.path("volumes/" + c.volume + "/writ.yaml")
+			must(t, os.WriteFile(configFile, nil, 0o600))
+			wantAdvice(c.withoutLedger)
+
+			must(t, os.Remove(configFile))
+			s.run("writ", []string{
+				"init", "--eventstoredb=kurrentdb://eventstore:2113?tlsCAFile=/run/stack/ca.crt",
+				"--eventstoredb-username=admin", "--eventstoredb-password-file=/run/stack/" + c.kind + "-password",
+			})
+			must(t, os.Remove(configFile))
+			wantAdvice(c.withoutConfig)
+		})
+	}
 }
 
 func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
@@ -202,4 +248,6 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	if password == simulated || strings.Contains(log, password) || strings.Contains(log, "SIMULATED") {
 		t.Errorf("the real host's password is in a log, or the host is simulated:\n%s", log)
 	}
+	must(t, os.Remove(s.path("volumes/writ/proxmox-token-secret"))) // as after an interrupted setup
+	refuses("docker compose run --rm writ setup", "serve")
 }

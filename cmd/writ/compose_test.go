@@ -154,7 +154,7 @@ func TestComposeProfilesShareNoVolume(t *testing.T) {
 	for name, s := range c.Services {
 		for _, m := range s.Volumes {
 			profile := s.Profiles[0]
-			if m.Type == "bind" || m.Source == "home-marker" || strings.HasPrefix(profile, "setup") {
+			if m.Type == "bind" || strings.HasSuffix(m.Source, "-marker") || strings.HasPrefix(profile, "setup") {
 				continue
 			}
 			if other, ok := owners[m.Source]; ok && other != profile {

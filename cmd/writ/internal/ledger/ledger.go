@@ -91,6 +91,22 @@ func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, err
 	return &Ledger{Store: store, StoreName: store.Name(), close: store.Close, Health: store.Health}, nil
 }
 
+// ExistsIn reports whether a database holds a ledger.
+func ExistsIn(ctx context.Context, db config.EventStoreDB) (bool, error) {
+	o, err := DatabaseOptions(db, nil)
+	if err != nil {
+		return false, err
+	}
+	store, err := OpenDatabase(ctx, o)
+	if errors.Is(err, esdb.ErrNoLedger) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, store.Close()
+}
+
 // How long a service waits for a database that is started with it.
 const (
 	databaseTimeout       = time.Minute

@@ -26,9 +26,12 @@ const (
 	guided    = "guided"    // writ setup connects it to a real host
 )
 
-const stepsToRealHost = `  echo SIMULATOR=no >>.env
-  docker compose run --rm writ setup
-  docker compose up -d --wait`
+const (
+	setupCommand = "docker compose run --rm writ setup"
+	// A container that was started before setup is still waiting for its next restart, so startCommand replaces it.
+	startCommand    = "docker compose up -d --wait --force-recreate writ"
+	stepsToRealHost = "  echo SIMULATOR=no >>.env\n  " + setupCommand + "\n  " + startCommand
+)
 
 const inviteHint = "To approve on the page, make a passkey: docker compose exec writ writ invite YOUR-NAME"
 
@@ -77,7 +80,10 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		if s.kind == simulated {
 			return errors.New("this ledger belongs to the simulator. To set up a real host with a new ledger, run:\n" + stepsToRealHost)
 		}
-		args = slices.Insert(args, at+1, "--start=docker compose up -d --wait --force-recreate writ\n# "+inviteHint)
+		if err := s.checkVolumes(ctx); err != nil && !slices.Contains(args, "--undo") {
+			return err
+		}
+		args = slices.Insert(args, at+1, "--start="+startCommand+"\n# "+inviteHint)
 	}
 	saysSoItself := slices.Equal(args, []string{"status"})
 	if s.kind == simulated && !saysSoItself {
@@ -126,8 +132,11 @@ func (s *stack) setEnvironment() (err error) {
 }
 
 func (s *stack) serve(ctx context.Context, args []string) error {
+	if err := s.checkVolumes(ctx); err != nil {
+		return err
+	}
 	if s.kind == guided && files.Missing(config.DefaultPath()) {
-		return errors.New("no host is set up yet. Run: docker compose run --rm writ setup")
+		return errors.New("no host is set up yet. Run: " + setupCommand)
 	}
 	listener, err := forward(ctx, os.Getenv("STACK_SUBSCRIBERS_LISTEN"), os.Getenv("STACK_DATABASE"))
 	if err != nil {
@@ -140,7 +149,10 @@ func (s *stack) serve(ctx context.Context, args []string) error {
 	s.printAddresses(url.UserPassword("USER", "PASSWORD")) // the password of a real ledger stays out of the log
 	s.Say("For USER and PASSWORD, see docs/containers.md.\n\nUse Proxmox VE at %s.\n%s\n",
 		os.Getenv("WRIT_HOST_PROXMOX_WEB_URL"), inviteHint)
-	return s.run(ctx, s.Out, args...)
+	if err = s.run(ctx, s.Out, args...); err != nil {
+		s.Say("If setup was interrupted, run it again first: %s", setupCommand)
+	}
+	return err
 }
 
 func (s *stack) printAddresses(subscriber *url.Userinfo) {
