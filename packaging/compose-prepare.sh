@@ -65,16 +65,16 @@ elif [ -z "$found" ] && [ ! -d $from ]; then
   mv $from.new $from
 fi
 
-# advice prints what to do about a missing secret.
+# advice prints what to do about a missing secret. It never suggests removing a volume that may hold real data.
 advice() {
   if [ $kind = simulated ]; then
     echo "To start with a new simulator, run docker compose down, and remove these volumes:"
-    echo "  docker volume rm ${STACK_PROJECT}_simulator ${STACK_PROJECT}_simulator-data ${STACK_PROJECT}_generated-secrets"
+    echo "  docker volume rm ${STACK_PROJECT}_simulator ${STACK_PROJECT}_simulator-data"
   elif [ $kind = guided ]; then
     echo "Restore the volume ${STACK_PROJECT}_generated-secrets."
   elif in_use writ || in_use eventstore-data; then
-    echo 'If its secrets are in another clone, run docker compose up -d there: this command may have stopped its containers.'
-    echo "Otherwise restore the file, or the volume ${STACK_PROJECT}_generated-secrets if you used writ setup."
+    echo "If you used writ setup, restore the volume ${STACK_PROJECT}_generated-secrets. Otherwise restore the file."
+    echo 'If the installation belongs to another clone, starting this clone may have stopped it. Run docker compose up -d there.'
   else
     echo 'Restore the file, or select the profile of that installation: see docs/containers.md.'
     echo 'If you were only trying writ out, move writ.env and the files in site and secrets away.'

@@ -64,7 +64,7 @@ func (s *stage) startDatabase() (projections string, stop func()) {
 func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 	t.Parallel()
 	writtest.OtherPrograms(t)
-	const selectProfile, removeSimulator = "select the profile", "docker volume rm writ_simulator writ_simulator-data"
+	const selectProfile, removeSimulator = "select the profile", "docker volume rm writ_simulator writ_simulator-data\n"
 	for trace, advice := range map[string]string{
 		"secrets/.gitignore": selectProfile, "secrets/ca.crt": selectProfile, "site/policy.yaml": selectProfile, "writ.env": selectProfile,
 		"volumes/writ/writ.yaml": "another clone", "volumes/eventstore-data/writer.chk": "another clone",
@@ -131,6 +131,9 @@ func TestComposeNamesLostVolume(t *testing.T) {
 					said, err := s.command("writ", []string{command}).CombinedOutput()
 					if err == nil || !strings.Contains(string(said), advice) {
 						t.Errorf("writ %s: got %v, want %q\n%s", command, err, advice, said)
+					}
+					if c.kind == "guided" && strings.Contains(string(said), "volume rm") {
+						t.Errorf("writ %s suggests deleting real data:\n%s", command, said)
 					}
 				}
 			}
@@ -214,6 +217,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	simulated := s.mustPrepare("simulated")
 	projections, stop := s.startDatabase()
 	expect(projections, "System true")
+	must(t, os.WriteFile(s.path("volumes/simulator/alice.key"), nil, 0o600)) // as after a kill during the first start
 	for range 2 {
 		expect(serve(), "SIMULATED", `id="simulated">`, "</html>\nThis cluster is simulated.",
 			"http://localhost:7420/#/sign-in/", "kurrentdb://admin:"+simulated+"@localhost:7423")
@@ -221,7 +225,15 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	}
 	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
 	expect(read(t, s.path("volumes/simulator/writ.yaml")), "agent: simulator")
-	expect(read(t, s.path("volumes/simulator/policy.yaml")), "\n        undo: 14d")
+	const binOn, binOff = "\n        undo: 14d", "\n#        undo: 14d"
+	policy := s.path("volumes/simulator/policy.yaml")
+	expect(read(t, policy), binOn)
+	must(t, os.WriteFile(policy, []byte(strings.Replace(read(t, policy), binOn, binOff, 1)), 0o600))
+	serve()
+	expect(read(t, policy), binOff)                             // the user's edit stays
+	must(t, os.Remove(s.path("volumes/simulator/tokens.yaml"))) // as after a kill right after init
+	serve()
+	expect(read(t, policy), binOn)
 	diagnosis, _ := s.command("writ", []string{"doctor", "--all"}).Output() // fails, because the simulator has stopped
 	expect(string(diagnosis), " can be used\n")                             // doctor can't know whether a service uses the database
 	host, interrupt := startPvesim(t)

@@ -45,6 +45,9 @@ func (s *stack) serveSimulator(ctx context.Context, args []string) (err error) {
 	if err := s.createLedger(ctx, dir); err != nil {
 		return err
 	}
+	if err := enableRecycleBin(); err != nil {
+		return err
+	}
 	db := s.database()
 	password, err := files.ReadSecret(db.PasswordFile)
 	if err != nil {
@@ -65,16 +68,22 @@ func (s *stack) createLedger(ctx context.Context, dir string) error {
 	if !files.Missing(config.FileName) {
 		return nil
 	}
-	if files.Missing("alice.key") {
-		if err := s.run(ctx, io.Discard, "keygen", "--out=alice.key", "--person=alice", "--no-passphrase"); err != nil {
-			return err
-		}
+	// A start that was killed may have left half of a key pair.
+	if err := errors.Join(os.RemoveAll("alice.key"), os.RemoveAll("alice.key.pub")); err != nil {
+		return err
+	}
+	if err := s.run(ctx, io.Discard, "keygen", "--out=alice.key", "--person=alice", "--no-passphrase"); err != nil {
+		return err
 	}
 	db := s.database()
-	err := s.run(ctx, io.Discard, "init", "--agent=simulator", "--pvesim="+dir, "--person=alice", "--key=alice.key.pub",
+	return s.run(ctx, io.Discard, "init", "--agent=simulator", "--pvesim="+dir, "--person=alice", "--key=alice.key.pub",
 		"--eventstoredb="+db.Connection, "--eventstoredb-username="+db.Username, "--eventstoredb-password-file="+db.PasswordFile)
-	if err != nil {
-		return err
+}
+
+// enableRecycleBin edits the policy before the first sign-in link is made. From then on, the policy belongs to the user.
+func enableRecycleBin() error {
+	if !files.Missing(os.Getenv("WRIT_TOKENS_FILE")) {
+		return nil
 	}
 	policy, err := os.ReadFile("policy.yaml")
 	if err != nil {

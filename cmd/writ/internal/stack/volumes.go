@@ -25,8 +25,9 @@ func (s *stack) checkVolumes(ctx context.Context) error {
 	hasLedger, err := ledger.ExistsIn(ctx, db)
 	isKnown := err == nil // otherwise the command itself waits for the database, or reports the error
 	hasConfig := !files.Missing(config.DefaultPath())
-	// Compose puts the project's name before those of the volumes. Advice to remove one must never name another project's.
+	// Older versions of Compose can pass another project's name here, so never advise removing a volume that may hold real data.
 	prefix := os.Getenv("STACK_PROJECT") + "_"
+	const seeManual = "\nSee docs/containers.md#a-lost-volume"
 	switch {
 	case !isKnown || hasLedger == hasConfig:
 		return nil
@@ -34,11 +35,8 @@ func (s *stack) checkVolumes(ctx context.Context) error {
 		return errors.New("the simulator's ledger or configuration is missing. To start with a new simulator, run:\n" +
 			"  docker compose down\n  docker volume rm " + prefix + "simulator " + prefix + "simulator-data\n  docker compose up")
 	case hasConfig:
-		return errors.New("a host is set up, but the database holds no ledger. Restore the volume " + prefix + "eventstore-data, " +
-			"and see A restored EventStoreDB in docs/incidents.md")
+		return errors.New("a host is set up, but the database holds no ledger. Restore the volume " + prefix + "eventstore-data." + seeManual)
 	default:
-		return errors.New("the database holds a ledger, but its configuration is missing. Restore the volume " + prefix + "writ.\n" +
-			"Only if the first writ setup never finished, delete the ledger, and then run setup again:\n" +
-			"  docker compose down\n  docker volume rm " + prefix + "writ " + prefix + "eventstore-data")
+		return errors.New("the database holds a ledger, but its configuration is missing. Restore the volume " + prefix + "writ." + seeManual)
 	}
 }
