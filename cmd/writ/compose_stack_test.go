@@ -196,7 +196,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 		url, stop := s.start("writ")
 		ask, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		must(t, err)
-		reply, err := http.DefaultClient.Do(ask)
+		reply, err := writtest.Client.Do(ask)
 		must(t, err)
 		defer reply.Body.Close()
 		page, err := io.ReadAll(reply.Body)

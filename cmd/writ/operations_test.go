@@ -251,7 +251,7 @@ func TestServicePlan(t *testing.T) {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/v1/plan?"+query, nil)
 		must(t, err)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := writtest.Client.Do(req)
 		must(t, err)
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)

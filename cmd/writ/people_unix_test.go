@@ -183,7 +183,7 @@ func (d *device) call(method, path string, body any, status int) []byte {
 	if d.cookie != nil {
 		r.AddCookie(d.cookie)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	must(d.t, err)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)

@@ -431,7 +431,7 @@ func scriptTool(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Authorization", "PVEAPIToken="+ts.Getenv("SIM_TOKEN_ID")+"="+strings.TrimSpace(ts.ReadFile(ts.Getenv("SIM_SECRET_FILE"))))
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	ts.Check(err)
 	resp.Body.Close()
 	if refused := resp.StatusCode > 299; refused != neg {

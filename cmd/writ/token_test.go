@@ -242,7 +242,7 @@ func signInWith(t *testing.T, service, page, link string) httpapi.Session {
 		for _, c := range cookies {
 			r.AddCookie(c)
 		}
-		resp, err := http.DefaultClient.Do(r)
+		resp, err := writtest.Client.Do(r)
 		must(t, err)
 		defer resp.Body.Close()
 		text, err := io.ReadAll(resp.Body)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 // agentAsks has an AI agent request the destruction of a virtual machine, and returns the request's nonce.
@@ -21,7 +23,7 @@ func (s *site) agentSends(path, body string) string {
 	s.must(err)
 	r.Header.Set("Authorization", "Bearer "+agentToken)
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := writtest.Client.Do(r)
 	s.must(err)
 	defer answer.Body.Close()
 	var made struct{ Nonce string }

@@ -204,7 +204,7 @@ func (s *site) requestBy(c hostClick) requests.OpRequest {
 			"X-Requested-With": {"XMLHttpRequest"}, "Content-Type": {"application/x-www-form-urlencoded"},
 			"Cookie": {"PVEAuthCookie=" + url.QueryEscape(ticket)}, "Csrfpreventiontoken": {csrf},
 		}
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := writtest.Client.Do(r)
 		s.must(err)
 		defer answer.Body.Close()
 		body, err := io.ReadAll(answer.Body)

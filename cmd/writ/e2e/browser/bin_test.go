@@ -134,7 +134,7 @@ func (s *site) changesAreShown(t *testing.T, p *person) {
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := writtest.Client.Do(r)
 	s.must(err)
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {

@@ -125,7 +125,7 @@ func (s *site) activityShowsRefusedAttempts(bob *person) {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/180", nil)
 		s.must(err)
 		r.Header = http.Header{"Authorization": {"PVEAPIToken=" + token}, "X-Forwarded-For": {"192.0.2.7"}}
-		resp, err := http.DefaultClient.Do(r)
+		resp, err := writtest.Client.Do(r)
 		s.must(err)
 		resp.Body.Close()
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/internal/porttest"
 )
 
@@ -78,7 +79,7 @@ func (m *measured) ask(method, path, body string) (answer string, took time.Dura
 		m.t.Fatal(err)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 			s.service.GatewayURL+"/api2/json/storage/nas?prune-backups=keep-last%3D2", nil)
 		s.must(err)
 		r.Header.Set("Authorization", "PVEAPIToken=alice@pve!laptop=secret")
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := writtest.Client.Do(r)
 		s.must(err)
 		s.must(answer.Body.Close())
 		return answer.Status

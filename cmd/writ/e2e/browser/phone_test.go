@@ -2,7 +2,6 @@ package browser
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -78,7 +77,7 @@ func TestRequestOnAPhone(t *testing.T) {
 		})
 	}
 	s.part("a click on Remove", func(*testing.T) {
-		clickRemove(t, http.DefaultClient, s.service.GatewayURL, "ben", "103")
+		clickRemove(t, writtest.Client, s.service.GatewayURL, "ben", "103")
 		bob.isOnAPhone()
 		bob.open("/")
 		bob.sees("ben clicked Remove")

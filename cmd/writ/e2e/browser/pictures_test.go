@@ -8,7 +8,6 @@ import (
 	"image/color"
 	"image/png"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,7 +48,7 @@ func TestReadmePictures(t *testing.T) {
     max_lifetime: 7d
     allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]
 `)
-	clickRemove(t, http.DefaultClient, s.service.GatewayURL, "ben", "105")
+	clickRemove(t, writtest.Client, s.service.GatewayURL, "ben", "105")
 
 	alice.isOnAPhone()
 	alice.open("/#/")

@@ -81,7 +81,7 @@ func (s *site) toolCalls(method, path string) {
 	r, err := http.NewRequestWithContext(s.t.Context(), method, s.service.GatewayURL+"/api2/json"+path, nil)
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := writtest.Client.Do(r)
 	s.must(err)
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {

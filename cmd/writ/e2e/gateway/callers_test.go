@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 func TestGatewayRejectsUnauthorizedClients(t *testing.T) {
@@ -28,7 +29,7 @@ func TestGatewayRejectsUnauthorizedClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("Authorization", "PVEAPIToken="+c.token)
-		resp, err := http.DefaultClient.Do(r)
+		resp, err := writtest.Client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

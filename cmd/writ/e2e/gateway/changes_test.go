@@ -68,7 +68,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=guessed")
-	if resp, err := http.DefaultClient.Do(r); err != nil || resp.StatusCode != http.StatusUnauthorized {
+	if resp, err := writtest.Client.Do(r); err != nil || resp.StatusCode != http.StatusUnauthorized {
 		t.Errorf("a wrong secret: got %+v, %v", resp, err)
 	}
 	const file = "--b\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"boot.iso\"\r\n\r\nx\r\n--b--\r\n"
@@ -78,7 +78,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Header = http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}, "Content-Type": {"multipart/form-data; boundary=b"}}
-	if resp, err := http.DefaultClient.Do(r); err != nil {
+	if resp, err := writtest.Client.Do(r); err != nil {
 		t.Errorf("an upload: got %+v, %v", resp, err)
 	}
 	want := []string{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -53,7 +54,7 @@ func (p page) call(method, path, form string) sitetest.PageAnswer {
 		r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(p.ticket))
 		r.Header.Set("CSRFPreventionToken", p.csrf)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		p.w.T.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -82,7 +83,7 @@ func (w *gatewayWorld) playedBack(x recorded, tasks map[string]string) bool {
 	if x.Body != "" {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		w.T.Fatal(err)
 	}

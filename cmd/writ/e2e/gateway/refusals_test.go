@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
@@ -43,7 +44,7 @@ func TestRefusedAttemptsAreOnRecord(t *testing.T) {
 		if c.token != "" {
 			r.Header.Set("Authorization", "PVEAPIToken="+c.token)
 		}
-		resp, err := http.DefaultClient.Do(r)
+		resp, err := writtest.Client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

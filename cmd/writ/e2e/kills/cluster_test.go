@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 // A databaseCluster is a separate writ pvesim process that is never killed. Its interface below /sim/
@@ -47,7 +48,9 @@ type databaseCluster struct {
 
 func startCluster(t *testing.T, program, dir string) *databaseCluster {
 	t.Helper()
-	c := &databaseCluster{t: t, client: http.Client{Timeout: 30 * time.Second}, injected: make(map[string]int)}
+	c := &databaseCluster{
+		t: t, client: http.Client{Timeout: 30 * time.Second, Transport: writtest.Client.Transport}, injected: make(map[string]int),
+	}
 	cmd := exec.Command(program, "pvesim", "--json", "--http", "--listen-each", "--nodes", "pve1,pve2", "--guests", "0",
 		"--task-time", "4ms", "--dir", dir)
 	out, err := cmd.StdoutPipe()

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
@@ -138,7 +139,7 @@ func (w *World) CallAs(token, at, method, path string, form ...string) sitetest.
 
 func (w *World) Send(r *http.Request) sitetest.Answer {
 	w.T.Helper()
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		w.T.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 // AskGateway sends a request with an API token.
@@ -22,7 +23,7 @@ func AskGateway(t *testing.T, method, address, secret string) (status string) {
 		t.Fatal(err)
 	}
 	r.Header.Set("Authorization", "PVEAPIToken="+secret)
-	resp, err := http.DefaultTransport.RoundTrip(r)
+	resp, err := writtest.Client.Transport.RoundTrip(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -93,7 +93,8 @@ func (w *world) row(asked, decided, done string) {
 // newWorld starts everything as an operator would: it creates a ledger, a policy and a configuration, and
 // starts a service.
 func newWorld(ctx context.Context, c *console.Console, show *show, o Options) (w *world, err error) {
-	w = &world{Options: o, show: show, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
+	// A write is lost if it is sent just as the server closes an idle connection.
+	w = &world{Options: o, show: show, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	if w.dir, err = os.MkdirTemp("", "writ-demo-"); err != nil {
 		return nil, err
 	}
@@ -297,7 +298,6 @@ func (w *world) stopService(ctx context.Context) error {
 	// ctx may have ended.
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()
-	w.client.CloseIdleConnections()
 	err := w.service.Stop(stopping)
 	w.service, w.ledger = nil, nil
 	return err

@@ -132,7 +132,7 @@ func answerOf(t *testing.T, s *Service, method, path, body string) string {
 	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+path, strings.NewReader(body))
 	sitetest.NoError(t, err)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := writtest.Client.Do(req)
 	sitetest.NoError(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
@@ -33,7 +34,7 @@ func (b *browser) ask(s *Service, method, path, body string) (status int, text s
 	if b.cookie != nil {
 		r.AddCookie(b.cookie)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -98,7 +98,7 @@ func storyOf(t *testing.T, s *service.Service, route, path string) (story string
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+path, nil)
 	sitetest.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := writtest.Client.Do(req)
 	sitetest.NoError(t, err)
 	defer resp.Body.Close()
 	body := bodyOf(t, resp)

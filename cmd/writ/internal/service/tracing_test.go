@@ -234,7 +234,7 @@ func submit(t *testing.T, s *Service, token string, writ []byte) string {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	res, err := http.DefaultClient.Do(r)
+	res, err := writtest.Client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
