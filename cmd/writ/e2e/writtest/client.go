@@ -2,14 +2,14 @@ package writtest
 
 import "net/http"
 
-// Client sends each write on a new connection, as writ does. The simulator closes a connection after 5 idle seconds, and
-// writ's servers close one that was never used. A request that is sent at that moment is lost, and net/http only repeats reads.
-var Client = &http.Client{Transport: transport{writes: &http.Transport{DisableKeepAlives: true}}}
+// Client sends each write on a new connection. A request is lost if it is sent just as the server closes an idle connection,
+// and net/http only retries reads. Reads reuse connections, so that tests that poll don't use up local ports.
+var Client = &http.Client{Transport: splitTransport{writes: &http.Transport{DisableKeepAlives: true}}}
 
-type transport struct{ writes http.RoundTripper }
+type splitTransport struct{ writes http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		return http.DefaultTransport.RoundTrip(r)
 	}
