@@ -82,6 +82,8 @@ x-kurrentdb: &kurrentdb
       KURRENTDB_DEFAULT_OPS_PASSWORD="$$(head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n')"
       export KURRENTDB_DEFAULT_ADMIN_PASSWORD KURRENTDB_DEFAULT_OPS_PASSWORD
       if [ "$$kind" = simulated ]; then export KURRENTDB_DB=/var/lib/simulator; fi
+      # Published images call the server kurrentd, and those built from its source KurrentDB.
+      if [ -x /opt/kurrentdb/kurrentd ]; then exec /opt/kurrentdb/kurrentd; fi
       exec /opt/kurrentdb/KurrentDB
   stop_grace_period: 60s
   healthcheck: &database-is-live

@@ -42,7 +42,11 @@ func (s *stage) mustPrepare(kind string, environ ...string) (password string) {
 func (s *stage) startDatabase() (projections string, stop func()) {
 	s.t.Helper()
 	service := s.file.Services["eventstore"]
-	script := strings.NewReplacer("$$", "$", "exec /opt/kurrentdb/KurrentDB", "env").Replace(service.Entrypoint[2])
+	script := strings.ReplaceAll(service.Entrypoint[2], "$$", "$")
+	printEnvironment, err := exec.LookPath("env")
+	must(s.t, err)
+	s.moved["/opt/kurrentdb"] = s.t.TempDir()
+	must(s.t, os.Symlink(printEnvironment, filepath.Join(s.moved["/opt/kurrentdb"], "kurrentd")))
 	here := s.here(service)
 	cmd := exec.Command("sh", "-ec", here.Replace(script))
 	cmd.Env = append(s.command("eventstore", nil, "KURRENTDB_DB=/var/lib/kurrentdb").Env, "PATH="+os.Getenv("PATH"))
