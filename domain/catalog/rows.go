@@ -225,6 +225,9 @@ var rows = []Row{
 		return fmt.Sprintf("instance %s is the leader, in epoch %d", e.Instance, e.Epoch)
 	}),
 	row(op.TypeAlive, op.AliveStream(""), agentAlive),
+	row(op.TypeHeartbeatsRequested, op.StandbyPrefix, func(e *op.HeartbeatsRequested) string {
+		return "standby " + e.Instance + " asks the leader for heartbeats"
+	}),
 	row(seal.TypeSealed, seal.Stream, func(e *seal.Sealed) string { return e.Seal.String() }, collect(notice.SealEvent)),
 	row(journal.TypeForked, journal.HistoryStream, func(e *journal.Forked) string { return "a restore began the history " + e.History }),
 	row(op.TypeRollbackAccepted, op.LedgerStream, func(e *op.RollbackAccepted) string {

@@ -121,6 +121,22 @@ type Alive struct {
 	Leaving  bool      `json:"leaving,omitzero"`
 }
 
+// StandbyPrefix, followed by an agent's name, is the stream of the requests for heartbeats.
+const StandbyPrefix = "standby-"
+
+// TypeHeartbeatsRequested is the type of HeartbeatsRequested.
+const TypeHeartbeatsRequested = "HeartbeatsRequested"
+
+// HeartbeatsRequested records that a standby is watching the leader.
+type HeartbeatsRequested struct {
+	Agent    string `json:"agent"`
+	Instance string `json:"instance"` // the standby
+	Epoch    uint64 `json:"epoch"`    // the leader's
+	// UpTo is the length of the stream of heartbeats at which the leader stops sending them.
+	UpTo uint64    `json:"up_to"`
+	At   time.Time `json:"at"`
+}
+
 // StoreStream holds events about the store itself, which are not copied when the ledger moves to another store.
 const StoreStream = "store"
 

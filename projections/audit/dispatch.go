@@ -157,6 +157,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.gateEvent(e)
 	case strings.HasPrefix(stream, alivePrefix):
 		w.aliveEvent(e)
+	case strings.HasPrefix(stream, op.StandbyPrefix):
+		if w.follow(e) {
+			decode[op.HeartbeatsRequested](w.tally, e, op.TypeHeartbeatsRequested)
+		}
 	case strings.HasPrefix(stream, notice.StreamPrefix):
 		w.noticeEvent(e)
 	case strings.HasPrefix(stream, signin.StreamPrefix):
@@ -236,6 +240,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
+		op.TypeHeartbeatsRequested,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut, bin.TypeMarksFound:
 		return true

@@ -44,16 +44,21 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			e.cfg.Detector.SaveMark()
 		}
 		now, err := e.readHeartbeat()
+		requested := false
 		if err == nil {
 			e.noteLeader(now)
+			if now.epoch == 0 || now.resigned {
+				return now.epoch, true
+			}
+			requested, err = e.requestHeartbeats(now)
 		}
 		switch {
+		case errors.Is(err, errOldLedger):
+			return 0, false
 		case err != nil:
 			e.cfg.Log.Warn("it isn't known whether another instance leads; this one stands by", "err", err)
 			since = e.cfg.Clock.Now()
-		case now.epoch == 0 || now.resigned:
-			return now.epoch, true
-		case first || now != heard:
+		case first || requested || now != heard:
 			heard, since = now, e.cfg.Clock.Now()
 		case e.cfg.Clock.Now().Sub(since) >= e.cfg.Lease:
 			e.cfg.Log.Warn("the leader was silent for the whole lease; taking over", "epoch", now.epoch, "lease", e.cfg.Lease)
@@ -89,21 +94,28 @@ func readHeartbeat(ctx context.Context, store eventstore.Store, agent string) (h
 	return h, nil
 }
 
-// keepLeading sends heartbeats while this instance leads. It returns its successor, or nil if the engine
+// keepLeading sends the requested heartbeats while this instance leads. It returns its successor, or nil if the engine
 // stops.
+//
+// A lease has five checks, and a heartbeat follows every third. That leaves one more check for a heartbeat that fails.
 func (e *Elector) keepLeading(t *Term) *SupersededError {
 	every := e.cfg.CheckEvery
 	if e.cfg.Lease > 0 {
 		every = e.cfg.Lease / 5
 	}
+	var sent time.Time
 	for e.stopping.Err() == nil {
 		err := t.Holds(e.stopping)
 		var superseded *SupersededError
 		if errors.As(err, &superseded) {
 			return superseded
 		}
-		if e.cfg.Lease > 0 && err == nil {
-			if err := e.sendHeartbeat(e.stopping, t, false); err != nil && e.stopping.Err() == nil {
+		now := e.cfg.Clock.Now()
+		due := e.cfg.Lease > 0 && now.Sub(sent).Abs() > e.cfg.Lease/2
+		if due && err == nil && e.owesHeartbeat(t) {
+			if err := e.sendHeartbeat(e.stopping, t, false); err == nil {
+				sent = now
+			} else if e.stopping.Err() == nil {
 				e.cfg.Log.Warn("no heartbeat could be sent; another instance may take over", "err", err)
 			}
 		}
@@ -115,9 +127,11 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 	return nil
 }
 
+// heartbeatTimeout is so short that the next heartbeat is still sent within the lease if one hangs.
+func (e *Elector) heartbeatTimeout() time.Duration { return min(e.cfg.AppendTimeout, e.cfg.Lease/6) }
+
 func (e *Elector) sendHeartbeat(ctx context.Context, t *Term, leaving bool) error {
-	// If one hangs, the next must still be sent within the lease.
-	ctx, cancel := context.WithTimeout(ctx, min(e.cfg.AppendTimeout, e.cfg.Lease/5))
+	ctx, cancel := context.WithTimeout(ctx, e.heartbeatTimeout())
 	defer cancel()
 	who := e.cfg.Identity
 	return appendHeartbeat(ctx, e.cfg.Store, op.Alive{
