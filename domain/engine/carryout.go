@@ -194,6 +194,11 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 // launch sends the request. Only the adapter's own timeout ends it early, as the outcome of a canceled
 // request is unknown.
 func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
+	// The host may have dropped this op's credential (recovery_tokens.go). This check comes first, because a comparison suspends
+	// launching before it counts as done.
+	if c.FromBin && !e.detector.ComparedWithHost(comparedWithin) {
+		return job.LaunchDone{NotSent: "the host has not confirmed lately that this ledger is the newest copy"}
+	}
 	if why := e.elector.ObstacleToSending(c.Epoch); why.Exists() {
 		return job.LaunchDone{NotSent: why.String()}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -21,6 +22,11 @@ const (
 	sweepPause = 20 * time.Millisecond
 	// tokenGrace is how long credentials are kept after they are no longer needed, in case a clock is wrong.
 	tokenGrace = time.Hour
+	// comparedWithin is how old the last comparison with the host's credentials may be when a guest in the recycle bin is destroyed.
+	comparedWithin = 5 * time.Minute
+
+	// BinCredentialLifetime is how long the host keeps the credential of a destroy from the recycle bin that has succeeded.
+	BinCredentialLifetime = job.BinLaunchWithin + tokenGrace
 )
 
 // When a credential can be removed:
@@ -29,6 +35,8 @@ const (
 //     fence relies on it being void.
 //   - Signed op: once its writ has expired. Until then the credential's name, which is derived from the
 //     nonce, keeps an old copy of the ledger from launching the op again.
+//   - Destroy from the recycle bin that has succeeded: after BinCredentialLifetime, if the host has the credential
+//     of a later op. Their writs are valid for a week, and a CI system's credentials would fill the host's file.
 //   - Unsigned op: at once, as its nonce is never submitted again.
 //   - Op that recovery or people ended before its launcher had finished: once the attempt has expired.
 //     Otherwise a paused launcher could make the credential again, and launch.
@@ -36,6 +44,13 @@ const (
 //
 // Only the leader removes credentials, and only those that its ledger knows: others reveal another copy.
 // These conditions stay true once they are, so an instance that was paused meanwhile may go on.
+//
+// No old copy can repeat such a destroy, even if people have restored the guest with its marks:
+//
+//   - A copy that lacks the op's end also lacks the later op. It halts at its next comparison with the host.
+//   - A running machine that was reset may get to the launch first. If its clock is right, then its last comparison
+//     is older than comparedWithin, or its attempt has expired, so it sends nothing.
+//   - If its clock is still in the past, the attempt has expired by the node's clock, so it gets no credential.
 
 // unneededFrom returns when the credentials of an op's attempts are no longer needed; false if that isn't known
 // yet.
@@ -54,6 +69,15 @@ func unneededFrom(o *op.Op) (time.Time, bool) {
 		}
 		return later(u.UnverifiedDocument().ExpiresAt, o.Since).Add(tokenGrace), true
 	}
+}
+
+// destroyedFromBin reports whether writ itself has seen an op destroy a guest in the recycle bin.
+func destroyedFromBin(o *op.Op) bool {
+	if o.Succeeded == nil || o.Succeeded.Resolution != nil {
+		return false
+	}
+	u, err := signedop.Parse(o.Started.Envelope)
+	return err == nil && job.DestroysFromBin(u.UnverifiedDocument())
 }
 
 // launchIsOver reports whether the launcher of the newest attempt will not send its request any more:
@@ -181,7 +205,7 @@ func (s *tokenSweep) selectRemovable(
 			keep[k.ID] = until
 			continue
 		}
-		from, ended, err := s.removableFrom(ctx, k.KeptCredential, k.Announcement)
+		from, ended, err := s.removableFrom(ctx, k.KeptCredential, k.Announcement, ours[len(ours)-1].Position)
 		switch {
 		case err != nil:
 			return nil, "", err
@@ -195,15 +219,19 @@ func (s *tokenSweep) selectRemovable(
 		case now.After(from):
 			removable = append(removable, k.ID)
 		default:
-			keep[k.ID] = from
+			// A later op may free it sooner.
+			keep[k.ID] = slices.MinFunc([]time.Time{from, now.Add(tokenGrace)}, time.Time.Compare)
 		}
 	}
 	s.recheckAt = keep
 	return removable, newest, nil
 }
 
-// removableFrom returns when a credential can be removed; false if that isn't known yet.
-func (s *tokenSweep) removableFrom(ctx context.Context, k host.KeptCredential, a leader.Announcement) (time.Time, bool, error) {
+// removableFrom returns when a credential can be removed; false if that isn't known yet. Newest is the announcement of the host's
+// newest credential.
+func (s *tokenSweep) removableFrom(
+	ctx context.Context, k host.KeptCredential, a leader.Announcement, newest eventstore.Position,
+) (time.Time, bool, error) {
 	noted := time.Time{}
 	if !k.Expires.IsZero() {
 		noted = k.Expires.Add(tokenGrace)
@@ -220,6 +248,15 @@ func (s *tokenSweep) removableFrom(ctx context.Context, k host.KeptCredential, a
 		return time.Time{}, false, err
 	}
 	from, known := unneededFrom(&o)
+	if sooner := o.Since.Add(BinCredentialLifetime); known && sooner.Before(from) && destroyedFromBin(&o) {
+		end, err := s.recovery.cfg.Store.Head(ctx, eventstore.StreamID(a.Nonce.Stream()))
+		if err != nil {
+			return time.Time{}, false, err
+		}
+		if end.Position < newest {
+			from = sooner // older versions have noted the writ's expiry in their credentials, which still counts below
+		}
+	}
 	if known && !(o.Started.Keyless && launchIsOver(&o)) {
 		from = later(from, noted)
 		if k.Ends.IsZero() {

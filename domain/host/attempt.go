@@ -17,7 +17,7 @@ type Attempt struct {
 	// Earlier are the attempts that this ledger announced before. If the host remembers any other one of this
 	// nonce, another copy of the ledger is in use.
 	Earlier []int
-	// ExpiresAt is when the signed document expires. Nothing is launched from then on.
+	// ExpiresAt is when the signed document expires, or earlier. Nothing is launched from then on.
 	ExpiresAt time.Time
 	// Planned: a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
 	Planned bool

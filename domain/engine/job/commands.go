@@ -80,6 +80,7 @@ type (
 		Attempt   host.Attempt
 		Announced *op.Launching
 		Epoch     uint64 // under which it was announced
+		FromBin   bool   // see DestroysFromBin
 	}
 
 	// AskTask asks for a task's state. Answer: TaskAsked.

@@ -229,7 +229,11 @@ func (j *Job) launch(now time.Time) Command {
 		return j.refuseLate(now, gate.Refuse(gate.Expired,
 			fmt.Sprintf("expires_at: %s passed before launch; nothing was sent", exp.Format(time.RFC3339))))
 	}
-	return j.enter(phaseLaunch, Launch{Attempt: j.attempt(), Announced: j.op.Launching, Epoch: j.identity.Epoch})
+	launch := Launch{Attempt: j.attempt(), Announced: j.op.Launching, Epoch: j.identity.Epoch, FromBin: DestroysFromBin(j.document())}
+	if by := j.op.Launching.At.Add(BinLaunchWithin).Truncate(time.Second); launch.FromBin && by.Before(launch.Attempt.ExpiresAt) {
+		launch.Attempt.ExpiresAt = by
+	}
+	return j.enter(phaseLaunch, launch)
 }
 
 // lookAge is how long ago the last look at the target began.
@@ -278,3 +282,12 @@ func (j *Job) attempt() host.Attempt {
 
 // KeylessLifetime is how long after its claim an unsigned op can be launched.
 const KeylessLifetime = time.Hour
+
+// BinLaunchWithin is how long after its announcement a destroy from the recycle bin can be launched. Its document is valid for days,
+// but the host doesn't keep its credential for that long.
+const BinLaunchWithin = time.Hour
+
+// DestroysFromBin reports whether a document orders the destroy of a guest in the recycle bin.
+func DestroysFromBin(doc signedop.Document) bool {
+	return doc.Class == op.GuestDestroy && doc.SetAside != ""
+}

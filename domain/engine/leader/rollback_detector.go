@@ -37,6 +37,7 @@ type Detector struct {
 	tried    Mark       // the last one that was to be saved
 	unsaved  error      // why the mark could not be saved the last time
 	compared bool       // the ledger was compared with its mark
+	askedAt  time.Time  // when the last complete comparison with the host's credentials began
 }
 
 // NewDetector returns a detector that works until running ends.

@@ -91,6 +91,7 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 	if d.cfg.Foreign == nil {
 		return nil
 	}
+	began := d.cfg.Clock.Now()
 	foreign, err := d.cfg.Foreign(ctx)
 	if err != nil {
 		return err
@@ -106,5 +107,17 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 				"Stop whatever else acts for this agent; then put the newest copy of the ledger back, or run writ store accept-rollback",
 			journal.FitText(strings.Join(foreign[:min(len(foreign), shown)], ", ")), more)})
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.askedAt = began
 	return nil
+}
+
+// ComparedWithHost reports whether the ledger was compared with the host's credentials within a time. That includes any time for
+// which this machine has slept.
+func (d *Detector) ComparedWithHost(within time.Duration) bool {
+	d.mu.Lock()
+	askedAt := d.askedAt
+	d.mu.Unlock()
+	return d.cfg.Foreign == nil || journal.Age(d.cfg.Clock.Now(), askedAt).Abs() <= within
 }

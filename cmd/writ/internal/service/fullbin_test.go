@@ -58,7 +58,7 @@ type binSite struct {
 	pace    pvesim.Pace
 	wrap    func(eventstore.Store) eventstore.Store // the ledger of startInBubble; optional
 
-	onRequest func(pvesim.Request) // optional
+	onRequest, onAdmit func(pvesim.Request) // optional
 
 	mu       sync.Mutex
 	requests map[string]int // by path, without numbers
@@ -100,7 +100,7 @@ var numberInPath = regexp.MustCompile(`/\d+`)
 // startCluster makes the nodes, the guests for the recycle bin, and guest 100, which stays.
 func (s *binSite) startCluster(l pvesim.Listen) {
 	var err error
-	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, Pace: s.pace, OnRequest: func(r pvesim.Request) {
+	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, Pace: s.pace, OnAdmit: s.onAdmit, OnRequest: func(r pvesim.Request) {
 		if s.onRequest != nil {
 			s.onRequest(r)
 		}
