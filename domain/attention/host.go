@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // OfLostQuorum is the entry of a cluster without quorum. Every caller may see it, so it names no node.
@@ -33,6 +34,14 @@ func OfBrokenAccess(subject, problem string) Entry {
 		Kind: Access, Subject: subject, Notify: IfLasting, NeedsHost: true,
 		Text:   "writ's access to Proxmox VE is broken: " + brief(problem),
 		Remedy: "To see how to repair it, run writ doctor on the service's machine",
+	}
+}
+
+// OfFillingUserConfig is the entry of a host that is running out of room for the tokens of attempts.
+func OfFillingUserConfig(percent int, remedy string) Entry {
+	return Entry{
+		Kind: Access, Subject: "user.cfg", Notify: IfLasting, Remedy: text.Capitalize(remedy),
+		Text: fmt.Sprintf("The host's /etc/pve/user.cfg is %d%% full. At 75%%, no operation can start", percent),
 	}
 }
 

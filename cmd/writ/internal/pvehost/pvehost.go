@@ -269,9 +269,9 @@ func UserConfigSize(u access.UserConfig) string {
 func UserConfigRemedy(u access.UserConfig) string {
 	var say []string
 	if u.AttemptBytes > u.Bytes/2 {
-		say = append(say, "the tokens of attempts are removed automatically: "+
-			"at once when no guest is being destroyed, and those of signed ops once their writs have expired; "+
-			"give writs a shorter lifetime")
+		say = append(say, "pause the busiest tool, or run writ freeze, until the tokens of attempts are removed automatically. "+
+			"That takes about two hours for standing orders and the recycle bin. Other tokens stay until an hour after "+
+			"the document_expires in their comment, so sign and request with a shorter --valid-for")
 	} else {
 		say = append(say, "remove unused users, API tokens and entries of the access control list "+
 			"(pveum user list, pveum acl list), but no token whose comment begins with writ: "+

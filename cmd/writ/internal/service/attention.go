@@ -45,6 +45,7 @@ func (l look) sources() []attention.Source {
 		{About: "whether operations can start", Read: l.instance},
 		{About: "the cluster's nodes and writ's rights", Read: l.checkup, NeedsHost: true},
 		{About: "the traces of keeps, voids and freezes", Read: l.vetoes, NeedsHost: true},
+		{About: "the size of the host's user.cfg", Read: s.userConfig.attention},
 		{About: "the ledger's version", Read: l.features},
 		{About: "background work", Read: l.backgroundWork},
 		{About: "the certificate's renewal", Read: l.renewal},

@@ -82,3 +82,14 @@ func (r *userConfig) lastSize() (size, most, attempts int, known bool) {
 	defer r.mu.Unlock()
 	return r.last.Bytes, access.UserConfigMax, r.last.Attempts, r.last.Bytes > 0
 }
+
+// attention warns while there is still time to make room. Once launching has stopped, that has its own entry.
+func (r *userConfig) attention(context.Context) ([]attention.Entry, error) {
+	r.mu.Lock()
+	u := r.last
+	r.mu.Unlock()
+	if u.Bytes < access.UserConfigWarn || u.Bytes >= access.UserConfigStop || !r.service.Engine.Leadership().Leads {
+		return nil, nil
+	}
+	return []attention.Entry{attention.OfFillingUserConfig(u.Bytes*100/access.UserConfigMax, pvehost.UserConfigRemedy(u))}, nil
+}
