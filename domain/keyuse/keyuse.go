@@ -40,17 +40,26 @@ func (r *Reader) LastUses(ctx context.Context) (map[string]time.Time, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	filter := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, standing.Register, signin.PasskeyPrefix}}
-	for e, err := range r.ledger.ReadAll(ctx, r.cursor, filter) {
+	for e, err := range r.ledger.ReadAll(ctx, r.cursor, Streams()) {
 		if err != nil {
 			return nil, err
 		}
-		if mayNameKeys(e) {
-			r.note(e)
+		use := In(e)
+		if use.Approves != "" {
+			r.signedEarlier[use.Approves] = true
 		}
+		if !r.signedEarlier[use.Starts] {
+			maps.Copy(r.last, use.Keys)
+		}
+		delete(r.signedEarlier, use.Starts)
 		r.cursor = eventstore.After(e.Position)
 	}
 	return maps.Clone(r.last), nil
+}
+
+// Streams selects the streams whose events can name keys.
+func Streams() eventstore.Filter {
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, standing.Register, signin.PasskeyPrefix}}
 }
 
 func mayNameKeys(e eventstore.Recorded) bool {
@@ -63,7 +72,16 @@ func mayNameKeys(e eventstore.Recorded) bool {
 	return false
 }
 
-func (r *Reader) note(e eventstore.Recorded) {
+// A Use is what one event says about keys.
+type Use struct {
+	Keys map[string]time.Time // by fingerprint
+	// Approves is the op whose signatures the event records, and Starts the op that it starts. The start of an approved op only
+	// repeats the signatures, so its Keys don't count.
+	Approves, Starts op.Nonce
+}
+
+// In returns the use of keys in an event.
+func In(e eventstore.Recorded) (use Use) {
 	var said struct {
 		At         time.Time   `json:"at"`
 		Nonce      op.Nonce    `json:"nonce"`
@@ -74,22 +92,23 @@ func (r *Reader) note(e eventstore.Recorded) {
 			Signers []op.Signer `json:"signers"`
 		} `json:"resolution"`
 	}
-	if json.Unmarshal(e.Data, &said) != nil {
-		return // the audit reports damaged events
+	if !mayNameKeys(e) || json.Unmarshal(e.Data, &said) != nil {
+		return use // the audit reports damaged events
 	}
 	switch e.Type {
 	case request.TypeApproved, standing.TypeUsed:
-		r.signedEarlier[said.Nonce] = true
+		use.Approves = said.Nonce
 	case op.TypeStarted:
-		if r.signedEarlier[said.Nonce] || said.Attempt > 1 {
-			delete(r.signedEarlier, said.Nonce)
-			return
+		if use.Starts = said.Nonce; said.Attempt > 1 {
+			return use
 		}
 	}
+	use.Keys = make(map[string]time.Time)
 	if said.Key != "" {
-		r.last[said.Key] = said.At
+		use.Keys[said.Key] = said.At
 	}
 	for _, s := range append(said.Signers, said.Resolution.Signers...) {
-		r.last[s.Key] = said.At
+		use.Keys[s.Key] = said.At
 	}
+	return use
 }

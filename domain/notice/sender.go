@@ -26,6 +26,8 @@ const (
 	// readEvery is the number of events without a notice after which the progress is recorded.
 	// The next leader reads at most that many again.
 	readEvery = 10_000
+	// checkpointEvents is about how many events of other streams a store has searched for one checkpoint.
+	checkpointEvents = 256
 	// lookEvery is how often Config.Now is called.
 	lookEvery = 5 * time.Second
 	// remembered is the number of newest notices that a new leader knows not to send again.
@@ -235,6 +237,8 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 			return err
 		}
 		d.unsaved++
+	} else {
+		d.unsaved += checkpointEvents
 	}
 	if d.held.ids != nil {
 		d.held.upTo = &i.at

@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -28,8 +27,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	taskWatcher.Snapshots = &client.Snapshots{Host: s.Host, Wanted: s.standingOrders.NeedsSnapshotsOf}
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
-		all := guests.NewBin(s.views.guests, store, clock.System{}.Now)
-		recycled, lastRecycled = all.Current, all.Guests // reads must also pass while the ledger is unavailable
+		recycled, lastRecycled = s.views.bin.Current, s.views.bin.Guests // reads must also pass while the ledger is unavailable
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book:            book,

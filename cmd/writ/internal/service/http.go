@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/adapters/httpapi"
@@ -19,9 +20,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/domain/keyuse"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -164,7 +165,9 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
-		LastUses: keyuse.NewReader(s.Store).LastUses,
+		LastUses: func(ctx context.Context) (map[string]time.Time, error) {
+			return keyview.LastUses(ctx, s.views.keys, s.Store)
+		},
 		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
 		Attention: s.attention, Simulated: c.Host.Simulated,

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/attempts"
@@ -28,9 +30,11 @@ type views struct {
 	requests    *projections.Runner // requests for approval
 	guests      *projections.Runner // guests in the recycle bin
 	seal        *projections.Runner
+	keys        *projections.Runner // when each key was last used
 
 	announcedAttempts *attempts.Announced
 	opsInFlight       *recoveryqueue.Queue
+	bin               *guests.Bin
 }
 
 var _ closer = (*views)(nil)
@@ -79,10 +83,12 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 			view.to(data)
 		}
 	}
-	data, err := open(seal.View{}.Name())
-	if err == nil {
-		v.startSeal(w, replay, data)
+	v.bin = guests.NewBin(v.guests, v.service.Store, clock.System{}.Now)
+	var err error
+	if v.seal, err = v.startRebuilding(w, replay, open, seal.View{}); err != nil {
+		return err
 	}
+	v.keys, err = v.startRebuilding(w, replay, open, keyview.View{})
 	return err
 }
 
@@ -90,7 +96,7 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 func (v *views) byName() map[string]*projections.Runner {
 	return map[string]*projections.Runner{
 		"appliedkeys": v.appliedKeys, "attempts": v.attempts, "guests": v.guests, "recoveryqueue": v.inFlight,
-		"requests": v.requests, "seal": v.seal, "status": v.statuses,
+		"keys": v.keys, "requests": v.requests, "seal": v.seal, "status": v.statuses,
 	}
 }
 
@@ -115,25 +121,32 @@ func (v *views) startOne(
 	return runner, nil
 }
 
-// startSeal keeps the view of the seal up to date.
+// startRebuilding keeps a view up to date, and rebuilds it if it holds events that the ledger lacks.
 //
-// Unlike the other views, it is rebuilt if it holds events that the ledger lacks. It follows all streams, so it also holds
-// the alarms of an old copy that ran by mistake. That must not keep the newest copy from starting again.
-func (v *views) startSeal(w *workers, replay *projections.Replay, data projections.ViewStore) {
+// It is for views that also hold the alarms or sign-ins of an old copy that ran by mistake. Those must not keep the newest copy from
+// starting again.
+func (v *views) startRebuilding(
+	w *workers, replay *projections.Replay, open func(name string) (projections.ViewStore, error), p projections.Projection,
+) (*projections.Runner, error) {
+	data, err := open(p.Name())
+	if err != nil {
+		return nil, err
+	}
 	s := v.service
-	v.seal = projections.New(s.Store, s.Store.StoreName, data, seal.View{}, s.opts.Log)
-	_ = replay.Add(w.ctx, v.seal) // Run meets the same error
+	runner := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
+	_ = replay.Add(w.ctx, runner) // Run meets the same error
 	w.run(func(ctx context.Context) {
-		err := v.seal.Run(ctx)
+		err := runner.Run(ctx)
 		if _, refused := errors.AsType[*projections.RefusedError](err); refused {
 			if err = data.Clear(ctx); err == nil {
-				err = v.seal.Run(ctx)
+				err = runner.Run(ctx)
 			}
 		}
 		if ctx.Err() == nil {
-			s.reportFailure(v.explain(seal.View{}.Name(), err))
+			s.reportFailure(v.explain(p.Name(), err))
 		}
 	})
+	return runner, nil
 }
 
 // explain adds what to do about a view that has stopped.
