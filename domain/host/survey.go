@@ -3,6 +3,8 @@ package host
 import (
 	"context"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 type sharedSinceKey struct{}
@@ -21,4 +23,18 @@ func SharedSince(ctx context.Context, start time.Time) time.Time {
 		return start.Add(since.Sub(start))
 	}
 	return start
+}
+
+type skippedKey struct{}
+
+// SkipGuests returns a context under which surveys don't read some of the other guests. No op that takes data may rest on such a
+// survey. With nil, they read all guests again.
+func SkipGuests(ctx context.Context, skipped func(op.Guest) bool) context.Context {
+	return context.WithValue(ctx, skippedKey{}, skipped)
+}
+
+// IsSkipped reports whether a survey may leave a guest out.
+func IsSkipped(ctx context.Context, g op.Guest) bool {
+	skipped, _ := ctx.Value(skippedKey{}).(func(op.Guest) bool)
+	return skipped != nil && skipped(g)
 }

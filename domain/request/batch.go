@@ -22,6 +22,22 @@ func (d *Desk) advisory(ctx context.Context) context.Context {
 	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-maxAdvisoryAge))
 }
 
+// skipWaiting returns a context for the look at a guest that enters the recycle bin. It leaves out the guests that wait there, of which
+// a CI system has thousands. Entering takes no data, and the destroy's own survey reads every guest.
+func (d *Desk) skipWaiting(ctx context.Context) context.Context {
+	if d.cfg.InBin == nil {
+		return ctx
+	}
+	all, err := d.cfg.InBin(ctx)
+	if err != nil {
+		return ctx // so the survey reads them all
+	}
+	return host.SkipGuests(ctx, func(other op.Guest) bool {
+		g := all[other.VMID]
+		return g != nil && (g.State == bin.StateWaiting || g.State == bin.StateDue) && *g.Order.Target.Guest == other
+	})
+}
+
 // An aheadReader is a Host that can begin a request's look with several reads at once.
 type aheadReader interface {
 	ReadAhead(ctx context.Context, in op.Intent)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -57,6 +58,9 @@ type Config struct {
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
 	Guests func(ctx context.Context) ([]string, error)
+	// InBin returns the guests in the recycle bin by VMID, as the ledger has them now. Optional: without it, a removal reads them all
+	// from the host.
+	InBin func(ctx context.Context) (map[int]*bin.Guest, error)
 	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
 	Witness func(ctx context.Context, stream string, revision uint64) error
 	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without

@@ -274,6 +274,9 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s",
 			text.FormatDuration(spec.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
 	}
+	if terms.Undo > 0 {
+		ctx = d.skipWaiting(ctx)
+	}
 	seen, err := ReadTarget(ctx, d.cfg.Host, in)
 	if err != nil {
 		return none(refusedOrUnavailable(err))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -66,6 +67,9 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 		if !why.Exists() || mayBeLeftBehind {
 			look = append(look, volid)
 		}
+	}
+	if seen.Template {
+		ctx = host.SkipGuests(ctx, nil) // its linked clones matter, even if they wait in the recycle bin
 	}
 	uses, skipped, err := m.Users(ctx, VolumeQuery{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true})
 	if err != nil {

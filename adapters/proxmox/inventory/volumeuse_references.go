@@ -141,7 +141,7 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	guests = slices.DeleteFunc(guests, func(g Placement) bool {
 		if state.Online[g.Node] {
 			isIgnored := s.ignored != nil && g.Guest == *s.ignored
-			return isIgnored || (!s.others && !s.needs(g.Node))
+			return isIgnored || host.IsSkipped(ctx, g.Guest) || (!s.others && !s.needs(g.Node))
 		}
 		// The guest that a volume is named for most likely uses it.
 		isLikelyUser := s.others && slices.Contains(s.owners, g.Guest.VMID)

@@ -238,3 +238,51 @@ func TestRemovalsInARowKeepUpWithQuickHost(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyEntryIntoRecycleBinSkipsWaitingGuests(t *testing.T) {
+	t.Parallel()
+	const waiting, plain, template, used, user = 3, firstInBin + 3, firstInBin + 4, firstInBin + 5, 100
+	s := newCISite(t, 7)
+	var read sync.Map
+	s.onRequest = func(r pvesim.Request) { read.Store(r.Path, true) }
+	s.inBubble(t, func(t *testing.T) {
+		readsWaiting := func(do func()) bool {
+			read.Clear()
+			do()
+			_, was := read.Load("/api2/json/nodes/pve1/qemu/201/pending")
+			return was
+		}
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
+		tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
+		s.sim.EditGuest(template, map[string]string{"template": "1"})
+		s.sim.EditGuest(user, map[string]string{"scsi1": "local-lvm:vm-205-disk-0,size=1G"})
+		tool.removeInARow(t, firstInBin, waiting)
+		sleep(2 * time.Minute) // until no read is shared any more
+
+		if readsWaiting(func() { s.must(tool.remove(t.Context(), plain)) }) {
+			t.Error("a removal has read a guest that waits")
+		}
+		if !readsWaiting(func() { s.must(tool.remove(t.Context(), template)) }) {
+			t.Error("a template's removal has skipped a guest that waits, which may be its clone")
+		}
+		if err := tool.remove(t.Context(), used); err == nil || !strings.Contains(err.Error(), "100") {
+			t.Errorf("a guest whose disk another one uses: got %v, want a refusal that names the other", err)
+		}
+	})
+}
+
+func TestDestroyFindsWaitingUserThatEntrySkipped(t *testing.T) {
+	t.Parallel()
+	const user, owner = firstInBin, firstInBin + 1
+	s := newCISite(t, 3)
+	s.inBubble(t, func(t *testing.T) {
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
+		s.sim.EditGuest(user, map[string]string{"scsi1": "local-lvm:vm-201-disk-0,size=1G"})
+		ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}.removeInARow(t, user, 2)
+		s.sim.EditGuest(user, map[string]string{"lock": "backup"}) // so it waits beyond its day
+		sleep(2 * ciUndo)
+		if _, there := s.sim.Guest(owner); !there {
+			t.Error("a guest was destroyed, although a guest in the recycle bin uses its disk")
+		}
+	})
+}

@@ -31,6 +31,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
+		InBin:   s.views.bin.Current,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen,
