@@ -80,18 +80,54 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	return p, nil
 }
 
+// The list of all rights answers several questions with one call, but it has a row for each guest in a pool. So it is only read for
+// up to fewGuests guests, or to ask about more than fewPools pools.
+const (
+	fewGuests = 200
+	fewPools  = 8
+)
+
 // ReadAhead adds the cluster's lists that the plan of a destroy needs to the context's look, side by side.
 func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 	if in.About().Takes != class.TakesGuest {
 		return
 	}
 	var readers sync.WaitGroup
-	for _, path := range []string{
-		inventory.AllRightsPath, "/access/acl", "/cluster/resources?type=vm", "/cluster/replication", "/cluster/backup", "/storage",
-	} {
+	readers.Go(func() {
+		if guests, err := h.AllGuests(ctx); err == nil && len(guests) <= fewGuests {
+			_, _ = h.Get(ctx, h.Front, inventory.AllRightsPath)
+		}
+	})
+	for _, path := range []string{"/access/acl", "/cluster/replication", "/cluster/backup", "/storage"} {
 		readers.Go(func() { _, _ = h.Get(ctx, h.Front, path) }) // the read that needs the answer reports an error
 	}
 	readers.Wait()
+	h.listStoragesAhead(ctx, in.Target)
+}
+
+// listStoragesAhead begins a plan's slowest reads, which are the lists of a guest's disks and backups. It only does so if the look
+// has the guest already. It doesn't wait: the read that needs an answer does, and reports any error.
+func (h *Host) listStoragesAhead(ctx context.Context, t op.Target) {
+	if t.Guest == nil || !api.HasRead(ctx, h.At(t.Node), api.GuestPath(t.Node, *t.Guest)+"/config") {
+		return
+	}
+	seen, _, err := h.ReadGuestConfig(ctx, t)
+	if err != nil || !seen.Found {
+		return
+	}
+	storages, err := h.Storages(ctx)
+	if err != nil {
+		return
+	}
+	go func() {
+		for _, s := range storages {
+			isOnIt := func(volid string) bool { return strings.HasPrefix(volid, s.Name+":") }
+			if !bool(s.Disabled) && slices.ContainsFunc(seen.Volumes, isOnIt) {
+				_, _ = h.VolumesOf(ctx, seen.Node, s.Name, seen.VMID)
+			}
+		}
+	}()
+	go func() { _, _, _ = h.BackupsOf(ctx, seen.Node, seen.VMID, storages) }()
 }
 
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,16 +48,30 @@ func (x *planner) memberships(ctx context.Context, put putItem, failed putGap) {
 
 // membership returns the guest's pool. The token must see all pools, because the host silently leaves out the others.
 func (x *planner) membership(ctx context.Context, entries []access.Entry) (string, error) {
-	held, err := x.host.Typed().Permissions(ctx, "")
-	if err != nil {
-		return "", err
+	var pools []string
+	for _, e := range entries {
+		if strings.HasPrefix(e.Path, "/pool/") && !slices.Contains(pools, e.Path) {
+			pools = append(pools, e.Path)
+		}
+	}
+	asked := append([]string{"/pool"}, pools...)
+	if len(pools) > fewPools || api.HasRead(ctx, x.host.Front, inventory.AllRightsPath) {
+		asked = []string{""} // all objects
+	}
+	held := make(map[string]api.Privileges)
+	for _, object := range asked {
+		more, err := x.host.Typed().Permissions(ctx, object)
+		if err != nil {
+			return "", err
+		}
+		maps.Copy(held, more)
 	}
 	if propagates, all := held["/pool"]["Pool.Audit"]; !all || !bool(propagates) {
 		return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on /pool, with propagate", x.host.TokenID)
 	}
-	for _, e := range entries {
-		if _, sees := held[e.Path]["Pool.Audit"]; !sees && strings.HasPrefix(e.Path, "/pool/") {
-			return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on %s", x.host.TokenID, e.Path)
+	for _, pool := range pools {
+		if _, sees := held[pool]["Pool.Audit"]; !sees {
+			return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on %s", x.host.TokenID, pool)
 		}
 	}
 	return x.host.PoolOf(ctx, *x.in.Target.Guest)

@@ -1,10 +1,12 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -26,14 +28,24 @@ func (cl *Cluster) seesAllGuests(ctx context.Context) error {
 const guestListPath = "/cluster/resources?type=vm"
 
 // listGuests lists the guests that the token may see. Each caller only decodes the fields that it needs, so
-// that a malformed name can't hide a guest.
+// that a malformed name can't hide a guest. Callers must not change the rows.
 func listGuests[Row any](ctx context.Context, h *Cluster) ([]Row, error) {
-	var rows []Row
-	if err := h.ReadCluster(ctx, guestListPath, &rows); err != nil {
+	look := cmp.Or(host.LookOf(ctx), new(host.Look))
+	stored, _ := look.Answers.Load(guestRows[Row]{})
+	rows, decoded := stored.([]Row)
+	if decoded && ctx.Err() == nil {
+		return rows, nil
+	}
+	var read []Row
+	if err := h.ReadCluster(ctx, guestListPath, &read); err != nil {
 		return nil, err
 	}
-	return rows, nil
+	look.Answers.Store(guestRows[Row]{}, read)
+	return read, nil
 }
+
+// guestRows is the key under which a look has its list of guests decoded. That list can take a megabyte, and many steps ask for it.
+type guestRows[Row any] struct{}
 
 // AllGuests lists every guest of the cluster that the token may see.
 func (cl *Cluster) AllGuests(ctx context.Context) ([]Placement, error) {

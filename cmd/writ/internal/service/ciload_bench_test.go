@@ -28,6 +28,7 @@ func BenchmarkCILoad(b *testing.B) {
 		benchRemovals(b, 200 / *ciShrink, 1000 / *ciShrink, 2*time.Second, ciTool.removeAll)
 	})
 	b.Run("in-a-row", func(b *testing.B) { benchRemovals(b, 20, 40, quickDestroy, ciTool.removeInARow) })
+	b.Run("full-bin", func(b *testing.B) { benchFullBin(b, 2800 / *ciShrink) })
 	b.Run("reused-vmid", func(b *testing.B) { benchReusedVMID(b, 100 / *ciShrink, 1000 / *ciShrink) })
 	b.Run("ended-stays", func(b *testing.B) { benchEndedStays(b, 1000 / *ciShrink, 10_000 / *ciShrink) })
 }
@@ -159,6 +160,39 @@ func benchReusedVMID(b *testing.B, few, many int) {
 	for b.Loop() {
 		compareInTurns(b, "first", 1, remove) // after a start, the service reads the VMID's history once
 		compareInTurns(b, "removal", 15, remove)
+	}
+}
+
+// benchFullBin removes guests while none wait, and while many do.
+func benchFullBin(b *testing.B, waiting int) {
+	b.Helper()
+	var sites [2]ciSite
+	var tools [2]ciTool
+	next := firstInBin
+	remove := func(size, guests int) sample {
+		for i := range guests {
+			_, err := sites[size].sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: next + i, Node: "pve1", Name: "ci", Disks: []string{"local-lvm:1"}})
+			sites[size].must(err)
+		}
+		next += guests
+		return sampleOf(b, func() { tools[size].removeAll(b, next-guests, guests) })
+	}
+	for i, guests := range []int{0, waiting} {
+		s := newCISite(b, 1)
+		s.conf.Limits.WaitingRequestsPerCaller = 2 * waiting
+		s.start()
+		s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
+		sites[i], tools[i] = s, newCITool(b, s.service.GatewayURL, 10*time.Millisecond)
+		for range guests / 10 {
+			remove(i, 10)
+		}
+		for len(attemptTokens(s.sim)) > 10 { // at a steady rate, they don't pile up
+			sleep(time.Second)
+		}
+		s.sim.SetLoad(ciLoad)
+	}
+	for b.Loop() {
+		compareInTurns(b, "removal", 15, func(size int) sample { return remove(size, 1) })
 	}
 }
 

@@ -160,7 +160,7 @@ func (s ciSite) allowRemovals(desk *standing.Desk, audience, client string, at t
 	at = at.UTC().Truncate(time.Second)
 	raw, err := signedop.SealStandingOrder(signedop.StandingOrder{
 		Version: 1, Nonce: op.NonceOf(newClaim()), Audience: audience, Client: client, Classes: []op.Class{op.GuestDestroy, op.GuestStop},
-		On: signedop.On{VMIDs: []string{"100-99999"}}, Undo: "10m", Limits: []signedop.Limit{{Ops: 1000, Per: "1h"}},
+		On: signedop.On{VMIDs: []string{"100-99999"}}, Undo: "10m", Limits: []signedop.Limit{{Ops: 3000, Per: "1h"}},
 		Role: "operator", RequestedBy: "ben", NotBefore: at, ExpiresAt: at.Add(60 * 24 * time.Hour), Reason: "CI",
 	}, faultSigner())
 	s.must(err)
