@@ -34,7 +34,10 @@ func (t *troubles) healthy() bool { return len(t.repairs) == 0 }
 
 func (w *world) startCluster() {
 	var err error
-	w.sim, err = pvesim.New(pvesim.Options{Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond)})
+	w.sim, err = pvesim.New(pvesim.Options{
+		Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
+		OnRequest: func(pvesim.Request) { w.hostCalls.Add(1) },
+	})
 	w.must(err)
 	w.t.Cleanup(w.sim.Close)
 	w.host = porttest.Refusing(w.t) // a dialer that bypasses the simulated network must not reach a real node

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +59,7 @@ type world struct {
 	backup    string    // the newest file of writ backup
 	files     int       // how many were named
 	step      int
+	hostCalls atomic.Int64
 
 	mu      sync.Mutex // guards notices, webhooks and the story
 	notices []message
