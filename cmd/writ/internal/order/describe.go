@@ -345,6 +345,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", and limited by that role's rules", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))
+	warnOfUserConfig(w, s)
 }
 
 // describeUndo says whether a standing order's removals can be undone.
@@ -360,17 +361,18 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	}
 	fmt.Fprintf(w, "  No removal needs a further approval. Each guest waits in the recycle bin for %s, where people\n"+
 		"  can keep it. Then it is destroyed, and can't be restored.\n\n", text.DurationInWords(s.UndoTime()))
-	describeTerm(w, "In the bin", "up to "+console.Count(mostWaiting(s), "guest", "guests")+" within that time, with all their disks")
+	describeTerm(w, "In the bin", "up to "+console.Count(mostWithin(s, s.UndoTime()), "guest", "guests")+
+		" within that time, with all their disks")
 	describeTerm(w, "Last destroy", unixTime(s.LastDestroy().Unix())+" at the latest: a guest can wait beyond the order's end")
 }
 
-// mostWaiting returns how many removals the limits allow within one undo period.
-func mostWaiting(s signedop.StandingOrder) int {
+// mostWithin returns how many ops the limits allow within a time.
+func mostWithin(s signedop.StandingOrder, span time.Duration) int {
 	most := math.MaxInt
 	for _, l := range s.Limits {
 		periods := 1
 		if per, _ := l.Period(); per > 0 {
-			periods = int((s.UndoTime() + per - 1) / per)
+			periods = int((span + per - 1) / per)
 		}
 		most = min(most, l.Ops*periods)
 	}
