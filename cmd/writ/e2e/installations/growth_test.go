@@ -49,7 +49,8 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 					w.start(w.at)
 				}
 				w.wantLevel("idle", func() { clocktest.Pass(*period) }, usage{
-					events: c.idleEvents, files: 0, disk: 100e3 + 1000*c.idleEvents, calls: 30 * 24 * 60,
+					events: c.idleEvents, disk: 100e3 + 1000*c.idleEvents, calls: 30 * 24 * 60,
+					files: 1, // of the day's changes, until serve.proxmox_changes_keep removes the oldest
 				})
 				if c.standby {
 					return
