@@ -4,7 +4,7 @@
 // subfolders, unless they are listed themselves.
 //
 //  1. op (op, class, signedop): what an operation is. Its states and events, its classes, and the writ that orders it.
-//  2. gate (gate): the policy, which decides who may order what.
+//  2. gate (gate, internal): the policy, which decides who may order what.
 //  3. ledger (eventstore, journal, clocktest): streams of events, and how to append to them safely.
 //  4. host (host, hosttest, hostversion, retention, firewall, removal): what writ needs from Proxmox VE, and knows about it.
 //  5. bin (bin): the states and events of a guest in the recycle bin.

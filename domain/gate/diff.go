@@ -13,12 +13,11 @@ import (
 
 // Diff describes in sentences how a policy differs from the one before. It returns at least one. New keys come first,
 // because long notices get shortened. Neither policy has to be valid.
-func Diff(before, after PolicyDocument) []string {
-	var sentences []string
-	for _, c := range Changes(before, after) {
-		sentences = append(sentences, c.Text)
+func Diff(before, after PolicyDocument) (sentences []string) {
+	for _, e := range editsOf(before, after) {
+		sentences = append(sentences, e.text)
 	}
-	return sentences
+	return append(sentences, fallbacks(before, after)...)
 }
 
 // A Change is one sentence of Diff.
@@ -29,20 +28,70 @@ type Change struct {
 }
 
 // Changes is Diff, and also says which changes make the policy weaker.
-func Changes(before, after PolicyDocument) []Change {
+func Changes(before, after PolicyDocument) (all []Change) {
+	weaker := after.IsWeakerThan(before)
+	for _, e := range editsOf(before, after) {
+		all = append(all, Change{e.text, weaker && e.appliedTo(before).IsWeakerThan(before)})
+	}
+	for _, sentence := range fallbacks(before, after) {
+		all = append(all, Change{sentence, weaker})
+	}
+	if weaker && !slices.ContainsFunc(all, func(c Change) bool { return c.Weaker }) { // they only gain together
+		for i := range all {
+			all[i].Weaker = true
+		}
+	}
+	return all
+}
+
+// fallbacks describes the unchanged rules that gain, because a stricter rule no longer covers their guests.
+func fallbacks(before, after PolicyDocument) (all []string) {
+	onlyRules := before.withOwnMaps()
+	for _, name := range namesOf(before.Roles, after.Roles) {
+		role := before.Roles[name]
+		role.Allow = after.Roles[name].Allow
+		onlyRules.Roles[name] = role
+	}
+	destroys := onlyRules.powers(always).where(func(p power) bool { return p.class == op.GuestDestroy && p.role != "" })
+	for _, p := range destroys.beyond(before.powers(always)) {
+		if rule := after.Roles[p.role].Powers()[p.rule]; slices.Contains(before.Roles[p.role].Powers(), rule) {
+			all = append(all, fmt.Sprintf("Removals may now fall under a weaker rule of the role %s: %s.", p.role, rule))
+		}
+	}
+	return slices.Compact(all)
+}
+
+// An edit is one difference between two policies.
+type edit struct {
+	text  string
+	apply applier
+}
+
+// An applier makes one edit alone, so that its powers can be compared. Edits that add a person or key, or remove something, have none.
+type applier func(*PolicyDocument)
+
+func (e edit) appliedTo(doc PolicyDocument) PolicyDocument {
+	doc = doc.withOwnMaps()
+	if e.apply != nil {
+		e.apply(&doc)
+	}
+	return doc
+}
+
+func editsOf(before, after PolicyDocument) []edit {
 	var d diff
 	people := namesOf(before.People, after.People)
 	for _, name := range people {
 		for _, k := range after.People[name].Keys {
 			if _, had := before.People[name].Key(k.Fingerprint()); !had {
-				d.say("%s got a %s (%s).", name, k.noun(), k.short())
+				d.say(nil, "%s got a %s (%s).", name, k.noun(), k.short())
 			}
 		}
 	}
 	for _, name := range people {
 		was, had := before.People[name]
 		is, has := after.People[name]
-		d.weakerIf(false).flag(had, has, name+" is new in the policy.", name+" is no longer in the policy.")
+		d.flag(nil, had, has, name+" is new in the policy.", name+" is no longer in the policy.")
 		for _, k := range was.Keys {
 			d.key(name, k, is)
 		}
@@ -51,74 +100,59 @@ func Changes(before, after PolicyDocument) []Change {
 		was, had := before.Roles[name]
 		switch is, has := after.Roles[name]; {
 		case !has:
-			d.say("The role %s was removed.", name)
+			d.say(nil, "The role %s was removed.", name)
 		case !had:
-			d.weakerIf(!before.hasEqualOf(is)).
-				say("The role %s is new: %s can approve %s.", name, is.Approvers(), strings.Join(is.Powers(), "; "))
+			d.say(func(doc *PolicyDocument) { doc.Roles[name] = is },
+				"The role %s is new: %s can approve %s.", name, is.Approvers(), strings.Join(is.Powers(), "; "))
 		default:
 			d.role(name, was, is)
 		}
 	}
-	for _, sentence := range fallbacks(before, after) {
-		d.weakerIf(true).say("%s", sentence)
+	unsigned := func(i int) applier {
+		if n := i - len(after.Benign); n >= 0 {
+			return func(doc *PolicyDocument) { doc.WithoutApproval = after.WithoutApproval[n : n+1] }
+		}
+		return func(doc *PolicyDocument) { doc.Benign = after.Benign[i : i+1] }
 	}
-	d.list(before.Unsigned(), after.Unsigned(), func(int) bool { return true },
-		"Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
-	d.value("The tolerance for clocks", before.ClockSkew, after.ClockSkew)
-	if len(d.changes) == 0 {
-		d.say("Only the order of entries changed.")
+	d.list(unsigned, before.Unsigned(), after.Unsigned(), "Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
+	d.value(func(doc *PolicyDocument) { doc.ClockSkew = after.ClockSkew }, "The tolerance for clocks", before.ClockSkew, after.ClockSkew)
+	if len(d) == 0 {
+		d.say(nil, "Only the order of entries changed.")
 	}
-	return d.changes
+	return d
 }
 
-// IsWeakerThan reports whether any change from an earlier policy makes it weaker.
-func (d PolicyDocument) IsWeakerThan(before PolicyDocument) bool {
-	return slices.ContainsFunc(Changes(before, d), func(c Change) bool { return c.Weaker })
+type diff []edit
+
+func (d *diff) say(apply applier, format string, args ...any) {
+	*d = append(*d, edit{fmt.Sprintf(format, args...), apply})
 }
 
-type diff struct{ changes []Change }
-
-// A marker adds sentences to a diff, and marks them as weaker or not.
-type marker struct {
-	to     *diff
-	weaker bool
-}
-
-func (d *diff) weakerIf(weaker bool) marker { return marker{d, weaker} }
-
-func (m marker) say(format string, args ...any) {
-	m.to.changes = append(m.to.changes, Change{fmt.Sprintf(format, args...), m.weaker})
-}
-
-func (d *diff) say(format string, args ...any) { d.weakerIf(false).say(format, args...) }
-
-func (m marker) flag(was, is bool, on, off string) {
+func (d *diff) flag(apply applier, was, is bool, on, off string) {
 	switch {
 	case is && !was:
-		m.say("%s", on)
+		d.say(apply, "%s", on)
 	case was && !is:
-		m.say("%s", off)
+		d.say(apply, "%s", off)
 	}
 }
 
-func (d *diff) value(what, was, is string) { d.weakerIf(false).value(what, was, is) }
-
-func (m marker) value(what, was, is string) {
+func (d *diff) value(apply applier, what, was, is string) {
 	if was != is {
-		m.say("%s changed from %s to %s.", what, cmp.Or(was, "none"), cmp.Or(is, "none"))
+		d.say(apply, "%s changed from %s to %s.", what, cmp.Or(was, "none"), cmp.Or(is, "none"))
 	}
 }
 
-// list describes each new and each missing item with a format. weakens judges a new item by its index.
-func (d *diff) list(was, is []string, weakens func(int) bool, added, removed string) {
+// list describes each new and each missing item with a format. add takes the index of a new item.
+func (d *diff) list(add func(int) applier, was, is []string, added, removed string) {
 	for i, item := range is {
 		if !slices.Contains(was, item) {
-			d.weakerIf(weakens(i)).say(added, item)
+			d.say(add(i), added, item)
 		}
 	}
 	for _, item := range was {
 		if !slices.Contains(is, item) {
-			d.say(removed, item)
+			d.say(nil, removed, item)
 		}
 	}
 }
@@ -127,48 +161,61 @@ func (d *diff) key(name string, was Key, now Person) {
 	key := fmt.Sprintf("%s's %s (%s)", name, was.noun(), was.short())
 	is, has := now.Key(was.Fingerprint())
 	if !has {
-		d.say("%s was removed.", key)
+		d.say(nil, "%s was removed.", key)
 		return
 	}
+	apply := func(doc *PolicyDocument) { doc.People[name] = Person{Keys: []Key{is}} }
 	switch {
 	case is.RevokedAt == was.RevokedAt:
 	case is.RevokedAt == "":
-		d.weakerIf(true).say("%s is no longer revoked.", key)
+		d.say(apply, "%s is no longer revoked.", key)
 	default:
-		d.weakerIf(endsLater(was.RevokedAt, is.RevokedAt)).say("%s is revoked from %s.", key, is.RevokedAt)
+		d.say(apply, "%s is revoked from %s.", key, is.RevokedAt)
 	}
-	d.weakerIf(is.NotBefore < was.NotBefore).value("The first valid time of "+key, was.NotBefore, is.NotBefore)
-	d.weakerIf(endsLater(was.NotAfter, is.NotAfter)).value("The expiry of "+key, was.NotAfter, is.NotAfter)
-	d.value("The format of "+key, was.Format, is.Format)
-	d.value("The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))
+	d.value(apply, "The first valid time of "+key, was.NotBefore, is.NotBefore)
+	d.value(apply, "The expiry of "+key, was.NotAfter, is.NotAfter)
+	d.value(apply, "The format of "+key, was.Format, is.Format)
+	d.value(apply, "The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))
 	if was.Key != is.Key || was.Comment != is.Comment {
-		d.say("The comment on %s changed.", key)
+		d.say(nil, "The comment on %s changed.", key)
 	}
 }
 
 func (d *diff) role(name string, was, is Role) {
 	role, inFormat := "The role "+name, strings.ReplaceAll(name, "%", "%%")
-	d.list(was.Holders, is.Holders, func(int) bool { return false },
-		"%s can now approve as "+inFormat+".", "%s can no longer approve as "+inFormat+".")
+	set := func(change func(*Role)) applier {
+		changed := was
+		change(&changed)
+		return func(doc *PolicyDocument) { doc.Roles[name] = changed }
+	}
+	d.list(func(i int) applier {
+		return set(func(r *Role) { r.Holders = append(slices.Clip(r.Holders), is.Holders[i]) })
+	},
+		was.Holders, is.Holders, "%s can now approve as "+inFormat+".", "%s can no longer approve as "+inFormat+".")
 	if was.Quorum != is.Quorum {
-		d.weakerIf(is.Quorum < was.Quorum).say("%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
+		d.say(set(func(r *Role) { r.Quorum = is.Quorum }), "%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
 	}
-	d.weakerIf(is.RequesterCounts).flag(was.RequesterCounts, is.RequesterCounts,
+	d.flag(set(func(r *Role) { r.RequesterCounts = is.RequesterCounts }), was.RequesterCounts, is.RequesterCounts,
 		role+" now counts the requester's own approval.", role+" no longer counts the requester's own approval.")
-	d.weakerIf(!is.FIDO.Touch).flag(was.FIDO.Touch, is.FIDO.Touch,
+	d.flag(set(func(r *Role) { r.FIDO.Touch = is.FIDO.Touch }), was.FIDO.Touch, is.FIDO.Touch,
 		role+" now needs a touch of the key.", role+" no longer needs a touch of the key.")
-	d.weakerIf(!is.FIDO.PIN).flag(was.FIDO.PIN, is.FIDO.PIN, role+" now needs a PIN.", role+" no longer needs a PIN.")
+	d.flag(set(func(r *Role) { r.FIDO.PIN = is.FIDO.PIN }), was.FIDO.PIN, is.FIDO.PIN,
+		role+" now needs a PIN.", role+" no longer needs a PIN.")
 	if was.OffWeb != is.OffWeb {
-		d.weakerIf(is.OffWeb < was.OffWeb).
-			say("%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
+		d.say(set(func(r *Role) { r.OffWeb = is.OffWeb }),
+			"%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
 	}
-	// Powers begins with the rules, in their order.
-	d.list(was.Powers(), is.Powers(), func(i int) bool { return i >= len(is.Allow) || !was.includes(is.Allow[i]) },
-		"The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
-	d.weakerIf(lastsLonger(was.MaxLifetime, is.MaxLifetime)).
-		value("The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
-	d.weakerIf(lastsLonger(cmp.Or(was.MaxStandingLifetime, was.MaxLifetime), cmp.Or(is.MaxStandingLifetime, is.MaxLifetime))).
-		value("The longest lifetime of a standing order in the role "+name, was.MaxStandingLifetime, is.MaxStandingLifetime)
+	allow := func(i int) applier {
+		if i < len(is.Allow) { // Powers begins with the rules, in their order
+			return set(func(r *Role) { r.Allow = append(slices.Clip(r.Allow), is.Allow[i]) })
+		}
+		return set(func(r *Role) { r.Resolve, r.Unfreeze = is.Resolve, is.Unfreeze })
+	}
+	d.list(allow, was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
+	d.value(set(func(r *Role) { r.MaxLifetime = is.MaxLifetime }),
+		"The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
+	d.value(set(func(r *Role) { r.MaxStandingLifetime = is.MaxStandingLifetime }),
+		"The longest lifetime of a standing order in the role "+name, was.MaxStandingLifetime, is.MaxStandingLifetime)
 }
 
 func approvals(n int) string {

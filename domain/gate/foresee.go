@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -15,8 +14,7 @@ import (
 // The result allows nothing.
 func Foresee(day time.Time, p *Policy, u *signedop.Unverified, record StandingRecord, facts op.Facts) Decision {
 	doc := u.UnverifiedDocument()
-	agent, ledger, _ := strings.Cut(doc.Audience, "/")
-	site := Site{Agent: agent, Ledger: ledger}
+	site := SiteOf(doc.Audience)
 	if doc.StandingOrder != "" {
 		record.Frozen = ""
 		_, d := p.authenticateStanding(day, site, doc.Intent(), u, &record)

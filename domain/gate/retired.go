@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file finds out from the recorded policies who was removed, and which files are out of date.
+// This file finds out from the recorded policies which people were removed, and which keys were retired.
 
 // SameAs reports whether two policies say the same. An empty list is the same as none.
 func (d PolicyDocument) SameAs(o PolicyDocument) bool {
@@ -64,101 +64,37 @@ func (d PolicyDocument) hasKey(fingerprint string, now time.Time) bool {
 // A History is the recorded policies, oldest first.
 type History []Loaded
 
-// LoadObstacle returns why a policy file would undo the change of another instance than the given one. The result completes "The file
-// ...", and is empty if it wouldn't. [History.CheckFile] also covers an instance's own changes.
-func (h History) LoadObstacle(file PolicyDocument, instance string, now time.Time) op.Obstacle {
-	byAnother := func(_ PolicyDocument, later Loaded) bool { return later.Instance != instance }
-	if err := h.checkFile(file, now, byAnother); err != nil {
-		return op.Because(err.Why)
-	}
-	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, byAnother) {
-		return op.Because(editOfReplaced)
-	}
-	return op.Obstacle{}
+// Tag returns 16 hex digits that identify the key.
+func (k Key) Tag() string { return op.DigestOf([]byte(k.Fingerprint())).String()[:16] }
+
+// A RetiredKey is a key that a policy has ended.
+type RetiredKey struct {
+	Tag        string
+	PersonLeft bool // its holder was removed
 }
 
-// Outdated is like LoadObstacle, but returns the obstacle's text.
-func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
-	return h.LoadObstacle(file, instance, now).String()
-}
-
-// An OutdatedError means that a policy file would undo a change.
-type OutdatedError struct {
-	Why string // completes "The file ..."
-}
-
-func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
-
-// CheckFile returns an *OutdatedError if a policy file would bring back a person, a key, or a version that a stricter one has
-// replaced. Such a file may come from a backup, so only a reload shows that people mean it.
-func (h History) CheckFile(file PolicyDocument, now time.Time) error {
-	// Going back to a stricter version undoes no restriction. Neither does a new installation, which begins with the template.
-	stricter := func(earlier PolicyDocument, later Loaded) bool {
-		onlyWeaker := every(Changes(earlier, later.Policy), func(c Change) bool { return c.Weaker }) && !earlier.IsWeakerThan(later.Policy)
-		return !earlier.IsTemplate() && !later.Policy.IsTemplate() && !onlyWeaker && later.Policy.MayBeStricterThan(earlier)
-	}
-	if err := h.checkFile(file, now, stricter); err != nil {
-		return err
-	}
-	if base, found := h.olderBaseOf(file); found && h.wasReplaced(base.SameAs, stricter) {
-		// The base is only a guess, so the file must repeat one of its weaknesses.
-		newest := h[len(h)-1].Policy
-		inBase := Changes(newest, base)
-		if slices.ContainsFunc(Changes(newest, file), func(c Change) bool { return c.Weaker && slices.Contains(inBase, c) }) {
-			return &OutdatedError{editOfReplaced}
-		}
-	}
-	return nil
-}
-
-const editOfReplaced = "is an edit of a version that was replaced"
-
-// wasReplaced finds the newest policy for which isTrue holds, and reports whether counts accepts any policy after it.
-func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(earlier PolicyDocument, later Loaded) bool) bool {
-	for i, l := range slices.Backward(h) {
-		if isTrue(l.Policy) {
-			return slices.ContainsFunc(h[i+1:], func(later Loaded) bool { return counts(l.Policy, later) })
-		}
-	}
-	return false
-}
-
-func (h History) checkFile(file PolicyDocument, now time.Time, counts func(PolicyDocument, Loaded) bool) *OutdatedError {
-	undoes := func(isTrue func(PolicyDocument) bool) bool { return h.wasReplaced(isTrue, counts) }
-	for _, name := range slices.Sorted(maps.Keys(file.People)) {
-		if file.HasPerson(name, now) && undoes(func(d PolicyDocument) bool { return d.HasPerson(name, now) }) {
-			return &OutdatedError{"would bring back " + name + ", who was removed"}
-		}
-		for _, k := range file.People[name].Keys {
-			fingerprint := k.Fingerprint()
-			if !k.HasEnded(now) && undoes(func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) }) {
-				return &OutdatedError{"would bring back a retired " + k.noun() + " of " + name}
+// RetiredSince returns the keys that the policy has ended, and all keys of the people whom it has removed.
+func (l Loaded) RetiredSince(before Loaded) (all []RetiredKey) {
+	now := l.At.Add(MaxClockSkew) // as in Removals
+	for _, name := range slices.Sorted(maps.Keys(before.Policy.People)) {
+		left := before.Policy.HasPerson(name, now) && !l.Policy.HasPerson(name, now)
+		for _, k := range before.Policy.People[name].Keys {
+			if (left || !k.HasEnded(now)) && !l.Policy.hasKey(k.Fingerprint(), now) {
+				all = append(all, RetiredKey{k.Tag(), left})
 			}
 		}
 	}
-	if undoes(file.SameAs) {
-		return &OutdatedError{"is a version that was replaced"}
-	}
-	return nil
+	return all
 }
 
-// olderBaseOf returns the earlier policy from which a file was probably edited, unless that is the newest one. A file doesn't name
-// its base, so the policy with the fewest differences counts. In a tie, the newest one only counts if the file doesn't weaken it.
-func (h History) olderBaseOf(file PolicyDocument) (base PolicyDocument, found bool) {
-	if len(h) == 0 || file.SameAs(h[len(h)-1].Policy) {
-		return base, false
-	}
-	newest := h[len(h)-1].Policy
-	fewest := len(Changes(newest, file))
-	if file.IsWeakerThan(newest) {
-		fewest++
-	}
-	for _, l := range slices.Backward(h) {
-		if n := len(Changes(l.Policy, file)); n < fewest && !l.Policy.SameAs(newest) {
-			base, found, fewest = l.Policy, true, n
+// HasValidKey reports whether the key with a tag was valid when the policy was loaded.
+func (l Loaded) HasValidKey(tag string) bool {
+	for _, p := range l.Policy.People {
+		if slices.ContainsFunc(p.Keys, func(k Key) bool { return k.Tag() == tag && !k.HasEnded(l.At.Add(MaxClockSkew)) }) {
+			return true
 		}
 	}
-	return base, found
+	return false
 }
 
 // Removals has the people who were removed from the policy, by their names in lower case.

@@ -111,29 +111,3 @@ func TestRemovalEndsEarlierCredentials(t *testing.T) {
 		}
 	}
 }
-
-func TestCheckFileRejectsOnlyFilesThatUndoAVeto(t *testing.T) {
-	policy := func(keys string, quorum int) gate.PolicyDocument {
-		doc := policyWith(keys)
-		doc.Roles = map[string]gate.Role{"operator": {Holders: []string{"al"}, Quorum: quorum}}
-		return doc
-	}
-	first := policy("al:a ben:b", 2)
-	for name, c := range map[string]struct {
-		newest, file gate.PolicyDocument
-		rejected     bool
-	}{
-		"brings back a person":        {policy("al:a", 2), policy("al:a ben:new", 2), true},
-		"brings back a key":           {policy("al:a! ben:b", 2), first, true},
-		"is the weaker version":       {policy("al:a ben:b", 3), first, true},
-		"edits the weaker version":    {policy("al:a ben:b", 3), policy("al:a ben:b cy:c", 2), true},
-		"is the stricter version":     {policy("al:a ben:b", 1), first, false},
-		"is a new and weaker version": {policy("al:a ben:b", 3), policy("al:a ben:b", 1), false},
-		"removes a new person":        {policy("al:a ben:b cy:c", 2), first, false},
-		"follows a new installation":  {gate.PolicyDocument{Version: 1}, first, false},
-	} {
-		if err := (gate.History{{Policy: first}, {Policy: c.newest}}).CheckFile(c.file, firstPolicyAt); (err != nil) != c.rejected {
-			t.Errorf("a file that %s: got %v", name, err)
-		}
-	}
-}

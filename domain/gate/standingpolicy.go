@@ -68,36 +68,22 @@ type StandingChange struct {
 // lets it allow more.
 func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unproven[signedop.StandingOrder]) *StandingChange {
 	order := u.Unverified()
-	var site Site
-	site.Agent, site.Ledger, _ = strings.Cut(order.Audience, "/")
+	site := SiteOf(order.Audience)
 	was, is := before.LapseOf(now, site, u), after.LapseOf(now, site, u)
-	switch {
-	case was.HasHappened() && is.HasHappened():
-		return nil
-	case is.HasHappened():
+	under := func(p *Policy) Powers {
+		return Situation{Policy: p, Site: site, Orders: []RecordedOrder{{Terms: order, Signed: u}}, Now: now}.powersOfOrders()
+	}
+	var gains []string
+	for _, s := range under(after).beyond(under(before)).Statements(now) {
+		gains = append(gains, strings.TrimSuffix(s.Sentence, "."))
+	}
+	switch what := strings.Join(gains, "; "); {
+	case what != "" && was.HasHappened():
+		return &StandingChange{What: "it had ended, and now " + what}
+	case what != "":
+		return &StandingChange{What: what}
+	case is.HasHappened() && !was.HasHappened():
 		return &StandingChange{Ends: true, What: is.Why}
-	case was.HasHappened():
-		return &StandingChange{What: fmt.Sprintf("it had ended, and allows %v again", order.Classes)}
-	}
-	targets, _ := scopeOf(order) // as in rulesFor
-	for _, c := range order.Classes {
-		had, has := before.rulesFor(order, c), after.rulesFor(order, c)
-		hadTargets := func(s scope) bool {
-			return slices.ContainsFunc(had, func(old scope) bool { return old.hasTargetsOf(s) || old.hasTargetsOf(targets) })
-		}
-		keepsBackup := func(old scope) bool {
-			isStrict := func(s scope) bool { return s.backup.AtLeast(old.backup) == s.backup }
-			return every(has, isStrict) || slices.ContainsFunc(has, func(s scope) bool { return isStrict(s) && s.hasTargetsOf(old) })
-		}
-		switch {
-		case !every(has, hadTargets):
-			return &StandingChange{What: fmt.Sprintf("it allows %s on more targets", c)}
-		case order.Undo != "" && !every(had, keepsBackup):
-			return &StandingChange{What: "the policy has lowered its demand for a backup of the order's guests"}
-		}
-	}
-	if was != nil && was.At.Before(order.ExpiresAt) && (is == nil || is.At.After(was.At)) {
-		return &StandingChange{What: "it stays valid after " + stamp(was.At) + ", when a signer's key would have ended it"}
 	}
 	return nil
 }

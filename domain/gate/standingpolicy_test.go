@@ -22,10 +22,10 @@ func TestPolicyChangeSaysWhatAStandingOrderGains(t *testing.T) {
 	}{
 		"a longer undo":  {func(u *underOrder) { rule(u).Undo = "15d" }, true, "it had ended"},
 		"an ended key":   {keyEnds(-time.Hour), true, "it had ended"},
-		"an ending key":  {keyEnds(time.Hour), false, "a signer's key would have ended it"},
+		"an ending key":  {keyEnds(time.Hour), false, "can remove"},
 		"other guests":   {func(u *underOrder) { rule(u).On = gate.On{VMIDs: []string{"900"}} }, true, "it had ended"},
-		"fewer guests":   {func(u *underOrder) { rule(u).On = gate.On{VMIDs: []string{"105"}} }, false, "more targets"},
-		"a backup":       {func(u *underOrder) { rule(u).Backup = gate.BackupExists }, false, "backup"},
+		"fewer guests":   {func(u *underOrder) { rule(u).On = gate.On{VMIDs: []string{"105"}} }, false, "can remove"},
+		"a backup":       {func(u *underOrder) { rule(u).Backup = gate.BackupExists }, false, "can remove"},
 		"within its own": {func(u *underOrder) { rule(u).Undo = "10d" }, false, ""},
 	} {
 		u := dueRemoval()
@@ -46,6 +46,7 @@ func TestRemovingARuleIsWeakerIfALaxerOneTakesOver(t *testing.T) {
 	for vmids, want := range map[string]bool{"150-299": true, "200-299": false} {
 		was, is := guardedRole(), guardedRole()
 		was.Allow = append(was.Allow, gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{vmids}}, Undo: "14d"})
+		was.Allow[2].StandingUndo = true // any other rule would have waived the backup already
 		is.Allow = was.Allow[1:]
 		got := gate.Changes(gate.PolicyDocument{Roles: map[string]gate.Role{"a": was}}, gate.PolicyDocument{Roles: map[string]gate.Role{"a": is}})
 		if slices.ContainsFunc(got, func(c gate.Change) bool { return c.Weaker }) != want {

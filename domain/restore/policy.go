@@ -43,25 +43,7 @@ func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entri
 // IsUndoneBy reports whether a start with a policy file would undo a veto of the lost policy. The file needn't be old: people may
 // have restored only the ledger.
 func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
-	staysUnloaded := p.Known.CheckFile(file, now) != nil
-	if staysUnloaded || file.IsWeakerThan(p.Policy) {
-		return true
-	}
-	// An unedited file only stays if it is stricter. If it has a retired key, it may also lack the key that has replaced it.
-	if newest := p.Known[len(p.Known)-1]; newest.At.Before(p.At) && file.SameAs(newest.Policy) && !file.SameAs(p.Policy) {
-		if len(p.RetiredSince(newest)) > 0 || !p.Policy.IsWeakerThan(file) {
-			return true
-		}
-	}
-	for name, role := range file.Roles {
-		for _, holder := range role.Holders {
-			heldIt := func(l gate.Loaded) bool { return slices.Contains(l.Policy.Roles[name].Holders, holder) }
-			if !heldIt(p.Loaded) && slices.ContainsFunc(p.Known, func(l gate.Loaded) bool { return l.At.Before(p.At) && heldIt(l) }) {
-				return true
-			}
-		}
-	}
-	return false
+	return p.Known.CheckLoad(file, gate.Occasion{Now: now, Lost: &p.Loaded}) != nil
 }
 
 // RetiredLater returns the keys that the lost policy must not bring back. People have retired them in the copy after that policy,

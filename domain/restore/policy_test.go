@@ -14,7 +14,8 @@ func day(n int) time.Time { return time.Date(2027, 1, n, 0, 0, 0, 0, time.UTC) }
 
 // policy returns a policy of al, ben and cy, with one role.
 func policy(quorum int, holders ...string) gate.PolicyDocument {
-	doc := gate.PolicyDocument{People: map[string]gate.Person{}, Roles: map[string]gate.Role{"operator": {Holders: holders, Quorum: quorum}}}
+	role := gate.Role{Holders: holders, Quorum: quorum, Resolve: true}
+	doc := gate.PolicyDocument{People: map[string]gate.Person{}, Roles: map[string]gate.Role{"operator": role}}
 	for _, name := range []string{"al", "ben", "cy"} {
 		doc.People[name] = gate.Person{Keys: []gate.Key{{Key: name}}}
 	}

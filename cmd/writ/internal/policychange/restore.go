@@ -38,7 +38,7 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		}
 		return warnings, nil
 	}
-	if len(since.Retired) == 0 {
+	if len(since.Retired) == 0 && since.Policy == nil {
 		return nil, nil
 	}
 	c, err := Against(path, nil, Options{Retires: true})
@@ -50,7 +50,14 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		return nil, fmt.Errorf("%w. Remove these retired keys from %s yourself, and run this command again: %s",
 			err, path, strings.Join(names, ", "))
 	}
-	return nil, nil
+	// The next start doesn't know the lost policy, and must still come to the same decision.
+	if lost := since.Policy; lost != nil && lost.Known.CheckFile(c.Document(), now) != nil {
+		newest := lost.Known[len(lost.Known)-1]
+		if c.inForce, err = gate.Compile(newest.Policy, newest.Serial); err == nil {
+			err = c.noteAgreed()
+		}
+	}
+	return nil, err
 }
 
 // reinstate begins a change that replaces the file with a lost policy.

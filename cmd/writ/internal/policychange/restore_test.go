@@ -49,3 +49,19 @@ func TestRestoreVetoesSaysThatRemovedPersonStaysRemoved(t *testing.T) {
 		t.Errorf("got %q", warnings)
 	}
 }
+
+func TestRestoreVetoesKeepsFileThatIsStricterThanLostPolicy(t *testing.T) {
+	path, usual := twoPeople(t)
+	since, laxer := lostAfter(usual.Document()), usual.Document()
+	laxer.ClockSkew = "5m"
+	lost := since.Policy
+	lost.Known = append(lost.Known, gate.Loaded{At: day(1), Serial: 2, Policy: lost.Policy}) // which has replaced the file
+	lost.Policy = laxer
+	_, err := RestoreVetoes(path, since, day(3))
+	must(t, err)
+	file, err := config.ReadPolicy(path)
+	must(t, err)
+	if !file.Document.SameAs(usual.Document()) || !WasAgreed(file, 2) {
+		t.Errorf("the next start won't load the file, which differs by %q", gate.Diff(usual.Document(), file.Document))
+	}
+}

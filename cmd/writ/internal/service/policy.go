@@ -78,14 +78,11 @@ func (f policyFile) readForTakeover(history gate.History) (*config.PolicyFile, e
 	if err != nil || len(history) == 0 {
 		return file, err
 	}
-	// An embedded ledger has only one instance, even if that has got another name.
-	if why := history.LoadObstacle(file.Document, c.Instance, now); why.Exists() && c.Store.Remote() {
-		return file, &gate.OutdatedError{Why: why.String()}
+	on := gate.Occasion{Now: now, Agreed: policychange.WasAgreed(file, history[len(history)-1].Serial)}
+	if c.Store.Remote() { // an embedded ledger has only one instance, even if that has got another name
+		on.Instance = c.Instance
 	}
-	if policychange.WasAgreed(file, history[len(history)-1].Serial) {
-		return file, nil
-	}
-	return file, history.CheckFile(file.Document, now)
+	return file, history.CheckLoad(file.Document, on)
 }
 
 func (f policyFile) enforceFile(ctx context.Context, file *config.PolicyFile) (*gate.Policy, error) {

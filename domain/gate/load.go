@@ -1,0 +1,166 @@
+package gate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An Occasion is a start, a takeover or a restore. The policy file may then come from a backup or from a standby that missed a
+// change. Only a reload shows that people mean it.
+type Occasion struct {
+	Now time.Time
+	// Instance is the instance that has the file. It is empty if no other instance can share the ledger.
+	Instance string
+	// Agreed means that a command wrote the file while the newest policy was in force.
+	Agreed bool
+	// Lost is a policy that a restore has taken from the ledger; nil if there is none.
+	Lost *Loaded
+}
+
+// An OutdatedError means that a policy file would undo a change.
+type OutdatedError struct {
+	Why string // completes "The file ..."
+}
+
+func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
+
+const (
+	replacedVersion = "is a version that was replaced"
+	editOfReplaced  = "is an edit of a version that was replaced"
+)
+
+// CheckLoad decides whether a valid policy file loads. If it doesn't, the result is an *OutdatedError. Standing orders and a freeze
+// don't matter, because they can change while the policy stays. testdata/load.txt has examples.
+func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
+	var why op.Obstacle
+	if on.Instance != "" {
+		why = h.LoadObstacle(file, on.Instance, on.Now)
+	}
+	// The lost policy is the newest, unless people have changed the policy in the copy since.
+	lostIsNewest := on.Lost != nil && every(h, func(l Loaded) bool { return l.At.Before(on.Lost.At) })
+	if !why.Exists() && !on.Agreed && !lostIsNewest {
+		why = h.withdrawnIn(file, on.Now)
+	}
+	if lost := on.Lost; lost != nil && !why.Exists() {
+		earlier := slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.At.After(lost.At) })
+		why = append(earlier, *lost).withdrawnIn(file, on.Now)
+		// The copy may lack the very version that the file is, so a weaker file never counts as a new edit.
+		if !why.Exists() && len(file.gainsOver(lost.Policy.withNewcomersOf(file), on.Now)) > 0 {
+			why = op.Because("allows more than the lost policy")
+		}
+	}
+	if why.Exists() {
+		return &OutdatedError{why.String()}
+	}
+	return nil
+}
+
+// CheckFile is CheckLoad for the start of a lone instance.
+func (h History) CheckFile(file PolicyDocument, now time.Time) error {
+	return h.CheckLoad(file, Occasion{Now: now})
+}
+
+// withdrawnIn names a gain of a file that an earlier policy had too. Other gains are new edits.
+func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
+	// A new installation begins with the template, which withdraws nothing.
+	h = slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.Policy.IsTemplate() })
+	if len(h) == 0 {
+		return op.Obstacle{}
+	}
+	newest := h[len(h)-1].Policy
+	inForce := newest.powers(now)
+	gained := file.powers(now).beyond(inForce)
+	if len(gained) == 0 {
+		return op.Obstacle{}
+	}
+	if why := h.undoneBy(file, now, func(Loaded) bool { return true }); why.Exists() {
+		return why
+	}
+	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return len(e.appliedTo(newest).gainsOver(newest, now)) == 0 })
+	returns := func(old power) bool {
+		sameDemands := gained.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
+		return len(sameDemands) > 0 && sameDemands.haveTargetsOf(old) && !inForce.include(old)
+	}
+	const bringsBack = "would bring back what people have withdrawn (%s)"
+	for _, l := range slices.Backward(h) {
+		for _, back := range editsOf(newest, l.Policy) {
+			if slices.ContainsFunc(gains, func(e edit) bool { return e.text == back.text }) {
+				return op.Becausef(bringsBack, strings.TrimSuffix(back.text, "."))
+			}
+		}
+		if back := l.Policy.powers(now).where(returns); len(back) > 0 { // as part of a wider rule
+			return op.Becausef(bringsBack, back[0].String())
+		}
+	}
+	return op.Obstacle{}
+}
+
+// LoadObstacle returns why a policy file would undo the change of another instance than the given one. The result completes "The file
+// ...", and is empty if it wouldn't. [History.CheckLoad] also covers an instance's own changes.
+func (h History) LoadObstacle(file PolicyDocument, instance string, now time.Time) op.Obstacle {
+	if len(h) == 0 || file.SameAs(h[len(h)-1].Policy) {
+		return op.Obstacle{}
+	}
+	// An instance that records the same policy again has changed nothing.
+	h = slices.CompactFunc(slices.Clone(h), func(a, b Loaded) bool { return a.Policy.SameAs(b.Policy) })
+	byAnother := func(later Loaded) bool { return later.Instance != instance }
+	why := h.undoneBy(file, now, byAnother)
+	if !why.Exists() && h.wasReplaced(h.baseOf(file).SameAs, byAnother) {
+		return op.Because(editOfReplaced)
+	}
+	return why
+}
+
+// Outdated is like LoadObstacle, but returns the obstacle's text.
+func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
+	return h.LoadObstacle(file, instance, now).String()
+}
+
+// wasReplaced finds the newest policy for which isTrue holds, and reports whether counts accepts any policy after it.
+func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(later Loaded) bool) bool {
+	for i, l := range slices.Backward(h) {
+		if isTrue(l.Policy) {
+			return slices.ContainsFunc(h[i+1:], counts)
+		}
+	}
+	return false
+}
+
+// undoneBy names a person, key or version that a file brings back after a policy that counts.
+func (h History) undoneBy(file PolicyDocument, now time.Time, counts func(later Loaded) bool) op.Obstacle {
+	undoes := func(isTrue func(PolicyDocument) bool) bool { return isTrue(file) && h.wasReplaced(isTrue, counts) }
+	for _, name := range slices.Sorted(maps.Keys(file.People)) {
+		if undoes(func(d PolicyDocument) bool { return d.HasPerson(name, now) }) {
+			return op.Because("would bring back " + name + ", who was removed")
+		}
+		for _, k := range file.People[name].Keys {
+			if fingerprint := k.Fingerprint(); undoes(func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) }) {
+				return op.Because("would bring back a retired " + k.noun() + " of " + name)
+			}
+		}
+	}
+	if undoes(file.SameAs) {
+		return op.Because(replacedVersion)
+	}
+	return op.Obstacle{}
+}
+
+// baseOf returns the policy from which a file was probably edited. A file doesn't name its base, so the policy with the fewest
+// differences counts. In a tie, the newest one only counts if the file doesn't weaken it.
+func (h History) baseOf(file PolicyDocument) PolicyDocument {
+	newest := h[len(h)-1].Policy
+	base, fewest := newest, len(editsOf(newest, file))
+	if file.IsWeakerThan(newest) {
+		fewest++
+	}
+	for _, l := range slices.Backward(h) {
+		if n := len(editsOf(l.Policy, file)); n < fewest && !l.Policy.SameAs(newest) {
+			base, fewest = l.Policy, n
+		}
+	}
+	return base
+}

@@ -1,0 +1,104 @@
+package gate_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/golden"
+)
+
+// variant returns the usual policy with some changes, such as "undo=6s quorum=3".
+func variant(changes string) gate.PolicyDocument {
+	keys := map[string]gate.Key{"alice": key(alice), "bob": key(bob), "carol": key(carol)}
+	doc := gate.PolicyDocument{Version: 1, People: map[string]gate.Person{}, Roles: map[string]gate.Role{}}
+	role := gate.Role{Holders: []string{"alice", "bob", "carol"}, Quorum: 2, MaxLifetime: "7d"}
+	on, name := gate.On{VMIDs: []string{"100-199"}}, "operator"
+	rule := gate.Rule{Classes: []op.Class{op.GuestDestroy}, On: on, Undo: "14d"}
+	for change := range strings.FieldsSeq(changes) {
+		member, value, _ := strings.Cut(change, "=")
+		list, bobs := strings.Split(value, ","), keys["bob"]
+		if member == "template" {
+			return doc
+		}
+		map[string]func(){
+			"usual":         func() {},
+			"undo":          func() { rule.Undo = value },
+			"backup":        func() { rule.Backup = gate.Backup(value) },
+			"vmids":         func() { rule.On.VMIDs = list },
+			"names":         func() { rule.Only.Names = list },
+			"standing":      func() { rule.Standing = true },
+			"standing_undo": func() { rule.StandingUndo = true },
+			"at-once-rule":  func() { role.Allow = append(role.Allow, gate.Rule{Classes: rule.Classes, On: on}) },
+			"role":          func() { name = value },
+			"quorum":        func() { role.Quorum = int(value[0] - '0') },
+			"holders":       func() { role.Holders = list },
+			"off_web":       func() { role.OffWeb = 1 },
+			"requester":     func() { role.RequesterCounts = true },
+			"resolve":       func() { role.Resolve = true },
+			"unfreeze":      func() { role.Unfreeze = true },
+			"lifetime":      func() { role.MaxLifetime = value },
+			"skew":          func() { doc.ClockSkew = value },
+			"frank":         func() { keys["frank"] = key(frank) },
+			"revoked":       func() { bobs.RevokedAt = value + "-01-01T00:00:00Z" },
+			"format":        func() { bobs.Format = value },
+			"comment":       func() { bobs.Comment = value },
+			"callers":       func() { doc.Benign = []gate.BenignRule{{Callers: list, Classes: []op.Class{op.GuestStart}, On: on}} },
+			"shells": func() {
+				doc.WithoutApproval = []gate.PowerRule{{Classes: []op.Class{op.HostCall}, On: gate.On{Topics: []class.Topic{class.Shell}}}}
+			},
+		}[member]()
+		keys["bob"] = bobs
+	}
+	for person, k := range keys {
+		doc.People[person] = gate.Person{Keys: []gate.Key{k}}
+	}
+	role.Allow = append(role.Allow, rule)
+	doc.Roles[name] = role
+	return must(gate.Compile(doc, 1)).Document()
+}
+
+func TestWhichPolicyFilesLoad(t *testing.T) {
+	var stories []string
+	for _, other := range []string{
+		"undo=6s", "undo=", "undo=2w", "backup=exists", "vmids=100-999", "vmids=100-149,150-199", "names=web-*", "standing",
+		"standing_undo", "at-once-rule", "role=admin", "quorum=1", "holders=alice,bob", "off_web", "requester", "resolve", "unfreeze",
+		"lifetime=30d", "skew=5m", "frank", "revoked=2020", "revoked=2030", "format=raw", "comment=laptop", "callers=ci", "shells", "template",
+	} {
+		stories = append(stories, "usual > "+other+" > usual", other+" > usual > "+other)
+	}
+	stories = append(stories,
+		"usual > quorum=3 > quorum=3", "usual > quorum=3 > quorum=1", "usual > quorum=3 > frank", "undo=6s > usual > undo=7d",
+		"undo=6s > usual > undo=6s vmids=100-999", "usual > undo=30d > undo=6s > usual", "usual > undo=6s > frank",
+		"usual > undo=6s quorum=3 > usual", "usual > holders=alice,bob > undo=30d", "callers=a,b > callers=a > callers=a,b,c",
+		"names=web-1* > names=web-* > names=web-1*", "at-once-rule vmids=500 > at-once-rule vmids=100-500 > at-once-rule vmids=500",
+		"frank > usual > template > frank", "usual > undo=6s > undo=6s > usual", "standing_undo > standing > standing_undo")
+	var table strings.Builder
+	table.WriteString("Each heading has the recorded policies, and then the file. The last recorded policy comes from the same instance\n" +
+		"at a start, and from another instance at a takeover. A restore has lost it.\n")
+	for _, story := range stories {
+		var h gate.History
+		for i, changes := range strings.Split(story, " > ") {
+			h = append(h, gate.Loaded{Instance: "me", At: now.AddDate(0, 0, i-9), Policy: variant(changes)})
+		}
+		last := len(h) - 2
+		file, h := h[last+1].Policy, h[:last+1]
+		h[last].Instance = "other"
+		verdict := func(h gate.History, on gate.Occasion) string {
+			on.Now = now
+			if err := h.CheckLoad(file, on); err != nil {
+				return strings.TrimPrefix(err.Error(), "the policy file ")
+			}
+			return "loads"
+		}
+		fmt.Fprintf(&table, "\n%s\n  start     %s\n  takeover  %s\n  restore   %s\n", story,
+			verdict(h, gate.Occasion{}), verdict(h, gate.Occasion{Instance: "me"}), verdict(h[:last], gate.Occasion{Lost: &h[last]}))
+		if got := verdict(h, gate.Occasion{Agreed: true}); got != "loads" {
+			t.Errorf("%s: a file that a command wrote %s", story, got)
+		}
+	}
+	golden.Compare(t, "testdata/load.txt", table.String())
+}
