@@ -168,7 +168,8 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		Engine:    s.engine, Ledger: s.store, StoreName: "memory", Queue: &s.queue, QueueLag: func() projections.Lag { return s.lag },
 		Leftovers:      &leftover.Book{List: func(context.Context) ([]leftover.Disk, error) { return nil, nil }},
 		StandingOrders: &s.standing, Requests: &s.desk, Audience: "lab/" + string(ledgerID),
-		Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
+		Policy:    func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
+		Situation: func(_ context.Context, p *gate.Policy) (gate.Situation, error) { return gate.Situation{Policy: p}, nil },
 		Settlements: settlement.NewBook(settlement.Config{
 			Store: s.store, Clock: clocktest.Clock{}, Identity: journal.Identity{
 				Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "i-1",

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/leftover"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -85,6 +86,10 @@ type Config struct {
 	Audience string
 	// Policy returns the current policy; optional.
 	Policy func(ctx context.Context) (*gate.Policy, error)
+	// Situation returns what the powers under a policy depend on; nil disables their route.
+	Situation func(ctx context.Context, p *gate.Policy) (gate.Situation, error)
+	// GuestFacts reads what rules ask about a guest; optional.
+	GuestFacts func(ctx context.Context, vmid int) (op.Facts, error)
 
 	// LastUses returns when each key was last used, by fingerprint; nil disables the routes for people.
 	LastUses func(ctx context.Context) (map[string]time.Time, error)
@@ -184,6 +189,7 @@ func New(cfg Config) (*API, error) {
 	a.registerWebPage()
 	a.registerSession()
 	a.registerPolicy()
+	a.registerPowers()
 	a.registerRelease()
 	a.registerPeople()
 	a.serveOpenAPI()

@@ -22,6 +22,8 @@ type PolicySummary struct {
 	Roles  []PolicyRole `json:"roles" nullable:"false"`
 	Keys   []PolicyKey  `json:"keys" nullable:"false" doc:"The enrolled keys."`
 	SHA256 op.Digest    `json:"sha256,omitzero" doc:"Changes with every change of the policy, except for comments and layout."`
+
+	EndedTokens []string `json:"ended_tokens,omitempty" nullable:"false" doc:"The tokens that this instance rejects because their people were removed. Only callers at the socket get this."`
 }
 
 // A PolicyRole is a group of people who may approve or settle ops.
@@ -68,7 +70,11 @@ func (a *API) registerPolicy() {
 			if err != nil {
 				return nil, a.Fault(ctx, "read the policy", err)
 			}
-			return &policyOutput{Body: summaryOf(p, a.Now())}, nil
+			summary := summaryOf(p, a.Now())
+			if route.CallerFrom(ctx).By == route.BySocket {
+				summary.EndedTokens = a.Callers.EndedTokens()
+			}
+			return &policyOutput{Body: summary}, nil
 		})
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "policy-document", Path: "/v1/policy/document", Summary: "Show the whole policy in force",

@@ -46,7 +46,7 @@ func OfEndingOrders(orders []standing.Shown, now time.Time) (all []Entry) {
 	return all
 }
 
-// endOfOrder returns the entry for what ends an order: the policy, a key, a limit or its date.
+// endOfOrder returns the entry for what ends an order: the policy, another order, a key, a limit or its date.
 func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 	o := &s.Order
 	what := "The standing order for " + o.Client
@@ -65,6 +65,8 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 			Kind: Tool, Notify: IfLasting, Text: what + " has ended, because the policy rejects it: " + l.Why,
 			Remedy: "It works again if the policy accepts it again. " + replace,
 		}, true
+	case s.Overruled.Wholly && s.Overruled.Ended:
+		return Entry{Kind: Tool, Notify: IfLasting, Text: what + " " + s.Overruled.Text, Remedy: remedy}, true
 	case l != nil && l.At.Before(o.LastDestroy()) && l.At.Sub(now) <= orderNotice:
 		return expiry(OrderEnds, "A key that signed the standing order for "+o.Client, l.At, now,
 			"That ends the order, and strands its guests in the recycle bin. Sign it again with another key"), true

@@ -42,7 +42,7 @@ func OfUnreachableOrders(orders []standing.Shown, clients []Client) (all []Entry
 
 // AllowsRemovals reports whether a standing order is active, and lets its client remove guests.
 func AllowsRemovals(s *standing.Shown) bool {
-	return s.State == standing.StateActive && slices.Contains(s.Order.Classes, op.GuestDestroy)
+	return s.State == standing.StateActive && !s.Overruled.Wholly && slices.Contains(s.Order.Classes, op.GuestDestroy)
 }
 
 // OfUsedUpOrders lists the standing orders for removals that have reached a limit per period, unless another order takes over.

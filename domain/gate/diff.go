@@ -44,7 +44,7 @@ func Changes(before, after PolicyDocument) (all []Change) {
 	return all
 }
 
-// fallbacks describes the unchanged rules that gain, because a stricter rule no longer covers their guests.
+// fallbacks describes each role's first unchanged rule that gains, because a stricter rule no longer covers its guests.
 func fallbacks(before, after PolicyDocument) (all []string) {
 	onlyRules := before.withOwnMaps()
 	for _, name := range namesOf(before.Roles, after.Roles) {
@@ -52,13 +52,17 @@ func fallbacks(before, after PolicyDocument) (all []string) {
 		role.Allow = after.Roles[name].Allow
 		onlyRules.Roles[name] = role
 	}
-	destroys := onlyRules.powers(always).where(func(p power) bool { return p.class == op.GuestDestroy && p.role != "" })
-	for _, p := range destroys.beyond(before.powers(always)) {
-		if rule := after.Roles[p.role].Powers()[p.rule]; slices.Contains(before.Roles[p.role].Powers(), rule) {
-			all = append(all, fmt.Sprintf("Removals may now fall under a weaker rule of the role %s: %s.", p.role, rule))
+	had, named := before.powers(always), ""
+	for _, p := range onlyRules.powers(always) {
+		if p.class != op.GuestDestroy || p.role == "" || p.role == named {
+			continue
+		}
+		rule := Role{Allow: after.Roles[p.role].Allow[p.rule : p.rule+1]}.Powers()[0]
+		if slices.Contains(before.Roles[p.role].Powers(), rule) && !had.include(p) {
+			all, named = append(all, fmt.Sprintf("Removals may now fall under a weaker rule of the role %s: %s.", p.role, rule)), p.role
 		}
 	}
-	return slices.Compact(all)
+	return all
 }
 
 // An edit is one difference between two policies.

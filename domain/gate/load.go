@@ -49,7 +49,7 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 		earlier := slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.At.After(lost.At) })
 		why = append(earlier, *lost).withdrawnIn(file, on.Now)
 		// The copy may lack the very version that the file is, so a weaker file never counts as a new edit.
-		if !why.Exists() && len(file.gainsOver(lost.Policy.withNewcomersOf(file), on.Now)) > 0 {
+		if !why.Exists() && file.gainsOver(lost.Policy.withNewcomersOf(file), on.Now) {
 			why = op.Because("allows more than the lost policy")
 		}
 	}
@@ -72,17 +72,16 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 		return op.Obstacle{}
 	}
 	newest := h[len(h)-1].Policy
-	inForce := newest.powers(now)
-	gained := file.powers(now).beyond(inForce)
-	if len(gained) == 0 {
+	if !file.gainsOver(newest, now) {
 		return op.Obstacle{}
 	}
 	if why := h.undoneBy(file, now, func(Loaded) bool { return true }); why.Exists() {
 		return why
 	}
-	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return len(e.appliedTo(newest).gainsOver(newest, now)) == 0 })
+	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return !e.appliedTo(newest).gainsOver(newest, now) })
+	inForce, inFile := newest.powers(now), file.powers(now)
 	returns := func(old power) bool {
-		sameDemands := gained.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
+		sameDemands := inFile.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
 		return len(sameDemands) > 0 && sameDemands.haveTargetsOf(old) && !inForce.include(old)
 	}
 	const bringsBack = "would bring back what people have withdrawn (%s)"
@@ -92,8 +91,10 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 				return op.Becausef(bringsBack, strings.TrimSuffix(back.text, "."))
 			}
 		}
-		if back := l.Policy.powers(now).where(returns); len(back) > 0 { // as part of a wider rule
-			return op.Becausef(bringsBack, back[0].String())
+		for _, old := range l.Policy.powers(now) {
+			if returns(old) { // as part of a wider rule
+				return op.Becausef(bringsBack, old)
+			}
 		}
 	}
 	return op.Obstacle{}

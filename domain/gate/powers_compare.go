@@ -2,7 +2,6 @@ package gate
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 
 	"github.com/writ-pve/writ/domain/internal/region"
@@ -26,9 +25,19 @@ func (all Powers) include(p power) bool {
 }
 
 func (all Powers) haveTargetsOf(p power) bool {
-	// Equal targets need no proof, so equal policies are equal at any size.
-	same := func(o power) bool { return reflect.DeepEqual(o.region(), p.region()) }
-	return slices.ContainsFunc(all, same) || region.Any(all, power.region).Contains(p.region())
+	// The same targets with more exceptions need no search, so equal policies are equal at any size.
+	plainly := func(o power) bool {
+		rest := o.except
+		for _, t := range p.except {
+			if len(rest) > 0 && rest[0].equal(t) {
+				rest = rest[1:]
+			}
+		}
+		return len(rest) == 0
+	}
+	sameTargets := all.where(func(o power) bool { return o.guest == p.guest && slices.EqualFunc(o.on, p.on, targets.equal) })
+	have := func(some Powers) bool { return region.Any(some, power.region).Contains(p.region()) }
+	return slices.ContainsFunc(sameTargets, plainly) || have(sameTargets) || have(all)
 }
 
 // demandsAllOf reports whether meeting the demands of p also meets those of o. It ignores their targets.

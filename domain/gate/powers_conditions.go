@@ -23,7 +23,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 	case isGrantedByTopic(p.class):
 		object = "with the topic " + orList(first.topics)
 	case !p.class.ActsOnGuest():
-		object = first.storagesInWords()
+		object = "on " + first.storagesInWords()
 	default:
 		object = first.noun()
 	}

@@ -139,10 +139,8 @@ func (s Situation) overruling(i int) (all []targets) {
 	return all
 }
 
-// OfClient returns the powers that standing orders give a client.
-func (all Powers) OfClient(name string) Powers {
-	return all.where(func(p power) bool { return p.way == byOrder && p.who == name })
-}
+// OfOrders returns the powers that standing orders give.
+func (all Powers) OfOrders() Powers { return all.where(func(p power) bool { return p.way == byOrder }) }
 
 // An Overruling says that a standing order covers fewer removals than it names, because orders with undo decide about them.
 type Overruling struct {

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -64,6 +65,14 @@ func (t targets) region(c op.Class) region.Set {
 		all = append(all, region.Flag("own snapshot"))
 	}
 	return region.And(all...)
+}
+
+// equal reports whether two rules name their targets in the same way. It is false for different orders.
+func (t targets) equal(o targets) bool {
+	on := slices.Equal(t.vmids, o.vmids) && slices.Equal(t.pools, o.pools) && slices.Equal(t.stores, o.stores) && slices.Equal(t.topics, o.topics)
+	only := slices.Equal(t.names, o.names) && slices.Equal(t.tags, o.tags) && slices.Equal(t.nodes, o.nodes)
+	sameOrder := t.order == o.order || (t.order != nil && o.order != nil && t.order.Terms.Nonce == o.order.Terms.Nonce)
+	return on && only && sameOrder && reflect.DeepEqual(t.when, o.when)
 }
 
 func (t targets) isOwn() bool { return t.order != nil && t.order.Terms.Only.Own }

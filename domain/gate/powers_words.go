@@ -49,7 +49,7 @@ func (p power) loss() int {
 // isShown reports whether people read about a power. The others only matter for comparisons.
 func (p power) isShown() bool {
 	if p.way == byApproval || p.way == byRequest {
-		return (p.way == byRequest) == (p.undo > 0) // only requests put guests into the recycle bin
+		return (p.way == byRequest) == (p.class == op.GuestDestroy && p.on[0].undo > 0) // only requests put guests into the recycle bin
 	}
 	return p.way != byLaxestRole && p.way != byStrictestRole && p.way != bySigningIn
 }
@@ -59,8 +59,8 @@ func (all Powers) Statements(now time.Time) []Statement {
 	all = all.where(power.isShown).usable()
 	for i := len(all) - 1; i >= 0; i-- {
 		p := all[i]
-		repeats := func(o power) bool { return o.role == p.role && o.order == p.order && Powers{o}.include(p) }
-		if slices.ContainsFunc(all[:i], repeats) || slices.ContainsFunc(all[i+1:], repeats) {
+		siblings := slices.Concat(all[:i], all[i+1:]).where(func(o power) bool { return o.role == p.role && o.order == p.order })
+		if siblings.include(p) {
 			all = slices.Delete(all, i, i+1)
 		}
 	}
@@ -133,8 +133,8 @@ func (p power) subject() string {
 // verbs has the words for ways without a class, and for the classes whose description lacks them.
 var verbs = map[string]string{
 	string(bySettling): "settle unknown outcomes", string(byUnfreezing): "end a freeze", string(bySigningIn): "sign in",
-	string(op.RestoreOverwrite): "restore a backup over", string(op.VolumeDelete): "delete volumes on",
-	string(op.BackupDelete): "delete backups on", string(op.HostCall): "make host calls",
+	string(op.RestoreOverwrite): "restore a backup over", string(op.VolumeDelete): "delete volumes",
+	string(op.BackupDelete): "delete backups", string(op.StorageWipe): "wipe everything", string(op.HostCall): "make host calls",
 }
 
 func (p power) verb() string {

@@ -14,18 +14,18 @@ import (
 // always is a time before the end of any key.
 var always time.Time
 
-func (d PolicyDocument) gainsOver(before PolicyDocument, now time.Time) Powers {
-	return d.powers(now).beyond(before.powers(now))
+func (d PolicyDocument) gainsOver(before PolicyDocument, now time.Time) bool {
+	return !every(d.powers(now), before.powers(now).include)
 }
 
 // IsWeakerThan reports whether the policy gains a power over an earlier one. New people, keys and holders don't count.
 func (d PolicyDocument) IsWeakerThan(before PolicyDocument) bool {
-	return len(d.gainsOver(before.withNewcomersOf(d), always)) > 0
+	return d.gainsOver(before.withNewcomersOf(d), always)
 }
 
 // MayBeStricterThan reports whether the policy loses a power of an earlier one.
 func (d PolicyDocument) MayBeStricterThan(before PolicyDocument) bool {
-	return len(before.gainsOver(d, always)) > 0
+	return before.gainsOver(d, always)
 }
 
 // withNewcomersOf returns the policy with the people, keys and holders that a later one adds.

@@ -36,6 +36,9 @@ type Shown struct {
 	Signers  []op.Signer // whose signatures counted when it was added
 	AddedAt  time.Time
 	AddedBy  string
+	VoidedAt time.Time
+	// Overruled says which of its removals other orders decide. It is zero if they decide none.
+	Overruled gate.Overruling
 	// RenewedBy is the newer order with undo that replaces this one, now or from a later day; empty if there is none.
 	RenewedBy op.Nonce
 	// Lapse says when the policy stops accepting the order. It is nil if no such time is known, or the order is void or expired.
@@ -45,6 +48,8 @@ type Shown struct {
 	// Limits are the order's, with what is left of each.
 	Limits   []LimitLeft
 	LastUsed time.Time // zero if it never was
+
+	recorded gate.RecordedOrder
 }
 
 // A LimitLeft is a limit, and how many ops it still allows now.
@@ -71,7 +76,11 @@ func (d *Desk) Get(ctx context.Context, order op.Nonce) (Shown, error) {
 		return Shown{}, ErrNotFound
 	}
 	p, unknown := d.cfg.Policies.Current(ctx)
-	return d.show(ctx, h, r, p, unknown)
+	s, err := d.show(ctx, h, r, p, unknown)
+	if err == nil && s.State != StateVoid && s.State != StateExpired {
+		s.Overruled = d.overrulingOf(ctx, s, p)
+	}
+	return s, err
 }
 
 // List returns all standing orders, newest first, and whether they are frozen.
@@ -96,6 +105,10 @@ func (d *Desk) List(ctx context.Context) ([]Shown, Freeze, error) {
 		}
 		all = append(all, s)
 	}
+	overruled := d.situationOf(all, p).Overrulings()
+	for i := range all {
+		all[i].Overruled = overruled[all[i].Nonce]
+	}
 	return all, freezeOf(r), nil
 }
 
@@ -108,8 +121,9 @@ func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, 
 	doc := h.Order.Unverified()
 	s := Shown{
 		Nonce: doc.Nonce, State: StateActive, Order: doc, Digest: h.Order.Digest(), Envelope: h.Order.Raw(),
-		Signers: h.Made.Signers, AddedAt: h.Made.At, AddedBy: h.Made.SubmittedBy, Used: len(h.Uses),
+		Signers: h.Made.Signers, AddedAt: h.Made.At, AddedBy: h.Made.SubmittedBy, Used: len(h.Uses), recorded: h.recorded(),
 	}
+	s.VoidedAt = s.recorded.VoidedAt
 	s.RenewedBy, _ = renewals.renewedBy()
 	if len(h.Uses) > 0 {
 		s.LastUsed = h.Uses[len(h.Uses)-1].At

@@ -49,8 +49,12 @@ type StandingOrder struct {
 	ExpiresAt   time.Time       `json:"expires_at,omitzero"`
 	AddedAt     time.Time       `json:"added_at,omitzero"`
 	AddedBy     string          `json:"added_by,omitempty" doc:"The caller that added the standing order."`
+	VoidedAt    time.Time       `json:"voided_at,omitzero"`
 
-	Envelope       []byte `json:"envelope,omitempty" doc:"The signed document with its signatures, in base64. Omitted in lists."`
+	Overruled       string `json:"overruled,omitempty" doc:"Says which of its removals other standing orders decide. An order with undo does so even after its end."`
+	CoversNoRemoval bool   `json:"covers_no_removal,omitzero" doc:"Other standing orders decide about all guests that this one names."`
+
+	Envelope       []byte `json:"envelope,omitempty" doc:"The signed document with its signatures, in base64. Lists only have it with envelopes=true."`
 	DocumentSHA256 string `json:"document_sha256,omitempty"`
 }
 
@@ -183,6 +187,8 @@ func standingView(s *standing.Shown) StandingOrder {
 	v.ExpiresAt = o.ExpiresAt
 	v.AddedAt = s.AddedAt.UTC()
 	v.AddedBy = s.AddedBy
+	v.VoidedAt = s.VoidedAt.UTC()
+	v.Overruled, v.CoversNoRemoval = s.Overruled.Text, s.Overruled.Wholly
 	v.DocumentSHA256 = s.Digest.String()
 	if !s.LastUsed.IsZero() {
 		v.LastUsed = s.LastUsed.UTC()
@@ -258,7 +264,8 @@ func (a *standingAPI) addStanding(ctx context.Context, in *standingEnvelopeInput
 type standingListInput struct {
 	route.Query
 
-	State string `query:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only standing orders in this state."`
+	State     string `query:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only standing orders in this state."`
+	Envelopes bool   `query:"envelopes" doc:"Include the signed documents."`
 }
 
 func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (*standingListOutput, error) {
@@ -269,6 +276,9 @@ func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (
 	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all))}}
 	for i := range all {
 		if v := standingView(&all[i]); in.State == "" || in.State == v.State {
+			if in.Envelopes {
+				v.Envelope = all[i].Envelope
+			}
 			out.Body.StandingOrders = append(out.Body.StandingOrders, v)
 		}
 	}

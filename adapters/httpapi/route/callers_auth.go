@@ -203,6 +203,19 @@ func (a *Authenticator) isOfRemoved(t *Token) bool {
 	return a.cfg.Removed != nil && a.cfg.Removed(cmp.Or(t.Owner, t.Name), t.Created)
 }
 
+// EndedTokens names the tokens whose people were removed.
+func (a *Authenticator) EndedTokens() (names []string) {
+	if a.cfg.ReadTokens != nil {
+		a.cfg.ReadTokens()
+	}
+	for _, t := range *a.tokens.Load() {
+		if a.isOfRemoved(&t) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
 func removedText(t *Token) string {
 	return fmt.Sprintf("the token of %s ended when %s was removed from the policy; revoke it with: writ token revoke %[1]s",
 		t.Name, cmp.Or(t.Owner, t.Name))

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
@@ -21,6 +22,12 @@ import (
 // certificate may be valid for another address than the service listens at.
 func Of(c *config.Config) Flags {
 	return Flags{URL: os.Getenv(config.URLVariable), tokenFile: os.Getenv(config.TokenFileVariable), local: c}
+}
+
+// KnowsService reports whether the environment, a login or a configuration names a service.
+func KnowsService() bool {
+	login, _ := readLogin() // a damaged login names none
+	return os.Getenv(config.URLVariable) != "" || login != nil || files.Stat(config.DefaultPath()) != nil
 }
 
 // Local returns a client of the service of a configuration, whatever the environment says. It needs

@@ -107,7 +107,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Ops:         ops.Config{Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner)},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
-		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now,
+		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now, Situation: standingDesk.Situation,
 		Leftovers: &leftover.Book{List: func(ctx context.Context) ([]leftover.Disk, error) {
 			if !l.hasResidue {
 				return nil, nil // this saves building the slowest view

@@ -81,14 +81,7 @@ func askService(ctx context.Context, service *apiclient.Client, path string) (*g
 			return file.Compile(summary.Serial)
 		}
 	}
-	var whole struct {
-		Serial uint64              `json:"serial"`
-		Policy gate.PolicyDocument `json:"policy"`
-	}
-	if err := service.Get(ctx, "/v1/policy/document", &whole); err != nil {
-		return nil, err
-	}
-	return gate.Compile(whole.Policy, whole.Serial)
+	return service.WholePolicy(ctx)
 }
 
 // InLedger returns the newest policy in an open ledger, or nil if it has none.

@@ -112,6 +112,15 @@ func (f policyFile) checkUndoIsSafe(doc gate.PolicyDocument) error {
 	return nil
 }
 
+// guestFacts reads what the policy's rules ask about a guest.
+func (s *Service) guestFacts(ctx context.Context, vmid int) (op.Facts, error) {
+	target, found, err := s.Host.FindGuest(ctx, vmid)
+	if err != nil || !found {
+		return op.Facts{}, err
+	}
+	return s.Host.Facts(ctx, target)
+}
+
 // policyEvery is how often an instance looks for a policy that another one has put in force.
 const policyEvery = 5 * time.Second
 

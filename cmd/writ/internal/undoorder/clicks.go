@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -54,6 +55,14 @@ func Logins(orders []ClickOrder) string {
 	}
 	slices.Sort(logins)
 	return strings.Join(slices.Compact(logins), " and ")
+}
+
+// Nonces returns the nonces of some orders.
+func Nonces(orders []ClickOrder) (all []op.Nonce) {
+	for i := range orders {
+		all = append(all, orders[i].Nonce)
+	}
+	return all
 }
 
 // Void voids orders, which strands the guests that wait under them.

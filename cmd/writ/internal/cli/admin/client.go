@@ -317,7 +317,7 @@ func (a *app) listRevivedOrders(ctx context.Context, c *config.Config, isRemoved
 		return false
 	}
 	for _, g := range file.Clients {
-		if isRemoved(g) && a.listOrdersOf(ctx, service, g.Credential, "", title) {
+		if isRemoved(g) && a.listOrdersOf(ctx, service, g.Credential, title) {
 			found = true
 		}
 	}

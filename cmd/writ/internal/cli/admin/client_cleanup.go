@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
@@ -132,7 +133,7 @@ func (a *app) agreeToCleanup(
 	p.effect.Print(a.Err)
 	fmt.Fprintln(a.Err)
 	order.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
-	a.listOrdersOf(ctx, service, terms.Client, "", otherOrders)
+	orderchange.Plan{Sign: &p.signing.Order, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
 	fmt.Fprintln(a.Err)
 	if change.Changed() {
 		if err := change.AgreeToDraft(ctx, a.Console, !f.yes); err != nil {

@@ -45,9 +45,9 @@ reloads it within a second.`,
 func newPolicyCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy",
-		Short: "Work with policy files",
+		Short: "Check policy files, and show who can destroy what",
 	}
-	cmd.AddCommand(&cobra.Command{
+	cmd.AddCommand(newPolicyShowCmd(a), &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check a policy file and show who may do what",
 		Long:  "Checks a policy file, and shows who may do what. The default is the file that the configuration names.",

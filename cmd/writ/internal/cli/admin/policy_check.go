@@ -30,6 +30,8 @@ type policySummary struct {
 	Warnings []string        `json:"warnings"`
 	People   []personSummary `json:"people"`
 	Roles    []roleSummary   `json:"roles"`
+	// Powers are what the policy alone allows, as in policy show.
+	Powers []gate.Statement `json:"powers,omitempty"`
 	// Benign are the rules for operations without a signature.
 	Benign []gate.BenignRule `json:"benign"`
 	// WithoutApproval are the rules for calls that pass the gateway.
@@ -114,6 +116,7 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 	default:
 		s.OK = true
 		s.Warnings = append(append(s.Warnings, policy.Warnings()...), policy.Shortages(a.Now())...)
+		s.Powers = gate.PowersOf(gate.Situation{Policy: policy, Now: a.Now()}).Statements(a.Now())
 		s.AtOnce = policy.UndoGaps()
 		s.fill(a.Now(), policy.Document())
 		if c, err := config.Load(config.DefaultPath(), os.Environ()); err == nil && os.SameFile(files.Stat(path), files.Stat(c.Policy.Path)) {
@@ -218,49 +221,11 @@ func (s policySummary) text(w io.Writer, err error) {
 	for _, r := range s.Roles {
 		fmt.Fprintf(w, "\nROLE %s: %d of %s (%s)%s, %s of at most %s\n", r.Name, r.Quorum, console.Count(len(r.Holders), "person", "people"),
 			strings.Join(r.Holders, ", "), r.demands(), r.signs(), inWords(r.MaxLifetime))
-		if r.Resolve {
-			fmt.Fprint(w, "  - settles ops that the evidence does not decide, on every target\n")
-		}
-		if r.Unfreeze {
-			fmt.Fprint(w, "  - ends a freeze of all standing orders\n")
-		}
-		for _, rule := range r.Allow {
-			fmt.Fprintf(w, "  - %s\n", ruleWords(rule))
-			if rule.StandingUndo {
-				fmt.Fprintf(w, "    and programs without approval, through the recycle bin, under standing orders of at most %s\n",
-					inWords(r.MaxStandingLifetime))
-			}
-			if rule.Standing {
-				fmt.Fprintf(w, "    and programs without approval, under standing orders of at most %s\n",
-					inWords(r.MaxStandingLifetime))
-			}
-			if rule.Undo != "" {
-				fmt.Fprintf(w, "    guests spend %s in the recycle bin before they are destroyed\n", inWords(rule.Undo))
-			}
-			if rule.Backup != gate.BackupNone {
-				fmt.Fprintf(w, "    and wait there for a backup (%s)\n", rule.Backup)
-			}
-			if rule.ProtectBackup {
-				fmt.Fprintln(w, "    which is protected before the destroy")
-			}
-		}
+		s.powersText(w, "", func(p gate.Statement) bool { return p.Role == r.Name })
 	}
-	for i, b := range s.Benign {
-		if i == 0 {
-			fmt.Fprint(w, "\nWITHOUT A SIGNATURE\n")
-		}
-		fmt.Fprintf(w, "  - %s: %s\n",
-			strings.Join(b.Callers, ", "), ruleWords(gate.Rule{Classes: b.Classes, On: b.On, Only: b.Only}))
-	}
-	for i, r := range s.WithoutApproval {
-		if i == 0 {
-			fmt.Fprint(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n")
-		}
-		fmt.Fprintf(w, "  - %s\n", ruleWords(gate.Rule{Classes: r.Classes, On: r.On, Only: r.Only}))
-		if r.IsForShells() {
-			fmt.Fprint(w, "    Root in a node's shell can destroy anything, also writ's own guests.\n")
-		}
-	}
+	s.powersText(w, "\nWITHOUT A SIGNATURE\n", func(p gate.Statement) bool { return p.Role == "" && len(p.Who) > 0 })
+	s.powersText(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n",
+		func(p gate.Statement) bool { return p.Role == "" && len(p.Who) == 0 })
 	s.atOnceText(w)
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s\n", warning)
@@ -272,7 +237,18 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 		fmt.Fprintf(w, "  - %s\n", f.What)
 	}
+	fmt.Fprint(w, "\nFor the standing orders in force, see writ policy show. For rights on the host itself, see writ doctor --bypass.\n")
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
+}
+
+// powersText lists some powers below a title, if there are any.
+func (s policySummary) powersText(w io.Writer, title string, belongs func(gate.Statement) bool) {
+	for _, p := range s.Powers {
+		if belongs(p) {
+			fmt.Fprintf(w, "%s  - %s\n", title, p.Sentence)
+			title = ""
+		}
+	}
 }
 
 // inWords spells out a duration of a valid policy.

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
@@ -120,6 +121,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 func newStandingVoidCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var reason string
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "void ID|FILE --reason TEXT", Short: "Void a standing order",
 		Long: "No operation starts under it any more; running ones continue. Its guests in the recycle bin are\n" +
@@ -127,7 +129,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			"yet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
 		Args: console.OneArg("the standing order's id, or its file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
+			if reason == "" && !dryRun {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
 			c, err := f.Open()
@@ -138,25 +140,30 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			plan := orderchange.Plan{Void: []op.Nonce{n}}
+			if dryRun {
+				effect, err := plan.Effect(cmd.Context(), c, a.Now())
+				if err != nil {
+					return err
+				}
+				return a.Show(effect, effect.Print)
+			}
+			plan.Show(cmd.Context(), a.Err, c, a.Now())
 			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
 					standingText(w, s)
-					a.listOrdersOf(cmd.Context(), c, s.Client, n, "These standing orders of the client stay in force. "+
-						"They don't take over the guests of a voided order with undo:")
 					warnOfOtherOrders(cmd.Context(), console.SafeWriter{W: a.Err}, c, s)
 				})
 		},
 	}
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show how the client's powers would change")
 	return cmd
 }
 
-// otherOrders introduces a client's orders to the signers of a new one.
-const otherOrders = "The client also has these standing orders. For each guest, the newest one with undo decides:"
-
-// listOrdersOf names a client's standing orders that haven't ended, except one, below a title. It reports whether it found any.
-func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, except op.Nonce, title string) bool {
+// listOrdersOf names a client's standing orders that haven't ended below a title. It reports whether it found any.
+func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client string, title string) bool {
 	w := console.SafeWriter{W: a.Err}
 	var list requests.StandingList
 	if err := c.Get(ctx, "/v1/standing", &list); err != nil {
@@ -165,7 +172,7 @@ func (a *app) listOrdersOf(ctx context.Context, c *apiclient.Client, client stri
 	}
 	others := slices.DeleteFunc(list.StandingOrders, func(s requests.StandingOrder) bool {
 		state := standing.State(s.State)
-		return s.Client != client || s.Nonce == string(except) || state == standing.StateVoid || state == standing.StateExpired
+		return s.Client != client || state == standing.StateVoid || state == standing.StateExpired
 	})
 	if len(others) > 0 {
 		fmt.Fprintf(w, "\n%s\n", title)
@@ -251,6 +258,9 @@ func submitFile[T any](
 		if err != nil {
 			return err
 		}
+		if file.Standing != nil { // it may have been signed without the service, or long ago
+			orderchange.Plan{Sign: new(file.Standing.Unverified())}.Show(cmd.Context(), a.Err, c, a.Now())
+		}
 		return changeStanding(cmd.Context(), a, c, path, map[string][]byte{"envelope": file.Raw}, text)
 	}
 }
@@ -269,6 +279,9 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 	fmt.Fprintf(w, "standing order %s: %s\n", op.Nonce(s.Nonce).Short(), s.State)
 	if s.Why != "" {
 		fmt.Fprintf(w, "  why       %s\n", s.Why)
+	}
+	if s.Overruled != "" {
+		fmt.Fprintf(w, "  but       it %s\n", s.Overruled)
 	}
 	if s.Client == "" {
 		return
@@ -306,9 +319,17 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tUNDO\tREASON")
 	for _, s := range list.StandingOrders {
+		if s.CoversNoRemoval {
+			s.State += ", overruled"
+		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
 			console.Time(s.ExpiresAt), cmp.Or(s.Undo, "none"), console.OneLine(s.Reason))
 	}
 	_ = t.Flush()
+	for _, s := range list.StandingOrders {
+		if s.Overruled != "" {
+			fmt.Fprintf(w, "\nStanding order %.8s %s.\n", s.Nonce, s.Overruled)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
@@ -43,7 +44,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 				return err
 			}
 			order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
-			a.listOrdersOf(cmd.Context(), c, old.Client, old.Nonce, otherOrders)
+			orderchange.Plan{Sign: &signing.Order}.Show(cmd.Context(), a.Err, c, a.Now())
 			if err := a.Agree(cmd.Context(), yes, "\nRenew it?"); err != nil {
 				return err
 			}

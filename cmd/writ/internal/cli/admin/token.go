@@ -59,6 +59,8 @@ type tokenView struct {
 	Created time.Time     `json:"created"`
 	Expires *time.Time    `json:"expires,omitempty"`
 	Expired bool          `json:"expired,omitempty"`
+	// Ended means that its person was removed from the policy.
+	Ended bool `json:"ended,omitempty"`
 	// Browsers counts the links of the last month. Each may have signed a browser in.
 	Browsers int    `json:"browsers,omitzero"`
 	Token    string `json:"token,omitempty"`
@@ -222,6 +224,8 @@ func scopesText(scopes []route.Scope) string {
 
 func untilText(v tokenView) string {
 	switch {
+	case v.Ended:
+		return "no more: " + cmp.Or(v.Owner, v.Name) + " was removed from the policy"
 	case v.Expires == nil:
 		return "until it is revoked"
 	case v.Expired:
@@ -234,7 +238,7 @@ func newTokenLsCmd(a *app) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List the tokens", Args: console.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := config.LoadWithTokensFile(f.config)
 			if err != nil {
 				return err
@@ -243,9 +247,10 @@ func newTokenLsCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			views := make([]tokenView, len(file.Tokens))
+			views, ended := make([]tokenView, len(file.Tokens)), endedTokens(cmd.Context(), c, file.Tokens, a.Now())
 			for i, t := range file.Tokens {
 				views[i] = viewToken(t, a.Now())
+				views[i].Ended = slices.Contains(ended, t.Name)
 			}
 			return a.Show(map[string]any{"tokens": views}, func(w io.Writer) { tokensText(w, views, len(c.Tokens)) })
 		},

@@ -48,7 +48,7 @@ func recordedFacts(t *testing.T, command string, flags ...string) string {
 
 func askService(t *testing.T, w *servicetest.World, more ...string) (s snapshot) {
 	t.Helper()
-	lists := []string{"ops", "ops --all", "requests", "requests --all", "bin", "applied", "recovery ls", "standing ls", "people"}
+	lists := []string{"ops", "ops --all", "requests", "requests --all", "bin", "applied", "recovery ls", "standing ls", "people", "policy show"}
 	w.Until("a quiet ledger", func() bool {
 		s.position, _ = w.Service.Store.Newest(t.Context())
 		for view, filter := range map[string]eventstore.Filter{

@@ -3,6 +3,7 @@ package people
 import (
 	"context"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
 )
 
@@ -15,6 +16,9 @@ func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew 
 	orders, err := undoorder.ForClicks(ctx, e.service)
 	if err != nil || len(orders) == 0 {
 		return nil, err
+	}
+	if voids || (given == "" && e.CanAsk()) {
+		orderchange.Plan{Void: undoorder.Nonces(orders)}.Show(ctx, e.Err, e.service, e.Now())
 	}
 	if given == "" {
 		e.Say("A standing order destroys the guests that %s removes. It doesn't count\n"+

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
@@ -30,6 +31,8 @@ type clickPlan struct {
 	order signedop.StandingOrder
 	voids []undoorder.ClickOrder
 	note  string // about an order that stays as it is, although the recycle bin changes
+	// powers says how signing or voiding changes the powers. It is empty without a running service.
+	powers string
 }
 
 func (p clickPlan) changes() bool { return p.terms != nil || len(p.voids) > 0 }
@@ -143,6 +146,20 @@ func (g *guide) program() string {
 	return "writ"
 }
 
+func (g *guide) previewClicks(ctx context.Context) {
+	p, now := &g.clicks, g.Now()
+	plan := orderchange.Plan{Void: undoorder.Nonces(p.voids), Policy: new(g.policy.Document())}
+	if p.terms != nil {
+		plan.Sign = new(p.order.Renewal("", now, now.Add(undoorder.Lifetime)))
+		plan.Sign.Audience = "" // a restore may have changed it
+	}
+	var shown strings.Builder
+	if service := g.policy.Service(); service != nil && p.changes() {
+		plan.Show(ctx, &shown, service, now)
+	}
+	p.powers = shown.String()
+}
+
 func (g *guide) showClicks() {
 	if p := g.clicks; p.terms != nil {
 		s := p.order.Renewal(p.order.Nonce, g.Now(), g.Now().Add(undoorder.Lifetime))
@@ -154,6 +171,7 @@ func (g *guide) showClicks() {
 	} else if p.note != "" {
 		g.Say("\n%s", p.note)
 	}
+	fmt.Fprint(g.Err, g.clicks.powers)
 }
 
 // applyClicks signs or voids the order, once its policy is in force.
@@ -193,6 +211,9 @@ func (g *guide) signClicks(ctx context.Context) (undoorder.Result, error) {
 	signing, err := undoorder.Prepare(ctx, service, g.clicks.order, key, g.Now(), undoorder.Lifetime)
 	if err != nil {
 		return undoorder.Result{}, err
+	}
+	if g.clicks.powers == "" && !g.fresh { // the service has only just started
+		orderchange.Plan{Sign: &signing.Order}.Show(ctx, g.Err, service, g.Now())
 	}
 	if g.newKey != nil { // its passphrase was just typed twice
 		if signing.Unlocked, err = g.newKey.signer(); err != nil {

@@ -246,6 +246,7 @@ func (g *guide) makePlan(ctx context.Context) (p plan, changes bool, err error) 
 	// Without systemd, setup leaves it to the user to load a draft.
 	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
 	p.effect = g.policy.Effect(ctx, g.Now())
+	g.previewClicks(ctx)
 	awaitsReload := g.reloads && !g.policy.HasDraft() && len(p.effect.Changes) > 0
 	return p, needsRestart || g.policy.Changed() || awaitsReload || len(p.steps) > 0 || g.clicks.changes(), nil
 }

@@ -80,7 +80,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	}
 	fmt.Fprintf(a.Err, "\n%s\n\n", cosignTitle(file))
 	file.Describe(a.Err, a.Now())
-	a.showReleased(ctx, file, "")
+	a.showEffect(ctx, file, "")
 	fmt.Fprintln(a.Err)
 	if f.PAE != "" {
 		pae, err := signedop.PAEOf(file.Raw)

@@ -137,7 +137,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	}
 	fmt.Fprintf(a.Err, "\nRead this before you sign it. It %s:\n\n", file.Verb())
 	file.Describe(console.SafeWriter{W: a.Err}, a.Now())
-	a.showReleased(ctx, file, f.host.Config)
+	a.showEffect(ctx, file, f.host.Config)
 	fmt.Fprintln(a.Err)
 	signed, err := a.signFile(ctx, f, raw)
 	if err != nil {

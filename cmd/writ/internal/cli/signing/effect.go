@@ -8,22 +8,44 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
 )
 
-// binTimeout limits the wait for the service, because people may sign offline.
-const binTimeout = 10 * time.Second
+// serviceTimeout limits the wait for the service, because people may sign offline.
+const serviceTimeout = 10 * time.Second
 
-// showReleased names the guests that a file releases, if it ends a freeze. configFile may be empty.
-func (a *app) showReleased(ctx context.Context, file *order.File, configFile string) {
-	if file.Unfreeze == nil {
-		return
+// showEffect asks the service what a standing order or the end of a freeze would change. configFile may be empty.
+func (a *app) showEffect(ctx context.Context, file *order.File, configFile string) {
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	defer cancel()
+	switch {
+	case file.Unfreeze != nil:
+		a.showReleased(ctx, file, configFile)
+	case file.Standing == nil:
+	case configFile == "" && !apiclient.KnowsService():
+		orderchange.WarnOfUnknown(a.Err, fmt.Errorf("this machine knows no service: run writ login, or set $%s", config.URLVariable))
+	default:
+		terms := file.Standing.Unverified()
+		if service, err := serviceOf(ctx, configFile, terms.Audience); err != nil {
+			orderchange.WarnOfUnknown(a.Err, err)
+		} else {
+			orderchange.Plan{Sign: &terms}.Show(ctx, a.Err, service, a.Now())
+		}
 	}
+}
+
+// showReleased names the guests that the end of a freeze releases.
+func (a *app) showReleased(ctx context.Context, file *order.File, configFile string) {
 	w := console.SafeWriter{W: a.Err}
-	list, err := readBin(ctx, configFile, file.Unfreeze.Unverified().Audience)
+	var list requests.RecycledList
+	service, err := serviceOf(ctx, configFile, file.Unfreeze.Unverified().Audience)
+	if err == nil {
+		list, err = service.Bin(ctx)
+	}
 	if err != nil {
 		fmt.Fprintf(w, "\n  Warning: the guests that this releases can't be listed: %v\n  Check writ bin before you sign.\n", err)
 		return
@@ -48,23 +70,21 @@ func (a *app) showReleased(ctx context.Context, file *order.File, configFile str
 	}
 }
 
-// readBin lists the recycle bin of the service that has an audience.
-func readBin(ctx context.Context, configFile, audience string) (none requests.RecycledList, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, binTimeout)
-	defer cancel()
+// serviceOf returns the service that has an audience.
+func serviceOf(ctx context.Context, configFile, audience string) (*apiclient.Client, error) {
 	var conf *config.Config // nil: the user's usual service
 	if configFile != "" {
 		conf, _ = config.Load(configFile, os.Environ()) // the audience shows whether the usual service is meant
 	}
 	service, err := apiclient.Of(conf).Open()
 	if err != nil {
-		return none, err
+		return nil, err
 	}
 	switch session, err := service.Session(ctx); {
 	case err != nil:
-		return none, err
+		return nil, err
 	case session.Audience != audience:
-		return none, fmt.Errorf("the service at %s has another audience: set $%s", service.Base, config.URLVariable)
+		return nil, fmt.Errorf("the service at %s has another audience: set $%s", service.Base, config.URLVariable)
 	}
-	return service.Bin(ctx)
+	return service, nil
 }
