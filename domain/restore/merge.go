@@ -12,7 +12,7 @@ import (
 )
 
 // Merged returns the lost policy with the changes that people have made in the copy since, as they can while it is halted. If the
-// result would be invalid, or weaker than either, it returns the lost policy alone, and describes the dropped changes.
+// result would be invalid, or weaker than the lost policy, it returns that policy alone. It describes the changes that it drops.
 func (p *LostPolicy) Merged() (_ gate.PolicyDocument, dropped []string) {
 	first := slices.IndexFunc(p.Known, func(l gate.Loaded) bool { return l.At.After(p.At) })
 	if first < 1 {
@@ -21,16 +21,21 @@ func (p *LostPolicy) Merged() (_ gate.PolicyDocument, dropped []string) {
 	base, later := p.Known[first-1].Policy, p.Known[len(p.Known)-1].Policy
 	var merged gate.PolicyDocument
 	data, _ := json.Marshal(merge(asJSON(base), asJSON(p.Policy), asJSON(later))) // all values were just decoded
-	if op.Unmarshal(data, &merged) == nil && !merged.IsWeakerThan(p.Policy) && !merged.IsWeakerThan(later) {
-		if _, invalid := gate.Compile(merged, 1); invalid == nil {
-			return merged, nil
-		}
+	err := op.Unmarshal(data, &merged)
+	if err == nil {
+		_, err = gate.Compile(merged, 1)
+	}
+	if err != nil || merged.IsWeakerThan(p.Policy) {
+		merged = p.Policy
+	} else if !merged.IsWeakerThan(later) {
+		return merged, nil
 	}
 	base.People = later.People // RetiredLater covers them
 	if later.MayBeStricterThan(base) {
-		dropped = gate.Diff(base, later)
+		kept := gate.Diff(base, merged)
+		dropped = slices.DeleteFunc(gate.Diff(base, later), func(change string) bool { return slices.Contains(kept, change) })
 	}
-	return p.Policy, dropped
+	return merged, dropped
 }
 
 func asJSON(doc gate.PolicyDocument) (value any) {

@@ -39,6 +39,7 @@ func TestMergedKeepsTheVetoesOfBothCopies(t *testing.T) {
 		"the same change":    {valid(2, "14d", all), valid(2, "14d", all), valid(2, "14d", all), false},
 		"a lower quorum":     {valid(3, "7d", all), valid(2, "7d", all), valid(3, "7d", all), true},
 		"one rule, two ways": {valid(2, "14d", all), valid(1, "30d", all), valid(2, "30d", all), false},
+		"a laxer lost rule":  {valid(1, "1d", "al ben"), valid(2, "7d", all), valid(2, "1d", "al ben"), false},
 		"too few holders":    {valid(1, "7d", "al"), valid(2, "7d", all), valid(1, "7d", "al"), true},
 	} {
 		lost := restore.LostPolicy{
