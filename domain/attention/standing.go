@@ -60,6 +60,8 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 		return Entry{
 			Kind: Tool, Notify: IfLasting, Text: what + " has ended for good, because writ was restored from an older copy", Remedy: replace,
 		}, true
+	case l.HasHappened() && l.StillAllows != "":
+		return Entry{Kind: Tool, Notify: IfLasting, Text: what + " has ended in part: " + l.Explanation(), Remedy: replace}, true
 	case l.HasHappened():
 		return Entry{
 			Kind: Tool, Notify: IfLasting, Text: what + " has ended, because the policy rejects it: " + l.Why,

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/internal/region"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -18,22 +19,30 @@ type Lapse struct {
 	Why string
 	// Restored means that the order is from before a restore or rollback of the ledger, so no policy can accept it.
 	Restored bool
+	// StillAllows names the classes that go on working, because the gate decides about each class alone.
+	StillAllows string
 }
 
 // LapseOf returns when and why the policy rejects a standing order; nil if it never will. It ignores the order's own expiry,
 // because its guests can wait in the recycle bin beyond that.
 func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop.StandingOrder]) *Lapse {
 	order := u.Unverified()
-	terms := termsOfStandingOrder(order, order.Classes...)
 	_, outcomes := u.Verify(p.trustedKeys())
-	if a := p.accept(now, order.NotBefore, site, terms, outcomes); !a.Accepted() {
-		return &Lapse{Why: a.Detail, Restored: order.Audience != site.Audience()}
-	}
+	var rejected, works []string
 	for _, c := range order.Classes {
-		if len(p.rulesFor(order, c)) == 0 {
-			return &Lapse{Why: fmt.Sprintf("on: no rule of role %s allows %s on any of the order's targets", order.Role, c)}
+		switch a := p.accept(now, order.NotBefore, site, termsOfStandingOrder(order, c), outcomes); {
+		case !a.Accepted():
+			rejected = append(rejected, a.Detail)
+		case len(p.rulesFor(order, c)) == 0:
+			rejected = append(rejected, fmt.Sprintf("on: no rule of role %s allows %s on any of the order's targets", order.Role, c))
+		default:
+			works = append(works, string(c))
 		}
 	}
+	if len(rejected) > 0 {
+		return &Lapse{Why: rejected[0], Restored: order.Audience != site.Audience(), StillAllows: strings.Join(works, " and ")}
+	}
+	terms := termsOfStandingOrder(order, order.Classes...)
 	var ends []time.Time
 	for _, o := range outcomes {
 		ends = append(ends, p.keys[o.KeyID].notAfter, p.keys[o.KeyID].revokedAt)
@@ -47,14 +56,22 @@ func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop
 	return nil
 }
 
+// Explanation returns Why, and says if the order has only ended in part.
+func (l *Lapse) Explanation() string {
+	if l.StillAllows == "" {
+		return l.Why
+	}
+	return "it still allows " + l.StillAllows + ", but not its other classes: " + l.Why
+}
+
 // HasHappened reports whether the policy rejects the order already. l may be nil.
 func (l *Lapse) HasHappened() bool { return l != nil && l.At.IsZero() }
 
 // rulesFor returns the rules that may grant a class to an order that the policy accepts.
 func (p *Policy) rulesFor(order signedop.StandingOrder, c op.Class) []scope {
-	targets, _ := scopeOf(order) // a malformed order is never recorded
+	named := (&RecordedOrder{Terms: order}).targets(region.Set{}).region(c)
 	return slices.DeleteFunc(slices.Clone(p.roles[order.Role].rules), func(s scope) bool {
-		return !s.admits(under(order)) || !slices.Contains(s.classes, c) || !s.mayOverlap(targets)
+		return !s.admits(under(order)) || !slices.Contains(s.classes, c) || region.And(named, targets{scope: s}.region(c)).IsEmpty()
 	})
 }
 
@@ -78,12 +95,12 @@ func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unp
 		gains = append(gains, strings.TrimSuffix(s.Sentence, "."))
 	}
 	switch what := strings.Join(gains, "; "); {
-	case what != "" && was.HasHappened():
+	case what != "" && was.HasHappened() && was.StillAllows == "":
 		return &StandingChange{What: "it had ended, and now " + what}
 	case what != "":
 		return &StandingChange{What: what}
-	case is.HasHappened() && !was.HasHappened():
-		return &StandingChange{Ends: true, What: is.Why}
+	case is.HasHappened() && (!was.HasHappened() || was.StillAllows != is.StillAllows):
+		return &StandingChange{Ends: true, What: is.Explanation()}
 	}
 	return nil
 }

@@ -42,6 +42,17 @@ func TestPolicyChangeSaysWhatAStandingOrderGains(t *testing.T) {
 	}
 }
 
+func TestOrderThatLosesOneClassSaysWhatItStillAllows(t *testing.T) {
+	u := dueRemoval()
+	u.standing.Classes = []op.Class{op.GuestDestroy, op.GuestStop}
+	before := must(gate.Compile(u.policy, serial))
+	u.policy.Roles["operator"].Allow[0].Classes = []op.Class{op.GuestDestroy}
+	got := gate.ChangeOfStandingOrder(now, before, must(gate.Compile(u.policy, serial)), u.record().Order)
+	if got == nil || !strings.Contains(got.What, "it still allows guest-destroy") {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestRemovingARuleIsWeakerIfALaxerOneTakesOver(t *testing.T) {
 	for vmids, want := range map[string]bool{"150-299": true, "200-299": false} {
 		was, is := guardedRole(), guardedRole()

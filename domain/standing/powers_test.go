@@ -280,6 +280,10 @@ func (in *installation) tryAsClient(t *testing.T, own *standing.OwnGuest) string
 	} else if err != nil {
 		t.Fatalf("seed %d: %v", in.seed, err)
 	}
+	if listed := sure(in.desk.Get(t.Context(), in.submitted.StandingOrder)); listed.State != standing.StateActive ||
+		(p.class == op.GuestDestroy && listed.Overruled.Wholly) {
+		t.Errorf("seed %d: the desk uses an order that is listed as %s: %s%s", in.seed, listed.State, listed.Why, listed.Overruled.Text)
+	}
 	in.note(true, fmt.Sprint("a call of the client, own: ", own != nil), after)
 	return fmt.Sprint(in.submitted.StandingOrder, int64(after.undo/time.Second), after.backup.Backup)
 }

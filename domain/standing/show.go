@@ -28,7 +28,7 @@ const (
 type Shown struct {
 	Nonce op.Nonce
 	State State
-	Why   string // the reason for a state other than active
+	Why   string // the reason for a state other than active, or why the policy rejects some classes of an active order
 
 	Order    signedop.StandingOrder
 	Digest   op.Digest
@@ -152,6 +152,12 @@ func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, 
 	}
 	if unknown == nil && s.State != StateVoid && s.State != StateExpired {
 		s.Lapse = p.LapseOf(now, d.cfg.Identity.Site, h.Order)
+	}
+	if l := s.Lapse; l.HasHappened() && s.State != StateFrozen {
+		s.State, s.Why = StateRefused, l.Explanation()
+		if l.StillAllows != "" && !now.Before(doc.NotBefore) {
+			s.State = StateActive
+		}
 	}
 	return s, nil
 }

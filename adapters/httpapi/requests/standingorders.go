@@ -32,7 +32,7 @@ type StandingDesk interface {
 type StandingOrder struct {
 	Nonce  string `json:"nonce" doc:"The nonce of the standing order. Each operation under it has its own."`
 	State  string `json:"state" enum:"active,frozen,later,refused,expired,void" doc:"The program can only order operations while the state is active. refused: the current policy doesn't accept the standing order; see why."`
-	Why    string `json:"why,omitempty" doc:"Why no operation can run under the standing order."`
+	Why    string `json:"why,omitempty" doc:"Why no operation can run under the standing order. If it is active: why the policy rejects some of its classes."`
 	Client string `json:"client,omitempty" doc:"The program. This and the following members are omitted if the standing order was voided before it was added."`
 
 	Classes     []string        `json:"classes,omitempty" nullable:"false"`

@@ -328,6 +328,9 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	}
 	_ = t.Flush()
 	for _, s := range list.StandingOrders {
+		if standing.State(s.State) == standing.StateActive && s.Why != "" {
+			fmt.Fprintf(w, "\nStanding order %.8s has ended in part: %s.\n", s.Nonce, s.Why)
+		}
 		if s.Overruled != "" {
 			fmt.Fprintf(w, "\nStanding order %.8s %s.\n", s.Nonce, s.Overruled)
 		}
