@@ -354,9 +354,11 @@ func (x *planner) notSeen(all, unread []string) {
 // NotSeen names the guests that couldn't be read, and may use the target's volumes. The lists are as in op.Observed.
 func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
 	var gaps []op.PlanGap
-	if off := slices.DeleteFunc(slices.Clone(all), func(text string) bool { return slices.Contains(unread, text) }); len(off) > 0 {
-		why := "not seen, as their nodes are off: " + strings.Join(off, "; ")
-		gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: api.ClipTo(why, api.MaxReason)})
+	for _, guests := range all {
+		if !slices.Contains(unread, guests) {
+			why := api.ClipTo(host.GapOffline+guests, api.MaxReason)
+			gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: why})
+		}
 	}
 	why := "the host refuses to show the configuration, and a guest that uses one would lose it. " +
 		"writ doctor says which right is missing"
@@ -365,7 +367,7 @@ func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
 			"the service reads it if writ doctor finds no right missing"
 	}
 	for _, guests := range unread {
-		gaps = append(gaps, op.PlanGap{What: "whether its disks are used by " + guests, Why: why})
+		gaps = append(gaps, op.PlanGap{What: host.GapRefused + guests, Why: why})
 	}
 	return gaps
 }

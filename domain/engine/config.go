@@ -38,6 +38,9 @@ type Config struct {
 	StandingOrders StandingOrders
 	// Waits reports whether an op has a request in which it waits for its day. Nil: there are no requests.
 	Waits func(ctx context.Context, n op.Nonce) (bool, error)
+	// DelayedPlan returns the plan of an op's request, and whether that was made for a later time. If it is nil, the approvers of
+	// a wait count as having seen no plan.
+	DelayedPlan func(ctx context.Context, n op.Nonce) (op.Plan, bool, error)
 	// ReadOwner reads the guest with a VMID, to which a volume belongs. It is required with Waits.
 	ReadOwner func(ctx context.Context, vmid int) (op.Observed, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that

@@ -51,6 +51,13 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
 		return err
 	}
+	if e.cfg.DelayedPlan != nil && doc.StandingOrder == "" {
+		plan, delayed, err := e.cfg.DelayedPlan(ctx, doc.Nonce)
+		if err != nil {
+			return err
+		}
+		r.Delayed, r.Shown = delayed, host.UnreadIn(plan)
+	}
 	if doc.Target.Guest == nil {
 		if own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
 			return err

@@ -23,20 +23,6 @@ func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) op.Obstacles {
 	return slices.Concat(kept, unmet(in, doc.Expect, seen), disksLost(doc.Expect, seen), needsPeople(doc, seen))
 }
 
-// needsPeople reports guests that can't be read and may use the target's disks. People can accept that, but a standing order
-// can't.
-func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
-	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
-		return nil
-	}
-	field := op.FieldUsers
-	if doc.SetAside != "" {
-		field = "unread" // which only holds a guest in the recycle bin; a new user of its disks strands it
-	}
-	return op.Obstacles{op.Obstaclef(field,
-		"%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
-}
-
 // keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to
 // remove its protection first. If another request has put the guest there again, its wait starts over.
 func keptInBin(doc signedop.Document, seen op.Observed) op.Obstacles {

@@ -118,8 +118,8 @@ func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
 		NotSeen: []string{"lxc/471 on node pve1"},
 	}
 	signed, standing := signedop.Document{}, signedop.Document{StandingOrder: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e"}
-	if why := host.Unmet(in, standing, seen); len(why) > 0 {
-		t.Errorf("standing order, node off: got %q, want nothing", why)
+	if why := host.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0].Text, "start the node") {
+		t.Errorf("standing order, node off: got %q, want the ways out", why)
 	}
 	seen.Unread = seen.NotSeen
 	if why := host.Unmet(in, signed, seen); len(why) > 0 {
@@ -127,5 +127,24 @@ func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
 	}
 	if why := host.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0].Text, "lxc/471") {
 		t.Errorf("standing order: got %q, want it to name the container", why)
+	}
+}
+
+func TestApprovalOnlyCoversUnreadGuestsInItsPlan(t *testing.T) {
+	shown := host.UnreadIn(op.Plan{Unknown: []op.PlanGap{
+		{Why: "not seen, as their nodes are off: lxc/301, qemu/302 on node b; qemu/401 and 3 more on node c"},
+		{What: "whether its disks are used by lxc/501 on node a"},
+	}})
+	for unread, held := range map[string]bool{
+		"lxc/301, qemu/302 on node b": false, "qemu/302 on node b": false, "lxc/501 on node a": false, "qemu/401 and 3 more on node c": false,
+		"lxc/301, qemu/303 on node b": true, "lxc/3010 on node b": true, "qemu/401 and 4 more on node c": true,
+	} {
+		seen := op.Observed{NotSeen: []string{unread}}
+		if why := host.UnshownUnread(signedop.Document{}, seen, shown); (len(why) > 0) != held {
+			t.Errorf("%s: got %q, want held %t", unread, why, held)
+		}
+		if why := host.UnshownUnread(signedop.Document{AtOnce: true}, seen, nil); len(why) > 0 {
+			t.Errorf("%s, at once: got %q, want nothing", unread, why)
+		}
 	}
 }

@@ -98,7 +98,8 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) {
 			return hosttest.Pending(ctx, w.memory)
 		}, Lease: lease, RecoverEvery: w.recoverEvery, StandingOrders: orders,
-		Waits: request.WaitsIn(s.store), ReadOwner: keeper.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
+		DelayedPlan: request.DelayedPlansIn(s.store),
+		Waits:       request.WaitsIn(s.store), ReadOwner: keeper.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {

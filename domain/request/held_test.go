@@ -306,3 +306,20 @@ func TestStorageDisabledAfterTheReleaseHoldsTheGuest(t *testing.T) {
 		w.wantState(bin.StateGone, "")
 	})
 }
+
+func TestNodeThatFailsAfterTheReleaseHoldsTheGuest(t *testing.T) {
+	inWeekWorld(t, func(_ *testing.T, w *world) {
+		w.recycle()
+		w.host.OnLook = func() {
+			if w.guest().State == bin.StateDestroying {
+				w.host.Change(105, func(g *op.Observed) { g.NotSeen = []string{"qemu/300 on node pve2"} })
+			}
+		}
+		w.passHours(51)
+		w.wantState(bin.StateDue, "start the node, move its guests")
+		w.host.OnLook = nil
+		w.host.Change(105, func(g *op.Observed) { g.NotSeen = nil })
+		w.passHours(3)
+		w.wantState(bin.StateGone, "")
+	})
+}

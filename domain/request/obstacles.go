@@ -43,7 +43,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	defer done()
 	found := d.findObstacles(look, r.Document, r.Plan)
 	if r.Wait == nil {
-		found = found.Without(op.FieldAddress, op.FieldLeftover) // the bare host would do the same
+		found = found.Without(op.FieldAddress, op.FieldLeftover, host.FieldUnread) // the bare host would do the same
 	}
 	if r.After != "" {
 		found = found.Without(op.FieldStatus)
@@ -125,6 +125,7 @@ func (d *Desk) observeFor(
 	}
 	return seen, slices.Concat(
 		host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen), host.UnagreedLeftovers(doc, seen, plan.Leaves),
+		host.UnshownUnread(doc, seen, host.UnreadIn(plan)),
 	), nil
 }
 

@@ -57,6 +57,17 @@ func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) 
 	}
 }
 
+// DelayedPlansIn returns engine.Config.DelayedPlan for the requests in a ledger.
+func DelayedPlansIn(from journal.Ledger) func(context.Context, op.Nonce) (op.Plan, bool, error) {
+	return func(ctx context.Context, n op.Nonce) (op.Plan, bool, error) {
+		h, err := Load(ctx, from, n)
+		if err != nil || h.State == "" {
+			return op.Plan{}, false, err
+		}
+		return h.Made.Plan, h.inBin() || h.waits(), nil
+	}
+}
+
 // An obsolete says why a request can never run, and under which name its nonce is voided.
 type obsolete struct{ by, why string }
 

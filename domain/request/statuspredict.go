@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // predict adds what a waiting order needs, and whether and when it runs if no one acts.
@@ -25,6 +26,10 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	switch {
 	case !approved:
 		s.WaitsFor = NeedApproval
+		if !h.hasWait() && host.HasOfflineGuests(h.Made.Plan) {
+			s.Why += ". Guests on a node that was off may use its disks: approve it anyway, or repeat it after you have started " +
+				"the node or moved its guests"
+		}
 	case h.Order.Class.About().SubmittedByCaller:
 		s.WaitsFor = NeedCall
 	case in.AwaitsShutdown || (g.State == bin.StateEntering && g.Order.Running):

@@ -181,6 +181,10 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	if err := needsPeople(seen); err != nil {
 		return err
 	}
+	if len(seen.NotSeen) > 0 { // a removal with undo doesn't get here: its guest enters the recycle bin, and is held on its day
+		return fmt.Errorf("%w: guests on a node that is off may use its disks. "+
+			"Approve this, or repeat the call after you have started that node or moved its guests", ErrNotCovered)
+	}
 	w.Seen = seen
 	if seen.Node != "" {
 		w.Intent.Target.Node = seen.Node

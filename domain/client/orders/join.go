@@ -91,7 +91,7 @@ func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m
 			p.offer(before)
 			continue
 		}
-		if before.isWithPeople(now) {
+		if before.isWithPeople(now) && !before.unread {
 			p.refusal = op.Because(before.refusal(w.by))
 			p.askedAt = cmp.Or(p.askedAt, o.At)
 		}

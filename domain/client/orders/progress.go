@@ -60,6 +60,7 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
 	if p.task.Phase == Waiting && s.StandingOrder == "" {
+		p.task.unread = in.Request.Made != nil && host.HasOfflineGuests(in.Request.Made.Plan)
 		if err := d.addWaits(ctx, &p.task); err != nil {
 			return p, err
 		}

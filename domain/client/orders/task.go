@@ -50,6 +50,8 @@ type Task struct {
 	recycled bool
 	// recycledAt is when the order put its guest there; zero if it hasn't.
 	recycledAt time.Time
+	// unread: it waits for people, and no standing order could decide about it because a node was off.
+	unread bool
 	// untried: it has reached neither people nor a standing order.
 	untried bool
 	// namesOthers: see NamesOthers.

@@ -176,16 +176,18 @@ type (
 	}
 	// GuestRecordRead has Err set if the op must not run now, or that isn't known.
 	GuestRecordRead struct {
-		Record *op.SetAside     // that the document names, if there is one
-		Wait   *bin.Guest       // nil unless the op has waited, or marks or unmarks a guest
-		Disks  []bin.ListedDisk // as recorded for that wait
-		Keeps  []bin.Keep       // that bar the op if they are about its guest
-		Holds  []bin.Guest      // waits that stop the op unless their guests are gone
-		Others []OtherWait
-		Kept   string      // for a wipe: any guest that was kept after its order
-		Held   *bin.Guest  // for a wipe: any guest whose wait stops it
-		Owner  op.Observed // of a volume; only read if there is a wait or a keep
-		Err    error
+		Record  *op.SetAside     // that the document names, if there is one
+		Wait    *bin.Guest       // nil unless the op has waited, or marks or unmarks a guest
+		Disks   []bin.ListedDisk // as recorded for that wait
+		Keeps   []bin.Keep       // that bar the op if they are about its guest
+		Holds   []bin.Guest      // waits that stop the op unless their guests are gone
+		Others  []OtherWait
+		Delayed bool        // its request was made for a later time
+		Shown   []string    // the unread guests that its approvers were shown
+		Kept    string      // for a wipe: any guest that was kept after its order
+		Held    *bin.Guest  // for a wipe: any guest whose wait stops it
+		Owner   op.Observed // of a volume; only read if there is a wait or a keep
+		Err     error
 	}
 	// NewWaitsRead has the name of such a guest or volume, if there is one.
 	NewWaitsRead struct {

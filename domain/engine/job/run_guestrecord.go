@@ -58,6 +58,9 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 		seen.Protection = false
 	}
 	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
+	if r, postDated := j.run.guestRecord, !j.document().SignedAt.IsZero(); r.Delayed || r.Wait != nil || postDated {
+		why = append(why, host.UnshownUnread(j.document(), seen, r.Shown)...)
+	}
 	if j.run.guestRecord.Kept != "" {
 		why = append(why, op.Obstaclef("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
 			"if you still want this, run writ keep for it, and order this again", j.run.guestRecord.Kept))

@@ -133,8 +133,8 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 		return j.enter(phaseLookPolicy, ReadPolicy{})
 	}
 	if why := j.unmet(in.Seen); len(why) > 0 {
-		// A storage that is away or disabled can come back, so the keeper holds the guest and tries again.
-		isFinal := func(o op.Obstacle) bool { return o.Field != op.FieldLeftover }
+		// A storage or a node can come back, so the keeper holds the guest and tries again.
+		isFinal := func(o op.Obstacle) bool { return o.Field != op.FieldLeftover && o.Field != host.FieldUnread }
 		if !slices.ContainsFunc(j.unmet(asIfOnline(in.Seen)), isFinal) {
 			return j.interrupted(now, why.String())
 		}

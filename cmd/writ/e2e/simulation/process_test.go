@@ -148,6 +148,7 @@ func (s *sim) rise(i *instance) {
 		cfg.Lease = s.lease
 	}
 	if s.requests != nil {
+		cfg.DelayedPlan = request.DelayedPlansIn(st)
 		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), keeper.OwnerOn(carried), carried.Started
 		p.standingOrders = standing.NewBook(st, p)
 		cfg.StandingOrders = p.standingOrders

@@ -86,6 +86,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Launched:          client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteLaunch,
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
+		DelayedPlan:       request.DelayedPlansIn(store),
 		ReadOwner:         keeper.OwnerOn(s.Host),
 		Started:           s.Host.Started,
 		FindBackup:        s.Host.FindBackup,

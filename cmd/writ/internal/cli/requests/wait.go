@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -115,7 +116,11 @@ func planWarnings(r *requests.OpRequest) []string {
 	if r.Plan == nil {
 		return nil
 	}
-	return append(r.Plan.Op().AddressWarnings(), pruneWarnings(r)...)
+	warnings := append(r.Plan.Op().AddressWarnings(), pruneWarnings(r)...)
+	for _, guests := range host.UnreadIn(r.Plan.Op()) {
+		warnings = append(warnings, guests+" couldn't be read, and may use its disks. An approval accepts that")
+	}
+	return warnings
 }
 
 // pruneWarnings says which backup jobs prune the guest's backups while it waits, and how to stop that.

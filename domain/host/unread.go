@@ -1,0 +1,80 @@
+package host
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A guest that writ can't read may use the volumes that an op takes. People can accept that risk, but a standing order can't. After
+// a wait, people have only accepted it for the guests that their plan named.
+
+// FieldUnread marks the obstacle of such guests. It only holds a waiting guest, whereas op.FieldUsers strands it.
+const FieldUnread = "unread"
+
+// A plan records those guests only in these phrases, so they are part of its format. Entries of op.Observed.NotSeen follow them.
+const (
+	// GapOffline begins the Why of a gap for guests whose node is off.
+	GapOffline = "not seen, as their nodes are off: "
+	// GapRefused begins the What of a gap for guests that the host refuses to show.
+	GapRefused = "whether its disks are used by "
+)
+
+// UnreadIn returns the entries of op.Observed.NotSeen that a plan shows.
+func UnreadIn(plan op.Plan) (shown []string) {
+	for _, gap := range plan.Unknown {
+		if entries, ok := strings.CutPrefix(gap.Why, GapOffline); ok {
+			shown = append(shown, strings.Split(entries, "; ")...)
+		} else if entry, ok := strings.CutPrefix(gap.What, GapRefused); ok {
+			shown = append(shown, entry)
+		}
+	}
+	return shown
+}
+
+// HasOfflineGuests reports whether a plan names guests whose node was off.
+func HasOfflineGuests(plan op.Plan) bool {
+	return slices.ContainsFunc(plan.Unknown, func(gap op.PlanGap) bool { return strings.HasPrefix(gap.Why, GapOffline) })
+}
+
+// guestsIn splits entries such as "lxc/101, qemu/102 on node pve2". A long entry ends in a guest "and 3 more", which stays one item.
+func guestsIn(entries ...string) (guests []string) {
+	for _, entry := range entries {
+		names, _, _ := strings.Cut(entry, " on node ")
+		guests = append(guests, strings.Split(names, ", ")...)
+	}
+	return guests
+}
+
+// UnshownUnread returns an obstacle if people's op has waited, and a guest that they weren't shown can't be read. [Unmet] covers
+// standing orders.
+func UnshownUnread(doc signedop.Document, seen op.Observed, shown []string) op.Obstacles {
+	known := guestsIn(shown...)
+	isNew := func(guest string) bool { return !slices.Contains(known, guest) }
+	if doc.StandingOrder != "" || doc.AtOnce || !slices.ContainsFunc(guestsIn(seen.NotSeen...), isNew) {
+		return nil
+	}
+	return unreadObstacle(FieldUnread, seen)
+}
+
+// needsPeople returns an obstacle if an op under a standing order depends on a guest that can't be read.
+func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
+	switch {
+	case doc.StandingOrder == "" || len(seen.NotSeen) == 0:
+		return nil
+	case doc.SetAside != "":
+		return unreadObstacle(FieldUnread, seen)
+	}
+	return unreadObstacle(op.FieldUsers, seen)
+}
+
+func unreadObstacle(field string, seen op.Observed) op.Obstacles {
+	remedy := "start the node, move its guests"
+	if len(seen.Unread) > 0 {
+		remedy = "run writ doctor"
+	}
+	return op.Obstacles{op.Obstaclef(field,
+		"%s can't be read, and may use its disks; %s, or request this again and approve it", list(seen.NotSeen), remedy)}
+}
