@@ -49,7 +49,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	var service *access.ServiceUser
 	if c.ServiceUser != "" {
 		service = access.NewServiceUser(cluster, c.ServiceUser, c.ServicePassword, c.AttemptRole, c.AttemptLease)
-		cluster.UserReader = service
+		cluster.UserReader, cluster.ServiceUser = service, c.ServiceUser
 	}
 	if c.ForSigner {
 		cluster.Signer = new(inventory.Signer)

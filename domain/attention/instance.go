@@ -69,7 +69,7 @@ func OfInstance(i Instance) []Entry {
 func OfMissingTrace(cause error) Entry {
 	e := Entry{
 		Kind: Background, Subject: "trace", Notify: IfLasting,
-		Text:   "A keep, void, freeze or policy change is in force, but has no trace on Proxmox VE yet",
+		Text:   "A keep, void, freeze, standing order or policy is in force, but has no trace on Proxmox VE yet",
 		Remedy: "writ keeps trying. Until it succeeds, don't restore or roll back writ's machine, because that would undo the decision",
 	}
 	if cause != nil {

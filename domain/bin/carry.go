@@ -56,6 +56,9 @@ func (g *Guest) carryKeep(e *KeepCarried) error {
 			return errors.New("it names no keep of the guest")
 		}
 		keep = g.Keeps[i] // with its revision, so the orders since then stay valid
+		if keep.awaitsIdentity() {
+			g.Keeps = slices.Delete(slices.Clone(g.Keeps), i, i+1)
+		}
 	}
 	keep.Identity, keep.Gone = e.Identity, false
 	g.addKeep(keep)
@@ -86,6 +89,28 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 	return &KeepCarried{Guest: op.Guest{Type: seen.Type, VMID: seen.VMID}, Identity: next, Keep: new(keep.Revision)}
 }
 
+// awaitsIdentity reports whether a restore has repeated the keep of a guest that it couldn't read.
+func (k Keep) awaitsIdentity() bool { return k.By == ByRestore && k.Identity.Type == "" }
+
+// ShowsKeep reports whether people have removed the protection of a guest in the recycle bin, which a restored stream may not know.
+func (g Guest) ShowsKeep(seen op.Observed) bool {
+	return !seen.Protection && (seen.InBin != "" || (g.Removed() && !g.isGone(seen)))
+}
+
+// KeepAfterRestore returns the event for a guest that a restore couldn't read; nil if it needs none.
+func (g Guest) KeepAfterRestore(seen op.Observed) *KeepCarried {
+	e := &KeepCarried{Guest: op.Guest{Type: seen.Type, VMID: seen.VMID}, Identity: IdentityOf(seen)}
+	switch i := slices.IndexFunc(g.Keeps, Keep.awaitsIdentity); {
+	case !seen.Found || seen.Identity().Blank():
+		return nil
+	case i >= 0:
+		e.Keep = new(g.Keeps[i].Revision)
+	case g.State.Active() || !g.ShowsKeep(seen) || Covering(g.Keeps, e.Identity) != nil: // the keeper watches an active guest
+		return nil
+	}
+	return e
+}
+
 // CarryKeep appends the event that decide returns, if any. The event can only block orders, so a standby may append it too.
 func CarryKeep(
 	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, stream string, decide func(Guest) *KeepCarried,
@@ -107,7 +132,8 @@ const RestoreStream = "restores"
 // TypeMarksFound is the type of MarksFound.
 const TypeMarksFound = "MarksFound"
 
-// MarksFound lists the guests that have the marks of the recycle bin, although a restored ledger lacks their removal.
+// MarksFound lists the guests that have the marks of the recycle bin, although a restored ledger lacks their removal. It also
+// lists those that couldn't be read. The newest event has the guests that the service has yet to check.
 type MarksFound struct {
 	Guests []op.Target `json:"guests"`
 	At     time.Time   `json:"at"`

@@ -117,7 +117,7 @@ var rows = []Row{
 	row(bin.TypeMarksRemoved, bin.StreamPrefix, marksRemoved, collect(notice.Operation)),
 	row(bin.TypeKeepCarried, bin.StreamPrefix, (*bin.KeepCarried).Text, collect(notice.Operation)),
 	row(bin.TypeMarksFound, bin.RestoreStream, func(e *bin.MarksFound) string {
-		return fmt.Sprintf("guests with the marks of the recycle bin that the restored ledger lacks: %d", len(e.Guests))
+		return fmt.Sprintf("guests that may be in the recycle bin, and that the restored ledger has yet to check: %d", len(e.Guests))
 	}),
 	row(bin.TypeDetachBegan, bin.StreamPrefix, func(e *bin.DetachBegan) string {
 		return fmt.Sprintf("its protection is lifted for a moment, so that %s can detach %s", e.By, strings.Join(e.Volumes, ", "))

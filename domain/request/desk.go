@@ -53,7 +53,9 @@ type Config struct {
 	Host     Host
 	// Detacher is optional: see keeper.Config.
 	Detacher host.Detacher
-	Requests Lister
+	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
+	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
+	Requests  Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).

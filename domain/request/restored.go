@@ -16,10 +16,11 @@ import (
 
 // A restored ledger lacks the guests that were removed after its backup. The desk adopts each one with a request of its own, and
 // voids that request once the guest is on record. The guest is then stranded, so people can keep it or request it again.
+// Guests on a node that is off are checked when it is back. That is no failure, because some nodes are always off.
 
 const (
 	adoptedReason = "it was removed after the backup from which writ was restored"
-	// adoptPause is the pause after a failure. Each try can read every guest of the cluster.
+	// adoptPause is the pause while guests remain. Each try can read every guest of the cluster.
 	adoptPause = time.Minute
 )
 
@@ -52,9 +53,10 @@ func (d *Desk) SettleRestore(ctx context.Context) error {
 		return err
 	}
 	d.strandRestored(ctx, epoch)
-	p.failure = d.adoptMarked(ctx, epoch)
+	finished, failure := d.adoptMarked(ctx, epoch)
+	p.failure = failure
 	if ctx.Err() == nil {
-		p.done, p.retryAt = p.failure == nil, d.cfg.Clock.Now().Add(adoptPause)
+		p.done, p.retryAt = finished && failure == nil, d.cfg.Clock.Now().Add(adoptPause)
 	}
 	return p.failure
 }
@@ -68,33 +70,81 @@ func (d *Desk) strandRestored(ctx context.Context, epoch uint64) {
 	}
 }
 
-func (d *Desk) adoptMarked(ctx context.Context, epoch uint64) error {
-	rec, recorded, err := journal.NewAppender(d.cfg.Store, bin.RestoreStream).Head(ctx)
+// adoptMarked checks the guests that the restore has listed, and records which of them remain.
+func (d *Desk) adoptMarked(ctx context.Context, epoch uint64) (finished bool, _ error) {
+	restores := journal.NewAppender(d.cfg.Store, bin.RestoreStream)
+	rec, recorded, err := restores.Head(ctx)
 	if err != nil || !recorded {
-		return err
+		return true, err
 	}
 	found, err := op.DecodeAs(rec.Type, rec.Data, new(bin.MarksFound))
+	if err != nil || len(found.Guests) == 0 {
+		return true, err
+	}
+	isOff, err := d.findOffline(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	var errs []error
+	rest := bin.MarksFound{At: d.cfg.Clock.Now().UTC()}
 	for _, target := range found.Guests {
-		if err := d.adopt(ctx, epoch, target, found.At); err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", target, err))
+		if isOff(target.Owner()) {
+			rest.Guests = append(rest.Guests, target)
+		} else if err := d.adopt(ctx, epoch, target, found.At); err != nil {
+			rest.Guests, errs = append(rest.Guests, target), append(errs, fmt.Errorf("%s: %w", target, err))
 		}
 	}
-	return errors.Join(errs...)
+	if len(rest.Guests) < len(found.Guests) { // after a crash before this, the next leader checks them all again
+		_, err = restores.Append(ctx, bin.RestoreStream, bin.TypeMarksFound, func(uint64) ([]byte, error) { return op.Marshal(rest) })
+	}
+	return len(rest.Guests) == 0, errors.Join(append(errs, err)...)
+}
+
+// findOffline returns a function that reports whether a guest's node is off.
+func (d *Desk) findOffline(ctx context.Context) (func(vmid int) bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
+	defer cancel()
+	offline, err := d.cfg.Host.OfflineNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := d.cfg.Host.GuestStates(ctx)
+	return func(vmid int) bool { return slices.Contains(offline, listed[vmid].Node) }, err
+}
+
+// compareAgain reads a guest, and brings its stream up to date.
+func (d *Desk) compareAgain(ctx context.Context, epoch uint64, target op.Target) (g bin.Guest, _ op.Observed, _ error) {
+	read, stream := d.cfg.ReadMarks, bin.StreamOf(target)
+	if read == nil {
+		read = d.cfg.Host.ReadGuest
+	}
+	brief, cancel := context.WithTimeout(ctx, shortHostTimeout)
+	defer cancel()
+	seen, err := read(brief, target)
+	if err != nil {
+		return g, seen, err
+	}
+	if g, err = d.keeper.Load(ctx, stream); err == nil && g.State.Active() {
+		err = d.keeper.Refresh(ctx, epoch, stream) // its wait may be that of an earlier guest
+	}
+	if err != nil {
+		return g, seen, err
+	}
+	err = bin.CarryKeep(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, stream, func(now bin.Guest) *bin.KeepCarried {
+		g = now
+		return now.KeepAfterRestore(seen)
+	})
+	return g, seen, err
 }
 
 func (d *Desk) adopt(ctx context.Context, epoch uint64, target op.Target, foundAt time.Time) error {
-	g, err := d.keeper.Load(ctx, bin.StreamOf(target))
+	g, seen, err := d.compareAgain(ctx, epoch, target)
 	if err != nil || g.State.Active() || g.OrderedAt.After(foundAt) {
 		return err
 	}
-	seen, err := d.keeper.ReadGuestBriefly(ctx, target)
 	inUse := !seen.Protection || (seen.Status == "running" && seen.Lock != "backup")
-	if err != nil || seen.InBin == "" || inUse {
-		return err
+	if seen.InBin == "" || inUse {
+		return nil
 	}
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: target.Guest}}
 	if seen.HAManaged {

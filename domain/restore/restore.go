@@ -1,17 +1,24 @@
-// Package restore compares an older copy of the ledger with the host, and records again the keeps, freezes and stricter policies
-// that the copy lacks.
+// Package restore makes people's decisions survive an older copy of the ledger.
+//
+//   - [Traces] leaves a trace on the host for each keep, freeze and policy, and for each order that is added or voided.
+//   - [Unwitnessed] finds the traces that a copy lacks. The service then halts.
+//   - [Compare] works out what the copy has lost, and [Comparison.Record] records that again.
+//   - The request desk then adopts the guests that the copy doesn't know, and checks those that couldn't be read.
 package restore
 
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/internal/trace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
@@ -34,7 +41,9 @@ type Comparison struct {
 	KeptSince    []Guest
 	UnknownMarks []Guest // they have entered the recycle bin since
 	Unread       []Guest
-	keptVolumes  map[string]bin.Identity // of their owners, by the volumes' streams
+	unchecked    []Guest                      // those of Unread that the host may show later
+	keeps        map[string][]bin.KeepCarried // to repeat, by stream
+	lostKeeps    int                          // how many traces of keeps the copy lacks
 
 	Frozen        bool
 	Policy        *LostPolicy // the newest; nil if none was lost
@@ -44,23 +53,22 @@ type Comparison struct {
 
 // Compare compares a copy with the host's guests, and with the credentials that the copy lacks.
 func Compare(ctx context.Context, ledger journal.Ledger, entries host.Entries, guests []Guest, lost []string) (Comparison, error) {
-	c := Comparison{Attempts: lost, keptVolumes: make(map[string]bin.Identity)}
-	kept := make(map[string]bool) // by stream
+	c := Comparison{Attempts: lost, keeps: make(map[string][]bin.KeepCarried)}
 	for _, credential := range lost {
-		switch trace, _ := leader.ParseTrace(credential); {
-		case !trace.Lasting: // an attempt, or a void
-		case trace.Key != "":
-			c.Retired = append(c.Retired, gate.RetiredKey{Tag: trace.Key, PersonLeft: trace.PersonLeft})
-		case trace.IsPolicy():
-			if err := c.addPolicy(ctx, ledger, entries, trace); err != nil {
+		switch t, _ := trace.Parse(credential); {
+		case !t.Lasting: // an attempt, or an order
+		case t.Key != "":
+			c.Retired = append(c.Retired, gate.RetiredKey{Tag: t.Key, PersonLeft: t.PersonLeft})
+		case t.IsPolicy():
+			if err := c.addPolicy(ctx, ledger, entries, t); err != nil {
 				return c, fmt.Errorf("read the policy that this copy lacks: %w", err)
 			}
-		case trace.Stream == standing.Register:
+		case t.IsFreeze():
 			c.Frozen = true
-		case bin.IsVolumeStream(trace.Stream):
-			c.keptVolumes[trace.Stream] = ownerOf(trace.Stream, guests)
-		default:
-			kept[trace.Stream] = true
+		case t.IsKeep():
+			if err := c.addKeep(ctx, ledger, entries, t, guests); err != nil {
+				return c, fmt.Errorf("read a keep that this copy lacks: %w", err)
+			}
 		}
 	}
 	for _, g := range guests {
@@ -68,7 +76,10 @@ func Compare(ctx context.Context, ledger journal.Ledger, entries host.Entries, g
 			g.Unread = err // no op runs on a guest whose record can't be read
 			c.Unread = append(c.Unread, g)
 		} else {
-			c.add(g, recorded, kept[recorded.Stream])
+			c.add(g, recorded)
+			if g.Unread != nil {
+				c.unchecked = append(c.unchecked, g)
+			}
 		}
 	}
 	return c, ctx.Err()
@@ -84,20 +95,49 @@ func ownerOf(stream string, guests []Guest) bin.Identity {
 	return bin.Identity{}
 }
 
-func (c *Comparison) add(g Guest, recorded bin.Guest, hasTrace bool) {
-	hasLine := g.Seen.InBin != ""
-	unprotected := g.Unread == nil && !g.Seen.Protection && (hasLine || recorded.Removed()) // removing the protection counts as a keep
-	kept := hasTrace || unprotected
-	if kept {
+// addKeep notes the trace of a lost keep. If the trace doesn't say which guest was kept, the keep covers the one that has the VMID now.
+func (c *Comparison) addKeep(ctx context.Context, ledger journal.Ledger, entries host.Entries, t trace.Trace, guests []Guest) error {
+	c.lostKeeps++
+	if bin.IsVolumeStream(t.Stream) {
+		c.keeps[t.Stream] = []bin.KeepCarried{{Identity: ownerOf(t.Stream, guests)}}
+		return nil
+	}
+	if _, err := bin.Load(ctx, ledger, t.Stream); err != nil {
+		return ctx.Err() // no op runs on a guest whose record can't be read
+	}
+	vmid, _ := strconv.Atoi(strings.TrimPrefix(t.Stream, bin.StreamPrefix))
+	kept, known, err := t.AttachedKeep(ctx, ledger, entries)
+	if known {
+		for _, id := range kept {
+			c.keep(op.Guest{Type: id.Type, VMID: vmid}, id)
+		}
+	} else if i := slices.IndexFunc(guests, func(g Guest) bool { return g.VMID == vmid }); i >= 0 {
+		c.keep(guests[i].Guest, bin.IdentityOf(guests[i].Seen))
+	}
+	return err
+}
+
+func (c *Comparison) keep(g op.Guest, id bin.Identity) {
+	stream := bin.GuestStream(g.VMID)
+	c.keeps[stream] = append(c.keeps[stream], bin.KeepCarried{Guest: g, Identity: id})
+}
+
+func (c *Comparison) add(g Guest, recorded bin.Guest) {
+	id := bin.IdentityOf(g.Seen)
+	unprotected := g.Unread == nil && recorded.ShowsKeep(g.Seen)
+	if unprotected {
+		c.keep(g.Guest, id)
+	}
+	if slices.ContainsFunc(c.keeps[recorded.Stream], func(k bin.KeepCarried) bool { return bin.Keep{Identity: k.Identity}.Covers(id) }) {
 		c.KeptSince = append(c.KeptSince, g)
 	}
 	switch {
 	case g.Unread != nil:
 		c.Unread = append(c.Unread, g)
 	case unprotected:
-	case hasLine && !(recorded.InBin() && strings.HasPrefix(string(recorded.Order.SetAside), g.Seen.InBin)):
+	case g.Seen.InBin != "" && !(recorded.InBin() && strings.HasPrefix(string(recorded.Order.SetAside), g.Seen.InBin)):
 		c.UnknownMarks = append(c.UnknownMarks, g)
-	case recorded.State.Active() && recorded.State != bin.StateLeaving:
+	case recorded.Holds(g.Seen):
 		c.Stranded = append(c.Stranded, g)
 	}
 }
@@ -107,7 +147,11 @@ func (c Comparison) Warnings() (all []string) {
 	if c.Frozen {
 		all = append(all, "people froze the standing orders after this copy was made, so they stay frozen until writ unfreeze")
 	}
-	if len(c.keptVolumes) > 0 {
+	if c.lostKeeps >= trace.MaxKeeps {
+		all = append(all, fmt.Sprintf("the host only remembers the last %d keeps, and this copy lacks them all. Earlier keeps since this "+
+			"copy was made may be lost, so protect those guests before you sign a standing order", trace.MaxKeeps))
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(c.keeps)), bin.IsVolumeStream) {
 		all = append(all, "people kept volumes after this copy was made, and they stay kept")
 	}
 	if len(c.Retired) > 0 {
@@ -127,20 +171,14 @@ func (c Comparison) Warnings() (all []string) {
 	return all
 }
 
-// Record repeats the keeps and the freeze in the copy, and notes the guests that the recycle bin must adopt. Call it before the
+// Record repeats the keeps and the freeze in the copy, and notes the guests that the recycle bin must check. Call it before the
 // copy is accepted: after a crash, the host's traces then still count as lost, and the next try records everything again.
 func (c Comparison) Record(ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity) error {
-	for _, g := range c.KeptSince {
-		if err := bin.CarryKeep(ctx, store, clock, who, bin.GuestStream(g.VMID), func(bin.Guest) *bin.KeepCarried {
-			return &bin.KeepCarried{Guest: g.Guest, Identity: bin.IdentityOf(g.Seen)}
-		}); err != nil {
-			return fmt.Errorf("record the keep of guest %d: %w", g.VMID, err)
-		}
-	}
-	for stream, owner := range c.keptVolumes {
-		keep := func(bin.Guest) *bin.KeepCarried { return &bin.KeepCarried{Identity: owner} }
-		if err := bin.CarryKeep(ctx, store, clock, who, stream, keep); err != nil {
-			return fmt.Errorf("record the keep of a volume in stream %s: %w", stream, err)
+	for _, stream := range slices.Sorted(maps.Keys(c.keeps)) {
+		for _, keep := range c.keeps[stream] {
+			if err := bin.CarryKeep(ctx, store, clock, who, stream, func(bin.Guest) *bin.KeepCarried { return &keep }); err != nil {
+				return fmt.Errorf("record the keep in stream %s: %w", stream, err)
+			}
 		}
 	}
 	if c.Frozen {
@@ -149,11 +187,12 @@ func (c Comparison) Record(ctx context.Context, store eventstore.Store, clock jo
 			return err
 		}
 	}
-	if len(c.UnknownMarks) == 0 {
+	toCheck := slices.Concat(c.UnknownMarks, c.unchecked)
+	if len(toCheck) == 0 {
 		return nil
 	}
 	found := bin.MarksFound{At: clock.Now().UTC()}
-	for _, g := range c.UnknownMarks {
+	for _, g := range toCheck {
 		found.Guests = append(found.Guests, op.Target{Node: g.Node, Guest: &g.Guest})
 	}
 	_, err := journal.NewAppender(store, bin.RestoreStream).Append(ctx, bin.RestoreStream, bin.TypeMarksFound,

@@ -6,27 +6,28 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/internal/standingname"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // Types of the events of a standing order's stream.
 const (
-	TypeMade   = "StandingMade"
+	TypeMade   = standingname.TypeMade
 	TypeUsed   = "StandingUsed"
-	TypeVoided = "StandingVoided"
+	TypeVoided = standingname.TypeVoided
 )
 
 // Types of the events of the register.
 const (
 	TypeListed   = "StandingListed"
-	TypeFrozen   = "StandingFrozen"
-	TypeUnfrozen = "StandingUnfrozen"
+	TypeFrozen   = standingname.TypeFrozen
+	TypeUnfrozen = standingname.TypeUnfrozen
 )
 
 const (
 	// Register is the stream that lists all standing orders, and holds their freezes.
-	Register = "standing"
+	Register = standingname.RegisterStream
 	// StreamPrefix and an order's nonce make the name of its stream.
 	StreamPrefix = op.StandingPrefix
 )

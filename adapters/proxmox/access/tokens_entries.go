@@ -8,14 +8,19 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 const (
-	entryComment     = "writ: an order was taken back; this reveals older copies of the ledger"
-	attachmentPrefix = entryComment + "; for a restore "
+	entryComment   = "writ needs this to detect a rollback. Do not delete it"
+	attachmentMark = "; for a restore "
+	// policyComment stays as it was released, because older versions only find a policy's attachment after these words.
+	policyComment = "writ: an order was taken back; this reveals older copies of the ledger"
 	// maxAttachment keeps the request line below the 8 KiB that proxies allow. The host doesn't limit a token's comment.
 	maxAttachment = 5 << 10
 )
+
+var _ host.Attachments = (*ServiceUser)(nil)
 
 // Entries implements host.Entries.
 func (s *ServiceUser) Entries(ctx context.Context) ([]string, error) {
@@ -36,7 +41,10 @@ func (s *ServiceUser) Enter(ctx context.Context, name string) error {
 func (s *ServiceUser) EnterWith(ctx context.Context, name string, data []byte) error {
 	comment := entryComment
 	if len(data) > 0 && len(data) <= maxAttachment {
-		comment = attachmentPrefix + base64.RawURLEncoding.EncodeToString(data)
+		if strings.HasPrefix(name, "k-policy-") {
+			comment = policyComment
+		}
+		comment += attachmentMark + base64.RawURLEncoding.EncodeToString(data)
 	}
 	at, by, err := s.nodeForWrite(ctx, s.User+"!"+name)
 	if err == nil {
@@ -52,7 +60,7 @@ func (s *ServiceUser) EnterWith(ctx context.Context, name string, data []byte) e
 func (s *ServiceUser) Attachment(ctx context.Context, credential string) (data []byte, _ error) {
 	_, list, err := s.tokensLike(ctx, func(name string) bool { return s.User+"!"+name == credential })
 	for _, t := range list {
-		if encoded, ok := strings.CutPrefix(t.Comment, attachmentPrefix); ok {
+		if _, encoded, ok := strings.Cut(t.Comment, attachmentMark); ok {
 			data, _ = base64.RawURLEncoding.DecodeString(encoded) // the caller checks that it is intact
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // ledger is older than one that has acted, and nothing may be launched. Call this before the first launch and
 // regularly, as another copy may start later.
 //
-// The result includes Entries, which leader.Unwitnessed compares with the ledger.
+// The result includes Entries, which restore.Unwitnessed compares with the ledger.
 //
 // An error means that the host couldn't be asked, and proves nothing. The service user must belong to this ledger
 // only.

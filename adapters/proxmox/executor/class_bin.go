@@ -108,7 +108,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 	switch {
 	case query.Has("description"):
 		line := notes.Remember(query.Get("description"), config.Seen.Config.Autostart, config.Seen.WritID)
-		query.Set("description", inventory.AddLine(notes.Rest, line))
+		query.Set("description", h.AddBinLine(notes.Rest, line))
 	case notes.Rest != now && !notes.Stuck(), len(query) == 1: // the host refuses a write without options
 		query.Set("description", strings.TrimRight(notes.Rest, "\n")) // an empty text removes the notes
 	}

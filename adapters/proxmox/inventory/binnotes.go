@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -19,6 +20,7 @@ const (
 	keptStart = "Kept by writ ("
 	idMark    = " writ-id:"
 	startedAt = " It started at boot."
+	markedBy  = " Marked by "
 	idDigits  = 8
 )
 
@@ -44,6 +46,7 @@ func KeptLine(id string) string { return fmt.Sprintf("%s%.*s).", keptStart, idDi
 type GuestNotes struct {
 	Rest      string
 	InBin     string // the beginning of set_aside; empty if the guest isn't in the recycle bin
+	By        string // the service user who wrote that line; empty for older versions
 	Kept      string // the id of the KeptLine
 	Autostart bool   // the guest started with its node before it was put there
 }
@@ -55,6 +58,8 @@ func ReadNotes(notes string) GuestNotes {
 	for line := range strings.SplitSeq(notes, "\n") {
 		if rest, ok := strings.CutPrefix(line, binStart); ok {
 			n.InBin, _, _ = strings.Cut(rest, ")")
+			_, by, _ := strings.Cut(rest, markedBy)
+			n.By, _, _ = strings.Cut(by, ". ")
 			n.Autostart = n.Autostart || strings.Contains(rest, startedAt)
 		} else if rest, ok := strings.CutPrefix(line, keptStart); ok {
 			n.Kept, _, _ = strings.Cut(rest, ")")
@@ -82,6 +87,31 @@ func (n GuestNotes) Remember(line string, autostart bool, writID string) string 
 		line += startedAt
 	}
 	return line
+}
+
+// AddBinLine is AddLine for a BinLine. If there is room, it names the service user, so that a restore of another installation on
+// this cluster doesn't adopt the guest.
+func (cl *Cluster) AddBinLine(notes, line string) string {
+	named := AddLine(notes, strings.Replace(line, " To keep it:", markedBy+cl.ServiceUser+". To keep it:", 1))
+	if cl.ServiceUser == "" || !NotesFit(named) {
+		return AddLine(notes, line)
+	}
+	return named
+}
+
+// OwnMarks returns a guest as its configuration shows it, without InBin if another installation has marked it.
+func (cl *Cluster) OwnMarks(c GuestConfig) op.Observed {
+	if by := ReadNotes(c.Option("description")).By; by != "" && by != cl.ServiceUser {
+		c.Seen.InBin = ""
+	}
+	return c.Seen
+}
+
+// ReadOwnMarks is ReadGuest, without InBin if another installation has marked the guest.
+func (cl *Cluster) ReadOwnMarks(ctx context.Context, target op.Target) (op.Observed, error) {
+	seen, config, err := cl.ReadGuestConfig(ctx, target)
+	seen.InBin = cl.OwnMarks(config).InBin
+	return seen, err
 }
 
 // AddLine returns a guest's notes with a line at their end.

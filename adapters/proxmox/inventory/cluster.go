@@ -24,6 +24,8 @@ type Cluster struct {
 
 	// UserReader is the service user, for reads that take more than audit rights; nil if there is none.
 	UserReader api.UserReader
+	// ServiceUser is that user's name. Each installation has its own.
+	ServiceUser string
 	// Signer is nil for a service.
 	Signer *Signer
 	// MovedBetween reports whether a recorded move proves that two storages, given by their locations, hold different files for a

@@ -369,7 +369,7 @@ var mistakes = []mistake{
 	{
 		is:   "freeze leaves no trace on the host",
 		cost: "a rollback of writ's machine ends a freeze",
-		in:   "leader.tracesOf", change: replacedName("typeFrozen", `"none"`),
+		in:   "trace.kindOf", change: replacedName("TypeFrozen", "TypeUnfrozen"),
 		test: "TestLawsHoldInKnownHistories",
 	},
 	{

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // A Ledger is an open event store.
@@ -206,7 +207,7 @@ func CreateEmbedded(dir, highWater string, id eventstore.LedgerID) error {
 func UnknownAttempts(ctx context.Context, store eventstore.Store, ask func(known func(string) bool) ([]string, error)) ([]string, error) {
 	strangers, err := ask(func(string) bool { return false })
 	if err == nil {
-		strangers, err = leader.Unwitnessed(ctx, store, strangers)
+		strangers, err = restore.Unwitnessed(ctx, store, strangers)
 	}
 	if err != nil || len(strangers) == 0 {
 		return nil, err

@@ -5,7 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -48,7 +50,7 @@ func CompareWithHost(
 	guests := make([]restore.Guest, len(all))
 	for i, p := range all {
 		read, err := host.ReadConfig(ctx, p.Node, p.Guest)
-		guests[i] = restore.Guest{Guest: p.Guest, Node: p.Node, Seen: read.Seen, Unread: err}
+		guests[i] = restore.Guest{Guest: p.Guest, Node: p.Node, Seen: host.OwnMarks(read), Unread: err}
 		if visit != nil {
 			visit(p.Guest, read)
 		}
@@ -84,5 +86,33 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 	}
 	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {
 		return leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)
+	})
+}
+
+// RevokeTokensOfRemoved revokes the tokens that an older copy has brought back for people who were removed since. The policy file
+// must already have the vetoes that the copy lacks.
+func RevokeTokensOfRemoved(ctx context.Context, l *Ledger, c *config.Config, since restore.Comparison, now time.Time) error {
+	if c.TokensFile == "" || !slices.ContainsFunc(since.Retired, func(k gate.RetiredKey) bool { return k.PersonLeft }) {
+		return nil
+	}
+	var policies gate.History
+	for e, err := range l.ReadStream(ctx, gate.PolicyStream, 0) {
+		var loaded gate.Loaded
+		if err == nil {
+			err = op.Unmarshal(e.Data, &loaded)
+		}
+		if err != nil {
+			return fmt.Errorf("read the ledger's policies: %w", err)
+		}
+		policies = append(policies, loaded)
+	}
+	removed := append(policies, gate.Loaded{At: now, Policy: config.PolicyOrNil(c.Policy.Path).Document()}).Removals()
+	hasEnded := func(t config.TokenEntry) bool { return removed.End(cmp.Or(t.Owner, t.Name), t.Created) }
+	if file, err := config.ReadTokens(c.TokensFile); err != nil || !slices.ContainsFunc(file.Tokens, hasEnded) {
+		return err
+	}
+	return c.ChangeTokens(func(file *config.TokensFile) error {
+		file.Tokens = slices.DeleteFunc(file.Tokens, hasEnded)
+		return nil
 	})
 }

@@ -25,7 +25,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
 	s.Desk, err = request.NewDesk(request.Config{
-		Witness:  s.vetoes.witness,
+		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.Engine, Host: s.Host,
 		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.Host,
 		Guests: func(ctx context.Context) ([]string, error) {

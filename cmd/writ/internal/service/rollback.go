@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // A token that the view doesn't know belongs to another copy of the ledger, unless the view is only
@@ -18,6 +19,9 @@ const (
 	viewTimeout = 10 * time.Second
 	viewLooks   = 100 * time.Millisecond
 )
+
+// compareEvery leaves time to write a deleted trace again within a minute.
+const compareEvery = 55 * time.Second
 
 // rollbackChecks detect old copies of the ledger, and wrong clocks.
 type rollbackChecks struct{ service *Service }
@@ -28,7 +32,7 @@ func (r rollbackChecks) detection() leader.Detection {
 	c := s.opts.Config
 	return leader.Detection{
 		HighWater: highwater.At(c.Store.HighWater), Foreign: r.foreignAttempts, HostTime: s.Host.Time,
-		Register: s.Host.Register(), Announced: r.announcedAt,
+		Register: s.Host.Register(), Announced: r.announcedAt, Every: compareEvery,
 		HostFull: func(ctx context.Context) error { return s.userConfig.watch(ctx, s.views.attempts.Lag().Applied) },
 		Shared:   s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
 		Checked: s.reportTo(attention.ComparingHost), Swept: s.reportTo(attention.SweepingTokens),
@@ -40,9 +44,17 @@ func (r rollbackChecks) detection() leader.Detection {
 // an up-to-date view contains it.
 func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	s := r.service
-	at, err := s.Host.ForeignAttempts(ctx, func(c string) bool { _, accepted := s.provenance.Accepted[c]; return accepted })
+	var listed []string
+	at, err := s.Host.ForeignAttempts(ctx, func(c string) bool {
+		listed = append(listed, c)
+		_, accepted := s.provenance.Accepted[c]
+		return accepted
+	})
+	if err == nil {
+		s.vetoes.listed.Store(&listed)
+	}
 	if err == nil && len(at) > 0 {
-		at, err = leader.Unwitnessed(ctx, s.Store, at)
+		at, err = restore.Unwitnessed(ctx, s.Store, at)
 	}
 	if err != nil || len(at) == 0 {
 		return nil, err

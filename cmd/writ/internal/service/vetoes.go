@@ -2,11 +2,13 @@ package service
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/traceview"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 const (
@@ -17,10 +19,12 @@ const (
 	vetoesTimeout = 3 * time.Second
 )
 
-// vetoes leaves a trace on the host for each keep, void, freeze and stricter policy.
+// vetoes leaves a trace on the host for each keep, freeze, policy, and added or voided order.
 type vetoes struct {
 	service *Service
-	traces  *leader.Traces // nil without a service user
+	traces  *restore.Traces // nil without a service user
+	// listed holds the host's credentials from the last check for other copies. So missing a trace takes no further call.
+	listed atomic.Pointer[[]string]
 }
 
 var _ drainer = (*vetoes)(nil)
@@ -30,7 +34,8 @@ func (v *vetoes) start(ctx context.Context, w *workers) (err error) {
 	if s.Host.Entries() == nil {
 		return nil
 	}
-	if v.traces, err = leader.NewTraces(ctx, s.Store.Store, s.Host.Entries(), s.provenance, rollbackChecks{s}.detection()); err != nil {
+	v.traces, err = restore.NewTraces(ctx, s.Store.Store, s.Host.Entries(), s.provenance.Accepted, traceview.Index(s.views.traces))
+	if err != nil {
 		return err
 	}
 	w.run(func(ctx context.Context) {
@@ -44,6 +49,9 @@ func (v *vetoes) start(ctx context.Context, w *workers) (err error) {
 }
 
 func (v *vetoes) sync(ctx context.Context) error {
+	if listed := v.listed.Swap(nil); listed != nil {
+		v.traces.Compare(*listed)
+	}
 	return v.traces.Sync(ctx, v.service.Engine.LeadsNewestCopy())
 }
 

@@ -93,6 +93,14 @@ func (c ledgerCopy) wantOnHost(want string) {
 	}
 }
 
+func (c ledgerCopy) deleteTraces() {
+	all, err := c.Host.Entries().Entries(c.w.t.Context())
+	c.w.must(err)
+	for _, credential := range all {
+		c.w.must(c.Host.Entries().Forget(c.w.t.Context(), credential))
+	}
+}
+
 func keepOf(vmid int) rawEvent { return rawEvent{bin.GuestStream(vmid), bin.TypeKept, `{}`} }
 
 func policyOf(people ...string) rawEvent {
@@ -115,6 +123,9 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 	void := func(by string) rawEvent {
 		return rawEvent{"op-" + nonce, op.TypeVoided, fmt.Sprintf(`{"voided_by":%q}`, by)}
 	}
+	addOrder := func(digit string) rawEvent {
+		return rawEvent{op.StandingPrefix + strings.Repeat(digit, 32), standing.TypeMade, `{}`}
+	}
 	voidOrder := rawEvent{op.StandingPrefix + nonce, standing.TypeVoided, `{}`}
 	for name, c := range map[string]struct {
 		events []rawEvent
@@ -127,8 +138,10 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 		"a freeze and a void": {[]rawEvent{aFreeze, void("alice")}, "k-standing-r0 n-op-r0"},
 		"an ended freeze":     {[]rawEvent{voidOrder, aFreeze, anUnfreeze}, "n-standing-r0"},
 		"a removed person":    {[]rawEvent{policyOf("al")}, "k-policy-r1 k-policy.person-r1"},
-		"a person is back":    {[]rawEvent{policyOf("al"), keepOf(105), policyOf("al", "ben")}, "k-guest-105-r0 k-policy-r1"},
-		"no veto":             {[]rawEvent{void("(expiry)"), policyOf("al", "ben", "cy")}, ""},
+		"a person is back":    {[]rawEvent{policyOf("al"), keepOf(105), policyOf("al", "ben")}, "k-guest-105-r0 k-policy-r2"},
+		"no veto":             {[]rawEvent{void("(expiry)")}, ""},
+		"weaker policies":     {[]rawEvent{policyOf("al", "ben", "cy"), policyOf("al", "ben", "cy", "di")}, "k-policy-r2"},
+		"added orders":        {[]rawEvent{addOrder("a"), addOrder("b"), addOrder("c")}, "n-standing-r0"},
 	} {
 		for _, crash := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", crash ", crash), func(t *testing.T) {
@@ -142,6 +155,17 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 						}
 						newest.w.must(traces.Sync(t.Context(), true))
 					}
+					newest.wantOnHost(c.want)
+					if newest.deleteTraces(); crash {
+						traces = newest.start()
+					}
+					traces.Compare(nil)
+					_ = traces.Sync(t.Context(), false)
+					if missing, _ := traces.Missing(t.Context()); missing != (c.want != "") {
+						t.Errorf("after the traces were deleted: got missing %t", missing)
+					}
+					newest.wantOnHost("")
+					newest.w.must(traces.Sync(t.Context(), true))
 					newest.wantOnHost(c.want)
 					if halts := len(old.foreign()) > 0; halts != (c.want != "") || len(newest.foreign()) > 0 {
 						t.Errorf("the old copy lacks %q, and the newest %q", old.foreign(), newest.foreign())
@@ -308,4 +332,18 @@ func TestLedgerOfNewerVersionIsNotCalledDamaged(t *testing.T) {
 			t.Errorf("with a forged event: got %s, and %v", report.Verdict(), report.FindingsByKind)
 		}
 	})
+}
+
+func TestRestoreWarnsIfHostMayHaveDroppedKeeps(t *testing.T) {
+	t.Parallel()
+	var lost []string
+	for i := range 500 {
+		lost = append(lost, fmt.Sprintf("%s!k-guest-%d-r1-0123456789abcdef", launcher, 100+i))
+	}
+	for n, want := range map[int]int{499: 0, 500: 1} {
+		since, err := restore.Compare(t.Context(), storetest.NewMemory(faultLedger), nil, nil, lost[:n])
+		if err != nil || len(since.Warnings()) != want {
+			t.Errorf("%d lost keeps: got %q, %v; want %d warnings", n, since.Warnings(), err, want)
+		}
+	}
 }

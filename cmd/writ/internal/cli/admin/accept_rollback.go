@@ -110,6 +110,9 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 	console.PrintWarnings(a.Err, warnings)
+	if err := ledger.RevokeTokensOfRemoved(ctx, store, c, since, a.Now()); err != nil {
+		return err
+	}
 	if err := service.DeleteViews(c.Store.Views); err != nil {
 		return err
 	}

@@ -344,7 +344,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.editConfig(func(d *yamledit.Draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
 		return err
 	}
-	if err := r.conf.EndSignIns(); err != nil {
+	if err := errors.Join(r.conf.EndSignIns(), ledger.RevokeTokensOfRemoved(ctx, store, r.conf, since, r.Now())); err != nil {
 		return err
 	}
 	if err := r.listAccess(); err != nil {

@@ -180,7 +180,8 @@ func (r restoreResult) text(out io.Writer) {
 	printList(w, "These guests have the marks of the recycle bin, but aren't in the restored ledger.\n"+
 		"writ never destroys them automatically. Once the service runs, writ bin lists them,\n"+
 		"and you can keep them or request them again:", r.UnknownMarks)
-	printList(w, "These guests could not be checked for the marks of the recycle bin:", r.Unread)
+	printList(w, "These guests could not be checked for the marks of the recycle bin.\n"+
+		"The service checks them as soon as it can read them:", r.Unread)
 	printList(w, "These keys are valid. If you revoked one after the backup, do that again:", r.Keys)
 	printList(w, "These tokens are valid. If you revoked one after the backup, do that again:", r.Tokens)
 	fmt.Fprintln(w)

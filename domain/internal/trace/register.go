@@ -1,4 +1,4 @@
-package leader
+package trace
 
 import (
 	"cmp"
@@ -8,19 +8,18 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 )
 
-// maxKeepTraces limits the traces of keeps to about a tenth of the host's file of users. The oldest go first.
-const maxKeepTraces = 500
+// MaxKeeps limits the traces of keeps to about a fifth of the host's file of users. The oldest go first.
+const MaxKeeps = 500
 
-var errNotWritten = errors.New("only a leader that has checked its ledger can write the trace")
+var errMissing = errors.New("a trace is missing")
 
 // Witness makes sure that the host has a trace of an event, and removes the traces that are then redundant. It is idempotent, and
-// calls may be concurrent or out of order. Pass Provenance.Accepted as accepted.
+// calls may be concurrent or out of order.
 func Witness(
 	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
 	stream string, revision uint64,
@@ -29,7 +28,8 @@ func Witness(
 	if err != nil {
 		return err
 	}
-	return newRegister(store, register, accepted).ensure(ctx, []Trace{trace}, true)
+	_, err = newRegister(store, register, accepted).ensure(ctx, []Trace{trace}, true)
+	return err
 }
 
 // A register reads and writes the host's traces. It is not safe for concurrent use.
@@ -57,7 +57,7 @@ func (r register) list(ctx context.Context) (known []Trace, _ error) {
 				return nil, err
 			}
 		}
-		trace, _ := ParseTrace(credential)
+		trace, _ := Parse(credential)
 		if found {
 			trace.position, r.recorded[credential] = at, at
 		} else if trace.position, trace.lost = r.accepted[credential]; !trace.lost {
@@ -68,35 +68,37 @@ func (r register) list(ctx context.Context) (known []Trace, _ error) {
 	return known, nil
 }
 
-// ensure writes each of the given traces that the host needs and lacks, and removes the traces that it no longer needs.
-func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) error {
+// ensure writes each of the given traces that the host needs and lacks, and removes the traces that it no longer needs. It
+// returns those that the host then has.
+func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) ([]Trace, error) {
 	onHost, err := r.list(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	needed, err := r.needed(ctx, slices.Concat(onHost, traces))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	redundant := make(map[string]string)
 	for _, trace := range onHost {
 		redundant[trace.name()] = trace.credential
 	}
-	// The oldest comes first, because the search after a crash begins at the newest trace on the host.
-	for _, name := range slices.Backward(needed) {
+	// The newest comes first, because it halts every older copy.
+	for _, trace := range needed {
+		name := trace.name()
 		if _, written := redundant[name]; written {
 			delete(redundant, name)
 			continue
 		}
 		if !mayWrite {
-			return errNotWritten
+			return nil, fmt.Errorf("%w, and only a leader that has checked its ledger can write it", errMissing)
 		}
 		// If the ledger has moved, the trace would halt the service of the new store.
 		if err := journal.ConfirmOpen(ctx, r.store); err != nil {
-			return err
+			return nil, err
 		}
-		if err := r.enter(ctx, name); err != nil {
-			return err
+		if err := r.enter(ctx, trace); err != nil {
+			return nil, fmt.Errorf("%w: %w", errMissing, err)
 		}
 	}
 	// A trace is only removed after the host has confirmed the one that replaces it.
@@ -105,16 +107,17 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) err
 			err = errors.Join(err, r.entries.Forget(ctx, credential))
 		}
 	}
-	return err
+	return needed, err
 }
 
-// needed returns the names of the traces that the host must have, the newest first. Those are the newest lasting trace of each
+// needed returns the traces that the host must have, the newest first. Those are the newest lasting trace of each
 // subject, and the newest of all: a ledger that has its event has all earlier ones.
-func (r register) needed(ctx context.Context, traces []Trace) (names []string, _ error) {
+func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ error) {
 	traces = slices.DeleteFunc(traces, func(t Trace) bool { return t.cleanupOnly })
-	// The trace of a policy is written after those of its keys.
+	// The trace of a policy comes before those of its keys.
 	slices.SortStableFunc(traces, func(a, b Trace) int { return cmp.Or(cmp.Compare(b.position, a.position), cmp.Compare(a.Key, b.Key)) })
 	newest, subjects, keeps := newestRecorded(traces), make(map[string]bool), 0
+	names := make(map[string]bool)
 	for _, t := range traces {
 		ended, err := t.hasEnded(ctx, r.store)
 		if err != nil {
@@ -123,24 +126,24 @@ func (r register) needed(ctx context.Context, traces []Trace) (names []string, _
 		if ended && t.lost { // renaming it would halt this ledger, which has only accepted its present name
 			continue
 		}
-		t.Lasting = t.Lasting && !ended // this renames the trace, so that a restore doesn't repeat the ended veto
+		t.Lasting = t.Lasting && !ended // this renames the trace, so that a restore doesn't repeat the ended decision
 		lasts := t.Lasting && !subjects[t.Stream+t.Key]
 		// A lost policy has the position of its acceptance, but people may have changed the halted copy's policy before that.
 		if lasts && !(t.lost && t.IsPolicy()) {
 			subjects[t.Stream+t.Key] = true
 		}
-		if lasts && bin.IsStream(t.Stream) {
+		if lasts && t.IsKeep() {
 			keeps++
-			lasts = keeps <= maxKeepTraces
+			lasts = keeps <= MaxKeeps
 		}
-		if (lasts || t.position >= newest) && !slices.Contains(names, t.name()) {
-			names = append(names, t.name())
+		if (lasts || t.position >= newest) && !names[t.name()] {
+			all, names[t.name()] = append(all, t), true
 		}
 	}
-	return names, nil
+	return all, nil
 }
 
-// newestRecorded returns the position of the newest trace whose veto is in the ledger, or 0. The traces of keys don't
+// newestRecorded returns the position of the newest trace whose decision is in the ledger, or 0. The traces of keys don't
 // count, because one policy can need several.
 func newestRecorded(traces []Trace) (newest eventstore.Position) {
 	for _, t := range traces {
@@ -154,7 +157,7 @@ func newestRecorded(traces []Trace) (newest eventstore.Position) {
 // entryPosition returns the position of the event that an entry on the host stands for. It returns false if the ledger lacks that
 // exact event, or if the credential isn't an entry.
 func entryPosition(ctx context.Context, store eventstore.Reader, credential string) (eventstore.Position, bool, error) {
-	trace, ok := ParseTrace(credential)
+	trace, ok := Parse(credential)
 	if !ok {
 		return 0, false, nil
 	}
