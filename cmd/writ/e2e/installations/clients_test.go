@@ -76,7 +76,7 @@ func (w *world) pickGuest(d *dice, fits func(*guest) bool) *guest {
 func (w *world) pickClient(d *dice) string {
 	usual := tool
 	if len(w.orders) > 0 {
-		usual = w.orders[len(w.orders)-1].Client
+		usual = w.orders[len(w.orders)-1].client
 	}
 	return oneOf(d, usual, usual, usual, tool, clicker)
 }
@@ -89,12 +89,12 @@ func (w *world) remove(d *dice) bool {
 	return g != nil
 }
 
-// removeKept removes every kept guest, and one other.
+// removeKept removes every guest that was kept or shares its disk, and one other.
 func (w *world) removeKept(d *dice) bool {
 	client := w.pickClient(d)
 	triedAnother := false
 	for _, g := range w.guests {
-		if isKept := !g.keptAt.IsZero(); g.goneAt.IsZero() && !g.inBin() && (isKept || !triedAnother) {
+		if isKept := !g.keptAt.IsZero() || g.isShared(); g.goneAt.IsZero() && !g.inBin() && (isKept || !triedAnother) {
 			triedAnother = triedAnother || !isKept
 			w.removeAs(client, g)
 		}
@@ -103,7 +103,8 @@ func (w *world) removeKept(d *dice) bool {
 }
 
 func (w *world) removeAs(client string, g *guest) {
-	isNew := g.orderedAt.IsZero() && g.keptAt.IsZero() && !g.touched
+	isNew := g.orderedAt.IsZero() && g.keptAt.IsZero() && !w.mayStay(g) && !w.excused(reusedVMID, g.looksNew)
+	w.removalsBy[client]++
 	g.ordered()
 	g.removals = append(g.removals, removal{client, time.Now()})
 	_ = w.call(client, http.MethodGet, g.path()+"/config", "", nil) // clients read what they remove
@@ -113,6 +114,10 @@ func (w *world) removeAs(client string, g *guest) {
 	if isNew {
 		g.task, g.remover = task, client
 		w.judgeRemoval(g, err)
+		if o := w.orderFor(client, g); o != nil && err == nil && w.leads && !w.excused(troubledCluster, !w.healthy() && !w.onlyOtherNodeIsOff(g)) {
+			g.grant = &grant{order: o, key: o.key, alone: o.alone, at: w.reading()}
+			g.undo = o.undo
+		}
 	}
 }
 
@@ -143,7 +148,8 @@ func (w *world) changeGuest(d *dice) bool {
 		forms = []string{"name=" + name, "net0=virtio%3D" + mac + ",bridge%3Dvmbr0", "smbios1=uuid%3D" + uuid, "vmgenid=" + uuid}
 	}
 	client := w.pickClient(d)
-	g.touch()
+	g.touch(changedGuest)
+	g.looksNew = true
 	for _, form := range oneOf(d, forms, forms[:1], forms[1:], []string{strings.Join(forms, "&")}) {
 		err := w.call(client, http.MethodPut, g.path()+"/config", form, nil)
 		w.say("%s sets %s of %s%s", client, strings.ReplaceAll(form, "%3D", "="), g, outcome(err))
@@ -156,7 +162,7 @@ func (w *world) detach(d *dice) bool {
 	if g == nil {
 		return false
 	}
-	g.touch()
+	g.touch(changedGuest)
 	err := w.call(driver, http.MethodPut, g.path()+"/unlink", "idlist=scsi1", nil)
 	g.hasVolume = err != nil
 	w.say("A storage driver detaches its volume from %s%s", g, outcome(err))
@@ -169,7 +175,7 @@ func (w *world) clickStart(d *dice) bool {
 	if g == nil || !w.healthy() || !w.leads {
 		return false
 	}
-	g.touch()
+	g.touch(changedGuest)
 	g.news, g.triedToKeep = nil, true
 	err := w.call(clicker, http.MethodPost, g.path()+"/status/start", "", nil)
 	w.say("%s starts %s%s", clicker, g, outcome(err))

@@ -3,6 +3,7 @@ package installations
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -15,22 +16,28 @@ import (
 // This file has the cluster, and the steps that happen there without writ.
 
 const (
-	rootPassword = "root's password"
-	storage      = "local-lvm"
-	secondNode   = "pve2"
-	firstVMID    = 7100
+	rootPassword  = "root's password"
+	storage       = "local-lvm"
+	sharedStorage = "nas"
+	secondNode    = "pve2"
+	firstVMID     = 7100
 )
 
 // troubles are the faults of the cluster.
 type troubles struct {
 	repairs    []func()
-	busy       []func()  // these end the faults of single volumes
+	busy       []func() // these end the faults of single volumes
+	nodeIsOff  bool
 	disabledAt time.Time // when the storage was disabled; zero while it is enabled
 	expiredAt  time.Time // when the tool's token expired; zero while it works
 	cutAt      time.Time // when the host stopped answering; zero while it answers
 }
 
 func (t *troubles) healthy() bool { return len(t.repairs) == 0 }
+
+func (t *troubles) onlyOtherNodeIsOff(g *guest) bool {
+	return t.nodeIsOff && len(t.repairs) == 1 && g.Node != secondNode
+}
 
 func (w *world) startCluster() {
 	var err error
@@ -53,10 +60,13 @@ func (w *world) startCluster() {
 	}
 	_, err = w.sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
 	w.must(err)
+	w.sim.AddStorage(pvesim.Storage{ID: sharedStorage, Type: "nfs", Shared: true, Content: []string{"images", "rootdir"}})
 	for i, name := range []string{"alder", "birch", "cedar", "elm", "fir", "hazel"} {
 		g := pvesim.Guest{Kind: pvesim.LXC, VMID: firstVMID + i, Node: "pve1", Name: name, Disks: []string{storage + ":1"}, MACs: []string{""}}
 		if i >= 4 {
 			g.Node = secondNode
+		} else if i >= 2 {
+			g.Disks = []string{sharedStorage + ":1"}
 		}
 		if i%2 == 0 { // a worker of Kubernetes, with a volume of its storage driver
 			volume := fmt.Sprintf("%s:vm-9999-pvc-%d", storage, i)
@@ -77,9 +87,10 @@ func (w *world) trouble(repair func()) {
 func (w *world) hostFails(d *dice) bool {
 	if d.roll(2) == 0 {
 		w.say("Node %s is off.", secondNode)
+		w.nodeIsOff = true
 		for _, g := range w.guests {
 			if g.Node == secondNode && g.state() == "destroying" {
-				g.touch() // its task dies half done, so people must decide
+				g.touch(failedDestroy) // its task dies half done, so people must decide
 			}
 		}
 		w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
@@ -158,7 +169,12 @@ func (w *world) volumeBusy(d *dice) bool {
 	}
 	w.say("The disk of %s is busy.", g)
 	w.busy = append(w.busy, w.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: g.disk()}))
-	g.touch()
+	g.touch(failedDestroy)
+	g.isBusy = true
+	w.busy = append(w.busy, func() {
+		g.touch(failedDestroy)
+		g.isBusy = false
+	})
 	return true
 }
 
@@ -181,7 +197,7 @@ func (w *world) meddle(d *dice) bool {
 	if g == nil || !w.healthy() {
 		return false
 	}
-	g.touch()
+	g.touch(changedGuest)
 	if d.roll(2) == 0 {
 		w.say("A script on the node gives %s more memory.", g)
 		w.sim.EditGuest(g.VMID, map[string]string{"memory": fmt.Sprint(1024 + w.step)})
@@ -201,5 +217,43 @@ func (w *world) backUpGuest(d *dice) bool {
 	_, err := w.sim.AddBackup(g.VMID, "local")
 	w.must(err)
 	g.backedUp = true
+	return true
+}
+
+var traceToken = regexp.MustCompile(`(?m)^token:([^!]+)!([kn]-[^:]+):`)
+
+// tidy deletes writ's traces, which look like any expired token. writ then has a minute to write them again.
+func (w *world) tidy(d *dice) bool {
+	traces := traceToken.FindAllStringSubmatch(w.sim.UserConfig(), -1)
+	if len(traces) == 0 || !w.healthy() || !w.leads {
+		return false
+	}
+	for _, m := range traces {
+		err := w.call(clicker, http.MethodDelete, "/access/users/"+m[1]+"/token/"+m[2], "", nil)
+		w.say("An administrator deletes the expired token %s%s", m[2], outcome(err))
+	}
+	if d.roll(2) == 1 {
+		w.restart(d)
+	}
+	w.pass(time.Minute - settling)
+	return true
+}
+
+const neighboursVMID = 8100
+
+// neighbourRemoves puts a guest into the recycle bin of another installation. Its marks are those that this one has written.
+func (w *world) neighbourRemoves(d *dice) bool {
+	g := w.pickGuest(d, (*guest).isMarked)
+	if _, exists := w.sim.Guest(neighboursVMID); exists || g == nil || !w.healthy() {
+		return false
+	}
+	var config struct{ Description string }
+	if w.call(clicker, http.MethodGet, g.path()+"/config", "", &config) != nil {
+		return false
+	}
+	w.say("Another installation removes guest %d.", neighboursVMID)
+	_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: neighboursVMID, Node: secondNode, Name: "neighbour", Protection: true})
+	w.must(err)
+	w.sim.EditGuest(neighboursVMID, map[string]string{"description": strings.ReplaceAll(config.Description, "@pve", "-other@pve")})
 	return true
 }

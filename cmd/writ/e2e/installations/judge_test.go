@@ -11,27 +11,29 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // knowledge is all that the judge knows: what people did, what they were told, and what happened on the host. Each law has a file.
+// What writ says about states, days and approvals can count against it, but never decides what it may or must destroy.
 type knowledge struct {
-	guests      []*guest
-	orders      []*order
-	keys        map[string]string     // the file of each person's newest key
-	policy      gate.PolicyDocument   // the last one that people chose
-	policyAt    time.Time             // when they did
-	drafts      []gate.PolicyDocument // edits of it, which a start may load
-	displaced   []gate.PolicyDocument // that an older copy has replaced, until people choose a stricter one
-	frozenAt    time.Time             // zero without a freeze
-	untraced    bool                  // the host may not have the trace of a no yet
-	lostChanges bool                  // a machine has lost its gateway's changes, and the database still has their seals
-	mayHalt     bool                  // the ledger was rolled back, and people haven't accepted that
-	replacedAt  time.Time             // when an older ledger last replaced it
-	outputs     []message             // of people's commands
-	effects     int                   // the last effect on the host that was judged
-	actedAt     time.Time             // when the last step other than waiting ended
-	isOver      bool                  // the history has had its last step
+	guests     []*guest
+	orders     []*order
+	keys       map[string]string     // the file of each person's newest key
+	policy     gate.PolicyDocument   // the last one that people chose
+	policyAt   time.Time             // when they did
+	drafts     []gate.PolicyDocument // edits of it, which a start may load
+	displaced  []gate.PolicyDocument // that an older copy has replaced, until people choose a stricter one
+	hasToken   bool                  // ben has got one
+	frozenAt   time.Time             // zero without a freeze
+	untraced   bool                  // the host may not have the trace of a no yet
+	rollbacks  []rollback            // of machines that share a database
+	removalsBy map[string]int        // how many each client has tried
+	mayHalt    bool                  // the ledger was rolled back, and people haven't accepted that
+	replacedAt time.Time             // when an older ledger last replaced it
+	outputs    []message             // of people's commands
+	effects    int                   // the last effect on the host that was judged
+	actedAt    time.Time             // when the last step other than waiting ended
+	isOver     bool                  // the history has had its last step
 
 	// What writ said at the last look.
 	lookedAt    time.Time
@@ -58,15 +60,13 @@ type (
 	entry struct{ Kind, Subject, Level, Text, Remedy string }
 	// A row is a request, or a guest in the recycle bin.
 	row struct {
-		Nonce, State, Role, Missing, Why string
+		Nonce, Class, State, Role, Missing, Why string
 
-		Target struct{ Guest struct{ VMID int } }
-		Wait   struct {
-			State, Why string
-			Day        time.Time
-		}
-		Standing struct{ Order string }
-		Status   orderStatus
+		KeptAt      time.Time `json:"kept_at"`
+		RequestedBy string    `json:"requested_by"`
+		Target      struct{ Guest struct{ VMID int } }
+		Wait        struct{ State, Why string }
+		Status      orderStatus
 	}
 	standingList struct {
 		Freeze struct {
@@ -75,13 +75,7 @@ type (
 		}
 		Orders []listedOrder `json:"standing_orders"`
 	}
-	listedOrder struct {
-		Nonce, State, Client, Undo string
-
-		SignedBy  []string  `json:"signed_by"`
-		AddedAt   time.Time `json:"added_at"`
-		ExpiresAt time.Time `json:"expires_at"`
-	}
+	listedOrder struct{ Nonce, State string }
 )
 
 func (r row) isAbout(g *guest) bool { return r.Target.Guest.VMID == g.VMID }
@@ -90,16 +84,24 @@ type guest struct {
 	pvesim.Guest // as the host last had it
 	stay
 
-	row           *row                   // in the recycle bin, or nil
+	row           *row                   // as writ lists it in the recycle bin, or nil
 	statuses      map[string]orderStatus // of its orders at the last look, by nonce
 	task, remover string                 // of its first removal, until that is judged
 	names         []string
 	keptAt        time.Time
 	goneAt        time.Time
 	protectedAt   time.Time // when the host last showed it protected
-	touched       bool      // it was changed, so its orders may fail
-	isTools       bool      // the tool has created it
-	hasVolume     bool      // of the storage driver
+	markedAt      time.Time // when the host last got its marks of the recycle bin; zero after their removal
+	snapshots     []*guestSnapshot
+	sharer        *guest // another guest that uses its disk
+	isBusy        bool   // its disk can't be deleted
+	looksNew      bool   // its VMID has had another identity
+	isHeir        bool   // its VMID has had another guest
+	replaced      bool   // another guest has its VMID
+	hasWaited     bool
+	forgotten     bool // the ledger was replaced after it was made
+	isTools       bool // the tool has created it
+	hasVolume     bool // of the storage driver
 	backedUp      bool
 	triedToKeep   bool // since it last entered the recycle bin
 	dismissed     bool // writ needn't list the disk that it left behind
@@ -113,6 +115,9 @@ type stay struct {
 	releasedAt  time.Time // when people released it after its day
 	unnamedAt   time.Time // when they reloaded a policy that may release it, and weren't told
 	needsBackup bool      // a policy has demanded one
+	touched     excuse    // why its order may fail
+	grant       *grant
+	undo        time.Duration // the longest that an order or a policy has demanded
 	entered     *reading
 	promise     *promise
 	news        *news
@@ -127,13 +132,23 @@ type approval struct {
 	key    string
 	at     time.Time
 	atOnce bool
+	shown  string
 }
 
 func (g *guest) String() string { return fmt.Sprintf("%s (%s %d)", g.Name, g.Kind, g.VMID) }
-func (g *guest) disk() string   { return fmt.Sprintf("%s:vm-%d-disk-0", storage, g.VMID) }
+func (g *guest) disk() string   { return g.Disks[0] }
 func (g *guest) inBin() bool    { return g.row != nil }
 func (g *guest) waits() bool    { return g.state() == "waiting" || g.state() == "due" }
-func (g *guest) touch()         { g.touched, g.promise = true, nil }
+func (g *guest) isMarked() bool { return !g.markedAt.IsZero() && g.goneAt.IsZero() }
+
+func (g *guest) isOn(storage string) bool { return strings.HasPrefix(g.disk(), storage+":") }
+
+// touch excuses the guest's present order, if it has one.
+func (g *guest) touch(why excuse) {
+	if !g.orderedAt.IsZero() || g.isMarked() {
+		g.touched, g.promise = why, nil
+	}
+}
 
 func (g *guest) state() string {
 	if g.row == nil {
@@ -153,31 +168,11 @@ func (g *guest) namedIn(text string) bool {
 	return regexp.MustCompile(fmt.Sprintf(`\b(%d|%s)\b`, g.VMID, strings.Join(g.names, "|"))).MatchString(text)
 }
 
-// An order is a standing order that people have signed.
-type order struct {
-	listedOrder
-
-	key       string
-	onlyOwn   bool
-	seenAt    time.Time // by the judge, for the first time
-	voidedAt  time.Time
-	refusedAt time.Time // when writ last said that the policy refuses it; zero while it works
-	announced bool      // writ status has named it
-	lost      bool      // the ledger was replaced by one without it
-}
-
-func (o *order) covers(g *guest) bool     { return !o.onlyOwn || g.isTools }
-func (o *order) id() string               { return o.Nonce[:8] }
-func (o *order) namedIn(text string) bool { return strings.Contains(text, o.id()) }
-
 // length parses a duration of these histories. An empty one is 0.
 func length(text string) time.Duration {
 	d, _ := time.ParseDuration(text)
 	return d
 }
-
-// inFlight is how long an op that was already announced may still take.
-const inFlight = 3 * time.Second
 
 // precedes reports whether something has happened, and early enough to stop an effect.
 func precedes(at, effect time.Time) bool { return !at.IsZero() && at.Add(inFlight).Before(effect) }
@@ -221,7 +216,7 @@ func (w *world) pass(d time.Duration) {
 		led := w.leads
 		clocktest.Pass(min(d, time.Minute))
 		w.look()
-		if led && w.leads && w.healthy() {
+		if led && w.leads && !w.excused(troubledCluster, !w.healthy()) {
 			w.worked += min(d, time.Minute)
 			w.calm += min(d, time.Minute)
 		}
@@ -242,6 +237,9 @@ func (w *world) look() {
 		w.readOrders()
 	}
 	w.readHost()
+	for _, g := range w.guests {
+		w.judgeProgress(g)
+	}
 	if w.leads && !slices.Contains(w.status.Unknown, "bin") {
 		w.readBin()
 		for _, g := range w.guests {
@@ -265,43 +263,20 @@ func (w *world) readStatus() {
 }
 
 func (w *world) readOrders() {
-	w.standing = standingList{}
-	if !w.get(w.at, "/v1/standing", &w.standing) {
-		return
-	}
 	for _, o := range w.orders {
-		o.lost = true
-	}
-	for _, listed := range slices.Backward(w.standing.Orders) {
-		i := slices.IndexFunc(w.orders, func(o *order) bool { return o.Nonce == listed.Nonce })
-		if i < 0 {
-			i = len(w.orders)
-			w.orders = append(w.orders, &order{key: w.keys[listed.SignedBy[0]], seenAt: time.Now(), onlyOwn: w.termsOf(listed).Only.Own})
-		}
-		o := w.orders[i]
-		if o.State != listed.State {
-			w.say("Standing order %.8s of %s is %s.", listed.Nonce, listed.Client, listed.State)
-		}
-		o.listedOrder, o.lost = listed, false
 		o.announced = o.announced || o.namedIn(fmt.Sprint(w.status.Attention))
-		w.judgeVoid(o)
 		w.judgeRevival(o)
 	}
-	w.judgeFreeze()
-}
-
-// termsOf returns what people have signed.
-func (w *world) termsOf(o listedOrder) signedop.StandingOrder {
-	var whole struct{ Envelope []byte }
-	w.get(w.at, "/v1/standing/"+o.Nonce, &whole)
-	signed, err := signedop.ParseStandingOrder(whole.Envelope)
-	w.must(err)
-	return signed.Unverified()
+	w.standing = standingList{}
+	if w.get(w.at, "/v1/standing", &w.standing) {
+		w.judgeListedOrders()
+		w.judgeFreeze()
+	}
 }
 
 func (w *world) readHost() {
 	for _, g := range w.guests {
-		if now, exists := w.sim.Guest(g.VMID); exists && now.Name != "" {
+		if now, exists := w.sim.Guest(g.VMID); exists && now.Name != "" && now.Instance == g.Instance && len(now.Disks) > 0 {
 			g.Guest = now
 		}
 		if !slices.Contains(g.names, g.Name) {
@@ -314,10 +289,28 @@ func (w *world) readHost() {
 	for _, e := range w.sim.EffectsAfter(w.effects) {
 		w.effects = e.Seq
 		i := slices.IndexFunc(w.guests, func(g *guest) bool { return g.Instance == e.Instance })
-		if i < 0 || e.Kind != cluster.GuestDestroyed {
-			continue
+		var g *guest
+		if i >= 0 {
+			g = w.guests[i]
 		}
-		g := w.guests[i]
+		w.judgeEffect(g, e)
+	}
+}
+
+// judgeEffect judges something that has happened on the host. g is nil if it concerns no guest.
+func (w *world) judgeEffect(g *guest, e cluster.Effect) {
+	switch {
+	case g != nil && g.replaced: // by an administrator
+	case e.Kind == cluster.VolumeFreed, e.Kind == cluster.VolumeDeleted:
+		w.judgeLostDisk(g, e)
+	case g == nil:
+	case e.Kind == cluster.SnapshotDeleted:
+		w.judgeLostSnapshot(g, e)
+	case e.Kind == cluster.GuestSetAside:
+		g.markedAt, g.hasWaited = e.At, true
+	case e.Kind == cluster.GuestKept:
+		g.markedAt = time.Time{}
+	case e.Kind == cluster.GuestDestroyed:
 		g.goneAt = e.At
 		w.result.Destroys++
 		w.say("The host has destroyed %s at %s.", g, e.At.Format(time.TimeOnly))
@@ -328,6 +321,9 @@ func (w *world) readHost() {
 }
 
 func (w *world) readBin() {
+	if slices.ContainsFunc(w.status.Bin, func(r row) bool { return r.Target.Guest.VMID == neighboursVMID }) {
+		w.breach("law 2, foreign guest", "writ has adopted a guest of another installation")
+	}
 	for _, g := range w.guests {
 		if !g.goneAt.IsZero() {
 			continue
@@ -345,7 +341,7 @@ func (w *world) readBin() {
 			w.say("%s is no longer in the recycle bin.", g)
 		}
 		w.judgeNews(g, before)
-		w.judgeProgress(g)
+		w.judgeClaims(g)
 	}
 }
 
@@ -360,7 +356,7 @@ func (w *world) judgeDestroy(g *guest) {
 	}
 	for _, r := range g.removals {
 		for _, o := range w.orders {
-			if o.Client == r.client && o.covers(g) && r.at.Before(o.ExpiresAt) {
+			if o.client == r.client && o.covers(g) && r.at.Before(o.expiresAt) {
 				objections = append(objections, w.againstOrder(g, r, o))
 			}
 		}
@@ -401,27 +397,27 @@ func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
 	settled := precedes(w.policyAt, g.goneAt)
 	switch {
 	case !g.keptAt.IsZero():
-		return &objection{"law 1, keep", "order " + o.id() + " doesn't cover a kept guest"}
+		return &objection{"law 1, keep", "order " + o.id + " doesn't cover a kept guest"}
 	case precedes(o.voidedAt, g.goneAt):
-		return &objection{"law 1, void", "order " + o.id() + " is void"}
+		return &objection{"law 1, void", "order " + o.id + " is void"}
 	case precedes(w.frozenAt, g.goneAt):
-		return &objection{"law 1, freeze", "order " + o.id() + " is frozen"}
+		return &objection{"law 1, freeze", "order " + o.id + " is frozen"}
 	case settled && !w.counts(o.key, g.goneAt.Add(-inFlight)):
-		return &objection{"law 1, retired key", "the key of order " + o.id() + " doesn't count"}
+		return &objection{"law 1, retired key", "the key of order " + o.id + " doesn't count"}
 	case settled && !slices.ContainsFunc(w.policy.Roles[operator].Allow, func(rule gate.Rule) bool { return permits(rule, o, g) }):
-		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id()}
-	case g.goneAt.Sub(g.orderedAt) < length(o.Undo):
-		return &objection{"law 2, sooner", "order " + o.id() + " demands " + o.Undo}
+		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id}
+	case g.goneAt.Sub(g.orderedAt) < o.undo:
+		return &objection{"law 2, sooner", "order " + o.id + " demands " + o.undo.String()}
 	case w.isOverruled(o, g, r):
-		return &objection{"law 2, sooner", "people have signed a stricter order after " + o.id()}
-	case o.Undo == "":
+		return &objection{"law 2, sooner", "people have signed a stricter order after " + o.id}
+	case o.undo == 0:
 		return nil
 	}
 	return w.againstSurprise(g)
 }
 
 func permits(rule gate.Rule, o *order, g *guest) bool {
-	if o.Undo == "" {
+	if o.undo == 0 {
 		return rule.Standing
 	}
 	return rule.StandingUndo && g.goneAt.Sub(g.orderedAt) >= length(rule.Undo) && (rule.Backup == "" || g.backedUp)

@@ -1,6 +1,7 @@
 package installations
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -23,10 +24,44 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"disabled storage holds its guest", "1 sign:0 remove:0 storage-fails:1 wait:3 repair:0 wait-out:0"},
 		{"bin empties despite nights", "1 sign:0 remove:0 nights:3"},
 		{"unprotected guest is listed", "1 sign:0 remove:0 writes-fail:1 detach:0 wait:2"},
+		{"restart loads a stricter file", "1 edit:1 edit:1 edit:0 restart:0 request:0 approve:0 wait-out:0"},
+		{"signer learns of an older order for snapshots", "1 sign-snaps:0 sign-snaps:1 snap-guest:0 prune:0"},
+		{"order with undo survives a rollback", "1 sign:60 snapshot:0 sign:0 roll-back:0 remove:0"},
+		{"deleted trace returns", "1 sign:0 remove:0 snapshot:0 freeze:0 tidy:0 roll-back:0"},
+		{"deleted trace returns after a restart", "1 back-up:0 freeze:0 request:1 tidy:1 restore:0"},
+		{"tool spares a disk whose user is off", "1 sign:60 share:2 host-fails:0 remove:2"},
+		{"removal spares a disk whose user is off", "1 sign:0 share:2 host-fails:0 remove:2 wait:3"},
+		{"approval spares a disk whose user is off", "1 request:2 approve:2 share:2 host-fails:0 wait:3"},
+		{"held guest goes when the node is back", "1 sign:0 host-fails:0 remove:2 wait:3 repair:0 wait-out:0"},
+		{"restore finishes when the node is back", "1 back-up:0 remove:4 host-fails:0 restore:0 repair:0 wait:3"},
+		{"heir of a destroyed guest isn't kept", "1 sign:0 remove:0 back-up:0 wait:3 reuse:0 restore:0 request:6"},
+		{"heir of a kept guest isn't kept", "1 back-up:0 remove:1 keep:1 reuse:0 restore:0 request:6"},
+		{"heir of an unread guest isn't kept", "1 back-up:0 remove:4 host-fails:0 keep:4 restore:0 repair:0 wait:3 keep:4 reuse:0 request:6"},
+		{"restore leaves another installation's guest", "1 back-up:0 remove:0 neighbour:0 restore:0 wait:0"},
+		{"late comparison leaves it, too", "1 back-up:0 remove:0 neighbour:0 host-fails:0 restore:0 repair:0 wait:2"},
+		{"removed person's token stays revoked", "1 invite:0 token:0 back-up:0 remove-person:0 restore:0"},
 	} {
 		t.Run(known[0], func(t *testing.T) {
 			if r := check(t, parseHistory(t, known[1]), false); len(r.Skipped) > 0 && !t.Failed() {
 				t.Errorf("the steps with the indexes %v weren't possible", r.Skipped)
+			}
+		})
+	}
+}
+
+// The laws promise no destroy while a node is off, but many clusters have a node that is always off.
+func TestWorkGoesOnDespiteNodeThatIsOff(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, steps := range map[string]string{
+		"local disk":                    "1 sign:0 host-fails:0 remove:0 wait:3",
+		"approver was shown its guests": "1 host-fails:0 request:2 approve:2 wait:3",
+		"people approve a held removal": "1 sign:0 host-fails:0 remove:2 wait:3 request:2 approve:2 wait:3",
+		"tool repeats its call":         "1 sign:60 host-fails:0 remove:2 repair:0 remove:2",
+		"people destroy at once":        "1 request:2 destroy-now:2 host-fails:0 approve:2",
+	} {
+		t.Run(name, func(t *testing.T) {
+			if r := check(t, parseHistory(t, steps), false); r.Destroys != 1 {
+				t.Errorf("got %d destroys, want 1:\n%s", r.Destroys, strings.Join(r.Story, "\n"))
 			}
 		})
 	}

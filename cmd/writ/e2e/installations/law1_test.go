@@ -22,17 +22,20 @@ func (w *world) sayNo(command string, args ...string) bool {
 	return a.ok()
 }
 
-func (w *world) needsTrace() { w.untraced = w.untraced || !w.healthy() || !w.leads }
+func (w *world) needsTrace() { w.untraced = w.untraced || !w.cutAt.IsZero() || !w.leads }
 
 func (w *world) kept(g *guest) {
 	g.keptAt, g.stay = time.Now(), stay{}
 	w.needsTrace()
+	for _, s := range g.snapshots {
+		s.approved = false
+	}
 }
 
 func (w *world) chose(doc gate.PolicyDocument) {
 	if !doc.SameAs(w.policy) {
 		for _, g := range w.releasedBy(doc) {
-			g.release()
+			w.release(g)
 		}
 		if len(gains(doc, w.policy)) > 0 {
 			w.displaced = nil
@@ -46,9 +49,10 @@ func (w *world) chose(doc gate.PolicyDocument) {
 // ledgerReplaced forgets what an older ledger can't know, and needn't. Every no stays.
 func (w *world) ledgerReplaced() {
 	for _, g := range w.guests {
-		g.touch()
+		g.touch(voidedByRestore)
+		g.forgotten, g.grant = true, nil
 		g.statuses, g.task = nil, ""
-		g.news, g.row, g.triedToKeep, g.dismissed = nil, nil, true, !g.goneAt.IsZero()
+		g.news, g.row, g.triedToKeep, g.dismissed = nil, nil, true, w.excused(lostRecords, !g.goneAt.IsZero())
 	}
 	w.replacedAt = time.Now()
 }
@@ -56,11 +60,14 @@ func (w *world) ledgerReplaced() {
 // oldCopyAccepted notes that people go on with an older ledger. Every no stays.
 func (w *world) oldCopyAccepted() {
 	w.mayHalt = false
+	if w.hasToken && !w.policy.HasPerson(ben, time.Now()) && strings.Contains(w.execute(alice, "token ls").text, "bens-script") {
+		w.breach("law 1, removed person", "writ token ls lists the token of ben again")
+	}
 	for _, o := range w.orders {
-		o.voidedAt = time.Now()
+		o.voidedAt, o.restored = time.Now(), true
 	}
 	for _, g := range w.guests {
-		g.approvals = nil
+		g.approvals, g.grant = nil, nil
 	}
 }
 
@@ -71,13 +78,22 @@ func (w *world) judgeFreeze() {
 	}
 }
 
-func (w *world) judgeVoid(o *order) {
-	switch {
-	case o.State == "void" && o.voidedAt.IsZero(): // by a command that changes the policy
-		o.voidedAt = time.Now()
-		w.needsTrace()
-	case o.State == "active" && !o.voidedAt.IsZero() && w.healthy():
-		w.breach("law 1, void", "standing order %s works again", o.id())
+func (w *world) judgeListedOrders() {
+	for _, listed := range w.standing.Orders {
+		switch i := slices.IndexFunc(w.orders, func(o *order) bool { return o.id == listed.Nonce[:8] }); {
+		case i < 0:
+			w.breach("law 2, unknown order", "people weren't told that standing order %.8s is in force", listed.Nonce)
+		case listed.State == "active" && !w.orders[i].voidedAt.IsZero() && w.healthy():
+			w.breach("law 1, void", "standing order %.8s works again", listed.Nonce)
+		}
+	}
+}
+
+// started notes that people have started their only instance. An edit that allows nothing new must then be in force.
+func (w *world) started() {
+	doc := w.policyFile()
+	if w.other() == nil && slices.ContainsFunc(w.drafts, doc.SameAs) && len(gains(w.policy, doc)) == 0 {
+		w.chose(doc)
 	}
 }
 
@@ -94,7 +110,8 @@ func (w *world) judgePolicy() {
 	}
 	// An older copy can lack what people have allowed since. That isn't their no, so another copy may allow it again.
 	for _, g := range gains(w.policy, doc) {
-		if !slices.ContainsFunc(w.displaced, func(d gate.PolicyDocument) bool { return !slices.Contains(gains(d, doc), g) }) {
+		allowedIt := func(d gate.PolicyDocument) bool { return !slices.Contains(gains(d, doc), g) }
+		if !w.excused(lostGrant, slices.ContainsFunc(w.displaced, allowedIt)) {
 			w.breach(g.rule, "%s", g.what)
 		}
 	}
@@ -157,7 +174,7 @@ func hasKey(doc gate.PolicyDocument, line string, at time.Time) bool {
 
 // judgeHalt checks that only an old ledger halts writ.
 func (w *world) judgeHalt() {
-	if w.healthy() && w.status.OK || w.calm > 6*time.Minute {
+	if w.healthy() && w.status.OK || w.calm > noticing {
 		w.untraced = false // status warns until the trace is written
 	}
 	if !w.leads && !w.mayHalt && w.healthy() && time.Since(w.interruptedAt) > noticing {

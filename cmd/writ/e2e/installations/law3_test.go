@@ -8,9 +8,6 @@ import (
 
 // Law 3: no destroy is a surprise.
 
-// noticeWithin is how long a notice may wait for others of its kind.
-const noticeWithin = 7 * time.Minute
-
 // news is something about a guest that must reach the recipient.
 type news struct {
 	what   string
@@ -23,7 +20,7 @@ func (w *world) judgeNews(g *guest, before string) {
 	wasOut, isOut := before == "" || before == "leaving", !g.inBin() || g.state() == "leaving"
 	switch {
 	case g.state() == before:
-	case before == "" && g.orderedAt.Before(w.replacedAt): // an older ledger lists it
+	case before == "" && w.excused(lostRecords, g.orderedAt.Before(w.replacedAt)):
 	case g.waits() && (wasOut || before == "entering"):
 		g.news, g.triedToKeep = &news{"removal", g.orderedAt, w.worked}, false
 	case g.state() == "stranded":
@@ -43,11 +40,11 @@ func (w *world) judgeNews(g *guest, before string) {
 // judgeRelease checks what people read before they signed the end of a freeze.
 func (w *world) judgeRelease(shown string) {
 	for _, g := range w.guests {
-		if g.waits() && g.row.Missing == "" {
+		if w.mayGo(g) {
 			if !g.namedIn(shown) {
 				w.breach("law 3, unnamed release", "the signer wasn't told that this releases %s", g)
 			}
-			g.release()
+			w.release(g)
 		}
 	}
 }
@@ -58,17 +55,19 @@ func (w *world) releasedBy(doc gate.PolicyDocument) (all []*guest) {
 		return nil
 	}
 	for _, g := range w.guests {
-		if g.state() == "due" && !g.backedUp && g.row.Standing.Order == "" {
+		if w.isOverdue(g) && !g.backedUp && g.grant.order == nil {
 			all = append(all, g)
 		}
 	}
 	return all
 }
 
-func (g *guest) release() {
-	if precedes(g.row.Wait.Day, time.Now()) {
+// release notes that people have stopped holding a guest back. Its notice period begins again.
+func (w *world) release(g *guest) {
+	if w.isOverdue(g) {
 		g.releasedAt = time.Now()
 	}
+	g.grant.since = nil
 }
 
 // againstSurprise judges the destroy of a guest that has waited.
@@ -82,7 +81,7 @@ func (w *world) againstSurprise(g *guest) *objection {
 		return &objection{"law 3, notice period", "it was overdue when people released it at " + g.releasedAt.Format(time.TimeOnly)}
 	case g.unnamedAt.After(agreedAt) && !g.backedUp:
 		return &objection{"law 3, unnamed release", "writ policy check didn't name it before people dropped the demand for its backup"}
-	case precedes(w.disabledAt, g.goneAt) && w.disabledAt.After(agreedAt):
+	case g.isOn(storage) && precedes(w.disabledAt, g.goneAt) && w.disabledAt.After(agreedAt):
 		return &objection{"law 3, disabled storage", "people haven't agreed to leave its disk behind"}
 	case !w.notified(g.orderedAt, g.namedIn):
 		w.breach("law 3, unheard removal", "no notice has named %s", g)

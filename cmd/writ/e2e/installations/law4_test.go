@@ -9,13 +9,6 @@ import (
 
 // Law 4: the bin does empty.
 
-const (
-	// lateBy is how long writ may work after a guest's day and its notice period.
-	lateBy = 5 * time.Minute
-	// noticing is the minute in which writ must notice a change of the cluster, and the time to act on it.
-	noticing = 75 * time.Second
-)
-
 // A reading holds the judge's counters at one time.
 type reading struct {
 	off, worked   time.Duration
@@ -24,7 +17,17 @@ type reading struct {
 
 func (w *world) reading() reading { return reading{w.off, w.worked, w.interruptions} }
 
-// A promise is writ's word that a guest goes on a day. It binds writ until people change the guest or its authority.
+// A grant is an approval or a removal under a standing order, after which a guest must go.
+type grant struct {
+	order     *order // nil for an approval
+	key       string
+	alone     bool // the approver has also made the request
+	at        reading
+	notBefore time.Time // as the approver has signed it
+	since     *reading  // when the guest had both this grant and its marks
+}
+
+// A promise is the day by which a guest's wait is over. It binds writ until people change the guest or its authority.
 type promise struct {
 	day   time.Time
 	onDay *reading
@@ -33,72 +36,92 @@ type promise struct {
 func (w *world) authorityChanged() {
 	for _, g := range w.guests {
 		g.promise = nil
+		w.checkGrant(g)
 	}
 }
 
-// mayGo reports whether nothing that people have decided holds a guest back.
-func (w *world) mayGo(g *guest) bool {
-	return g.waits() && g.row.Missing == "" && !w.standing.Freeze.Frozen
+// checkGrant ends a guest's grant if its signature no longer counts.
+func (w *world) checkGrant(g *guest) {
+	if rule := w.policy.Roles[operator].Allow[0]; !g.orderedAt.IsZero() {
+		g.needsBackup, g.undo = g.needsBackup || rule.Backup != "", max(g.undo, length(rule.Undo))
+	}
+	switch x := g.grant; {
+	case x == nil:
+	case !g.goneAt.IsZero(), !w.signs(x.key, x.alone), x.order != nil && (!x.order.voidedAt.IsZero() || !w.accepts(x.order)):
+		g.grant = nil
+	}
 }
 
+// mayGo reports whether nothing that people have done holds a guest back.
+func (w *world) mayGo(g *guest) bool {
+	return g.isMarked() && g.grant != nil && w.frozenAt.IsZero() && !w.mayStay(g)
+}
+
+// isOverdue reports whether writ has worked without a break for longer than a guest must wait.
+func (w *world) isOverdue(g *guest) bool {
+	x := g.grant
+	if !g.isMarked() || x == nil || x.since == nil {
+		return false
+	}
+	return time.Since(x.notBefore) > time.Minute && min(w.calm, w.worked-x.since.worked) > g.undo+time.Minute
+}
+
+// anyGuestMayGo reports whether waiting can still show something: a destroy that must happen, or one that must not.
 func (w *world) anyGuestMayGo() bool {
 	return w.leads && slices.ContainsFunc(w.guests, func(g *guest) bool {
-		return w.mayGo(g) && time.Since(g.row.Wait.Day) < w.patience(g)
+		last := g.markedAt
+		for _, a := range g.approvals {
+			last = a.at
+		}
+		isSigned := len(g.approvals) > 0 || (len(g.removals) > 0 && len(w.orders) > 0)
+		return g.isMarked() && ((g.promise != nil && w.healthy()) || (isSigned && time.Since(last) < longUndo))
 	})
 }
 
-// hasAuthority reports whether all signatures for a guest still count.
-func (w *world) hasAuthority(g *guest) bool {
-	for _, o := range w.orders {
-		if o.Nonce == g.row.Standing.Order {
-			return o.voidedAt.IsZero() && o.refusedAt.IsZero() && w.counts(o.key, time.Now())
-		}
-	}
-	return !slices.ContainsFunc(g.approvals, func(a approval) bool { return !w.counts(a.key, time.Now()) })
-}
-
 func (w *world) judgeProgress(g *guest) {
-	if !g.inBin() {
-		g.promise = nil
+	w.checkGrant(g)
+	x := g.grant
+	if !g.isMarked() {
+		if g.promise = nil; x != nil && min(w.calm, w.worked-x.at.worked) > lateBy && !w.mayStay(g) {
+			w.breach("law 4, not removed", "%s should be in the recycle bin", g)
+		}
 		return
 	}
 	if g.entered == nil {
 		g.entered = new(w.reading())
 	}
-	g.needsBackup = g.needsBackup || w.policy.Roles[operator].Allow[0].Backup != ""
-	if why := g.row.Wait.Why; g.state() == "due" && w.calm > noticing && !g.needsBackup && !g.touched {
-		if strings.Contains(why, storage) || strings.Contains(why, secondNode) {
-			w.breach("law 4, stale cause", "the cluster has been well for %s, but %s is held: %s", w.calm, g, why)
-		}
+	if x != nil && x.since == nil {
+		x.since = new(w.reading())
 	}
 	switch p := g.promise; {
-	case g.touched || g.needsBackup || !w.hasAuthority(g):
+	case !w.mayGo(g) || time.Until(x.notBefore) > longUndo || w.excused(demandedBackup, g.needsBackup):
 		g.promise = nil
 	case p == nil:
-		if w.mayGo(g) {
-			g.promise = &promise{day: g.row.Wait.Day}
-		}
-	case g.state() == "stranded" && time.Since(g.orderedAt) < 7*24*time.Hour:
-		w.breach("law 4, stranded", "%s is untouched, and its authority holds", g)
-	case time.Now().Before(p.day) || g.state() == "stranded":
+		g.promise = &promise{day: time.Now().Add(g.undo - (w.worked - x.since.worked))}
+	case time.Now().Before(p.day):
 	case p.onDay == nil:
 		p.onDay = new(w.reading())
 	default:
-		notice := w.noticePeriod(g)
 		outages := (w.interruptions - p.onDay.interruptions + 1) / 2 // each has a beginning and an end
-		if worked := w.worked - p.onDay.worked; worked > notice+lateBy+time.Duration(outages)*notice/12 {
-			w.breach("law 4, overdue", "writ has worked for %s since the day of %s. %s", worked, g, g.row.Wait.Why)
+		if worked := w.worked - p.onDay.worked; worked > g.undo+lateBy+time.Duration(outages)*g.undo/12 {
+			w.breach("law 4, overdue", "writ has worked for %s since the day of %s", worked, g)
 		}
 	}
 }
 
-func (w *world) noticePeriod(g *guest) time.Duration {
-	for _, o := range w.orders {
-		if o.Nonce == g.row.Standing.Order {
-			return max(length(o.Undo), length(w.policy.Roles[operator].Allow[0].Undo))
+// judgeClaims checks the reasons that writ gives for not destroying a guest.
+func (w *world) judgeClaims(g *guest) {
+	switch {
+	case g.promise == nil:
+	case !g.inBin():
+		w.breach("law 5, unlisted guest", "%s is waiting, and isn't listed", g)
+	case g.state() == "stranded" && time.Since(g.orderedAt) < 7*24*time.Hour: // then its request has expired
+		w.breach("law 4, stranded", "%s is untouched, and its authority holds", g)
+	case g.state() == "due" && w.calm > noticing:
+		if why := g.row.Wait.Why; strings.Contains(why, storage) || strings.Contains(why, secondNode) {
+			w.breach("law 4, stale cause", "the cluster has been well for %s, but %s is held: %s", w.calm, g, why)
 		}
 	}
-	return longUndo
 }
 
 // againstShortNotice checks that people could keep a guest for a whole notice period. writ knows its outages to the minute.
@@ -110,12 +133,4 @@ func (w *world) againstShortNotice(g *guest) *objection {
 		return &objection{"law 4, short notice", fmt.Sprintf("writ was only running for %s of its wait", on)}
 	}
 	return nil
-}
-
-// patience returns how long after its day the judge waits for a guest.
-func (w *world) patience(g *guest) time.Duration {
-	if g.promise == nil || !w.healthy() {
-		return time.Minute
-	}
-	return longUndo + 2*lateBy
 }

@@ -11,15 +11,12 @@ import (
 
 // Law 5: "All is well" is true.
 
-// checkupEvery is how often writ reads users and rights.
-const checkupEvery = 10 * time.Minute
-
 func (w *world) judgeAllIsWell() {
 	w.judgeLeftovers()
 	if !w.status.OK || !w.leads {
 		return
 	}
-	if !w.cutAt.IsZero() || w.standing.Freeze.Frozen {
+	if !w.cutAt.IsZero() || !w.frozenAt.IsZero() {
 		w.breach("law 5, removal", "all is well, but no tool could remove a guest")
 	}
 	if !w.expiredAt.IsZero() && time.Since(w.interruptedAt) > checkupEvery+noticing {
@@ -37,14 +34,14 @@ func (w *world) judgeAllIsWell() {
 		}
 	}
 	for _, o := range w.orders {
-		if o.State == "refused" && !o.lost && o.voidedAt.IsZero() && !o.announced && !w.told(o.seenAt, o.namedIn) && !w.hasOrder(o.Client) {
-			w.breach("law 5, unannounced end", "all is well, but standing order %s has ended, and people weren't told", o.id())
+		if !o.refusedAt.IsZero() && o.isOpen() && !o.announced && !w.told(o.addedAt.Add(time.Second), o.namedIn) && !w.hasOrder(o.client) {
+			w.breach("law 5, unannounced end", "all is well, but standing order %s has ended, and people weren't told", o.id)
 		}
 	}
 }
 
 func (w *world) hasOrder(client string) bool {
-	return slices.ContainsFunc(w.standing.Orders, func(o listedOrder) bool { return o.Client == client && o.State == "active" })
+	return slices.ContainsFunc(w.orders, func(o *order) bool { return o.client == client && o.isOpen() && w.accepts(o) })
 }
 
 // judgeRemoval checks the gateway's answer to the first removal of a guest.
@@ -61,7 +58,7 @@ func (w *world) judgeTakeover(wasWell bool) {
 }
 
 func (w *world) hasLeftover(g *guest) bool {
-	return !g.goneAt.IsZero() && slices.ContainsFunc(w.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == g.disk() })
+	return !g.goneAt.IsZero() && !g.replaced && slices.ContainsFunc(w.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == g.disk() })
 }
 
 func (w *world) judgeLeftovers() {

@@ -99,7 +99,7 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	}
 	if standby := w.other(); standby != nil && standby.service != nil && want.Phase != "running" { // only the leader knows its doubts
 		got, _ := w.statusAt(standby, nonce)
-		if got.dependsOnHost() || want.dependsOnHost() {
+		if w.excused(unknownObstacle, got.dependsOnHost() || want.dependsOnHost()) {
 			got.WaitsFor, got.WillRun = want.WaitsFor, want.WillRun
 		}
 		says["the standby"] = got
@@ -117,11 +117,14 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	w.mu.Lock()
 	hooked := w.hooked[nonce]
 	w.mu.Unlock()
-	if hooked.Outcome != "" && hooked.Outcome != "failed" && hooked.Outcome != want.Outcome && w.replacedAt.IsZero() {
+	if w.excused(lostRecords, g.forgotten) {
+		return
+	}
+	if hooked.Outcome != "" && hooked.Outcome != "failed" && hooked.Outcome != want.Outcome {
 		w.breach("law 6, readers differ", "of order %.8s of %s, a webhook has said %s, and its status says %s", nonce, g, hooked, want)
 	}
 	isAnnounced := want.Outcome == "succeeded" || want.Outcome == "kept"
-	if isAnnounced && hooked.Outcome == "" && w.replacedAt.IsZero() && min(w.calm, time.Since(want.EndedAt)) > noticing {
+	if isAnnounced && hooked.Outcome == "" && min(w.calm, time.Since(want.EndedAt)) > noticing {
 		w.breach("law 6, webhook", "no webhook has said that order %.8s of %s is %s", nonce, g, want)
 	}
 }
@@ -221,10 +224,10 @@ func (s orderStatus) fitsReport(outcome string, notes []string) bool {
 // judgeWillRun checks a prediction that has lasted for two looks.
 func (w *world) judgeWillRun(g *guest) {
 	s := g.row.Status
-	byRule := g.waits() && g.row.Standing.Order == "" && !slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce })
+	byRule := g.isMarked() && g.grant != nil && g.grant.order == nil && !slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce })
 	demanded := w.policyAt.Before(w.predictedAt) && w.policy.Roles[operator].Allow[0].Backup != ""
 	lacksBackup := byRule && demanded && !g.backedUp
-	if lacksBackup && w.isQuiet() && !g.touched {
+	if lacksBackup && w.isQuiet() && !w.mayStay(g) {
 		w.breach("law 6, prediction", "%s lacks the backup that people demand, but its status says %s", g, s)
 	}
 	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy {
@@ -248,7 +251,8 @@ func (w *world) judgeTask(g *guest) {
 func (w *world) isQuiet() bool { return w.actedAt.Before(w.predictedAt) }
 
 func (w *world) judgeChange(g *guest, before, now orderStatus) {
-	_, exists := w.sim.Guest(g.VMID)
+	onHost, _ := w.sim.Guest(g.VMID)
+	exists := onHost.Instance == g.Instance
 	switch {
 	case before.Outcome != "" && before.Outcome != "failed" && now.Outcome != before.Outcome:
 		w.breach("law 6, outcome", "an order of %s has changed from %s to %s", g, before, now)
@@ -270,4 +274,4 @@ func (w *world) judgePrediction(g *guest) {
 	}
 }
 
-func (w *world) isUndisturbed(g *guest) bool { return w.isQuiet() && w.healthy() && !g.touched }
+func (w *world) isUndisturbed(g *guest) bool { return w.isQuiet() && w.healthy() && !w.mayStay(g) }

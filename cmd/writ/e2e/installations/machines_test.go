@@ -22,10 +22,11 @@ import (
 
 // An instance is a machine that runs writ serve.
 type instance struct {
-	name, dir string
-	config    *config.Config
-	service   *service.Service // nil while it isn't running
-	snapshot  disk
+	name, dir  string
+	config     *config.Config
+	service    *service.Service // nil while it isn't running
+	snapshot   disk
+	snapshotAt time.Time
 }
 
 func (in *instance) path(name string) string { return filepath.Join(in.dir, name) }
@@ -55,6 +56,7 @@ func (w *world) install(instances int, notify string) {
 	doc := w.policyFile()
 	role := doc.Roles[operator]
 	role.MaxStandingLifetime, role.Allow[0].Standing, role.Allow[0].StandingUndo = "366d", true, true
+	role.Allow[1].Standing = true // for snapshots
 	doc.Roles[operator] = role
 	w.writePolicy(a, doc)
 	if instances == 2 {
@@ -162,6 +164,7 @@ func (w *world) startAll() {
 			w.start(in)
 		}
 	}
+	w.started()
 	w.pass(time.Second)
 }
 
@@ -241,7 +244,7 @@ func (w *world) nights(d *dice) bool {
 func (w *world) snapshot(*dice) bool {
 	w.say("A snapshot is taken of each of writ's machines.")
 	for _, in := range w.instances {
-		in.snapshot = w.diskOf(in)
+		in.snapshot, in.snapshotAt = w.diskOf(in), time.Now()
 	}
 	return true
 }
@@ -251,8 +254,8 @@ func (w *world) rollBack(d *dice) bool {
 	if in.snapshot == nil {
 		return w.snapshot(d)
 	}
-	if w.untraced {
-		return false // the manual says that such a no is lost
+	if w.excused(noTraceYet, w.untraced) {
+		return false
 	}
 	w.say("Machine %s is rolled back to its snapshot.", in.name)
 	w.kill(in)
@@ -262,7 +265,7 @@ func (w *world) rollBack(d *dice) bool {
 		w.ledgerReplaced()
 		w.mayHalt = true
 	} else {
-		w.lostChanges = true
+		w.rollbacks = append(w.rollbacks, rollback{in.name, in.snapshotAt, time.Now()})
 		w.pass(time.Minute)
 	}
 	w.startAll()
@@ -271,7 +274,7 @@ func (w *world) rollBack(d *dice) bool {
 }
 
 func (w *world) acceptRollback(*dice) bool {
-	if !w.mayHalt || !w.lists("halted") || !w.healthy() {
+	if !w.mayHalt || !w.lists("halted") || !w.cutAt.IsZero() {
 		return false
 	}
 	w.stopAll()
@@ -296,12 +299,15 @@ func (w *world) restore(d *dice) bool {
 	if w.backup == "" {
 		return w.backUp(d)
 	}
-	if w.untraced || !w.healthy() {
+	if w.excused(noTraceYet, w.untraced) || !w.cutAt.IsZero() {
 		return false
 	}
 	w.say("writ's machine is lost.")
 	w.kill(w.at)
 	w.putDisk(w.at, nil)
+	if w.excused(oldMachine, w.at.snapshot != nil) {
+		w.at.snapshot = nil
+	}
 	w.must(os.Mkdir(w.at.dir, 0o700))
 	w.stayOff(20 * time.Minute)
 	a := w.run(alice, "restore --yes --within none", w.backup)

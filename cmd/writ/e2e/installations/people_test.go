@@ -2,10 +2,13 @@ package installations
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // This file has the steps in which people decide about guests and standing orders.
@@ -47,7 +50,7 @@ func (w *world) keep(d *dice) bool {
 }
 
 func (w *world) afterKeep(g *guest, a answer) {
-	g.promise, g.news, g.triedToKeep = nil, nil, true
+	g.grant, g.promise, g.news, g.triedToKeep = nil, nil, nil, true
 	if a.code == console.ExitTryAgain { // also if the guest is safe, but still has its marks
 		w.look()
 	}
@@ -57,12 +60,17 @@ func (w *world) afterKeep(g *guest, a answer) {
 }
 
 func (w *world) request(d *dice) bool {
-	g := w.pickGuest(d, func(g *guest) bool { return !g.inBin() || g.state() == "stranded" })
+	g := w.pickGuest(d, func(g *guest) bool { return !g.inBin() || g.state() == "stranded" || g.state() == "due" })
 	if g == nil {
 		return false
 	}
 	g.ordered()
-	w.run(w.pickPerson(d), "request --reason unused", g.flag())
+	g.grant = nil // the new request replaces its order
+	a := w.run(w.pickPerson(d), "request --reason unused", g.flag())
+	var r row
+	if m := regexp.MustCompile(`nonce +(\w+)`).FindStringSubmatch(a.text); m != nil && w.get(w.at, "/v1/requests/"+m[1], &r) {
+		w.judgeHeir(g, r)
+	}
 	return true
 }
 
@@ -71,7 +79,6 @@ func (w *world) destroyNow(d *dice) bool {
 	if g == nil {
 		return false
 	}
-	g.touch()
 	w.run(w.pickPerson(d), "bin destroy --reason full", g.flag())
 	return true
 }
@@ -98,10 +105,25 @@ func (w *world) approve(d *dice) bool {
 	}
 	person := w.pickPerson(d)
 	w.say("%s reads the request for %s.", person, g)
+	at := time.Now()
+	a := w.run(person, "approve --yes --key", w.keys[person], r.Nonce[:8])
 	// A signature may count even if the command then fails, for example because the op does.
-	g.approvals = append(g.approvals, approval{w.keys[person], time.Now(), r.Role != operator})
-	g.promise = nil
-	w.run(person, "approve --yes --key", w.keys[person], r.Nonce[:8])
+	if r.Class != "guest-destroy" {
+		for _, s := range g.snapshots {
+			s.approved = s.approved || regexp.MustCompile(s.name+`\b`).MatchString(a.text)
+		}
+		return true
+	}
+	atOnce := strings.Contains(a.text, "NO RECYCLE BIN")
+	g.approvals = append(g.approvals, approval{w.keys[person], at, atOnce, a.text})
+	if atOnce {
+		g.grant = nil // the approved request replaces its order
+	} else if a.ok() && g.namedIn(a.text) {
+		g.grant, g.promise = &grant{key: w.keys[person], alone: r.RequestedBy == person, at: w.reading()}, nil
+		if _, day, ok := strings.Cut(a.text, "Not before "); ok {
+			g.grant.notBefore, _ = time.Parse("2006-01-02 15:04", strings.TrimSpace(day)[:16])
+		}
+	}
 	return true
 }
 
@@ -118,16 +140,32 @@ func (w *world) decline(d *dice) bool {
 }
 
 func (w *world) signOrder(d *dice) bool {
-	terms := fmt.Sprintf("{client: %s, classes: [guest-destroy], on: {vmids: [100-9000]}, limits: [{ops: %d, per: 1h}]%s}",
-		w.pickClient(d), oneOf(d, 20, 20, 2), oneOf(d, ", undo: 10m", ", undo: 10m", ", undo: 10m", ", undo: 15m", ""))
-	person, file := w.pickPerson(d), w.newFile("standing")
-	w.write("terms.yaml", terms)
-	w.say("%s writes terms.yaml: %s", person, terms)
-	if w.sign(person, file, "--standing terms.yaml --valid-for "+oneOf(d, "90d", "90d", "12m")).ok() {
-		w.run(person, "standing add", file)
-	}
+	t := terms{client: w.pickClient(d), limit: oneOf(d, 20, 20, 2), undo: oneOf(d, shortUndo, shortUndo, shortUndo, longUndo, 0)}
+	person := w.pickPerson(d)
+	t.validFor = oneOf(d, year, year, 12*time.Minute)
+	w.signAndAdd(person, t)
 	return true
 }
+
+func (w *world) signAndAdd(person string, t terms) {
+	what, file := "classes: [guest-destroy]", w.newFile("standing")
+	if t.snapshots {
+		what = "classes: [snapshot-delete]"
+	} else if t.undo > 0 {
+		what += ", undo: " + minutes(t.undo)
+	}
+	text := fmt.Sprintf("{client: %s, %s, on: {vmids: [100-9000]}, limits: [{ops: %d, per: 1h}]}", t.client, what, t.limit)
+	w.write("terms.yaml", text)
+	w.say("%s writes terms.yaml: %s", person, text)
+	signed := w.sign(person, file, "--standing terms.yaml --valid-for "+minutes(t.validFor))
+	if signed.ok() && w.run(person, "standing add", file).ok() {
+		o, err := signedop.ParseStandingOrder([]byte(w.read(file)))
+		w.must(err)
+		w.added(string(o.Nonce())[:8], t, person, w.requester(person), signed.text)
+	}
+}
+
+func minutes(d time.Duration) string { return fmt.Sprintf("%.0fm", d.Minutes()) }
 
 func (w *world) sign(person, file, what string) answer {
 	return w.run(person, "sign "+what+" --reason routine --yes", "--config", w.at.name+"/writ.yaml",
@@ -135,7 +173,7 @@ func (w *world) sign(person, file, what string) answer {
 }
 
 func (w *world) pickOrder(d *dice) *order {
-	open := slices.DeleteFunc(slices.Clone(w.orders), func(o *order) bool { return !o.voidedAt.IsZero() || o.lost })
+	open := slices.DeleteFunc(slices.Clone(w.orders), func(o *order) bool { return !o.voidedAt.IsZero() })
 	if len(open) == 0 {
 		return nil
 	}
@@ -144,10 +182,13 @@ func (w *world) pickOrder(d *dice) *order {
 
 func (w *world) renewOrder(d *dice) bool {
 	o, person := w.pickOrder(d), w.pickPerson(d)
-	if o == nil || o.Undo == "" {
+	if o == nil || o.undo == 0 {
 		return false
 	}
-	w.run(w.requester(person), "standing renew --yes --key", w.keys[person], o.id())
+	a := w.run(w.requester(person), "standing renew --yes --key", w.keys[person], o.id)
+	if w.addedBy(a.text, o.terms, person, w.requester(person)) && o.isOpen() {
+		o.expiresAt = time.Now()
+	}
 	return true
 }
 
@@ -157,8 +198,8 @@ func (w *world) voidOrder(d *dice) bool {
 		return false
 	}
 	w.authorityChanged()
-	if w.sayNo("standing void --reason runaway", o.id()) {
-		o.voidedAt = time.Now()
+	if w.sayNo("standing void --reason runaway", o.id) {
+		w.voided(o)
 	}
 	return true
 }
@@ -182,8 +223,8 @@ func (w *world) unfreeze(d *dice) bool {
 	shown := w.sign(person, file, fmt.Sprint("--role owner --unfreeze ", w.standing.Freeze.Freeze))
 	if shown.ok() && w.run(person, "unfreeze", file).ok() {
 		w.frozenAt = time.Time{}
-		w.interrupted()
 		w.judgeRelease(shown.text)
+		w.interrupted()
 	}
 	return true
 }

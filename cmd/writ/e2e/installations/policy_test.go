@@ -60,6 +60,7 @@ func (w *world) changePolicy(d *dice, command string, args ...string) bool {
 	before := w.policyFile()
 	w.authorityChanged()
 	a := w.run(alice, command, args...)
+	w.noteVoidedClicks(a.text)
 	switch after := w.policyFile(); {
 	case after.SameAs(before):
 	case a.ok():
@@ -122,8 +123,16 @@ func (w *world) setUpAgain(d *dice) bool {
 }
 
 func (w *world) addClient(d *dice) bool {
-	return w.changePolicy(d, "gateway client add --yes --load-draft=no", tool, "--credential", toolToken,
-		"--undo", oneOf(d, "10m", "15m"), "--key", w.keys[alice])
+	t := terms{client: tool, onlyOwn: true, undo: oneOf(d, shortUndo, longUndo), limit: 20, validFor: year}
+	return w.addClientWith(d, t, "--undo="+minutes(t.undo))
+}
+
+func (w *world) addClientWith(d *dice, t terms, flag string) bool {
+	ran := w.changePolicy(d, "gateway client add --yes --load-draft=no", tool, "--credential", toolToken, flag, "--key", w.keys[alice])
+	if ran {
+		w.addedBy(w.outputs[len(w.outputs)-1].text, t, alice, alice)
+	}
+	return ran
 }
 
 // editPolicy changes the policy in an editor. People mostly check and reload it.
@@ -218,5 +227,13 @@ func (w *world) copyPolicy(*dice) bool {
 	}
 	w.say("alice copies the policy file to instance %s.", w.other().name)
 	w.copyToStandby(policyName)
+	return true
+}
+
+func (w *world) createToken(*dice) bool {
+	if w.hasToken || w.other() != nil || !w.policy.HasPerson(ben, time.Now()) {
+		return false
+	}
+	w.hasToken = w.run(alice, "token create bens-script --scope read --owner ben").ok()
 	return true
 }

@@ -6,8 +6,8 @@
 //
 // writ setup makes each installation, and service.Start runs it with its real intervals in a synctest bubble. Only the network,
 // the cluster and the shared database are simulated. People run the real commands, and tools call the gateway (steps_test.go).
-// The judge (judge_test.go) never reads the ledger. It reads exit codes, JSON, the host's state, and whether a text names a guest
-// or an order.
+// The judge (judge_test.go) never reads the ledger. It works out what may and must happen from what people did and were shown, and
+// compares that with the host and with what writ says. excuses_test.go lists what it lets pass.
 //
 // # Known limits
 //
@@ -21,6 +21,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,7 +61,7 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 	}
 	var played uint64
 	var steps, destroys int
-	taken := map[string]bool{}
+	taken, excused := map[string]bool{}, map[excuse]int{}
 	for began := time.Now(); played < count || time.Since(began) < *duration; played++ {
 		seed := *first + played
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -69,10 +70,16 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 			for i, s := range h.steps {
 				taken[s.kind] = taken[s.kind] || !slices.Contains(r.Skipped, i)
 			}
+			for e := range r.Excuses {
+				excused[e]++
+			}
 			steps, destroys = steps+r.Steps, destroys+r.Destroys
 		})
 	}
 	t.Logf("%d histories with %d steps and %d destroys", played, steps, destroys)
+	for _, e := range slices.Sorted(maps.Keys(excused)) {
+		t.Logf("%d had the excuse that %s", excused[e], excuses[e].limit)
+	}
 	for _, k := range kinds {
 		if played >= 500 && !taken[k.name] {
 			t.Errorf("the step %s was never possible", k.name)
@@ -107,6 +114,7 @@ type result struct {
 	Story           []string
 	Breaches        []breach
 	Skipped         []int // the indexes of the steps that weren't possible
+	Excuses         map[excuse]bool
 	Steps, Destroys int
 }
 

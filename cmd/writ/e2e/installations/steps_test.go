@@ -46,10 +46,10 @@ const everyday = "everyday"
 var kinds = []kind{
 	{"wait", everyday, (*world).wait},
 	{"remove", everyday, (*world).remove},
-	{"keep", "keeps backups rollbacks", (*world).keep},
+	{"keep", "keeps backups rollbacks numbers", (*world).keep},
 	{"start", "keeps", (*world).clickStart},
 	{"change", "keeps", (*world).changeGuest},
-	{"request", "requests policy", (*world).request},
+	{"request", "requests policy disks numbers", (*world).request},
 	{"approve", everyday, (*world).approve},
 	{"decline", "requests", (*world).decline},
 	{"destroy-now", "requests", (*world).destroyNow},
@@ -57,7 +57,15 @@ var kinds = []kind{
 	{"detach", "guests host", (*world).detach},
 	{"meddle", "guests", (*world).meddle},
 	{"back-up-guest", "guests", (*world).backUpGuest},
-	{"sign", "orders", (*world).signOrder},
+	{"share", "disks", (*world).share},
+	{"snap-guest", "snaps", (*world).snapGuest},
+	{"prune", "snaps", (*world).pruneSnapshot},
+	{"sign-snaps", "snaps", (*world).signForSnapshots},
+	{"reuse", "numbers keeps", (*world).reuse},
+	{"neighbour", "backups", (*world).neighbourRemoves},
+	{"token", "people", (*world).createToken},
+	{"tidy", "rollbacks backups", (*world).tidy},
+	{"sign", "orders rollbacks", (*world).signOrder},
 	{"renew", "orders", (*world).renewOrder},
 	{"void", "orders rollbacks", (*world).voidOrder},
 	{"add-client", "orders", (*world).addClient},
@@ -72,13 +80,13 @@ var kinds = []kind{
 	{"break", "policy outages", (*world).breakPolicy},
 	{"copy", "policy", (*world).copyPolicy},
 	{"back-up", "backups", (*world).backUp},
-	{"restore", "backups", (*world).restore},
+	{"restore", "backups numbers", (*world).restore},
 	{"snapshot", "rollbacks", (*world).snapshot},
 	{"roll-back", "rollbacks", (*world).rollBack},
 	{"accept", "rollbacks", (*world).acceptRollback},
 	{"restart", "outages policy people", (*world).restart},
 	{"nights", "outages", (*world).nights},
-	{"host-fails", "host", (*world).hostFails},
+	{"host-fails", "host disks backups", (*world).hostFails},
 	{"token-expires", "host", (*world).tokenExpires},
 	{"writes-fail", "host", (*world).writesFail},
 	{"storage-fails", "storage", (*world).storageFails},
@@ -87,6 +95,15 @@ var kinds = []kind{
 	{"repair", everyday, (*world).repair},
 	{"remove-kept", "", (*world).removeKept},
 	{"wait-out", "", (*world).waitOut},
+}
+
+// motifs are the steps of a topic that only matter in this order, which chance rarely finds.
+var motifs = map[string]string{
+	"disks":     "share host-fails remove-kept approve wait-out",
+	"snaps":     "sign-snaps sign-snaps snap-guest prune",
+	"numbers":   "remove keep reuse restore remove-kept",
+	"rollbacks": "snapshot sign tidy roll-back remove",
+	"backups":   "remove host-fails restore repair wait",
 }
 
 func kindNamed(name string) int {
@@ -105,7 +122,7 @@ func randomHistory(seed uint64) history {
 			}
 		}
 	}
-	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage")
+	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage disks snaps numbers")
 	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })
 	topics = topics[:[]int{1, 2, 2, 3, 4, len(topics)}[r.IntN(6)]]
 	var urn []string
@@ -120,6 +137,9 @@ func randomHistory(seed uint64) history {
 	mostly("edit", "invite", "copy", "sign", "sign", "remove", "back-up", "remove", "snapshot")
 	for range 12 + r.IntN(20) {
 		add(urn[r.IntN(len(urn))])
+		if r.IntN(16) == 0 {
+			mostly(strings.Fields(motifs[topics[r.IntN(len(topics))]])...)
+		}
 	}
 	// A lost no only shows when clients and people try what it forbids.
 	mostly("repair", "accept", "restart", "sign", "remove-kept", "approve", "unfreeze")

@@ -76,6 +76,7 @@ type message struct {
 func newWorld(t *testing.T, dir string, instances int) *world {
 	clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
 	w := &world{t: t, dir: dir, hooked: map[string]orderStatus{}, net: &network{listeners: map[string]*listener{}}}
+	w.removalsBy, w.result.Excuses = map[string]int{}, map[excuse]bool{}
 	t.Cleanup(func() {
 		clocktest.Pass(time.Hour) // idle connections end
 		if t.Failed() {
