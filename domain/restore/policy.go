@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/internal/trace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -20,8 +20,8 @@ type LostPolicy struct {
 }
 
 // addPolicy notes the trace of a lost policy. After a crash or a rollback, the host can have several.
-func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entries host.Entries, trace leader.Trace) error {
-	loaded, found, err := trace.AttachedPolicy(ctx, ledger, entries)
+func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entries host.Entries, t trace.Trace) error {
+	loaded, found, err := t.AttachedPolicy(ctx, ledger, entries)
 	c.PolicyUnknown = c.PolicyUnknown || !found
 	if !found || (c.Policy != nil && c.Policy.At.After(loaded.At)) {
 		return err
