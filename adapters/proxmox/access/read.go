@@ -205,6 +205,8 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 				object := "/vms/" + api.FormatVMID(int(m.VMID))
 				if m.Type == "storage" {
 					object = "/storage/" + m.Storage
+				} else if m.VMID == 0 {
+					continue // since Proxmox VE 9.3, a pool can also hold VNets
 				}
 				if !slices.Contains(a.Pools[p.PoolID], object) {
 					a.Pools[p.PoolID] = append(a.Pools[p.PoolID], object)

@@ -193,3 +193,17 @@ func TestSignersHostChangesNothing(t *testing.T) {
 		t.Errorf("destroying a guest: got %s, %v, want a refusal", e.Effect, e.Err)
 	}
 }
+
+func TestVNetInPoolIsNotAGuest(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.SetUp(destroys)
+	r.Fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "GET", Path: "/pools", Status: http.StatusOK, Times: -1,
+		Body: `{"data":[{"poolid":"web","members":[{"type":"network"},{"type":"lxc","vmid":107},{"type":"storage","storage":"local"}]}]}`,
+	})
+	have, _, err := r.Host.Access.ReadAccess(t.Context(), func(string) {})
+	r.Add(err)
+	if got := strings.Join(have.Pools["web"], " "); got != "/vms/107 /storage/local" {
+		t.Errorf("got the members %s, want only the guest and the storage", got)
+	}
+}
