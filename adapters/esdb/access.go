@@ -58,9 +58,12 @@ func Allow(ctx context.Context, o Options, account string, exclusive bool) error
 // HasProjections reports whether system projections have linked to the ledger's events. Every account may read such links, and the
 // database resolves them without checking the access list of their target.
 func (s *Store) HasProjections(ctx context.Context) (bool, error) {
-	// Each projection can run without the others, and each stream can be closed on its own. The first two link to the ledger's own
+	// Each projection can run without the others, and each stream can be closed on its own. The first three link to the ledger's own
 	// record, so they exist before the first op.
-	for _, stream := range []eventstore.StreamID{"$ce-writ", "$et-" + ledgerCreated, "$ce-op", "$et-OpStarted", "$streams"} {
+	for _, stream := range []eventstore.StreamID{
+		"$ce-writ", "$et-" + ledgerCreated, "$category-writ", "$ce-op", "$et-OpStarted", "$category-op", "$streams",
+		"$bc-policy", // every policy has this correlation id
+	} {
 		err := s.repeat(ctx, func(ctx context.Context, l *nodeConn) error {
 			_, err := s.client.headOver(ctx, l, stream)
 			return err

@@ -55,3 +55,23 @@ func TestAllowGrantsReadAll(t *testing.T) {
 		}
 	}
 }
+
+func TestHasProjectionsFindsEachOneAlone(t *testing.T) {
+	t.Parallel()
+	certificate, ca := authority(t)
+	for stream, want := range map[eventstore.StreamID]bool{"$category-writ": true, "$bc-policy": true, "$bc-other": false} {
+		behind := storetest.NewMemory("0000000000000000").Served()
+		cfg := esdbservertest.Strict(behind, esdbservertest.Options{Ordinary: []string{"writ"}})
+		cfg.Users = map[string]esdbserver.Password{"writ": "w"}
+		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+		addr, _ := serveConfig(t, cfg, "")
+		s := create(t, esdb.Options{Connection: esdb.Secret("esdb://" + addr + "?tlsCAFile=" + ca), Username: "writ", Password: "w"})
+		link := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "Link", Data: []byte("{}")}
+		if _, err := behind.Append(t.Context(), stream, eventstore.NoStream(), link); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.HasProjections(t.Context()); err != nil || got != want {
+			t.Errorf("with only %s: got %t, %v, want %t", stream, got, err, want)
+		}
+	}
+}
