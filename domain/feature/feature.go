@@ -257,6 +257,15 @@ func Of(typ string, data []byte) []*Feature {
 	return found
 }
 
+// Names returns the names of all features that this version can read.
+func Names() []string {
+	names := make([]string, len(features))
+	for i := range features {
+		names[i] = features[i].Name
+	}
+	return names
+}
+
 // OfPolicy returns the features of a policy once it is recorded. A policy that can't be recorded has none.
 func OfPolicy(d gate.PolicyDocument) []*Feature {
 	data, err := op.Marshal(gate.Loaded{Policy: d})

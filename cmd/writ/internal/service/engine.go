@@ -100,7 +100,11 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	// say that they are listening. A standby starts anyway, and logs why it isn't the leader.
 	waiting, cancel := context.WithTimeout(ctx, leadershipTimeout)
 	defer cancel()
-	if err := s.Engine.AwaitLeadership(waiting); err != nil {
+	switch err := s.Engine.AwaitLeadership(waiting); {
+	case err == nil:
+	case s.opts.Config.Store.Remote() && s.Engine.Suspended() == nil: // on a database, every instance begins as a standby
+		s.opts.Log.Info("this instance is not the leader yet")
+	default:
 		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
 	}
 	return nil

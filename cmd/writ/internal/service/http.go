@@ -96,7 +96,8 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	if tlsConf == nil && route.CheckListen(listener.Addr().String(), false) != nil {
+	// With proxmox_plain, the operator has declared that this is a container whose ports are only published on loopback.
+	if tlsConf == nil && !c.Serve.ProxmoxPlain && route.CheckListen(listener.Addr().String(), false) != nil {
 		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy",
 			"listen", listener.Addr().String())
 	}
