@@ -52,3 +52,21 @@ func TestSetupAfterPurge(t *testing.T) {
 		t.Errorf("--undo after a purge:\n%s", said)
 	}
 }
+
+func TestPurgeNamesSecretsOfTools(t *testing.T) {
+	script, err := os.ReadFile("removed")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	here := strings.NewReplacer("/etc/writ", dir, "/var/lib/writ", dir, "/run/systemd", dir).Replace(string(script))
+	file := filepath.Join(dir, "gateway-clients.yaml")
+	for member, want := range map[string]bool{"credential": false, "secret": true} {
+		if err := os.WriteFile(file, []byte("clients:\n  - name: ci\n    "+member+": x\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if said := sh(t, "sh", "-c", here, "removed", "purge"); strings.Contains(said, file) != want {
+			t.Errorf("with a %s: got %q, want the file's name: %t", member, said, want)
+		}
+	}
+}

@@ -64,6 +64,9 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 	if near := cmd.SuggestionsFor(name); len(near) > 0 {
 		meant = "; did you mean " + strings.Join(near, " or ") + "?"
 	}
+	if name == "uninstall" && !cmd.HasParent() {
+		meant = ". To remove writ, begin with writ setup --undo (docs/installing.md#remove-it)."
+	}
 	return Usagef("%s has no command %q%s See %s --help", cmd.CommandPath(), name, cmp.Or(meant, "."), cmd.CommandPath())
 }
 

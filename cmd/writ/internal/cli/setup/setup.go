@@ -37,9 +37,10 @@ nothing, signs nothing without --empty-bin, and opens no port without a flag for
 answers a question, a new policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
-users, tokens, roles, and the virtual machine for the first request if it is unchanged. Guests in the
-recycle bin come first: it offers to keep them, which needs the running service. For the rest, stop
-the service. The ledger stays.`
+users, tokens, roles, and the virtual machine for the first request if it is unchanged. Run it twice.
+While the service is running, it names the firewall's rules and the tools that depend on the gateway,
+offers to keep the guests in the recycle bin, and exits with 1. For the rest, stop the
+service. The ledger stays.`
 
 type setupFlags struct {
 	config                  string

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
@@ -35,8 +36,15 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := a.keepGuestsInBin(ctx, c, f.yes); err != nil {
-		return err
+	running := isRunning(ctx, c)
+	if running {
+		a.sayDependents(ctx, c, nil)
+		if err := a.keepGuestsInBin(ctx, c, f.yes); err != nil {
+			return err
+		}
+		if !c.Store.Remote() {
+			return a.askToStop()
+		}
 	}
 	store, err := ledger.Open(ctx, c, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -65,6 +73,9 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	have, err := host.access(ctx)
 	if err != nil {
 		return err
+	}
+	if !running {
+		a.sayDependents(ctx, c, host.reader)
 	}
 	names := namesOnHost(string(store.LedgerID()))
 	steps := undoSteps(names, have)
@@ -98,6 +109,13 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	}
 	a.Say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
 	return err
+}
+
+// askToStop ends the first of two runs. Its exit code isn't 0, because a script would then remove the package too early.
+func (a *app) askToStop() error {
+	a.Say("Step 1 of 2 is done: the recycle bin is empty. Now stop the service, and run writ setup --undo again.\n" +
+		"The exit code is 1 until writ's users are removed from the host.")
+	return console.ExitWith(console.ExitFailed)
 }
 
 // undoSteps returns the steps that remove users, tokens and roles with the names that setup uses, unless

@@ -15,13 +15,10 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 )
 
-// keepGuestsInBin offers to keep the guests in the recycle bin, if the service is running. Without its users on the host, writ
+// keepGuestsInBin offers to keep the guests in the recycle bin, through the running service. Without its users on the host, writ
 // could neither destroy them nor remove their marks. Setup doesn't start the service for this, because that would destroy the
 // guests whose day has come.
 func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) error {
-	if !isRunning(ctx, c) {
-		return nil
-	}
 	service, err := apiclient.Local(c)
 	if err != nil {
 		return err
@@ -56,8 +53,8 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if err := errors.Join(failed...); err != nil {
 		return fmt.Errorf("%w\nNothing was removed. Run writ setup --undo again once writ bin lists no guest", err)
 	}
-	a.Say("\nThe recycle bin is empty. Now stop the service, and run writ setup --undo again.")
-	return console.ExitWith(console.ExitFailed)
+	a.Say("")
+	return a.askToStop()
 }
 
 func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *requests.RecycledGuest) error {
