@@ -6,7 +6,7 @@
 #
 # Without these arguments, the program only knows its version number. Docker before 23.0 also needs DOCKER_BUILDKIT=1.
 
-# The workflows and .ci/package read the version of Go from this line.
+# The workflows and .ci/package read the version of Go from this line. packaging/compose-services.yml names the same image.
 FROM golang:1.26.11 AS build
 # Exactly this Go, no other fetched while building.
 ENV GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 GOCACHE=/go/cache
@@ -43,7 +43,8 @@ COPY --from=build --chown=65532:65532 /out/lib /var/lib
 USER 65532:65532
 WORKDIR /var/lib/writ
 VOLUME /var/lib/writ
-ENV PATH=/usr/bin WRIT_CONFIG=/var/lib/writ/writ.yaml
+# Temporary files go to the volume, because an answer about the past copies the ledger.
+ENV PATH=/usr/bin WRIT_CONFIG=/var/lib/writ/writ.yaml TMPDIR=/var/lib/writ
 EXPOSE 7420
 ENTRYPOINT ["/usr/bin/writ"]
 CMD ["serve"]

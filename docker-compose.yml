@@ -1,12 +1,13 @@
-# writ in containers. Requires Docker Compose 2.24.
+# writ and its database. Requires Docker Compose 2.26.
 #
-#   docker compose up       the database and writ, on a simulated cluster until you set up a host
+#   docker compose up       starts both, on a simulated cluster until you set up a host: see docs/containers.md
 #
-# For your own host, see docs/containers.md. Without --profile, .env selects the profile: at first database.
-#
-# Commands in a container reach its service through the socket, so they need neither WRIT_URL nor a token.
+# Without --profile, .env selects the profile: at first database.
 
 name: writ
+
+include:
+  - packaging/compose-services.yml # the steps that run once before a start, and the other profiles
 
 x-confined: &confined
   read_only: true
@@ -17,228 +18,17 @@ x-confined: &confined
   stop_signal: SIGTERM
   restart: always
 
-x-writ: &writ
-  <<: *confined
-  image: writ:local
-  build: {context: ., args: [COMMIT, DATE]}
-  pull_policy: never # no registry has it
-  user: "65532:65532"
-  tmpfs: ["/tmp:mode=1777,size=16m"]
-
-# When stopped, serve waits 20 seconds for running ops. Tasks on the host continue.
-x-serve: &serve
-  <<: *writ
-  command: [serve, --await-files]
-  stop_grace_period: 40s
-  healthcheck: &asks-itself
-    test: [CMD, writ, healthcheck, "--url=https://127.0.0.1:7420", --service-ca-file=/run/tls/ca.crt]
-    interval: 15s
-    timeout: 10s
-    retries: 4
-    start_period: 90s
-
-x-serve-environment: &serve-environment
-  WRIT_LISTEN: 0.0.0.0:7420 # inside of the container; published on loopback alone
-  WRIT_TOKENS_FILE: tokens.yaml
-  WRIT_POLICY_PATH: /etc/writ/policy.yaml
-  WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE: /run/secrets/proxmox-token-secret
-  WRIT_HOST_PROXMOX_PASSWORD_FILE: /run/secrets/proxmox-password
-  WRIT_TLS_CERT_FILE: /run/tls/writ.crt
-  WRIT_TLS_KEY_FILE: /run/secrets/writ.key
-
-# The paths that init usually prints are of no use outside of its container.
-x-init-environment: &init-environment
-  STACK_AFTER_INIT: The service reads its policy from site/policy.yaml. Continue as docs/containers.md says.
-
-x-site: &site
-  type: bind
-  source: ./site
-  target: /etc/writ
-  read_only: true
-  bind: {create_host_path: false}
-
-# The database is KurrentDB, until 2025 EventStoreDB. Its long-term release 26.0 is supported until
-# 2028. From 26.2 on, clusters need a paid licence.
-x-kurrentdb: &kurrentdb
-  <<: *confined
-  image: &kurrentdb-image docker.kurrent.io/kurrent-lts/kurrentdb:26.0.3
-  user: "1001:1001"
-  tmpfs: ["/tmp:mode=1777,size=64m"]
-  # The server only reads its administrator's initial password from the environment. Setting it here
-  # from a file keeps it out of docker inspect. The other built-in account, ops, gets a random one.
-  entrypoint:
-    - /bin/sh
-    - -ec
-    - |
-      password_file=/run/secrets/eventstore-admin-password kind=manual
-      if [ -e /run/stack/kind ]; then kind="$$(cat /run/stack/kind)"; fi
-      if [ "$$kind" != manual ]; then
-        password_file=/run/stack/eventstore-admin-password
-        export KURRENTDB_CERTIFICATE_FILE=/run/stack/node.crt KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE=/run/stack/node.key
-        export KURRENTDB_TRUSTED_ROOT_CERTIFICATES_PATH=/run/stack/ca
-        export KURRENTDB_RUN_PROJECTIONS=System KURRENTDB_START_STANDARD_PROJECTIONS=true
-      fi
-      KURRENTDB_DEFAULT_ADMIN_PASSWORD="$$(cat $$password_file)"
-      KURRENTDB_DEFAULT_OPS_PASSWORD="$$(head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n')"
-      export KURRENTDB_DEFAULT_ADMIN_PASSWORD KURRENTDB_DEFAULT_OPS_PASSWORD
-      if [ "$$kind" = simulated ]; then export KURRENTDB_DB=/var/lib/simulator; fi
-      # Published images call the server kurrentd, and those built from its source KurrentDB.
-      if [ -x /opt/kurrentdb/kurrentd ]; then exec /opt/kurrentdb/kurrentd; fi
-      exec /opt/kurrentdb/KurrentDB
-  stop_grace_period: 60s
-  healthcheck: &database-is-live
-    test: [CMD, curl, --fail, --silent, --show-error, --cacert, /run/tls/ca/ca.crt, "https://localhost:2113/health/live"]
-    interval: 5s
-    timeout: 5s
-    retries: 24
-    start_period: 30s
-
-# EventStoreDB's files belong to user 1000. Before each start of a node, this gives them to its new user.
-x-owner: &owner
-  <<: *confined
-  image: *kurrentdb-image
-  user: "0:0"
-  cap_add: [CHOWN, DAC_READ_SEARCH]
-  restart: "no"
-  network_mode: none
-  entrypoint: [chown, -R, "1001:1001", /var/lib/kurrentdb, /var/log/kurrentdb]
-
-x-kurrentdb-environment: &kurrentdb-environment
-  KURRENTDB_CERTIFICATE_FILE: /run/tls/node.crt
-  KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE: /run/secrets/node.key
-  KURRENTDB_TRUSTED_ROOT_CERTIFICATES_PATH: /run/tls/ca
-  KURRENTDB_RUN_PROJECTIONS: None
-  KURRENTDB_TELEMETRY_OPTOUT: "true"
-  # With secondary indexes, copying the files of a running node is no safe backup.
-  KURRENTDB__SECONDARY_INDEXING__ENABLED: "false"
-
-x-node-environment: &node-environment
-  <<: *kurrentdb-environment
-  KURRENTDB_CLUSTER_SIZE: "3"
-  KURRENTDB_DISCOVER_VIA_DNS: "false"
-
 services:
-  # --- profile demo: everything simulated, and gone afterwards -----------------------------
-
-  demo:
-    <<: *writ
-    profiles: [demo]
-    restart: "no"
-    command: [demo, --keep, "--listen=0.0.0.0:7420", --compose-service=demo]
-    environment: {TMPDIR: /var/lib/writ}
-    ports: ["127.0.0.1:7420:7420"]
-
-  # --- profile home: a host, the embedded ledger ------------------------------------------
-
-  setup:
-    <<: *writ
-    profiles: [setup]
-    restart: "no"
-    networks: [site]
-    # It ends with these commands. People sign on their own machine, so they get the program, too.
-    command:
-      - setup
-      - --start
-      - |-
-        echo COMPOSE_PROFILES=home >>.env
-        docker compose run --rm writ-home token create shell --scope read,request,submit --out shell.token
-        docker compose up -d --wait writ-home
-        docker compose cp writ-home:/var/lib/writ/shell.token .
-        docker compose cp writ-home:/usr/bin/writ .
-        export PATH="$$PWD:$$PATH" WRIT_URL=http://localhost:7420 WRIT_TOKEN_FILE="$$PWD/shell.token"
-    volumes: ["home:/var/lib/writ"]
-
-  writ-home:
-    <<: *serve
-    profiles: [home]
-    hostname: writ-home
-    networks: [site]
-    ports: ["127.0.0.1:7420:7420", "127.0.0.1:8007:8006"]
-    healthcheck: &asks-itself-plainly
-      <<: *asks-itself
-      test: [CMD, writ, healthcheck, "--url=http://127.0.0.1:7420"]
-    environment:
-      WRIT_LISTEN: 0.0.0.0:7420 # plain HTTP: it is published on loopback alone
-      WRIT_TOKENS_FILE: tokens.yaml
-      WRIT_SERVE_URL: ${PAGE_URL:-http://localhost:7420}
-      WRIT_SERVE_PROXMOX_LISTEN: 0.0.0.0:8006
-      WRIT_SERVE_PROXMOX_PLAIN: "true" # the gateway, too
-      WRIT_HOST_PROXMOX_WEB_URL: ${GATEWAY_URL:-http://localhost:8007}
-    # The marker shows the service prepare that this installation exists, even if .env has lost its profile.
-    volumes: ["home:/var/lib/writ", "home-marker:/var/lib/marker"]
-
-  # --- profile database: a single node ----------------------------------------------------
-
-  # Compose refuses to start if the file of a secret is missing, as in a new clone. So this profile mounts ./secrets/* as volumes,
-  # for which an empty folder will do. A new stack gets its secrets from this service, in /run/stack. The service runs as root,
-  # because only their owner can enter the folders that it reads.
-  prepare:
-    <<: *owner
-    profiles: [database, setup]
-    healthcheck: {disable: true}
-    tmpfs: [/var/lib/kurrentdb, /var/log/kurrentdb] # otherwise each run leaves two unnamed volumes
-    working_dir: /mnt
-    entrypoint:
-      - /bin/sh
-      - -ec
-      - |
-        sh clone/packaging/compose-prepare.sh
-        chown 65532:65532 simulator
-        chown 1001:1001 simulator-data
-    environment: &choice # when it changes, Compose replaces the containers that have it
-      SIMULATOR: ${SIMULATOR:-yes}
-      STACK_PROJECT: ${COMPOSE_PROJECT_NAME:-writ}
-    volumes:
-      - {type: bind, source: ., target: /mnt/clone, read_only: true}
-      - ./secrets:/mnt/secrets
-      # Never add another profile's data: docker compose down --volumes would delete it.
-      - home-marker:/mnt/home-marker:ro
-      - cluster-marker:/mnt/cluster-marker:ro
-      - writ:/mnt/writ:ro
-      - eventstore-data:/mnt/eventstore-data:ro
-      - simulator:/mnt/simulator
-      - simulator-data:/mnt/simulator-data
-      - generated-secrets:/mnt/generated-secrets
-      - eventstore-secrets:/mnt/eventstore-secrets
-      - writ-secrets:/mnt/writ-secrets
-
-  eventstore:
-    <<: *kurrentdb
-    profiles: [database, setup]
-    hostname: eventstore
-    depends_on:
-      prepare: {condition: service_completed_successfully}
-      eventstore-owner: {condition: service_completed_successfully}
-    networks: [ledger]
-    environment:
-      <<: [*kurrentdb-environment, *choice]
-      KURRENTDB_CLUSTER_SIZE: "1"
-      KURRENTDB_NODE_HOST_ADVERTISE_AS: eventstore
-    volumes:
-      - eventstore-data:/var/lib/kurrentdb
-      - eventstore-log:/var/log/kurrentdb
-      - simulator-data:/var/lib/simulator
-      - eventstore-secrets:/run/stack:ro
-      - ./secrets/ca.crt:/run/tls/ca/ca.crt:ro
-      - ./secrets/eventstore.crt:/run/tls/node.crt:ro
-      - ./secrets/eventstore.key:/run/secrets/node.key:ro
-      - ./secrets/eventstore-admin-password:/run/secrets/eventstore-admin-password:ro
-    healthcheck:
-      <<: *database-is-live
-      test:
-        - CMD-SHELL
-        - |
-          ca=/run/stack/ca/ca.crt
-          [ -f $$ca ] || ca=/run/tls/ca/ca.crt
-          curl --fail --silent --show-error --cacert $$ca https://localhost:2113/health/live
-
-  eventstore-owner:
-    <<: *owner
-    profiles: [database, setup]
-    volumes: ["eventstore-data:/var/lib/kurrentdb", "eventstore-log:/var/log/kurrentdb"]
-
+  # Commands in this container reach the service through its socket, so they need neither WRIT_URL nor a token.
   writ:
-    <<: *serve
+    <<: *confined
+    image: writ:local
+    build: {context: ., args: [COMMIT, DATE]}
+    pull_policy: never # no registry has it
+    user: "65532:65532"
+    tmpfs: ["/tmp:mode=1777,size=16m"]
+    command: [serve, --await-files]
+    stop_grace_period: 40s # serve waits 20 seconds for running ops. Tasks on the host continue
     profiles: [database]
     hostname: writ
     depends_on:
@@ -247,7 +37,15 @@ services:
     ports: ["127.0.0.1:7420:7420", "127.0.0.1:${SUBSCRIBERS_PORT:-7423}:7423", "127.0.0.1:${GATEWAY_PORT:-7424}:7424"]
     env_file: [{path: writ.env, required: false}]
     environment:
-      <<: [*serve-environment, *choice]
+      WRIT_LISTEN: 0.0.0.0:7420 # inside of the container; published on loopback alone
+      WRIT_TOKENS_FILE: tokens.yaml
+      WRIT_POLICY_PATH: /etc/writ/policy.yaml
+      WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE: /run/secrets/proxmox-token-secret
+      WRIT_HOST_PROXMOX_PASSWORD_FILE: /run/secrets/proxmox-password
+      WRIT_TLS_CERT_FILE: /run/tls/writ.crt
+      WRIT_TLS_KEY_FILE: /run/secrets/writ.key
+      SIMULATOR: ${SIMULATOR:-yes} # when it changes, Compose replaces the containers that have it
+      STACK_PROJECT: ${COMPOSE_PROJECT_NAME:-writ}
       # For stacks with generated secrets: see cmd/writ/internal/stack.
       STACK_SECRETS: /run/stack
       STACK_DATABASE: eventstore:2113
@@ -262,203 +60,87 @@ services:
       - writ:/var/lib/writ
       - simulator:/var/lib/simulator
       - writ-secrets:/run/stack:ro
+      # For stacks that were set up by hand. Compose would refuse to start without a "secret", but accepts a missing volume.
       - ./secrets/ca.crt:/run/tls/ca.crt:ro
       - ./secrets/writ.crt:/run/tls/writ.crt:ro
       - ./secrets/writ.key:/run/secrets/writ.key:ro
       - ./secrets/eventstore-admin-password:/run/secrets/eventstore-admin-password:ro
       - ./secrets/proxmox-token-secret:/run/secrets/proxmox-token-secret:ro
       - ./secrets/proxmox-password:/run/secrets/proxmox-password:ro
-      - *site
+      - {type: bind, source: ./site, target: /etc/writ, read_only: true, bind: {create_host_path: false}}
+    healthcheck:
+      test: [CMD, writ, healthcheck, "--url=https://127.0.0.1:7420", --service-ca-file=/run/tls/ca.crt]
+      interval: 15s
+      timeout: 10s
+      retries: 4
+      start_period: 90s
 
-  init:
-    <<: *writ
-    profiles: [setup]
-    restart: "no"
+  # KurrentDB, until 2025 EventStoreDB. Its long-term release 26.0 is supported until 2028.
+  eventstore:
+    <<: *confined
+    image: ${KURRENTDB_IMAGE:-docker.kurrent.io/kurrent-lts/kurrentdb:26.0.3}
+    user: "1001:1001"
+    read_only: false # the server's libraries may write outside of its volumes
+    stop_grace_period: 60s
+    profiles: [database, setup]
+    hostname: eventstore
     depends_on:
-      eventstore: {condition: service_healthy}
-    networks: [ledger]
-    environment: *init-environment
-    command:
-      - init
-      - /var/lib/writ
-      - --eventstoredb=kurrentdb://eventstore:2113?tlsCAFile=/run/tls/ca.crt
-      - --eventstoredb-username=admin
-      - --eventstoredb-password-file=/run/secrets/eventstore-admin-password
-    configs:
-      - {source: ca.crt, target: /run/tls/ca.crt}
-    secrets: [eventstore-admin-password]
-    volumes: ["writ:/var/lib/writ"]
-
-  # --- profile cluster: three nodes -------------------------------------------------------
-
-  node1:
-    <<: *kurrentdb
-    profiles: [cluster, setup-cluster]
-    hostname: node1
-    depends_on:
-      node1-owner: {condition: service_completed_successfully}
+      prepare: {condition: service_completed_successfully}
+      eventstore-owner: {condition: service_completed_successfully}
     networks: [ledger]
     environment:
-      <<: *node-environment
-      KURRENTDB_NODE_HOST_ADVERTISE_AS: node1
-      KURRENTDB_REPLICATION_HOST_ADVERTISE_AS: node1
-      KURRENTDB_GOSSIP_SEED: node2:2113,node3:2113
-    configs:
-      - {source: ca.crt, target: /run/tls/ca/ca.crt}
-      - {source: node1.crt, target: /run/tls/node.crt}
-    secrets:
-      - eventstore-admin-password
-      - {source: node1.key, target: /run/secrets/node.key}
-    volumes: &node1-volumes
-      - node1-data:/var/lib/kurrentdb
-      - node1-log:/var/log/kurrentdb
-
-  node1-owner:
-    <<: *owner
-    profiles: [cluster, setup-cluster]
-    volumes: *node1-volumes
-
-  node2:
-    <<: *kurrentdb
-    profiles: [cluster, setup-cluster]
-    hostname: node2
-    depends_on:
-      node2-owner: {condition: service_completed_successfully}
-    networks: [ledger]
-    environment:
-      <<: *node-environment
-      KURRENTDB_NODE_HOST_ADVERTISE_AS: node2
-      KURRENTDB_REPLICATION_HOST_ADVERTISE_AS: node2
-      KURRENTDB_GOSSIP_SEED: node1:2113,node3:2113
-    configs:
-      - {source: ca.crt, target: /run/tls/ca/ca.crt}
-      - {source: node2.crt, target: /run/tls/node.crt}
-    secrets:
-      - eventstore-admin-password
-      - {source: node2.key, target: /run/secrets/node.key}
-    volumes: &node2-volumes
-      - node2-data:/var/lib/kurrentdb
-      - node2-log:/var/log/kurrentdb
-
-  node2-owner:
-    <<: *owner
-    profiles: [cluster, setup-cluster]
-    volumes: *node2-volumes
-
-  node3:
-    <<: *kurrentdb
-    profiles: [cluster, setup-cluster]
-    hostname: node3
-    depends_on:
-      node3-owner: {condition: service_completed_successfully}
-    networks: [ledger]
-    environment:
-      <<: *node-environment
-      KURRENTDB_NODE_HOST_ADVERTISE_AS: node3
-      KURRENTDB_REPLICATION_HOST_ADVERTISE_AS: node3
-      KURRENTDB_GOSSIP_SEED: node1:2113,node2:2113
-    configs:
-      - {source: ca.crt, target: /run/tls/ca/ca.crt}
-      - {source: node3.crt, target: /run/tls/node.crt}
-    secrets:
-      - eventstore-admin-password
-      - {source: node3.key, target: /run/secrets/node.key}
-    volumes: &node3-volumes
-      - node3-data:/var/lib/kurrentdb
-      - node3-log:/var/log/kurrentdb
-
-  node3-owner:
-    <<: *owner
-    profiles: [cluster, setup-cluster]
-    volumes: *node3-volumes
-
-  writ-cluster:
-    <<: *serve
-    profiles: [cluster]
-    hostname: writ-cluster
-    depends_on: &all-nodes
-      node1: {condition: service_healthy}
-      node2: {condition: service_healthy}
-      node3: {condition: service_healthy}
-    networks: [ledger, site]
-    ports: ["127.0.0.1:7422:7420"]
-    env_file: [{path: writ.env, required: false}]
-    environment: *serve-environment
-    configs:
-      - {source: ca.crt, target: /run/tls/ca.crt}
-      - {source: writ.crt, target: /run/tls/writ.crt}
-    secrets: [eventstore-admin-password, writ.key, proxmox-token-secret, proxmox-password]
+      KURRENTDB_CERTIFICATE_FILE: /run/tls/node.crt
+      KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE: /run/secrets/node.key
+      KURRENTDB_TRUSTED_ROOT_CERTIFICATES_PATH: /run/tls/ca
+      KURRENTDB_RUN_PROJECTIONS: None
+      KURRENTDB_TELEMETRY_OPTOUT: "true"
+      # With secondary indexes, copying the files of a running node is no safe backup.
+      KURRENTDB__SECONDARY_INDEXING__ENABLED: "false"
+      KURRENTDB_CLUSTER_SIZE: "1"
+      KURRENTDB_NODE_HOST_ADVERTISE_AS: eventstore
+      SIMULATOR: ${SIMULATOR:-yes}
+      STACK_PROJECT: ${COMPOSE_PROJECT_NAME:-writ}
     volumes:
-      - writ-cluster:/var/lib/writ
-      - cluster-marker:/var/lib/marker
-      - *site
-
-  init-cluster:
-    <<: *writ
-    profiles: [setup-cluster]
-    restart: "no"
-    depends_on: *all-nodes
-    networks: [ledger]
-    environment: *init-environment
-    command:
-      - init
-      - /var/lib/writ
-      - --eventstoredb=kurrentdb://node1:2113,node2:2113,node3:2113?tlsCAFile=/run/tls/ca.crt
-      - --eventstoredb-username=admin
-      - --eventstoredb-password-file=/run/secrets/eventstore-admin-password
-    configs:
-      - {source: ca.crt, target: /run/tls/ca.crt}
-    secrets: [eventstore-admin-password]
-    volumes: ["writ-cluster:/var/lib/writ", "cluster-marker:/var/lib/marker"]
-
-  # --- profile sim: a simulated host, the embedded ledger ---------------------------------
-
-  # The simulator's own interface has no authentication, so it only listens on loopback, and writ-sim
-  # shares its network. It isn't restarted, because its guests are gone when it ends.
-  pvesim:
-    <<: *writ
-    profiles: [sim]
-    restart: "no"
-    hostname: pvesim
-    command: [pvesim, --listen=127.0.0.1:8006, "--nodes=pve1,pve2", --guests=6, --dir=/run/pvesim]
-    networks: [site]
-    ports: ["127.0.0.1:7421:7420"] # of writ-sim
-    volumes: ["pvesim:/run/pvesim"]
-
-  writ-sim:
-    <<: *serve
-    profiles: [sim]
-    network_mode: "service:pvesim"
-    depends_on:
-      pvesim: {condition: service_started, restart: true}
-    healthcheck: *asks-itself-plainly
-    environment:
-      WRIT_INSTANCE: writ-sim
-      WRIT_HOST_SIMULATED: "true"
-      WRIT_SERVE_URL: http://localhost:7421
-      WRIT_LISTEN: 0.0.0.0:7420 # plain HTTP: it is published on loopback alone
-      WRIT_TOKENS_FILE: tokens.yaml
-      WRIT_POLICY_PATH: /etc/writ/policy.yaml
-      WRIT_HOST_PROXMOX_URL: https://127.0.0.1:8006
-      WRIT_HOST_PROXMOX_TOKEN_ID: writ@pve!writ
-      WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE: /run/pvesim/pvesim-token-secret
-      WRIT_HOST_PROXMOX_USER: writ-launch@pve
-      WRIT_HOST_PROXMOX_PASSWORD_FILE: /run/pvesim/pvesim-password
-      WRIT_HOST_PROXMOX_ROLE_PREFIX: Writ
-      WRIT_HOST_PROXMOX_CA_FILE: /run/pvesim/pvesim-ca.pem
-    volumes:
-      - writ-sim:/var/lib/writ
-      - pvesim:/run/pvesim:ro
-      - *site
-
-  init-sim:
-    <<: *writ
-    profiles: [setup-sim]
-    restart: "no"
-    network_mode: none
-    environment: *init-environment
-    command: [init, /var/lib/writ]
-    volumes: ["writ-sim:/var/lib/writ"]
+      - eventstore-data:/var/lib/kurrentdb
+      - eventstore-log:/var/log/kurrentdb
+      - simulator-data:/var/lib/simulator
+      - eventstore-secrets:/run/stack:ro
+      - ./secrets/ca.crt:/run/tls/ca/ca.crt:ro
+      - ./secrets/eventstore.crt:/run/tls/node.crt:ro
+      - ./secrets/eventstore.key:/run/secrets/node.key:ro
+      - ./secrets/eventstore-admin-password:/run/secrets/eventstore-admin-password:ro
+    # The server only reads its administrator's initial password from the environment. Setting it here
+    # from a file keeps it out of docker inspect. The other built-in account, ops, gets a random one.
+    entrypoint:
+      - /bin/sh
+      - -ec
+      - |
+        password_file=/run/secrets/eventstore-admin-password kind=manual
+        if [ -e /run/stack/kind ]; then kind="$$(cat /run/stack/kind)"; fi
+        if [ "$$kind" != manual ]; then
+          password_file=/run/stack/eventstore-admin-password
+          export KURRENTDB_CERTIFICATE_FILE=/run/stack/node.crt KURRENTDB_CERTIFICATE_PRIVATE_KEY_FILE=/run/stack/node.key
+          export KURRENTDB_TRUSTED_ROOT_CERTIFICATES_PATH=/run/stack/ca
+          export KURRENTDB_RUN_PROJECTIONS=System KURRENTDB_START_STANDARD_PROJECTIONS=true
+        fi
+        KURRENTDB_DEFAULT_ADMIN_PASSWORD="$$(cat $$password_file)"
+        KURRENTDB_DEFAULT_OPS_PASSWORD="$$(head -c 24 /dev/urandom | od -An -tx1 | tr -d ' \n')"
+        export KURRENTDB_DEFAULT_ADMIN_PASSWORD KURRENTDB_DEFAULT_OPS_PASSWORD
+        if [ "$$kind" = simulated ]; then export KURRENTDB_DB=/var/lib/simulator; fi
+        # Published images call the server kurrentd, and those built from its source KurrentDB.
+        if [ -x /opt/kurrentdb/kurrentd ]; then exec /opt/kurrentdb/kurrentd; fi
+        exec /opt/kurrentdb/KurrentDB
+    healthcheck:
+      test:
+        - CMD-SHELL
+        - |
+          ca=/run/stack/ca/ca.crt
+          [ -f $$ca ] || ca=/run/tls/ca/ca.crt
+          curl --fail --silent --show-error --cacert $$ca https://localhost:2113/health/live
+      interval: 5s
+      timeout: 5s
+      retries: 24
+      start_period: 30s
 
 networks:
   # Only the databases are in their networks, without access to the Internet.
@@ -466,45 +148,10 @@ networks:
   site: {}
 
 volumes:
-  home: {}
-  home-marker: {}
-  cluster-marker: {}
+  writ: {}
+  writ-secrets: {}
   eventstore-data: {}
   eventstore-log: {}
-  node1-data: {}
-  node1-log: {}
-  node2-data: {}
-  node2-log: {}
-  node3-data: {}
-  node3-log: {}
-  writ: {}
-  writ-cluster: {}
-  writ-sim: {}
+  eventstore-secrets: {}
   simulator: {}
   simulator-data: {}
-  generated-secrets: {}
-  eventstore-secrets: {}
-  writ-secrets: {}
-  # In memory, because the credentials are only valid until the simulated cluster ends.
-  pvesim:
-    driver: local
-    driver_opts: {type: tmpfs, device: tmpfs, o: "uid=65532,gid=65532,mode=0700,size=1m"}
-
-configs:
-  ca.crt: {file: secrets/ca.crt}
-  node1.crt: {file: secrets/node1.crt}
-  node2.crt: {file: secrets/node2.crt}
-  node3.crt: {file: secrets/node3.crt}
-  writ.crt: {file: secrets/writ.crt}
-
-secrets:
-  eventstore-admin-password:
-    file: secrets/eventstore-admin-password
-    # Compose has no other way to give a hint. It warns: "secret file NAME does not exist".
-    name: secrets/eventstore-admin-password (first choose a profile and set it up as docs/containers.md says)
-  node1.key: {file: secrets/node1.key}
-  node2.key: {file: secrets/node2.key}
-  node3.key: {file: secrets/node3.key}
-  writ.key: {file: secrets/writ.key}
-  proxmox-token-secret: {file: secrets/proxmox-token-secret}
-  proxmox-password: {file: secrets/proxmox-password}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The service prepare of docker-compose.yml. It decides what kind of stack this clone has, and generates the secrets of a
+# The service prepare of compose-services.yml. It decides what kind of stack this clone has, and generates the secrets of a
 # new stack. It runs in the folder in which the clone and the volumes are mounted.
 #
 #   manual     set up by hand, with secrets, site and writ.env in the clone
@@ -31,7 +31,7 @@ esac
 # Any trace of an installation rules the simulator out, whatever .env says.
 found=
 for name in clone/writ.env secrets/.gitignore secrets/*; do
-  if is_file "$name"; then found="./${name#clone/}"; fi
+  if is_file "$name" && [ "$name" != secrets/README ]; then found="./${name#clone/}"; fi
 done
 if [ -L clone/secrets ]; then found=./secrets; fi
 if in_use clone/site; then found=./site; fi
@@ -98,7 +98,13 @@ if [ $kind = manual ]; then
   exit
 fi
 
-# Docker creates ./secrets as root, and an empty folder for each missing file. The clone's owner must be able to remove them.
+# Docker creates ./secrets as root, and an empty folder for each missing file. Files can't stand in for those folders: if they were
+# deleted, Docker would create folders again, and fail to restart the containers. The clone's owner must be able to remove it all.
+{ cat >secrets/README; } 2>/dev/null <<END || true
+This stack keeps its secrets in the volume ${STACK_PROJECT}_generated-secrets, and uses nothing in this folder.
+Docker creates an empty folder here for each file that only a stack that is set up by hand has: see docs/containers.md.
+To get the certificate for subscribers, run: docker compose cp writ:/run/stack/ca.crt writ-ca.crt
+END
 chown --reference=clone/. secrets/. || true
 
 mkdir -p eventstore-secrets/ca

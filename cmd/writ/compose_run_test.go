@@ -125,7 +125,9 @@ func (s *stage) command(name string, args []string, environ ...string) *exec.Cmd
 		cmd.Args = append(cmd.Args, here.Replace(arg))
 	}
 	// As the Dockerfile says.
-	cmd.Env = []string{here.Replace("WRIT_CONFIG=/var/lib/writ/writ.yaml")}
+	_, ofImage, _ := strings.Cut(read(s.t, filepath.Join(repository, "Dockerfile")), "\nENV PATH=/usr/bin ")
+	ofImage, _, _ = strings.Cut(ofImage, "\n")
+	environ = append(strings.Fields(ofImage), environ...)
 	cmd.Dir = here.Replace("/var/lib/writ")
 	for key, value := range service.Environment {
 		environ = append(environ, key+"="+value)

@@ -38,18 +38,16 @@ func (s *stage) mustPrepare(kind string, environ ...string) (password string) {
 	return strings.TrimSpace(read(s.t, s.path("volumes/eventstore-secrets/eventstore-admin-password")))
 }
 
-// startDatabase runs the entrypoint of the service eventstore, and starts writ's own event store with the resulting settings.
-func (s *stage) startDatabase() (projections string, stop func()) {
+// databaseSettings runs a database's entrypoint beside a server of that name, which only prints its environment.
+func (s *stage) databaseSettings(name, server string) map[string]string {
 	s.t.Helper()
-	service := s.file.Services["eventstore"]
-	script := strings.ReplaceAll(service.Entrypoint[2], "$$", "$")
-	printEnvironment, err := exec.LookPath("env")
+	service := s.file.Services[name]
+	printEnvironment, err := filepath.Abs("testdata/print-environment")
 	must(s.t, err)
 	s.moved["/opt/kurrentdb"] = s.t.TempDir()
-	must(s.t, os.Symlink(printEnvironment, filepath.Join(s.moved["/opt/kurrentdb"], "kurrentd")))
-	here := s.here(service)
-	cmd := exec.Command("sh", "-ec", here.Replace(script))
-	cmd.Env = append(s.command("eventstore", nil, "KURRENTDB_DB=/var/lib/kurrentdb").Env, "PATH="+os.Getenv("PATH"))
+	must(s.t, os.Symlink(printEnvironment, filepath.Join(s.moved["/opt/kurrentdb"], server)))
+	cmd := exec.Command("sh", "-ec", s.here(service).Replace(strings.ReplaceAll(service.Entrypoint[2], "$$", "$")))
+	cmd.Env = append(s.command(name, nil, "KURRENTDB_DB=/var/lib/kurrentdb").Env, "PATH="+os.Getenv("PATH"))
 	out, err := cmd.Output()
 	must(s.t, err)
 	env := make(map[string]string)
@@ -57,12 +55,33 @@ func (s *stage) startDatabase() (projections string, stop func()) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		env[strings.TrimPrefix(key, "KURRENTDB_")] = value
 	}
+	return env
+}
+
+// startDatabase starts writ's own event store with the settings of the service eventstore.
+func (s *stage) startDatabase() (projections string, stop func()) {
+	s.t.Helper()
+	env := s.databaseSettings("eventstore", "kurrentd")
 	projections = env["RUN_PROJECTIONS"] + " " + env["START_STANDARD_PROJECTIONS"]
 	database, stop := startEventstore(s.t, "--store", env["DB"], "--create", "--writable",
 		"--tls-cert", env["CERTIFICATE_FILE"], "--tls-key", env["CERTIFICATE_PRIVATE_KEY_FILE"],
 		"--user", "admin", "--password-file", writtest.File(s.t, "password", env["DEFAULT_ADMIN_PASSWORD"]))
 	s.moved["eventstore:2113"] = strings.TrimSuffix(strings.TrimPrefix(database.URL, "esdb://"), "?tls=true")
 	return strings.TrimSpace(projections), stop
+}
+
+func TestComposeStartsDatabaseUnderEitherName(t *testing.T) {
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	s := newStage(t)
+	want := strings.TrimSpace(read(t, s.path("secrets/eventstore-admin-password")))
+	for _, service := range []string{"eventstore", "node1"} {
+		for _, server := range []string{"kurrentd", "KurrentDB"} {
+			if got := s.databaseSettings(service, server)["DEFAULT_ADMIN_PASSWORD"]; got != want {
+				t.Errorf("%s starts %s with the password %q, want %q", service, server, got, want)
+			}
+		}
+	}
 }
 
 func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
@@ -216,6 +235,13 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 		stop()
 		return s.log.String() + string(page) + string(status)
 	}
+	expectQuietStart := func() {
+		t.Helper()
+		if log, _, _ := strings.Cut(s.log.String(), "path=/v1/status"); strings.Contains(log, "level=WARN") || strings.Contains(log, "older versions") {
+			t.Errorf("a new stack logs a warning:\n%s", log)
+		}
+		expect(s.log.String(), "docker compose exec writ writ token create ")
+	}
 	must(t, os.MkdirAll(s.path("secrets/ca.crt"), 0o700)) // Docker creates it for the mount
 
 	simulated := s.mustPrepare("simulated")
@@ -225,6 +251,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	for range 2 {
 		expect(serve(), "SIMULATED", `id="simulated">`, "</html>\nThis cluster is simulated.",
 			"http://localhost:7420/#/sign-in/", "kurrentdb://admin:"+simulated+"@localhost:7423")
+		expectQuietStart()
 		s.mustPrepare("simulated")
 	}
 	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
@@ -257,6 +284,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	}), "docker compose up")
 	s.mustPrepare("guided") // even if .env loses its line
 	log := serve()
+	expectQuietStart()
 	expect(log, `id="simulated" hidden`, "The page: ")
 	if strings.Contains(log, "</html>\nThis cluster is simulated.") {
 		t.Error("the status calls the real host simulated")

@@ -22,6 +22,7 @@ import (
 
 // composeFile is docker-compose.yml as far as the tests look at it.
 type composeFile struct {
+	Include           []string
 	Services          map[string]composeService
 	Networks, Volumes map[string]any
 	Configs, Secrets  map[string]struct{ File, Name string }
@@ -69,15 +70,47 @@ func readCompose(t *testing.T) (c composeFile, text string) {
 	data, err := os.ReadFile(filepath.Join(repository, "docker-compose.yml"))
 	must(t, err)
 	must(t, yaml.Load(data, &c))
-	for _, s := range c.Services {
+	text = string(data)
+	for _, name := range c.Include {
+		included := read(t, filepath.Join(repository, name))
+		text += included
+		// Its paths start from its own folder. Loading adds to the maps.
+		must(t, yaml.Load([]byte(strings.NewReplacer("file: ../", "file: ", " ..", " .").Replace(included)), &c))
+	}
+	variable := regexp.MustCompile(`\$\{\w+:-|\}`) // without its default
+	for name, s := range c.Services {
+		s.Image = variable.ReplaceAllString(s.Image, "")
+		c.Services[name] = s
 		for i, arg := range s.Command {
 			s.Command[i] = strings.ReplaceAll(arg, "$$", "$")
 		}
 		for key, value := range s.Environment {
-			s.Environment[key] = regexp.MustCompile(`\$\{\w+:-|\}`).ReplaceAllString(value, "") // leaves the defaults
+			s.Environment[key] = variable.ReplaceAllString(value, "")
 		}
 	}
-	return c, string(data)
+	return c, text
+}
+
+func TestComposeFileOnlyHasContainersThatRun(t *testing.T) {
+	t.Parallel()
+	var c composeFile
+	text := read(t, filepath.Join(repository, "docker-compose.yml"))
+	must(t, yaml.Load([]byte(text), &c))
+	if lines := strings.Count(text, "\n"); lines > 200 || len(c.Services) != 2 {
+		t.Errorf("got %d lines and %d services, want writ and its database in at most 200 lines", lines, len(c.Services))
+	}
+}
+
+// No test can check whether the database's image has openssl.
+func TestComposeImagesMatch(t *testing.T) {
+	t.Parallel()
+	c, text := readCompose(t)
+	if image := c.Services["prepare"].Image; !strings.Contains(read(t, filepath.Join(repository, "Dockerfile")), "\nFROM "+image+" AS") {
+		t.Errorf("the service prepare has the image %s, want the one that the Dockerfile builds with", image)
+	}
+	if want := "${KURRENTDB_IMAGE:-" + c.Services["eventstore"].Image + "}"; strings.Count(text, want) != strings.Count(text, "/kurrentdb:2") {
+		t.Errorf("want every database's image to be %s", want)
+	}
 }
 
 // containersPage is the page with the steps for docker-compose.yml.
@@ -286,7 +319,8 @@ func TestComposeIsolatesContainers(t *testing.T) {
 	unasked := []string{"pvesim", "demo"}
 	for name, s := range c.Services {
 		owner := strings.HasSuffix(name, "-owner") || name == "prepare"
-		if !s.ReadOnly || !slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
+		isDatabase := !owner && s.Image != composeWrit // it may need a writable root
+		if s.ReadOnly == isDatabase || !slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
 			t.Errorf("%s: read_only %v, cap_drop %v, security_opt %v: not confined", name, s.ReadOnly, s.CapDrop, s.SecurityOpt)
 		}
 		if (owner && s.NetworkMode != "none") || (!owner && !uid.MatchString(s.User)) {

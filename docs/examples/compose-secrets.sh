@@ -17,7 +17,8 @@ set -eu
 dir=${1:-secrets}
 days=${DAYS:-825}
 
-# A run on the simulator leaves only empty folders.
+# A run on the simulator leaves only empty folders, and a note about them.
+if grep -qs _generated-secrets "$dir/README"; then rm -f "$dir/README"; fi
 rmdir "$dir"/* "$dir" 2>/dev/null || true
 if [ -e "$dir" ]; then
   echo "$dir is there already: remove it yourself if it is no longer needed" >&2

@@ -27,6 +27,7 @@ func enterSimulator() error {
 	}
 	dir := os.Getenv("STACK_SIMULATOR")
 	return errors.Join(os.Chdir(dir), os.Setenv(config.PathVariable, filepath.Join(dir, config.FileName)),
+		os.Setenv("TMPDIR", dir), // a file that is left in the other volume would look like a real installation
 		os.Setenv("WRIT_HOST_SIMULATED", "true"), os.Setenv("WRIT_HOST_PROXMOX_URL", "https://"+os.Getenv("STACK_SIMULATOR_LISTEN")))
 }
 

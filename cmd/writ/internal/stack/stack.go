@@ -146,6 +146,7 @@ func (s *stack) serve(ctx context.Context, args []string) error {
 	if s.kind == simulated {
 		return s.serveSimulator(ctx, args)
 	}
+	createTokensFile()
 	s.printAddresses(url.UserPassword("USER", "PASSWORD")) // the password of a real ledger stays out of the log
 	s.Say("For USER and PASSWORD, see docs/containers.md.\n\nUse Proxmox VE at %s.\n%s\n",
 		os.Getenv("WRIT_HOST_PROXMOX_WEB_URL"), inviteHint)
@@ -155,11 +156,19 @@ func (s *stack) serve(ctx context.Context, args []string) error {
 	return err
 }
 
+// createTokensFile spares a new stack the warning about a missing file. If it fails, the service itself says what is wrong.
+func createTokensFile() {
+	if c, err := config.LoadWithTokensFile(config.DefaultPath()); err == nil && files.Missing(c.TokensFile) {
+		_ = c.ChangeTokens(func(*config.TokensFile) error { return nil })
+	}
+}
+
 func (s *stack) printAddresses(subscriber *url.Userinfo) {
 	s.Say(`
   page         %s
   subscribers  kurrentdb://%s@%s?tls=true&tlsCAFile=writ-ca.crt
 
+For a token of the HTTP API, run: docker compose exec writ writ token create my-program --scope read,request,submit
 Subscribers need this file: docker compose cp writ:/run/stack/ca.crt writ-ca.crt
 For EventStoreDB's older clients, begin the string with esdb:// instead.`,
 		os.Getenv("WRIT_SERVE_URL"), subscriber, os.Getenv("STACK_SUBSCRIBERS"))
