@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/internal/trace"
 )
@@ -12,17 +13,30 @@ import (
 
 type (
 	// A Trace is the host's entry for a decision.
-	Trace = trace.Trace
+	Trace trace.Trace
 	// Traces keeps the host's traces up to date.
-	Traces = trace.Traces
+	Traces struct{ *trace.Traces }
 )
 
 // ParseTrace parses the full name of a credential. It returns false if the credential is no trace.
-func ParseTrace(credential string) (Trace, bool) { return trace.Parse(credential) }
+func ParseTrace(credential string) (Trace, bool) {
+	t, ok := trace.Parse(credential)
+	return Trace(t), ok
+}
+
+// IsPolicy reports whether the trace stands for a whole policy, rather than one of its keys.
+func (t Trace) IsPolicy() bool { return trace.Trace(t).IsPolicy() }
+
+// AttachedPolicy returns the policy that a trace stands for. It returns false if the host has no intact copy of it.
+func (t Trace) AttachedPolicy(ctx context.Context, store eventstore.Reader, entries host.Entries) (gate.Loaded, bool, error) {
+	return trace.Trace(t).AttachedPolicy(ctx, store, entries)
+}
 
 // NewTraces is restore.NewTraces without an index, so the first Sync reads the whole ledger.
 func NewTraces(ctx context.Context, store eventstore.Reader, entries host.Entries, p Provenance, _ Detection) (*Traces, error) {
-	return trace.Follow(ctx, store, entries, p.Accepted, func(context.Context) ([]trace.Ref, eventstore.Position, error) { return nil, 0, nil })
+	empty := func(context.Context) ([]trace.Ref, eventstore.Position, error) { return nil, 0, nil }
+	t, err := trace.Follow(ctx, store, entries, p.Accepted, empty)
+	return &Traces{t}, err
 }
 
 // Witness makes sure that the host has a trace of an event. Pass Provenance.Accepted as accepted.
