@@ -177,7 +177,10 @@ func powersOfRole(name string, by signers, rules map[string][]scope) (all Powers
 // asRequests returns what a rule for guest-destroy allows in requests. It follows forRequests and RoleFor.
 func (p power) asRequests(rules map[string][]scope) (all Powers) {
 	yields := p.undo == 0 || p.on[0].standingUndo
-	for _, p.way = range []way{byRequest, byLaxestRole, byStrictestRole} {
+	for _, by := range []way{byRequest, byLaxestRole, byStrictestRole} {
+		if p.way = by; by != byRequest {
+			p.signers = signers{} // only a named role says who signs
+		}
 		var guards []guard
 		for _, name := range slices.Sorted(maps.Keys(rules)) {
 			own := name == p.role
@@ -188,7 +191,6 @@ func (p power) asRequests(rules map[string][]scope) (all Powers) {
 			}
 		}
 		all = append(all, p.under(guards)...)
-		p.signers = signers{} // only a named role says who signs
 	}
 	return all
 }

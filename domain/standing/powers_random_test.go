@@ -51,6 +51,10 @@ func pick[T any](d draft, name string, options ...T) T {
 
 // ladder is pick for options that get stricter, if tightens is true.
 func ladder[T any](d draft, tightens bool, name string, options ...T) T {
+	// A third of the seeds keep most members lax, so that their rules and orders compete for the same guests.
+	if member := name[strings.LastIndex(name, " ")+1:]; d.seed%3 == 1 && !slices.Contains(list("vmids bin undo backup"), member) {
+		return options[0]
+	}
 	picked := pick(d, name, options...)
 	d.choices[name] = choice{d.choices[name].index, len(options), tightens}
 	return picked
