@@ -94,7 +94,7 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 	in.Buffer(make([]byte, 64<<10), maxLine)
 	record := changeRecord{instances: instanceSet{}}
 	line, prev := uint64(0), ""
-	for in.Scan() {
+	for in.Scan() && in.Err() == nil { // after an error, the last line may be cut off
 		line++
 		var e change.ChainedEntry
 		err := op.Unmarshal(in.Bytes(), &e)

@@ -254,13 +254,26 @@ func FuzzExport(f *testing.F) {
 func TestOpenExportNamesChangedEncoding(t *testing.T) {
 	const export = `{"writ_export":1,"ledger":"5b15f34bd104e314","after":0}` + "\n"
 	for how, c := range map[string]struct{ text, want string }{
-		"by Windows":             {strings.ReplaceAll(export, "\n", "\r\n"), "line ends were changed"},
-		"with a byte-order mark": {"\ufeff" + export, "byte-order mark"},
-		"by PowerShell":          {"\xff\xfe{\x00\"\x00\n\x00", "UTF-16"},
-		"by gzip":                {"\x1f\x8b\x08\x00", "unpack it first"},
+		"by a formatter":       {strings.ReplaceAll(export, ",", ", "), "reformatted"},
+		"by PowerShell":        {"\xff\xfe{\x00\"\x00\n\x00", "UTF-16"},
+		"by gzip, and cut off": {"\x1f\x8b\x08\x00", "can't be unpacked"},
+		"by zip":               {"PK\x03\x04", "unpack it first"},
 	} {
 		if _, err := audit.OpenExport(strings.NewReader(c.text), 0); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", how, err, c.want)
+		}
+	}
+}
+
+func TestLineEndsAreRestoredAtEveryLength(t *testing.T) {
+	for length := 64<<10 - 3; length < 64<<10+3; length++ {
+		line := strings.Repeat("x", length)
+		written, err := audit.AsWritten(strings.NewReader(line + "\r\n \r\n" + line + "\r\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(written); err != nil || string(got) != line+"\n"+line+"\n" {
+			t.Errorf("lines of %d bytes: got %d bytes, %v", length, len(got), err)
 		}
 	}
 }

@@ -79,15 +79,20 @@ func (e *IncompleteError) Error() string { return "export: " + e.Found + ", expe
 
 // An Export reads what an Exporter wrote. Call Events only once.
 type Export struct {
+	file   *countingReader
 	lines  *lineReader
 	header exportHeader
 	size   uint64
 }
 
-// OpenExport reads the first line of an export. An unknown size is 0.
+// OpenExport reads the first line of an export, in any form that [AsWritten] accepts. An unknown size is 0.
 func OpenExport(r io.Reader, size int64) (*Export, error) {
-	x := &Export{lines: newLineReader(r), size: uint64(max(size, 0))}
-	var err error
+	x := &Export{file: &countingReader{Reader: r}, size: uint64(max(size, 0))}
+	written, err := AsWritten(x.file)
+	if err != nil {
+		return x, fmt.Errorf("read an export: %w", err)
+	}
+	x.lines = newLineReader(written)
 	x.header, err = readHeader(x.lines)
 	return x, err
 }
@@ -96,9 +101,6 @@ func readHeader(l *lineReader) (h exportHeader, err error) {
 	start, _ := l.in.Peek(128) // fewer, if there are no more
 	why := reencoded(start)
 	line, err := l.next()
-	if bytes.HasSuffix(line, []byte("\r")) {
-		why = op.Because("its line ends were changed to those of Windows" + copyAgain)
-	}
 	badLine := errors.Is(err, io.EOF) || errors.Is(err, errLineCutOff) || errors.Is(err, errLineTooLong)
 	switch {
 	case err != nil && !badLine:
@@ -125,14 +127,6 @@ const copyAgain = "; copy it again, as a binary file, or write it with --out FIL
 // would seem damaged.
 func reencoded(start []byte) op.Obstacle {
 	switch {
-	case bytes.HasPrefix(start, []byte("\xff\xfe")), bytes.HasPrefix(start, []byte("\xfe\xff")):
-		return op.Because("it was saved in UTF-16, as PowerShell does" + copyAgain)
-	case bytes.HasPrefix(start, []byte("\ufeff")):
-		return op.Because("an editor has added a byte-order mark" + copyAgain)
-	case bytes.HasPrefix(start, []byte("\x1f\x8b")), bytes.HasPrefix(start, []byte("\x28\xb5\x2f\xfd")):
-		return op.Because("it is compressed: unpack it first (gzip -dc FILE | writ audit verify --export -, or zstd -dc)")
-	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("\xfd7zXZ")), bytes.HasPrefix(start, []byte("BZh")):
-		return op.Because("it is a ZIP, XZ or BZIP2 file: unpack it first")
 	case bytes.HasPrefix(start, []byte(`{"kind":`)):
 		return op.Because("it holds the changes that passed the gateway; the ledger is in the file without -changes")
 	case bytes.Contains(start, []byte(`"writ_export"`)) && !headerForm.Match(start):
@@ -148,7 +142,7 @@ func (x *Export) Name() string { return "export" }
 func (x *Export) LedgerID() eventstore.LedgerID { return x.header.Ledger }
 
 // Progress implements Reader, in bytes.
-func (x *Export) Progress() (done, total uint64) { return uint64(x.lines.read), x.size }
+func (x *Export) Progress() (done, total uint64) { return x.file.read.Load(), x.size }
 
 // Events implements Reader. An *IncompleteError describes what is missing, such as by the manifest. More elements may
 // follow it.
@@ -229,12 +223,11 @@ func (x *Export) end(read, manifest Manifest, yield func(eventstore.Recorded, er
 			return
 		}
 	}
-	line, err := x.lines.next()
-	for err == nil && len(bytes.TrimSpace(line)) == 0 {
-		line, err = x.lines.next()
-	}
-	if !errors.Is(err, io.EOF) {
+	switch _, err := x.lines.next(); {
+	case err == nil, errors.Is(err, errLineCutOff), errors.Is(err, errLineTooLong):
 		yield(eventstore.Recorded{}, &IncompleteError{"nothing after the manifest", "more lines"})
+	case !errors.Is(err, io.EOF):
+		yield(eventstore.Recorded{}, fmt.Errorf("read an export: %w", err))
 	}
 }
 

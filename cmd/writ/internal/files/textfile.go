@@ -32,12 +32,16 @@ func (e *EncodingError) Why() string {
 var (
 	errUTF32  = errors.New("the file is saved in UTF-32; save it as UTF-8")
 	errUTF16  = errors.New("the file is damaged: it is in UTF-16, and half a character is missing; save it again, as UTF-8")
+	errGzip   = errors.New("the file is packed with gzip; unpack it first")
 	errBinary = errors.New("this is not a text file: it holds NUL bytes")
 )
 
 // DecodeText converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends
 // to line feeds. It changes nothing else.
 func DecodeText(data []byte) ([]byte, error) {
+	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
+		return nil, errGzip
+	}
 	text, err := inUTF8(data)
 	if err != nil {
 		return nil, err

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -79,10 +77,9 @@ func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*aud
 	case x.Service != nil:
 		return &auditSource{source: x, close: x.Close, changes: x.Service.ExportChanges}, nil
 	}
-	return &auditSource{source: x, close: x.Close, changes: func(_ context.Context, w io.Writer) error {
-		if f.export == "-" || files.Missing(f.export+changesSuffix) {
-			return nil
-		}
-		return copyFile(w, f.export+changesSuffix)
-	}}, nil
+	beside, err := changesOfExport(f.export)
+	if err != nil {
+		return nil, errors.Join(err, x.Close())
+	}
+	return &auditSource{source: x, close: x.Close, changes: beside}, nil
 }

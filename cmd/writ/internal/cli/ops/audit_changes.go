@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -63,9 +64,13 @@ func changesAt(path string) (changes, error) {
 		return nil, files.Error("read", path, err)
 	}
 	defer file.Close()
+	written, err := audit.AsWritten(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
 	const beginning = `{"kind":`
 	first := make([]byte, len(beginning))
-	if _, err := io.ReadFull(file, first); err != nil || string(first) != beginning {
+	if _, err := io.ReadFull(written, first); err != nil || string(first) != beginning {
 		return nil, fmt.Errorf("%s is no record of changes: writ audit export --out FILE writes them to FILE%s",
 			path, changesSuffix)
 	}
@@ -77,8 +82,35 @@ func copyFile(w io.Writer, path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(w, file)
-	return errors.Join(err, file.Close())
+	defer file.Close()
+	written, err := audit.AsWritten(file)
+	if err == nil {
+		_, err = io.Copy(w, written)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+// changesOfExport returns the changes in the file beside an export, if there is one. People may have packed either file, or both. It
+// rejects a form that can't be read before the audit, which can take long.
+func changesOfExport(export string) (changes, error) {
+	unpacked := strings.TrimSuffix(export, ".gz") + changesSuffix
+	for _, path := range []string{export + changesSuffix, unpacked, unpacked + ".gz"} {
+		if export == "-" || files.Missing(path) {
+			continue
+		}
+		write := func(_ context.Context, w io.Writer) error { return copyFile(w, path) }
+		if file, err := os.Open(path); err == nil { //nolint:gosec // the auditor names the file
+			_, err = audit.AsWritten(file)
+			if file.Close(); err != nil {
+				return nil, fmt.Errorf("%s: %w", path, err)
+			}
+		}
+		return write, nil
+	}
+	return func(context.Context, io.Writer) error { return nil }, nil
 }
 
 // exportChanges writes the changes that passed the gateway, if there are any. It replaces what an interrupted export has left.
