@@ -76,7 +76,7 @@ func TestWrongParametersNameWhatWorks(t *testing.T) {
 		"/v1/ops?state=failed,red":              "^[^;]*$", // the parameter exists
 		"/v1/ops/" + string(nonce) + "?name=x":  "this route takes none$",
 		"/v1/ops/" + string(nonce) + "?wait=1s": `GET /v1/orders/ID\?wait=`,
-		"/v1/ops/" + string(nonce[:8]):          "GET /v1/orders/ID takes a short id",
+		"/v1/ops/" + string(nonce[:8]):          "give the whole nonce",
 	} {
 		p := problemOf(t, s.do(get(path)))
 		if p.Status != http.StatusUnprocessableEntity || !regexp.MustCompile(want).MatchString(p.Error()) {

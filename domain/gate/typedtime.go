@@ -2,7 +2,6 @@ package gate
 
 import (
 	"cmp"
-	"errors"
 	"regexp"
 	"strings"
 	"time"
@@ -13,7 +12,7 @@ import (
 var timeForm = regexp.MustCompile(
 	`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)?(?: ?(?:Z|UTC|([+-]\d\d):?(\d\d)))?)?$`)
 
-// ParseTime parses a day or a time as people write it in a policy file or a flag, and returns it in UTC.
+// ParseTime parses a day or a time as people write it in a policy file, and returns it in UTC.
 //
 // A time without an offset is in UTC: the machine's zone would give one file different meanings.
 func ParseTime(typed string) (t time.Time, ok bool) {
@@ -27,14 +26,8 @@ func ParseTime(typed string) (t time.Time, ok bool) {
 	return t.UTC(), err == nil
 }
 
-// ParseTimeOrAge is ParseTime for the filters of lists, which also take a duration before now.
+// ParseTimeOrAge parses the filters of lists. They take every time that writ shows, and a duration before now.
 func ParseTimeOrAge(typed string, now time.Time) (time.Time, error) {
-	if ago, err := text.ParseDuration(typed); err == nil && ago >= 0 {
-		return now.Add(-ago).UTC(), nil
-	}
-	at, ok := ParseTime(typed)
-	if !ok {
-		return at, errors.New("not a time such as 2026-11-23 or 2026-11-23T09:00:00Z, nor a span such as 24h or 7d")
-	}
-	return at, nil
+	t, err := text.ParseTime(typed, now)
+	return t.At, err
 }

@@ -139,9 +139,17 @@ func (o *Ops) HadGuest(ctx context.Context, vmid int) (had bool, err error) {
 	return had, err
 }
 
-// WithPrefix returns the nonces that begin with some digits.
+// WithPrefix returns the nonces that begin with some digits. If those are the id of an attempt, it also returns that op's nonce.
 func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, err error) {
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+		if len(prefix) == op.OpIDDigits {
+			attempt, err := list(ctx, view, Query{OpID: prefix, Limit: 1})
+			if err != nil {
+				return err
+			} else if len(attempt.Ops) > 0 {
+				all = append(all, attempt.Ops[0].Nonce)
+			}
+		}
 		for e, err := range view.Scan(ctx, byNonce+prefix) {
 			if err != nil {
 				return err

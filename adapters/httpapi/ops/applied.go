@@ -67,7 +67,7 @@ func (a *api) registerApplied() {
 }
 
 func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOutput, error) {
-	matches, invalid := in.Compile(a.Routes)
+	matches, invalid := in.CompileFor(ctx, a.Routes)
 	if invalid != nil {
 		return nil, invalid
 	}

@@ -107,7 +107,7 @@ func TargetOf(t op.Target) Target {
 }
 
 func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -122,7 +122,7 @@ func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOut
 }
 
 func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -153,7 +153,10 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		body.Events = append(body.Events, eventOf(rec))
 	}
 	body.describe(&o)
-	body.Status, _ = a.statusOf(ctx, n) // people need the events most when a stream is damaged
+	body.Status, _ = a.statusOf(ctx, n)                                    // people need the events most when a stream is damaged
+	if s := body.Status; s != nil && body.Target == nil && s.Class != "" { // it was voided before it began
+		body.Class, body.Target, body.Name = string(s.Class), new(TargetOf(s.Target)), s.Name
+	}
 	return &opOutput{Body: body}, nil
 }
 

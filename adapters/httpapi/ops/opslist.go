@@ -58,8 +58,8 @@ type Filter struct {
 	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program signed, requested or withdrew."`
 	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
-	From     string   `query:"from" maxLength:"40" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
-	Until    string   `query:"until" maxLength:"40" doc:"Only operations that began before this time."`
+	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
+	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
 
 	KeepsOnce bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
 }
@@ -194,7 +194,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 		q.VMID, q.Name = vmid, ""
 	}
 	var p *route.Problem
-	if q.ID, p = route.ParseID("query.id", in.ID); p == nil {
+	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
 		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)
 	}
 	return q, p

@@ -92,7 +92,7 @@ type recoveryInput struct {
 }
 
 func (a *recoveryAPI) filterRecovery(ctx context.Context, in *recoveryInput) (*recoveryOutput, error) {
-	matches, p := in.Compile(a.Routes)
+	matches, p := in.CompileFor(ctx, a.Routes)
 	if p != nil {
 		return nil, p
 	}

@@ -20,14 +20,14 @@ import (
 const resolveTimeout = 2 * time.Minute
 
 type resolveInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed resolution: the exact bytes of the DSSE envelope file, in standard base64 with padding."`
 	}
 }
 
 type voidInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason for voiding it. It is recorded for people and auditors."`
 	}
@@ -74,7 +74,7 @@ func (a *recoveryAPI) registerSettle() {
 }
 
 func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -103,7 +103,7 @@ func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOu
 }
 
 func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -180,7 +180,7 @@ func (a *recoveryAPI) registerSign() {
 }
 
 func (a *recoveryAPI) sign(ctx context.Context, in *resolveInput) (*resolutionOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}

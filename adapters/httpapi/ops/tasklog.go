@@ -34,7 +34,7 @@ func (a *api) registerTaskLog() {
 }
 
 func (a *api) taskLog(ctx context.Context, in *route.NonceInput) (*taskLogOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}

@@ -19,14 +19,14 @@ const zipType = "application/zip"
 type periodInput struct {
 	route.Query
 
-	From  string `query:"from" maxLength:"40" doc:"The first day of the period in UTC, such as 2026-10-01, or a time in RFC 3339. Default: the beginning of the record."`
-	Until string `query:"until" maxLength:"40" doc:"The first day or time after the period. Default: the end of the record."`
+	From  string `query:"from" maxLength:"64" doc:"The first day of the period in UTC, such as 2026-10-01, or a time in RFC 3339. Default: the beginning of the record."`
+	Until string `query:"until" maxLength:"64" doc:"The first day or time after the period. Default: the end of the record."`
 	VMID  int    `query:"vmid" minimum:"100" maximum:"999999999" doc:"Only the guests with this number, and their disks and backups."`
 }
 
 // auditPeriod returns both files of a report in one archive, because the page has the digest of the CSV.
 func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamResponse, error) {
-	scope, err := period.ParseScope(in.From, in.Until, in.VMID)
+	scope, err := period.ParseScopeAt(in.From, in.Until, in.VMID, a.Now().Local())
 	if err != nil {
 		return nil, route.InvalidField("query", err)
 	}

@@ -111,7 +111,7 @@ func (in *binInput) matchesState(r request.Recycled) bool {
 }
 
 func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error) {
-	matches, p := in.Compile(a.Routes)
+	matches, p := in.CompileFor(ctx, a.Routes)
 	if p != nil {
 		return nil, p
 	}

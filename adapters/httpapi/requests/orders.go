@@ -43,7 +43,7 @@ type PolicyPreview struct {
 type (
 	orderInput struct {
 		route.Query
-		ID   string `path:"id" maxLength:"128" doc:"The nonce, or its first 8 or more digits."`
+		ID   string `path:"id" maxLength:"128" doc:"The nonce, its first 8 or more digits, or the op_id of an attempt."`
 		Wait string `query:"wait" maxLength:"16" example:"30s" doc:"How long to wait until the order has ended or is stranded; at most 5m. After that time, the response has the present status."`
 		Seen string `query:"seen" maxLength:"64" doc:"The version of an earlier response. With it, the service waits for the next change instead of the end."`
 	}
@@ -76,6 +76,13 @@ func RegisterOrders(routes *route.Routes, orders Orders, list ops.Status) {
 	a := &ordersAPI{api: api{Routes: routes}, orders: orders, finders: []Finder{orders}, waiters: make(chan struct{}, maxWaiters)}
 	if f, ok := list.(Finder); ok {
 		a.finders = append(a.finders, f)
+	}
+	routes.OrdersWithID = func(ctx context.Context, id string) (nonces []op.Nonce, _ error) {
+		found, err := a.withID(ctx, id)
+		for i := range found {
+			nonces = append(nonces, found[i].Nonce)
+		}
+		return nonces, err
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-order", Path: "/v1/orders/{id}", Summary: "Show or wait for the status of an order",
@@ -111,17 +118,9 @@ func (a *ordersAPI) find(ctx context.Context, id string) (request.Status, error)
 	if p != nil {
 		return request.Status{}, p
 	}
-	nonces, err := a.complete(ctx, prefix)
+	found, err := a.withID(ctx, prefix)
 	if err != nil {
 		return request.Status{}, err
-	}
-	var found []request.Status
-	for _, n := range nonces {
-		if s, err := a.orders.Status(ctx, requester(ctx), n); err == nil {
-			found = append(found, s)
-		} else if !errors.Is(err, request.ErrNotFound) {
-			return s, err
-		}
 	}
 	switch len(found) {
 	case 0:
@@ -130,6 +129,19 @@ func (a *ordersAPI) find(ctx context.Context, id string) (request.Status, error)
 		return found[0], nil
 	}
 	return request.Status{}, route.InvalidField("path.id", fmt.Errorf("%d orders begin with %s: give more digits", len(found), prefix))
+}
+
+// withID returns the orders with an id that the caller may see.
+func (a *ordersAPI) withID(ctx context.Context, prefix string) (found []request.Status, _ error) {
+	nonces, err := a.complete(ctx, prefix)
+	for _, n := range nonces {
+		if s, err := a.orders.Status(ctx, requester(ctx), n); err == nil {
+			found = append(found, s)
+		} else if !errors.Is(err, request.ErrNotFound) {
+			return nil, err
+		}
+	}
+	return found, err
 }
 
 func (a *ordersAPI) complete(ctx context.Context, prefix string) (all []op.Nonce, _ error) {

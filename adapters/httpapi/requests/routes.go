@@ -63,14 +63,14 @@ type requestsInput struct {
 	State  string `query:"state" enum:"open,submitted,withdrawn,expired,waiting,running,stranded,ended,succeeded,failed,kept,declined,replaced,refused,vanished,canceled,entering,due,destroying,leaving,gone" doc:"Only requests with this state, status.phase, status.outcome or wait.state."`
 	Guest  string `query:"guest" maxLength:"254" doc:"Only requests for the guest with this name or VMID."`
 	ID     string `query:"id" maxLength:"128" doc:"Only requests whose nonce begins with these 8 or more digits."`
-	From   string `query:"from" maxLength:"40" doc:"Only requests made at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
-	Until  string `query:"until" maxLength:"40" doc:"Only requests made before this time."`
+	From   string `query:"from" maxLength:"64" doc:"Only requests made at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
+	Until  string `query:"until" maxLength:"64" doc:"Only requests made before this time."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"200" default:"50" doc:"The maximum number of requests to return."`
 	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
 }
 
 type signatureInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Key       string `json:"key" minLength:"1" maxLength:"64" example:"SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA" doc:"The fingerprint of the key that made the signature."`
 		Signature string `json:"signature" minLength:"1" maxLength:"8192" doc:"The signature in standard base64. For OpenSSH, use the text between the first and last line of the signature file. Line breaks are ignored."`
@@ -79,7 +79,7 @@ type signatureInput struct {
 }
 
 type withdrawInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason. It is recorded for people and auditors."`
 	}
@@ -251,7 +251,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 }
 
 func (a *api) signRequest(ctx context.Context, in *signatureInput) (*requestOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -275,7 +275,7 @@ func (a *api) signRequest(ctx context.Context, in *signatureInput) (*requestOutp
 }
 
 func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -308,7 +308,7 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 		q.State, q.Status = "", in.State
 	}
 	var p *route.Problem
-	if q.ID, p = route.ParseID("query.id", in.ID); p == nil {
+	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
 		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)
 	}
 	if p != nil {
@@ -331,7 +331,7 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 }
 
 func (a *api) getRequest(ctx context.Context, in *route.NonceInput) (*requestOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -111,7 +112,7 @@ type (
 )
 
 type voidInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason for voiding it. It is recorded for people and auditors."`
 	}
@@ -285,8 +286,21 @@ func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (
 	return out, nil
 }
 
+// findOrder returns the nonce of the standing order with an id.
+func (a *standingAPI) findOrder(ctx context.Context, id string) (op.Nonce, *route.Problem) {
+	return a.FindAmong(ctx, id, func(ctx context.Context, prefix string) (found []op.Nonce, _ error) {
+		all, _, err := a.desk.List(ctx)
+		for i := range all {
+			if n := standingView(&all[i]).Nonce; strings.HasPrefix(n, prefix) {
+				found = append(found, op.Nonce(n))
+			}
+		}
+		return found, err
+	})
+}
+
 func (a *standingAPI) getStanding(ctx context.Context, in *route.NonceInput) (*standingOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.findOrder(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}
@@ -300,7 +314,7 @@ func (a *standingAPI) getStanding(ctx context.Context, in *route.NonceInput) (*s
 }
 
 func (a *standingAPI) voidStanding(ctx context.Context, in *voidInput) (*standingOutput, error) {
-	n, p := route.ParseNonce(in.Nonce)
+	n, p := a.findOrder(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
 	}

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -48,22 +49,55 @@ func (Query) Resolve(ctx huma.Context) []error {
 
 // NonceInput is the nonce in a path.
 type NonceInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 }
 
-// ParseNonce reads the nonce in a path.
+// ParseNonce reads a whole nonce in a path.
 func ParseNonce(s string) (op.Nonce, *Problem) {
 	n, err := op.ParseNonce(s)
-	if err != nil && idForm.MatchString(s) {
-		err = fmt.Errorf("%w; for an op or request, GET /v1/orders/ID takes a short id, and returns the whole nonce", err)
-	}
 	if err != nil {
 		return "", InvalidField("path.nonce", err)
 	}
 	return n, nil
 }
 
-var idForm = regexp.MustCompile(`^([0-9a-f]{8,})[….]*$`)
+// FindNonce is ParseNonce, but also accepts the short id of an order that the caller may see, and the id of one of its attempts.
+func (a *Routes) FindNonce(ctx context.Context, id string) (op.Nonce, *Problem) {
+	return a.FindAmong(ctx, id, a.OrdersWithID)
+}
+
+// FindAmong returns the one nonce that an id in a path stands for. matches is only asked about short ids, and may be nil.
+func (a *Routes) FindAmong(ctx context.Context, id string, matches func(context.Context, string) ([]op.Nonce, error)) (op.Nonce, *Problem) {
+	m := idForm.FindStringSubmatch(id)
+	if m == nil || len(m[1]) >= op.MinNonceDigits || matches == nil {
+		return ParseNonce(id)
+	}
+	switch found, err := matches(ctx, m[1]); {
+	case err != nil:
+		return "", a.Fault(ctx, "look up an id", err)
+	case len(found) == 0:
+		return "", InvalidField("path.nonce", fmt.Errorf("nothing that you may see has the id %s: give the whole nonce", m[1]))
+	case len(found) > 1:
+		return "", InvalidField("path.nonce", fmt.Errorf("%d orders begin with %s: give more digits", len(found), m[1]))
+	default:
+		return found[0], nil
+	}
+}
+
+// FilterID reads the filter id of a list. It turns the id of an attempt into its order's nonce.
+func (a *Routes) FilterID(ctx context.Context, s string) (string, *Problem) {
+	id, p := ParseID("query.id", s)
+	if len(id) == op.OpIDDigits && a.OrdersWithID != nil {
+		if found, err := a.OrdersWithID(ctx, id); err != nil {
+			return "", a.Fault(ctx, "look up an id", err)
+		} else if len(found) == 1 {
+			return string(found[0]), nil
+		}
+	}
+	return id, p
+}
+
+var idForm = regexp.MustCompile(`^\s*([0-9a-f]{8,})[….,:\s]*$`)
 
 // ParseID reads the beginning of a nonce, as lists show it. An empty id stays empty.
 func ParseID(location, s string) (string, *Problem) {
@@ -81,7 +115,7 @@ func (a *Routes) ParsePeriod(fromText, untilText string) (from, until time.Time,
 		if typed == "" {
 			return time.Time{}
 		}
-		at, err := gate.ParseTimeOrAge(typed, a.Now())
+		at, err := gate.ParseTimeOrAge(typed, a.Now().Local())
 		if err != nil && p == nil {
 			p = InvalidField(location, err)
 		}

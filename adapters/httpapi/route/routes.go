@@ -41,8 +41,10 @@ type Routes struct {
 	Forks []journal.Fork
 	// QueueLag returns the progress of the recovery queue.
 	QueueLag func() projections.Lag
-	Log      *slog.Logger
-	Now      func() time.Time
+	// OrdersWithID returns the orders with a short id that the caller may see. It is nil if the service keeps no status of orders.
+	OrdersWithID func(ctx context.Context, id string) ([]op.Nonce, error)
+	Log          *slog.Logger
+	Now          func() time.Time
 	// Stopping is canceled when the service stops accepting submissions.
 	Stopping context.Context //nolint:containedctx // it spans the API's lifetime, not one call
 }

@@ -7,6 +7,7 @@ package period
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/standing"
+	words "github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -30,12 +32,17 @@ type Scope struct {
 	VMID        int
 }
 
-// ParseScope parses days or times as a policy file has them, which may be empty. Its errors begin with the name of the field.
-func ParseScope(from, until string, vmid int) (s Scope, err error) {
-	if s.From, err = parseTime("from", from); err != nil {
+// ParseScope is ParseScopeAt without a clock. It rejects ages, and days without a year.
+func ParseScope(from, until string, vmid int) (Scope, error) {
+	return ParseScopeAt(from, until, vmid, time.Time{})
+}
+
+// ParseScopeAt parses days or times as writ shows them, which may be empty. Its errors begin with the name of the field.
+func ParseScopeAt(from, until string, vmid int, now time.Time) (s Scope, err error) {
+	if s.From, err = parseTime("from", from, now); err != nil {
 		return s, err
 	}
-	if s.Until, err = parseTime("until", until); err != nil {
+	if s.Until, err = parseTime("until", until, now); err != nil {
 		return s, err
 	}
 	if !s.before(s.From) {
@@ -48,12 +55,15 @@ func ParseScope(from, until string, vmid int) (s Scope, err error) {
 	return s, nil
 }
 
-func parseTime(field, text string) (time.Time, error) {
+func parseTime(field, text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if t, ok := gate.ParseTime(text); ok {
+	switch t, err := gate.ParseTimeOrAge(text, now); {
+	case err == nil && (!now.IsZero() || t.Year() > 1):
 		return t, nil
+	case err != nil && !errors.Is(err, words.ErrNoTime):
+		return time.Time{}, fmt.Errorf("%s: %w", field, err)
 	}
 	return time.Time{}, fmt.Errorf("%s: %q is neither a date such as 2026-10-01 nor a time such as 2026-10-01T00:00:00+02:00", field, text)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strconv"
@@ -45,7 +46,7 @@ const pageOfOps = 500
 
 // FindNonce completes the nonce of an operation. It also accepts the id of an attempt.
 func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) {
-	if IsOpID(given) {
+	if given = BareID(given); IsOpID(given) {
 		if n, err := c.NonceOfAttempt(ctx, given); n != "" || err != nil {
 			return n, err
 		}
@@ -65,9 +66,23 @@ func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) 
 	})
 }
 
+// BareID returns an id without the spaces and punctuation that people copy along with it.
+func BareID(given string) string { return strings.TrimRight(strings.TrimSpace(given), "….,:") }
+
+// AttemptText names an attempt. People only need their order's id, so only output for scripts has the attempt's own.
+func AttemptText(w io.Writer, opID string, attempt int) string {
+	if safe, ok := w.(console.SafeWriter); ok {
+		return AttemptText(safe.W, opID, attempt)
+	}
+	if console.IsTerminal(w) {
+		return fmt.Sprint("attempt ", attempt)
+	}
+	return fmt.Sprintf("%s, attempt %d", opID, attempt)
+}
+
 // IsID reports whether a word is a nonce or enough of its beginning, as lists show it.
 func IsID(given string) bool {
-	given = strings.TrimRight(given, "….")
+	given = BareID(given)
 	return len(given) >= minPrefix && strings.Trim(given, "0123456789abcdef") == ""
 }
 
@@ -80,7 +95,7 @@ func completeNonce(given, what string, list func(prefix string) ([]string, error
 	if !IsID(given) {
 		return "", console.Usagef("%q is not an id: give the %d digits that lists show, or more", given, minPrefix)
 	}
-	given = strings.TrimRight(given, "….")
+	given = BareID(given)
 	if n, err := op.ParseNonce(given); err == nil {
 		return n, nil
 	}
@@ -134,7 +149,7 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 	if err != nil {
 		return ops.RecoveryItem{}, err
 	}
-	if IsOpID(given) {
+	if given = BareID(given); IsOpID(given) {
 		n, err := c.NonceOfAttempt(ctx, given)
 		if err != nil {
 			return ops.RecoveryItem{}, err

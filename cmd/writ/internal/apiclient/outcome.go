@@ -87,7 +87,7 @@ func problemText(w io.Writer, p *route.Problem) {
 		}
 	}
 	if p.OpID != "" {
-		fmt.Fprintf(w, "  op        %s, attempt %d, %s\n", p.OpID, p.Attempt, p.State)
+		fmt.Fprintf(w, "  op        %s, %s\n", AttemptText(w, p.OpID, p.Attempt), p.State)
 	}
 	if p.Nonce != "" {
 		fmt.Fprintf(w, "  nonce     %s\n", p.Nonce)
@@ -121,7 +121,7 @@ func (o OpOutcome) Text(w io.Writer) {
 		if o.OfRequest {
 			answer.Nonce, answer.NonceShort = "", ""
 		}
-		if onTerminal && answer.Attempt == 1 { // people need only one id, but scripts may read this one
+		if onTerminal { // people need only one id, but scripts may read this one
 			answer.OpID = ""
 		}
 		answerText(w, &answer)
@@ -154,6 +154,8 @@ func answerText(w io.Writer, a *ops.Answer) {
 	}
 	if a.OpID != "" {
 		row("op", fmt.Sprintf("%s, attempt %d", a.OpID, a.Attempt))
+	} else if a.Attempt > 1 {
+		row("op", fmt.Sprint("attempt ", a.Attempt))
 	}
 	row("nonce", cmp.Or(a.Nonce, a.NonceShort))
 	row("state", fmt.Sprintf("%s since %s", a.State, console.ExactTime(a.Since)))

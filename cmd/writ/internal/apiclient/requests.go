@@ -66,6 +66,12 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 	if !IsID(given) {
 		return c.findRequestOfGuest(ctx, given)
 	}
+	if given = BareID(given); IsOpID(given) {
+		var o requests.Order
+		if c.Get(ctx, "/v1/orders/"+given, &o) == nil { // otherwise the search below reports the error
+			return o.Nonce, nil
+		}
+	}
 	var ofGuest []string // a guest's name or VMID can look like an id
 	n, err := completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
 		var nonces []string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"io"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // SignFlags are the flags of all commands that make a signed file.
@@ -126,12 +128,12 @@ func (f *ValidityFlags) Register(cmd *cobra.Command) {
 func (f ValidityFlags) Times(now time.Time) (notBefore, expiresAt time.Time, err error) {
 	notBefore = now.UTC().Truncate(time.Second)
 	if f.notBefore != "" {
-		if notBefore, err = ParseTime("--not-before", f.notBefore); err != nil {
+		if notBefore, err = ParseTime("--not-before", f.notBefore, now); err != nil {
 			return notBefore, expiresAt, err
 		}
 	}
 	if f.expiresAt != "" {
-		expiresAt, err = ParseTime("--expires-at", f.expiresAt)
+		expiresAt, err = ParseTime("--expires-at", f.expiresAt, now)
 		return notBefore, expiresAt, err
 	}
 	if f.validFor < time.Second {
@@ -140,13 +142,17 @@ func (f ValidityFlags) Times(now time.Time) (notBefore, expiresAt time.Time, err
 	return notBefore, notBefore.Add(f.validFor.Truncate(time.Second)), nil
 }
 
-// ParseTime parses the time of a flag.
-func ParseTime(flag, s string) (time.Time, error) {
-	t, err := time.Parse(time.RFC3339, s)
-	if err != nil || t.Nanosecond() != 0 {
-		return time.Time{}, console.Usagef("%s: %q is not a time in whole seconds such as 2026-11-23T09:00:00Z", flag, s)
+// ParseTime parses the time of a flag. What people sign must not rest on a guess, so it must name its zone. Documents have whole
+// seconds.
+func ParseTime(flag, s string, now time.Time) (time.Time, error) {
+	t, err := text.ParseTime(s, now.Local())
+	if err != nil && !errors.Is(err, text.ErrNoTime) {
+		return time.Time{}, console.Usagef("%s: %w", flag, err)
 	}
-	return t.UTC(), nil
+	if !t.HasZone {
+		return time.Time{}, console.Usagef("%s: %q is not a time with a zone, such as 2026-11-23T09:00:00Z", flag, s)
+	}
+	return t.At.Truncate(time.Second), nil
 }
 
 // StandingFileName returns the usual name of a standing order's file.

@@ -22,6 +22,8 @@ import (
 type Moment struct {
 	Position eventstore.Position `json:"position"`
 	Time     time.Time           `json:"time"`
+	// Unit is the precision with which people have typed Time, if they have.
+	Unit time.Duration `json:"-"`
 }
 
 // ErrUnsound means that the source is damaged or incomplete.
@@ -37,6 +39,7 @@ type loader struct {
 	// What the events after the moment show.
 	next     time.Time           // the time of the first one
 	late     eventstore.Position // the last one that is dated before the wanted time
+	alike    eventstore.Position // the last one that lists show under the wanted time
 	resumed  bool                // the service has written what an old copy of the ledger wouldn't
 	restored bool                // a rollback was accepted before that
 }
@@ -94,7 +97,7 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	}
 	if l.IsEnd {
 		l.store.add(s, e, at)
-		l.Moment = Moment{e.Position, at.UTC()}
+		l.Moment = Moment{Position: e.Position, Time: at.UTC()}
 		l.hasResidue = l.hasResidue || (e.Type == op.TypeSucceeded && bytes.Contains(e.Data, []byte(`"residue"`)))
 		if e.Type == op.TypeTookOver {
 			l.agent = strings.TrimPrefix(string(e.Stream), op.AgentStream(""))
@@ -103,6 +106,8 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	}
 	if dated && !at.After(l.wanted.Time) {
 		l.late = e.Position
+	} else if dated && at.Before(l.wanted.Time.Add(l.wanted.Unit)) {
+		l.alike = e.Position
 	}
 	l.resumed = l.resumed || e.Stream == seal.Stream || strings.HasPrefix(string(e.Stream), op.StreamPrefix)
 	l.restored = l.restored || (e.Stream == op.LedgerStream && !l.resumed)
@@ -123,6 +128,8 @@ func (l *loader) finish() error {
 		return fmt.Errorf("the ledger ends at position %d, before position %d", l.last, l.wanted.Position)
 	case len(l.store.events) == 0 && l.IsEnd:
 		return errors.New("the ledger has no events")
+	case len(l.store.events) == 0 && l.alike != 0:
+		return errors.New("nothing was on record yet: " + l.aboutAlike())
 	case len(l.store.events) == 0:
 		return fmt.Errorf("nothing was on record yet: the ledger begins at %s", l.next.Format(time.RFC3339))
 	}
@@ -131,6 +138,9 @@ func (l *loader) finish() error {
 		return nil
 	}
 	l.Time = l.wanted.Time
+	if l.alike != 0 {
+		l.Warnings = append(l.Warnings, l.aboutAlike())
+	}
 	if l.late != 0 {
 		l.Warnings = append(l.Warnings, fmt.Sprintf("some later events have an earlier time, because their writes overlapped "+
 			"or a clock was wrong. To include them, use --as-of position:%d", l.late))
@@ -139,4 +149,12 @@ func (l *loader) finish() error {
 		l.Warnings = append(l.Warnings, "the ledger was later restored from an older copy, and may have lost events of this time")
 	}
 	return nil
+}
+
+func (l *loader) aboutAlike() string {
+	unit := "second"
+	if l.wanted.Unit == time.Minute {
+		unit = "minute"
+	}
+	return fmt.Sprintf("later events of the same %s are left out. To include them, use --as-of position:%d", unit, l.alike)
 }

@@ -208,7 +208,7 @@ func warnOfOtherOrders(ctx context.Context, w io.Writer, c *apiclient.Client, vo
 
 // findStanding accepts a nonce, the beginning of one on record, or a file.
 func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.Nonce, error) {
-	short := strings.TrimSuffix(given, "…")
+	short := apiclient.BareID(given)
 	if n, err := op.ParseNonce(short); err == nil {
 		return n, nil
 	}

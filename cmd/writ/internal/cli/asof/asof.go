@@ -2,12 +2,13 @@
 package asof
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/past"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -49,7 +49,7 @@ func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, 
 		"answer for an earlier moment: a time such as '2026-11-30 09:00' (UTC, or add +01:00), 7d for a week ago, or position:N")
 	cmd.Flags().StringVar(&r.export, "export", "", "answer from a file that writ audit export wrote; - is standard input")
 	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(console.Given(cmd, "as-of", "export")) == 0 {
 			return run(cmd, args)
 		}
@@ -64,7 +64,19 @@ func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, 
 		service.Replay = func(live apiclient.Flags) (*apiclient.Client, error) {
 			return r.open(cmd.Context(), live, wanted, &meters)
 		}
-		defer func() { r.release() }()
+		// A closed pipe ends the process at once, so nothing is written to one until the temporary files are gone.
+		var held bytes.Buffer
+		out := c.Out
+		if !console.IsTerminal(out) {
+			c.Out = &held
+		}
+		defer func() {
+			r.release()
+			c.Out = out
+			if _, unwritten := held.WriteTo(out); err == nil {
+				err = unwritten
+			}
+		}()
 		if err = run(cmd, args); errors.Is(err, past.ErrUnsound) {
 			c.PrintError(err)
 			return console.ExitWith(console.ExitUnsound)
@@ -73,26 +85,33 @@ func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, 
 	}
 }
 
+var (
+	positionForm = regexp.MustCompile(`^\s*position(?:: ?| )(\d+)\s*$`)
+	cursorForm   = regexp.MustCompile(`^\s*([0-9a-f]{16}):[^:]+:(\d+)\s*$`)
+)
+
 func parseMoment(typed string, now time.Time) (past.Moment, error) {
 	if typed == "" {
 		return past.Moment{}, nil
 	}
-	number, isPosition := strings.CutPrefix(typed, "position:")
-	if p, err := strconv.ParseUint(number, 10, 64); isPosition && err == nil && p > 0 {
-		return past.Moment{Position: eventstore.Position(p)}, nil
+	for _, form := range []*regexp.Regexp{positionForm, cursorForm} {
+		if m := form.FindStringSubmatch(typed); m != nil {
+			if p, err := strconv.ParseUint(m[len(m)-1], 10, 64); err == nil && p > 0 {
+				return past.Moment{Position: eventstore.Position(p)}, nil
+			}
+		}
 	}
-	at, _ := gate.ParseTime(typed)
-	if ago, err := text.ParseDuration(typed); err == nil {
-		at = now.Add(-ago).UTC()
-	}
+	t, err := text.ParseTime(typed, now.Local())
 	switch {
-	case at.IsZero():
+	case err != nil && !errors.Is(err, text.ErrNoTime):
+		return past.Moment{}, console.Usagef("--as-of: %w", err)
+	case t.At.IsZero():
 		return past.Moment{}, console.Usagef("--as-of: %q is not a time such as '2026-11-30 09:00' or '2026-11-30 09:00+01:00', "+
 			"a span such as 7d, or a position such as position:120", typed)
-	case at.After(now):
+	case t.At.After(now):
 		return past.Moment{}, console.Usagef("--as-of: %q is in the future. A time is in UTC unless it has an offset such as +01:00", typed)
 	}
-	return past.Moment{Time: at}, nil
+	return past.Moment{Time: t.At, Unit: t.Unit}, nil
 }
 
 func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Moment, meters *console.Console) (*apiclient.Client, error) {
@@ -101,6 +120,9 @@ func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Mom
 		return nil, err
 	}
 	defer src.Close()
+	if m := cursorForm.FindStringSubmatch(r.asOf); m != nil && m[1] != string(src.LedgerID()) {
+		return nil, console.Usagef("--as-of: this cursor belongs to ledger %s, but this is ledger %s", m[1], src.LedgerID())
+	}
 	ledger, release, err := past.Load(ctx, src, wanted, meters.NewProgressMeter)
 	if err != nil {
 		return nil, err

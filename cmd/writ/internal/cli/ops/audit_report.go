@@ -76,7 +76,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	if err := console.NotEmpty(cmd, "from", "until"); err != nil {
 		return err
 	}
-	scope, err := period.ParseScope(f.from, f.until, f.vmid)
+	scope, err := period.ParseScopeAt(f.from, f.until, f.vmid, a.Now().Local())
 	switch {
 	case err != nil:
 		return console.Usagef("--%v", err)

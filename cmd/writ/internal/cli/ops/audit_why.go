@@ -74,7 +74,7 @@ func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (*audit
 	unknown := fmt.Errorf("%q is not a nonce or a prefix of one with at least %d digits, "+
 		"and no request or op on record is for a guest with that name or VMID", given, audit.MinPrefix)
 	if apiclient.IsID(given) {
-		nonce, err := f.nonceOf(a, cmd, given)
+		nonce, err := f.nonceOf(a, cmd, apiclient.BareID(given))
 		if err != nil {
 			return nil, err
 		}

@@ -102,6 +102,10 @@ Other changes that were made at the host's own address aren't recorded.`,
 			if err != nil {
 				return err
 			}
+			a.warnOfUntil(cmd.Flag("until").Value.String(), query, func(q url.Values) bool {
+				more, _ := read(cmd.Context(), c, q) // the list itself is right without the warning
+				return len(more.Items) > 0
+			})
 			return a.Show(list, func(w io.Writer) { activityText(console.SafeWriter{W: w}, list) })
 		},
 	}

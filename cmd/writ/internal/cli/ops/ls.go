@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -78,6 +77,10 @@ it, but not filters by class, guest, node or signer.`,
 			if err != nil {
 				return err
 			}
+			a.warnOfUntil(l.until, query, func(q url.Values) bool {
+				more, _ := c.Ops(cmd.Context(), q) // the list itself is right without the warning
+				return len(more.Ops) > 0
+			})
 			return a.Show(list, func(w io.Writer) { listText(w, list, query.Get("state") == apiclient.UnendedStates, a.Now()) })
 		},
 	}
@@ -152,15 +155,6 @@ func checkWords(flag string, given, known []string) error {
 		}
 	}
 	return nil
-}
-
-// pointInTime parses a time, a day, which begins at midnight UTC as lists show it, or a duration before now.
-func pointInTime(typed string, now time.Time) (string, error) {
-	if typed == "" {
-		return "", nil
-	}
-	at, err := gate.ParseTimeOrAge(typed, now)
-	return at.Format(time.RFC3339Nano), err
 }
 
 // unknownList is printed instead of an empty list that lags behind the ledger.

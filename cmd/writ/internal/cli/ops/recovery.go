@@ -169,7 +169,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 	row("id", op.Nonce(it.Nonce).Short())
 	row("what", it.Class)
 	row("target", apiclient.TargetText(it.Target, it.Name))
-	row("op", fmt.Sprintf("%s, attempt %d", it.OpID, it.Attempt))
+	row("op", apiclient.AttemptText(w, it.OpID, it.Attempt))
 	row("state", fmt.Sprintf("%s since %s (%s)",
 		recoveryState(it), console.ExactTime(it.Since), now.Sub(it.Since).Round(time.Second)))
 	if it.Revision != nil {

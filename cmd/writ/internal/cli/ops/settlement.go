@@ -40,7 +40,7 @@ func settledText(w io.Writer, r *ops.Settled) {
 	fmt.Fprintf(w, "%s: %s\n", state, console.Plain(r.Detail))
 	fmt.Fprintf(w, "  nonce     %s\n", r.NonceShort)
 	if r.OpID != "" {
-		fmt.Fprintf(w, "  op        %s, attempt %d\n", r.OpID, r.Attempt)
+		fmt.Fprintf(w, "  op        %s\n", apiclient.AttemptText(w, r.OpID, r.Attempt))
 	}
 	follows := "the nonce is spent: this writ never runs again"
 	if !r.Spent {

@@ -56,9 +56,6 @@ func opText(w io.Writer, o ops.Op) {
 		}
 	}
 	row("id", o.NonceShort)
-	if s := o.Status; s != nil && o.Target == nil && s.Class != "" { // it was voided before it began
-		o.Class, o.Target, o.Name = string(s.Class), new(ops.TargetOf(s.Target)), s.Name
-	}
 	if o.Status != nil && o.Status.Word() != o.State {
 		row("status", apiclient.StatusText(o.Status))
 	}
@@ -68,7 +65,7 @@ func opText(w io.Writer, o ops.Op) {
 		row("target", apiclient.TargetText(*o.Target, o.Name))
 	}
 	if o.Attempt > 0 {
-		row("op", fmt.Sprintf("%s, attempt %d", o.OpID, o.Attempt))
+		row("op", apiclient.AttemptText(w, o.OpID, o.Attempt))
 	}
 	row("upid", o.UPID)
 	row("effect", o.Effect)

@@ -83,7 +83,7 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 		}
 		return n, err
 	}
-	id = strings.TrimRight(id, "….")
+	id = apiclient.BareID(id)
 	if err != nil || len(id) >= op.OpIDDigits {
 		return n, err
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -58,14 +57,16 @@ func (f *removalFlags) given(cmd *cobra.Command, args []string) (bool, error) {
 
 // earliest returns the time of the earliest removal that counts; zero if all do.
 func (f *removalFlags) earliest(now time.Time) (time.Time, error) {
-	if at, ok := gate.ParseTime(f.since); ok || f.since == "" {
-		return at, nil
+	if f.since == "" {
+		return time.Time{}, nil
 	}
-	within, err := text.ParseDuration(f.since)
-	if err != nil || within <= 0 {
+	since, err := text.ParseTime(f.since, now.Local())
+	if errors.Is(err, text.ErrNoTime) || (since.Unit == 0 && since.At.Equal(now)) {
 		return time.Time{}, console.Usagef("--since: %q is neither a duration such as 12h, nor a time such as 2027-01-05T22:00Z", f.since)
+	} else if err != nil {
+		return time.Time{}, console.Usagef("--since: %w", err)
 	}
-	return now.Add(-within), nil
+	return since.At, nil
 }
 
 // find returns the selected guests, the next to be destroyed first. It warns if the selection may lack some.

@@ -81,7 +81,7 @@ func (a *app) inspect(path string, f inspectFlags) error {
 	now := a.Now().UTC()
 	if f.at != "" {
 		var err error
-		if now, err = order.ParseTime("--at", f.at); err != nil {
+		if now, err = order.ParseTime("--at", f.at, now); err != nil {
 			return err
 		}
 	}
