@@ -36,11 +36,15 @@ const removerOf = ({ standing, asked_by: client }) => standing && client.include
 const night = 12 * 3_600_000; // ms
 const removedAt = g => Date.parse(g.since ?? g.wait.at);
 
+// removerText names who removed a guest. People who share an account, such as root on the service's machine, go by their own names.
+const removerText = ({ asked_by: caller, removed_by: remover = caller, requested_by: person }) =>
+  remover === caller && caller.endsWith(' (local)') ? person : remover;
+
 // burstsOf groups the guests that one caller has removed within a night, the newest group first. It leaves single guests out.
 export function burstsOf(guests) {
   const bursts = [];
   for (const g of [...guests].sort((a, b) => removedAt(b) - removedAt(a))) {
-    const by = g.removed_by ?? g.asked_by, at = removedAt(g);
+    const by = removerText(g), at = removedAt(g);
     let burst = bursts.find(b => b.by === by && b.until - at <= night);
     if (!burst) bursts.push(burst = { by, until: at, guests: [] });
     burst.since = at;
@@ -83,14 +87,13 @@ export function keeper({ post, session, signal }, draw, look) {
   }
 
   // burstNote offers to keep all guests of a burst.
-  function burstNote({ by, since, guests }) {
+  function burstButton({ by, since, guests }) {
     const busy = guests.some(g => keeping.has(g.nonce));
-    return element('section', { class: 'note quiet', key: `burst ${guests.at(-1).nonce}` }, icon('bin'), element('div', {},
-      element('h2', {}, `${by} removed ${guests.length} guests`),
-      element('p', {}, 'The first was removed ', time(since, 'within'), '.'),
-      element('p', {}, element('button', {
+    return element('div', { key: `burst ${guests.at(-1).nonce}` },
+      element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`), element('small', {}, 'the first ', time(since, 'within'))),
+      element('button', {
         type: 'button', disabled: busy, 'aria-label': `Keep all ${guests.length} that ${by} removed`, onclick: () => keep(...guests),
-      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${guests.length}`))));
+      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${guests.length}`));
   }
 
   return {
@@ -101,7 +104,8 @@ export function keeper({ post, session, signal }, draw, look) {
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
     // bursts has a button for each group of guests that were removed together.
-    bursts: guests => burstsOf(guests.filter(g => !isLeaving(g) && mayWithdraw(g, session))).map(burstNote),
+    bursts: guests => element('div', { class: 'bursts', key: 'bursts' },
+      burstsOf(guests.filter(g => !isLeaving(g) && mayWithdraw(g, session))).map(burstButton)),
     // said shows what became of the guests.
     said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
   };

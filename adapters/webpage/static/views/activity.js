@@ -11,14 +11,11 @@ const day = 86_400_000;
 const spans = { week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
 const daysOf = { week: 7, month: 30, year: 365 };
 
-// What was put into the recycle bin has a filter among the outcomes.
-const recycled = 'guest-set-aside';
-
-// What the page calls the outcomes of the service.
-const outcomes = {
-  running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', started: 'Started',
-  done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin',
+// Each filter stands for some outcomes of the service. An address may also name a single outcome, or the class below.
+const filterNames = {
+  '': 'All', done: 'Done', 'running,started': 'Started', 'failed,unknown': 'Trouble', 'blocked,refused,withdrawn': 'Not done',
 };
+const recycled = 'guest-set-aside';
 
 // Changes have these outcomes, too. Only operations are counted.
 const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done'];
@@ -81,31 +78,23 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const sum = (groups, is = () => true) => groups.filter(is).reduce((n, g) => n + g.ops, 0);
     const period = span === 'all' ? 'in all' : `in ${daysOf[span] ?? 30} days`;
     const blocked = sum(counts.groups, g => g.outcome === 'blocked');
-    const has = name => g => !name || g.outcome === name || g.class === name;
+    const has = name => g => !name || name.split(',').includes(g.outcome) || g.class === name;
     const mixed = recorded && kind !== 'operation', decided = items.some(i => i.decision);
-    const counted = name => (!mixed || !shared.includes(name)) && (name !== '' || !decided);
+    const counted = name => !(mixed && name.split(',').some(o => shared.includes(o))) && (name !== '' || !decided);
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
       : `${atLeast(counts.complete, sum(counts.groups), 'operation', 'operations')} ${period}${blockedText}`;
-    const mayBeUncounted = name => !counts.complete && ![recycled, 'refused', 'started'].includes(name);
-    const mayOccur = name => !counted(name) || mayBeUncounted(name) || counts.groups.some(has(name));
-    const present = Object.keys(outcomes)
-      .filter(name => kind !== 'change' || shared.includes(name))
-      .filter(name => name === outcome || mayOccur(name));
+    const present = [...new Set([...Object.keys(filterNames), outcome])];
     const people = [...new Set([
       ...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user),
       ...items.flatMap(i => i.decision?.by ?? []), person,
     ])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
-      element('header', { class: 'head wide brief' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
-        element('p', { class: 'lead' },
-          lags ? 'It lags behind the record, so operations may be missing.'
-            : recorded ? 'Everything that writ did, and what other tools changed.'
-            : 'Everything that writ did, and what it refused to do.')),
-      element('div', { class: 'column wide activity' },
-        chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30))),
+      element('header', { class: 'head wide' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
+        lags && element('p', { class: 'lead' }, 'It lags behind the record, so operations may be missing.')),
+      element('div', { class: 'column wide activity rows' },
         element('section', { 'aria-label': 'Find' },
           element('form', { class: 'find', role: 'search', onsubmit: event => {
             event.preventDefault();
@@ -124,9 +113,10 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
             choice('Person', 'person', { '': 'Anyone', ...Object.fromEntries(people.map(p => [p, p])) }), choice('Time', 'span', spans),
             (recorded || kind) && choice('Show', 'kind', kinds)),
           element('nav', { class: 'filters', 'aria-label': 'Outcome' },
-            ['', ...present].map(name =>
+            present.map(name =>
               element('a', { key: name || 'all', href: go({ outcome: name }), 'aria-current': name === outcome && 'true' },
-                outcomes[name] ?? 'All', ' ', counted(name) && number(sum(counts.groups, has(name)), counts.complete)))),
+                filterNames[name] ?? (name === recycled ? 'Put into the recycle bin' : capital(name)), ' ',
+                counted(name) && number(sum(counts.groups, has(name)), counts.complete)))),
           inBin > 0 && element('p', { key: 'bin', class: 'more' },
             element('a', { href: '#/bin' }, `${countText(inBin, 'guest is', 'guests are')} in the recycle bin`))),
         items.length > 0 ? table(items)
@@ -136,7 +126,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
           wants = items.length + atOnce;
           await look();
           history.replaceState({ ...history.state, wants }, '');
-        })));
+        }),
+        chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30)))));
     function find(text) {
       context.go(/^[0-9a-f]{32,128}$/.test(text) ? `#/op/${text}` : go({ wanted: text }));
     }
@@ -236,13 +227,13 @@ function chart({ groups, complete }, first) {
       return element('rect', { class: kinds[kind], x: 4 + i * 24, y, width: 16, height: Math.max(height - (unit > 3 ? 1 : 0), 0.5) });
     });
   });
-  const label = `Up to ${most} operations a day in 30 days. ${present.map(kind => `${outcomes[kind]}: ${sum(kind)}.`).join(' ')}`;
+  const label = `Up to ${most} operations a day in 30 days. ${present.map(kind => `${capital(kind)}: ${sum(kind)}.`).join(' ')}`;
   return element('figure', { key: 'chart' },
     element('svg', { class: 'plot', viewBox: '0 0 720 64', preserveAspectRatio: 'none', role: 'img', 'aria-label': label },
       element('path', { class: 'base', d: 'M0 63.500h720' }), rects),
     element('figcaption', { class: 'key' },
       element('span', {}, `${dayText(new Date(first))} to today, operations a day${complete ? '' : ', without the oldest'}`),
-      present.map(kind => element('span', { class: kind !== 'done' && kinds[kind] }, element('i', {}), outcomes[kind]))));
+      present.map(kind => element('span', { class: kind !== 'done' && kinds[kind] }, element('i', {}), capital(kind)))));
 }
 
 function outsideFate({ upid, failed }) {

@@ -95,7 +95,7 @@ export async function show(place, _params, context) {
               (waiting.some(g => g.missing) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
-      element('div', { class: 'column wide' },
+      element('div', { class: 'column wide rows' },
         unreadable > 0 && element('p', { key: 'unreadable' },
           stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
@@ -116,7 +116,7 @@ export async function show(place, _params, context) {
 
   function table() {
     const head = text => element('th', { role: 'columnheader', scope: 'col' }, text);
-    return element('table', { class: 'cards labelled', role: 'table', key: 'table' },
+    return element('table', { class: 'cards labelled bin', role: 'table', key: 'table' },
       element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
         ['Guest', 'Destroyed for good', 'Size', 'Backup', 'Requested by'].map(head), head(element('span', { class: 'unseen' }, 'Decide')))),
       element('tbody', { role: 'rowgroup' }, guests.map(row)));
@@ -154,8 +154,9 @@ function dayOf(g) {
   }
   const at = new Date(g.destroyed_at), near = at - Date.now() < soon;
   return [
-    near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at),
-    element('small', {}, time(at)), g.missing && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
+    element('span', {},
+      near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at), ', ', time(at)),
+    g.missing && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
     g.no_backup && noBackup(), g.wait.state === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
   ];
 }

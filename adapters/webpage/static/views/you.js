@@ -12,7 +12,7 @@ import { listText } from '../words.js';
 const can = {
   read: 'See everything',
   request: 'Request operations',
-  submit: 'Approve them, if others asked',
+  submit: 'Approve them, as far as your role allows',
   resolve: 'Settle unknown outcomes',
   void: 'Decline requests, and keep guests',
   backup: 'Copy the record',

@@ -104,8 +104,7 @@ func TestTheRecycleBin(t *testing.T) {
 	alice.sees("for “cache-2”", "cache-2 was kept")
 	alice.goes("#/ops")
 	alice.sees("operations in 30 days")
-	alice.until("chooses the filter",
-		`() => { const link = document.querySelector('.filters a[href*="guest-set-aside"]'); link?.click(); return Boolean(link) }`)
+	alice.goes("#/ops//guest-set-aside//month")
 	alice.until("sees only what was put there",
 		`() => location.hash === '#/ops//guest-set-aside//month' && read().includes('cache-2 was put into the recycle bin') && !read().includes('was kept')`)
 	s.part("the shutdown comes first", func(t *testing.T) { s.bothOrdersAreShown(t, alice, bob) })

@@ -62,12 +62,12 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	if len(seen) != 15 {
 		t.Errorf("five outcomes have %d different signs, colours and words: %v", len(seen), seen)
 	}
-	for _, c := range [][2]string{{"Unknown 1", "cache-2 may have been destroyed"}, {"Blocked 1", "payments-db was protected"}} {
+	for _, c := range [][2]string{{"Trouble 2", "cache-2 may have been destroyed"}, {"Not done 2", "payments-db was protected"}} {
 		alice.clicks(c[0])
-		alice.until("sees "+c[1]+" alone",
-			`() => document.querySelectorAll('tbody tr:not(.day)').length === 1 && read().includes(`+quoted(c[1])+`)`)
+		alice.until("sees "+c[1]+" and one other",
+			`() => document.querySelectorAll('tbody tr:not(.day)').length === 2 && read().includes(`+quoted(c[1])+`)`)
 	}
-	if hash := get[string](alice, `location.hash`); hash != "#/ops//blocked//month" {
+	if hash := get[string](alice, `location.hash`); hash != "#/ops//blocked%2Crefused%2Cwithdrawn//month" {
 		t.Errorf("the filter's address is %s", hash)
 	}
 	alice.clicks("payments-db was protected")
