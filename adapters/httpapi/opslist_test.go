@@ -166,7 +166,7 @@ func TestListRejectsInvalidQueries(t *testing.T) {
 	}{
 		{"a state there is not", "?state=paused", 422, "bad-request"},
 		{"no op was on record as absent", "?state=absent", 422, "bad-request"},
-		{"a time that is none", "?from=yesterday", 422, "bad-request"},
+		{"a time that is none", "?from=recently", 422, "bad-request"},
 		{"a limit beyond the bound", "?limit=501", 422, "bad-request"},
 		{"no limit", "?limit=0", 422, "bad-request"},
 		{"no guest", "?vmid=0", 422, "bad-request"},

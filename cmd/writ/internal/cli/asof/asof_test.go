@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -238,4 +239,30 @@ func TestBinOfAnExportListsDisksThatWereLeftBehind(t *testing.T) {
 func TestStatusOfThePastNeedsAnOrderAndCannotWait(t *testing.T) {
 	want(t, 2, "need the id", "status", "--export", sample)
 	want(t, 2, "--wait", "status", "3d94c60d", "--export", sample, "--wait", "end")
+}
+
+// A pipeWatcher fails if temporary files exist at a write. If the reader had closed the pipe, the process would end there.
+type pipeWatcher struct {
+	io.Writer
+
+	t *testing.T
+}
+
+func (p pipeWatcher) Write(text []byte) (int, error) {
+	if left, _ := filepath.Glob(filepath.Join(os.Getenv("TMPDIR"), "writ-past-*")); len(left) > 0 {
+		p.t.Errorf("a closed pipe would leave %s behind", left)
+	}
+	return p.Writer.Write(text)
+}
+
+func TestClosedPipeLeavesNoFiles(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	watched := func(c *console.Console) []*cobra.Command {
+		c.Out = pipeWatcher{c.Out, t}
+		return commands(c)
+	}
+	export := writtest.File(t, "export", exportOf(linesOf(t, "alarms 09:00")...))
+	if _, said := writtest.Run(t, watched, "bin", "--export", export); !strings.Contains(said, "bin is empty") {
+		t.Errorf("got %s", said)
+	}
 }

@@ -20,6 +20,9 @@ func pointInTime(typed string, now time.Time) (string, error) {
 
 // warnOfUntil warns if --until leaves out rows that lists show under that very minute or second. hasRows asks the same list again.
 func (a *app) warnOfUntil(typed string, query url.Values, hasRows func(url.Values) bool) {
+	if typed == "" {
+		return
+	}
 	until, err := text.ParseTime(typed, a.Now().Local())
 	if err != nil || until.Unit == 0 {
 		return

@@ -67,7 +67,7 @@ func TestKeepOfSeveralNamesTheMistake(t *testing.T) {
 		"--removed-by ansible --since 1h": "none in the recycle bin matches",
 		"--removed-by= --since 12h":       "--removed-by is empty",
 		"--removed-by terraform --since=": "--since is empty",
-		"--since yesterday":               `"yesterday" is neither a duration`,
+		"--since lately":                  `"lately" is neither a duration`,
 		"--since -12h":                    `"-12h" is neither a duration`,
 		"web-1 --since 12h":               "not both",
 	} {
