@@ -61,6 +61,7 @@ func (a *API) serveOpenAPI() {
 		}},
 		Responses: map[string]*huma.Response{"2XX": {Description: "The recipient has accepted the notice."}},
 	}}}
+	openResponses(doc, addDocumentSchema(doc.Components.Schemas))
 	schemas := doc.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")

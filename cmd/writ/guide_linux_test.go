@@ -2,14 +2,17 @@ package main
 
 import (
 	"bufio"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
@@ -20,7 +23,7 @@ var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
 // setup. Exported variables last.
 func (s lonelySite) pastes(snippet string) string {
 	s.t.Helper()
-	const sudo = `sudo() { "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
+	const sudo = `sudo() { env -u WRIT_URL -u WRIT_TOKEN "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
 	cmd := exec.CommandContext(s.t.Context(), "bash", "-ec", sudo+snippet)
 	questions := []question{reply("Change it?", "y"), reply("Add your signature?", "y"), reply("User name at", "")}
 	screen, code := runAtTerminal(s.t, cmd, questions)
@@ -59,22 +62,51 @@ func (s lonelySite) subscribes(command string) (said string) {
 }
 
 func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
-	needTools(t, "bash", "curl", "timeout")
+	needTools(t, "bash", "curl", "timeout", "openssl", "node")
+	t.Run("go", func(t *testing.T) {
+		program := filepath.Join(t.TempDir(), "order-go")
+		if out, err := exec.Command("go", "build", "-o", program, "github.com/writ-pve/writ/docs/examples/order-go").CombinedOutput(); err != nil {
+			t.Fatalf("build the example: %v\n%s", err, out)
+		}
+		followProgramsGuide(t, "go run ./docs/examples/order-go", program, goExample(t))
+	})
+	t.Run("node", func(t *testing.T) {
+		followProgramsGuide(t, "node docs/examples/order-node/order.mjs", "node order.mjs", nodeExample(t))
+	})
+}
+
+// followProgramsGuide pastes the guide. It runs a program in place of one printed command, and leaves out the other language's.
+func followProgramsGuide(t *testing.T, printed, program string, subscribe []string) {
+	t.Helper()
 	guide := read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md"))
-	subscriber := goExample(t)[0]
-	s := newLonelySite(t, "--no-guest=false")
-	s.keepsKeyAtHome()
+	inNode, subscriber := read(t, filepath.Join(repository, "docs/examples/order-node/order.mjs")), strings.Join(subscribe, " ")
+	s := newLonelySite(t, "--no-guest=false", "--recycle-bin", "1s")
 	mailServer, mail := writtest.MailServer(t)
-	here := strings.NewReplacer("https://writ.example.org:7420", s.conf.Serve.URL, "mail.example.org:587", mailServer)
+	guests := s.stock.sim.Guests()
+	guest := guests[slices.IndexFunc(guests, func(g pvesim.Guest) bool { return g.Name == "writ-first-order" })]
+	here := strings.NewReplacer(
+		"https://writ.example.org:7420", s.conf.Serve.URL, "mail.example.org:587", mailServer, " 9000 ", fmt.Sprintf(" %d ", guest.VMID),
+	)
 	var said string
-	for _, snippet := range snippetForm.FindAllStringSubmatch(guide, -1) {
-		if flags, runs := strings.CutPrefix(snippet[2], "go run ./docs/examples/subscribe-go"); runs {
-			said += s.subscribes(subscriber + flags)
-		} else {
-			said += s.pastes(here.Replace(snippet[2]))
+	for _, snippet := range snippetForm.FindAllStringSubmatch(here.Replace(guide), -1) {
+		checkpoint, subscribes := strings.CutPrefix(snippet[2], "go run ./docs/examples/subscribe-go -checkpoint")
+		_, args, orders := strings.Cut(snippet[2], printed)
+		switch {
+		case snippet[1] == "js":
+			if must(t, os.WriteFile("order.mjs", []byte(snippet[2]), 0o600)); snippet[2] != inNode {
+				t.Error("the guide's program differs from order.mjs")
+			}
+		case orders:
+			args, _, _ = strings.Cut(args, "\n")
+			said += s.pastes(program + args)
+		case subscribes:
+			said += s.subscribes(subscriber + checkpoint)
+		default:
+			said += s.pastes(snippet[2])
 		}
 	}
-	const results = `(?s)esdb://reader:.*OpSucceeded.*caught up.*"attention".*"name":"writ-first-order".*\nSOUND: `
+	const results = `(?s)ended succeeded.*esdb://reader:.*writ-first-order \(\d+\) was destroyed at the request of alice, approved by alice\n` +
+		`.*caught up.*"attention".*"outcome":"succeeded".*\nSOUND: `
 	if !regexp.MustCompile(results).MatchString(said) {
 		t.Errorf("got\n%s", said)
 	}
@@ -82,7 +114,7 @@ func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 		t.Errorf("got the mail\n%s", text)
 	}
 	const wrongPassword = `env SUBSCRIBE_TO="${SUBSCRIBE_TO/reader:/reader:x}" `
-	if said := s.subscribes(wrongPassword + subscriber + " -checkpoint other"); strings.Contains(said, "caught up") {
+	if said := s.subscribes(wrongPassword + subscriber + " other"); strings.Contains(said, "caught up") {
 		t.Errorf("a wrong password reads the ledger:\n%s", said)
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -226,6 +228,19 @@ func writeEvents(t *testing.T, url string, streams ...string) (lines []string) {
 	return lines
 }
 
+// destroyOutside appends a destroy outside writ, and returns its event's line.
+func destroyOutside(t *testing.T, url string) string {
+	t.Helper()
+	data, err := op.Marshal(outside.Destroyed{
+		Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Name: "db-2", User: "root@pam", UPID: "UPID:pve1",
+	})
+	must(t, err)
+	done, err := esdbClient(t, url).AppendToStream(t.Context(), outside.Stream, esdb.AppendToStreamOptions{ExpectedRevision: esdb.NoStream{}},
+		esdb.EventData{EventID: uuid.New(), EventType: outside.TypeDestroyed, ContentType: esdb.ContentTypeJson, Data: data})
+	must(t, err)
+	return fmt.Sprintf("event %d outside@0 %s", done.CommitPosition, outside.TypeDestroyed)
+}
+
 // The examples of docs/subscribers.md deliver the filtered events, and resume after a restart of
 // the example or the server.
 func TestWithSubscribersResume(t *testing.T) {
@@ -253,6 +268,7 @@ func TestWithSubscribersResume(t *testing.T) {
 			_, interrupt = startEventstore(t, "--store", store, "--writable", "--listen", address)
 			s.wants("caught up")
 			s.wants(writeEvents(t, ready.URL, "op-4")...)
+			s.wants(destroyOutside(t, ready.URL), "  db-2 (105) was destroyed outside writ by root@pam, without approval")
 			s.end()
 			if !strings.Contains(s.log.String(), "dropped: ") {
 				t.Errorf("it did not tell that it was dropped:\n%s", s.log.String())

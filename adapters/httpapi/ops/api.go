@@ -46,6 +46,8 @@ type Config struct {
 	ReadTaskLog func(ctx context.Context, upid string) ([]string, error)
 	// Plan reads from the host what an op would destroy; nil disables the route.
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
+	// ReadTarget reads the target of a new order, so that a plan can say what a writ must expect; optional.
+	ReadTarget func(ctx context.Context, in op.Intent) (op.Observed, error)
 	// Warnings returns warnings about a writ under the current policy; optional.
 	Warnings func(ctx context.Context, envelope []byte) []string
 	// ContinueTrace makes the trace of a submitted op continue that of a traceparent header; optional.

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 const (
@@ -126,6 +127,8 @@ type Plan struct {
 
 	RemovesProtection bool          `json:"removes_protection,omitzero" doc:"The guest is protected, and is rolled back to a snapshot in which it isn't."`
 	Warnings          []PlanWarning `json:"warnings,omitempty" nullable:"false" doc:"What people should read first about a restore or rollback, the worst first."`
+
+	Expect *signedop.Expect `json:"expect,omitempty" doc:"The member expect for a Document that orders exactly this. Only GET /v1/plan returns it, with the scope read, and if the target can be identified."`
 }
 
 // A PlanWarning is an op.Warning.
@@ -232,7 +235,8 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
-	defer context.AfterFunc(a.Stopping, cancel)() //nolint:contextcheck // the plan also ends when the service stops
+	defer context.AfterFunc(a.Stopping, cancel)()        //nolint:contextcheck // the plan also ends when the service stops
+	ctx = host.WithLook(ctx, &host.Look{Began: a.Now()}) // so that plan and expect describe the same target
 	p, err := a.Plan(ctx, intent)
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
@@ -241,7 +245,15 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 		a.Log.Warn("can't make a plan", "class", in.Class, "err", err)
 		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the target: "+route.Clip(err.Error()))
 	}
-	return &planOutput{Body: PlanOf(p)}, nil
+	body := PlanOf(p)
+	if a.ReadTarget != nil && body.Digest != "" && route.CallerFrom(ctx).May(route.ScopeRead) {
+		intent.Target = p.Target
+		if seen, err := a.ReadTarget(ctx, intent); err == nil { // otherwise the plan has an obstacle
+			body.Expect = new(signedop.ExpectSeen(intent, seen, false))
+			body.Expect.Plan = body.Digest
+		}
+	}
+	return &planOutput{Body: body}, nil
 }
 
 // Op reverses [PlanOf], so that clients can compute the digest.

@@ -82,8 +82,9 @@ func (b IntentBody) Op() op.Intent {
 }
 
 type submitOutput struct {
-	Status int
-	Body   Answer
+	Status   int
+	Location string `header:"Location" doc:"The path of the order's status, which needs the scope read."`
+	Body     Answer
 }
 
 func (a *api) registerSubmit() {
@@ -96,7 +97,7 @@ func (a *api) registerSubmit() {
 			"If the response is lost, check the list before you repeat it.",
 	}, Answer{}, map[int]string{
 		200: "The operation has taken effect: it succeeded, or was already applied.",
-		202: "The operation is recorded and may still take effect: it is in flight, or indeterminate.",
+		202: "The operation is recorded and may still take effect: it is in flight, or indeterminate. Location names its status.",
 	}, map[int]string{
 		403: "The gate refused it (see reason), or the caller lacks the scope.",
 		409: "The nonce was used for another document, or is spent.",
@@ -153,7 +154,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	if a.Warnings != nil && len(envelope) > 0 {
 		body.Warnings = a.Warnings(ctx, envelope)
 	}
-	return &submitOutput{Status: status, Body: body}, nil
+	return &submitOutput{Status: status, Location: "/v1/orders/" + string(ans.Nonce), Body: body}, nil
 }
 
 // await waits for the end of an op, the timeout or the end of the service.

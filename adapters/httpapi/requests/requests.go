@@ -57,7 +57,7 @@ type OpRequest struct {
 	Reason string     `json:"reason"`
 	Role   string     `json:"role" doc:"The role in which people sign."`
 
-	Document       []byte    `json:"document,omitempty" doc:"The payload of the writ, in base64. People sign its DSSE pre-authentication encoding. Omitted in lists."`
+	Document       []byte    `json:"document,omitempty" doc:"The payload of the writ, in base64. Its schema is Document. People sign its DSSE pre-authentication encoding. Omitted in lists."`
 	DocumentSHA256 string    `json:"document_sha256"`
 	Plan           *ops.Plan `json:"plan,omitempty" doc:"What would be lost, as of when the request was made. The document holds only the digest of takes_away, so compute that digest from the list that you display. Omitted in lists."`
 

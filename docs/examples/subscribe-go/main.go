@@ -33,7 +33,7 @@ const (
 )
 
 func main() {
-	prefix := flag.String("prefix", "op-", "only events of streams whose names begin with this")
+	prefix := flag.String("prefix", "op-,outside", "only events of streams whose names begin with one of these")
 	request := flag.String("request", "", "instead, only the events of the request with this nonce")
 	file := flag.String("checkpoint", "", "file that keeps how far this subscriber has come (required)")
 	flag.Parse()
@@ -41,7 +41,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "-checkpoint is missing: name a file")
 		os.Exit(2)
 	}
-	wanted := streamsWith(*prefix)
+	wanted := streamsWith(strings.Split(*prefix, ","))
 	if *request != "" {
 		if !wholeNonce.MatchString(*request) {
 			fmt.Fprintln(os.Stderr, "-request needs the whole nonce, with at least 32 digits")
@@ -125,7 +125,7 @@ func subscribe(
 			if !wanted.has(e) {
 				break // the next checkpoint passes it
 			}
-			if err := handle(e); err != nil {
+			if err := handle(ctx, client, e); err != nil {
 				return came, err
 			}
 			err = c.store(e.Position)
@@ -149,8 +149,12 @@ func subscribe(
 
 // handle is where the work of a subscriber goes. If it fails, the event comes
 // again.
-func handle(e *esdb.RecordedEvent) error {
-	_, err := fmt.Printf("event %d %s@%d %s\n", e.Position.Commit, e.StreamID, e.EventNumber, e.EventType)
+func handle(ctx context.Context, client *esdb.Client, e *esdb.RecordedEvent) error {
+	fmt.Printf("event %d %s@%d %s\n", e.Position.Commit, e.StreamID, e.EventNumber, e.EventType)
+	destroyed, err := describeDestroy(ctx, client, e)
+	if destroyed != "" {
+		_, err = fmt.Println("  " + destroyed)
+	}
 	return err
 }
 

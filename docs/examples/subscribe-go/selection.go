@@ -16,10 +16,10 @@ type selection struct {
 	has    func(*esdb.RecordedEvent) bool // applied to what the server sends
 }
 
-// streamsWith selects the streams whose names begin with a prefix.
-func streamsWith(prefix string) selection {
+// streamsWith selects the streams whose names begin with one of some prefixes.
+func streamsWith(prefixes []string) selection {
 	return selection{
-		filter: &esdb.SubscriptionFilter{Type: esdb.StreamFilterType, Prefixes: []string{prefix}},
+		filter: &esdb.SubscriptionFilter{Type: esdb.StreamFilterType, Prefixes: prefixes},
 		has:    func(*esdb.RecordedEvent) bool { return true },
 	}
 }

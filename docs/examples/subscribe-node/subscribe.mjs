@@ -3,7 +3,7 @@
 // after the subscription was dropped.
 //
 //   SUBSCRIBE_TO='kurrentdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' \
-//     node subscribe.mjs ops.checkpoint [op-]
+//     node subscribe.mjs ops.checkpoint [op-,outside]
 //
 // With --request NONCE it follows one request instead, from the click to the end.
 //
@@ -15,16 +15,16 @@
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { AccessDeniedError, KurrentDBClient, START, excludeSystemEvents, streamNameFilter } from "@kurrent/kurrentdb-client";
+import { AccessDeniedError, BACKWARDS, KurrentDBClient, START, excludeSystemEvents, streamNameFilter } from "@kurrent/kurrentdb-client";
 
 const minPause = 500; // milliseconds before the first try to subscribe again
 const maxPause = 30_000;
 
 const { values, positionals } = parseArgs({ options: { request: { type: "string" } }, allowPositionals: true });
-const [file, prefix = "op-"] = positionals;
+const [file, prefixes = "op-,outside"] = positionals;
 const nonce = values.request;
 if (!file) {
-  console.error("usage: node subscribe.mjs [--request NONCE] CHECKPOINT-FILE [STREAM-PREFIX]");
+  console.error("usage: node subscribe.mjs [--request NONCE] CHECKPOINT-FILE [STREAM-PREFIX,...]");
   process.exit(2);
 }
 // The shortened nonces of lists and messages would match no event.
@@ -36,7 +36,7 @@ if (nonce !== undefined && !/^[0-9a-f]{32,}$/.test(nonce)) {
 // A request's events are in several streams, and servers can't filter by content.
 // So the server sends all events, and wanted() picks those of the request.
 function filter(options) {
-  return nonce ? excludeSystemEvents(options) : streamNameFilter({ prefixes: [prefix], ...options });
+  return nonce ? excludeSystemEvents(options) : streamNameFilter({ prefixes: prefixes.split(","), ...options });
 }
 
 function wanted({ data, metadata }) {
@@ -71,6 +71,27 @@ function store({ commit, prepare }) {
 // again.
 async function handle(event, position) {
   console.log(`event ${position.commit} ${event.streamId}@${event.revision} ${event.type}`);
+  const destroyed = await describeDestroy(event);
+  if (destroyed) console.log(`  ${destroyed}`);
+}
+
+// describeDestroy says which guest was destroyed, at whose request and with whose approval.
+async function describeDestroy({ type, data, streamId, revision }) {
+  const vmid = data?.target?.guest?.vmid;
+  if (vmid && type === "DestroyedOutside") {
+    // It may be missing without a task, or the task may have failed.
+    const fate = data.upid && !data.failed ? "was destroyed" : "may have been destroyed";
+    return `${data.name || "a guest"} (${vmid}) ${fate} outside writ by ${data.user || "an unknown user"}, without approval`;
+  }
+  if (type !== "OpSucceeded" || data.class !== "guest-destroy") return;
+  // The attempt's start may be older than the checkpoint, so read it from the op's stream.
+  for await (const { event: start } of client.readStream(streamId, { direction: BACKWARDS, fromRevision: revision })) {
+    if (start.type !== "OpStarted") continue;
+    const { envelope, facts, signers, standing } = start.data;
+    const decode = text => JSON.parse(Buffer.from(text, "base64"));
+    const approval = `${standing ? "under a standing order of" : "approved by"} ${signers.map(s => s.person).join(", ")}`;
+    return `${facts.name || "a guest"} (${vmid}) was destroyed at the request of ${decode(decode(envelope).payload).requested_by}, ${approval}`;
+  }
 }
 
 // subscribe follows once, until the subscription is dropped: then it throws, or

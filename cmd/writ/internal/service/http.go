@@ -23,6 +23,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -149,6 +151,9 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		Ops: ops.Config{
 			Status: status.New(s.views.statuses), Applied: appliedkeys.New(s.views.appliedKeys),
 			Changes: changes, RecordsChanges: s.Changes != nil,
+			ReadTarget: func(ctx context.Context, in op.Intent) (op.Observed, error) {
+				return request.ReadTarget(ctx, s.Host, in)
+			},
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
 			ReadGuest: s.Host.ReadGuest,
 		},

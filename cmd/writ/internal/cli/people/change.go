@@ -53,16 +53,19 @@ or --second-person no: --yes never lowers a quorum.` + changeLong,
 }
 
 func newAddKeyCmd(a *app) *cobra.Command {
-	return a.newChangeCmd(&cobra.Command{
+	f := new(changeFlags)
+	cmd := a.newChangeCmd(&cobra.Command{
 		Use: "add-key PERSON FILE", Short: "Let a person sign in the terminal with an SSH key",
 		Long:    "Adds a public SSH key to a person. Give its file, or its line in quotes. No role changes." + changeLong,
 		Example: "  sudo writ people add-key alice id_ed25519.pub",
-	}, 2, 2, new(changeFlags), (*personChange).addKey)
+	}, 2, 2, f, (*personChange).addKey)
+	cmd.Flags().BoolVar(&f.raw, "raw", false, "the key makes plain Ed25519 signatures, as a program's standard library does")
+	return cmd
 }
 
 type changeFlags struct {
 	config       string
-	yes          bool
+	yes, raw     bool
 	secondPerson policychange.Answer
 	policy       policychange.Options
 }
@@ -219,22 +222,31 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	if err != nil {
 		return console.Usagef("%w", err)
 	}
+	format, kind := signedop.SSH, "SSH key"
+	if c.f.raw {
+		format, kind = signedop.Raw, "key"
+		if _, err := signedop.ParseKey(line, format); err != nil {
+			return console.Usagef("--raw: %w", err)
+		}
+	}
 	if thisnode.IsClusterKey(line, nil) {
 		c.warn("this is the cluster's own key, which has no passphrase: anyone who is root on a node can approve with it")
 	}
 	keys := c.policy.keysOf(person)
 	switch i := slices.IndexFunc(keys, func(k listedKey) bool { return k.fingerprint == key.Fingerprint }); {
 	case i < 0:
-		c.policy.AddKey(person, gate.Key{Key: line, Format: signedop.SSH.String()})
+		c.policy.AddKey(person, gate.Key{Key: line, Format: format.String()})
 	case !keys[i].isValid(c.Now()):
 		return console.Usagef("%s has this key already, and it %s: make a new one",
 			person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
+	case c.f.raw && keys[i].Format != format.String():
+		return console.Usagef("%s has this key already, for signatures of the format %s: make a new one", person, keys[i].Format)
 	}
 	if len(rolesOf(c.policy.Document(), person)) == 0 {
 		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s --no-passkey", person)
 	}
 	c.result.Added = key.Fingerprint
-	c.done = fmt.Sprintf("%s can now sign with the SSH key %s.", person, shortKey(key.Fingerprint))
+	c.done = fmt.Sprintf("%s can now sign with the %s %s.", person, kind, shortKey(key.Fingerprint))
 	return nil
 }
 
