@@ -42,6 +42,7 @@ func TestProgramSignsItsOwnDocument(t *testing.T) {
 		public, err := ssh.NewPublicKey(key.Public())
 		w.must(err)
 		w.mustRun("people add-key alice --raw --yes", string(ssh.MarshalAuthorizedKey(public)))
+		w.mustRun("token create robot --scope submit --out robot.token")
 		w.sim.AddSnapshot(firstVMID, "old", "")
 		clocktest.Pass(time.Minute)
 
@@ -65,7 +66,11 @@ func TestProgramSignsItsOwnDocument(t *testing.T) {
 		w.must(err)
 
 		c := w.client(w.at)
-		reply, err := c.HTTP.Post(c.Base+"/v1/ops", "application/vnd.writ+json", bytes.NewReader(envelope))
+		submit, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, c.Base+"/v1/ops", bytes.NewReader(envelope))
+		w.must(err)
+		submit.Header.Set("Content-Type", "application/vnd.writ+json")
+		submit.Header.Set("Authorization", "Bearer "+strings.TrimSpace(w.read("robot.token")))
+		reply, err := c.HTTP.Do(submit)
 		w.must(err)
 		defer reply.Body.Close()
 		if body, _ := io.ReadAll(reply.Body); reply.StatusCode != http.StatusAccepted {
