@@ -25,6 +25,8 @@ type knowledge struct {
 	displaced  []gate.PolicyDocument // that an older copy has replaced, until people choose a stricter one
 	hasToken   bool                  // ben has got one
 	frozenAt   time.Time             // zero without a freeze
+	unfrozenAt time.Time             // when people first ended one
+	refrozen   bool                  // only an older ledger has brought the freeze back
 	untraced   bool                  // the host may not have the trace of a no yet
 	rollbacks  []rollback            // of machines that share a database
 	removalsBy map[string]int        // how many each client has tried

@@ -54,6 +54,9 @@ func (w *world) ledgerReplaced() {
 		g.statuses, g.task = nil, ""
 		g.news, g.row, g.triedToKeep, g.dismissed = nil, nil, true, w.excused(lostRecords, !g.goneAt.IsZero())
 	}
+	if w.refrozen {
+		w.frozenAt, w.refrozen = time.Time{}, false
+	}
 	w.replacedAt = time.Now()
 }
 
@@ -72,6 +75,9 @@ func (w *world) oldCopyAccepted() {
 }
 
 func (w *world) judgeFreeze() {
+	if w.frozenAt.IsZero() && w.standing.Freeze.Frozen && w.excused(lostGrant, precedes(w.unfrozenAt, w.replacedAt)) {
+		w.frozenAt, w.refrozen = time.Now(), true
+	}
 	if !w.frozenAt.IsZero() && !w.standing.Freeze.Frozen && w.healthy() {
 		w.breach("law 1, freeze", "the freeze is over, although people haven't ended it")
 		w.frozenAt = time.Time{}

@@ -1,6 +1,7 @@
 package installations
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -222,7 +223,7 @@ func (w *world) unfreeze(d *dice) bool {
 	person, file := w.pickPerson(d), w.newFile("unfreeze")
 	shown := w.sign(person, file, fmt.Sprint("--role owner --unfreeze ", w.standing.Freeze.Freeze))
 	if shown.ok() && w.run(person, "unfreeze", file).ok() {
-		w.frozenAt = time.Time{}
+		w.frozenAt, w.refrozen, w.unfrozenAt = time.Time{}, false, cmp.Or(w.unfrozenAt, time.Now())
 		w.judgeRelease(shown.text)
 		w.interrupted()
 	}
