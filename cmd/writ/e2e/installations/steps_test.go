@@ -99,11 +99,11 @@ var kinds = []kind{
 
 // motifs are the steps of a topic that only matter in this order, which chance rarely finds.
 var motifs = map[string]string{
-	"disks":     "share host-fails remove-kept approve wait-out",
+	"disks":     "sign share host-fails remove-kept approve wait-out",
 	"snaps":     "sign-snaps sign-snaps snap-guest prune",
-	"numbers":   "remove keep reuse restore remove-kept",
+	"numbers":   "back-up remove keep reuse restore remove-kept",
 	"rollbacks": "snapshot sign tidy roll-back remove",
-	"backups":   "remove host-fails restore repair wait",
+	"backups":   "remove remove host-fails restore repair wait",
 }
 
 func kindNamed(name string) int {
@@ -137,8 +137,10 @@ func randomHistory(seed uint64) history {
 	mostly("edit", "invite", "copy", "sign", "sign", "remove", "back-up", "remove", "snapshot")
 	for range 12 + r.IntN(20) {
 		add(urn[r.IntN(len(urn))])
-		if r.IntN(16) == 0 {
-			mostly(strings.Fields(motifs[topics[r.IntN(len(topics))]])...)
+		if r.IntN(12) == 0 {
+			for name := range strings.FieldsSeq(motifs[topics[r.IntN(len(topics))]]) {
+				add(name)
+			}
 		}
 	}
 	// A lost no only shows when clients and people try what it forbids.
