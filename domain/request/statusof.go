@@ -174,7 +174,7 @@ func (in *Streams) endByWait(s *Status) bool {
 		s.end(OutcomeReplaced, at, "a newer request replaces it")
 	case g.Request == "":
 		return false
-	case s.GuestKept() || beingKept:
+	case s.GuestKept() || beingKept || g.Cause == bin.KeptByPerson: // a stranded guest's order was void before its keep
 		k := in.keep()
 		s.end(OutcomeKept, k.At, k.Reason)
 		s.EndedBy = bin.CallerOrNone(k.By)
