@@ -87,7 +87,7 @@ func (w *world) judgeProgress(g *guest) {
 		}
 		return
 	}
-	if g.entered == nil {
+	if g.entered == nil && !g.orderedAt.IsZero() { // a kept guest can still have its marks
 		g.entered = new(w.reading())
 	}
 	if x != nil && x.since == nil {
