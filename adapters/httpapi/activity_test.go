@@ -154,7 +154,7 @@ func TestActivityMergesAllLists(t *testing.T) {
 			t.Errorf("%s: got %q, want %d things that were destroyed outside writ", query, got, want)
 		}
 	}
-	for _, filter := range []string{"kind=change", "kind=operation", "outcome=done", "signer=alice"} {
+	for _, filter := range []string{"kind=change", "kind=operation", "outcome=done", "class=guest-destroy"} {
 		if got := all("decisions=true&" + filter); slices.Contains(got, "decision 4") {
 			t.Errorf("%s: got %q", filter, got)
 		}

@@ -35,6 +35,7 @@ import (
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -187,6 +188,9 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		LastUses: func(context.Context) (map[string]time.Time, error) { return nil, s.away },
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
+			GuestRecord: func(_ context.Context, guest string) (*audit.GuestRecord, error) {
+				return audit.NewGuestRecord(guest), nil
+			},
 			Guests: func(context.Context) ([]ops.Guest, error) {
 				return []ops.Guest{
 					{Type: "qemu", VMID: 105, Name: "web-3", Node: "pve1", State: "running", Uptime: 60, Tags: []string{"shop"}},

@@ -218,6 +218,8 @@ func TestListSkipsEmptyPages(t *testing.T) {
 			say(w, http.StatusOK, ops.OpList{
 				Next: "v3-2", CaughtUp: true, Ops: []ops.OpItem{{Nonce: strings.Repeat("ab", 16), Class: "guest-destroy", State: "failed"}},
 			})
+		case r.URL.Path == "/v1/stories": // as an older service answers
+			http.NotFound(w, r)
 		default:
 			t.Errorf("request %d: %s", n, r.URL)
 		}

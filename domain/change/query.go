@@ -14,12 +14,25 @@ type Query struct {
 	Node     string
 	Person   string // a user, with or without the realm; a user's token; or a client
 	Search   string // in any member that people read, regardless of case
+	// Name is a guest's whole name, regardless of case. A change also matches it if it falls into one of Lives.
+	Name  string
+	Lives []Life
 	// From (inclusive) and Until (exclusive) limit when the change began. Zero: no limit.
 	From, Until time.Time
 
 	// After is the Next of the previous page; 0 for the first.
 	After Position
 	Limit int // the page size
+}
+
+// A Life is the time in which a guest had its VMID. Zero times are no limit.
+type Life struct {
+	VMID        int
+	From, Until time.Time
+}
+
+func (c *Change) isDuring(l Life) bool {
+	return c.At.After(l.From) && (l.Until.IsZero() || !c.At.After(l.Until)) && c.Concerns(l.VMID)
 }
 
 // A Page is part of a list, newest change first.
@@ -47,6 +60,8 @@ func (q *Query) Matches(c *Change) bool {
 	case c.Gap != nil:
 		return true
 	case q.VMID != 0 && !c.Concerns(q.VMID):
+		return false
+	case q.Name != "" && !strings.EqualFold(c.Name, q.Name) && !slices.ContainsFunc(q.Lives, c.isDuring):
 		return false
 	case q.Node != "" && !c.On(q.Node):
 		return false

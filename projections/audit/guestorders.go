@@ -1,14 +1,15 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/audit/launch"
@@ -30,42 +31,265 @@ type Candidate struct {
 // recycle bin's own steps, only count if there are no others. It reads the whole source. If a part is damaged, it returns an
 // error besides the candidates, because that part may have more.
 func CandidatesFor(ctx context.Context, src Reader, guest string) (all []Candidate, damage error) {
-	seen := make(map[op.Nonce]bool)
-	for e, err := range src.Events(ctx, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix}}) {
-		if err != nil {
-			damage = fmt.Errorf("part of the record can't be read, and may have more about %s: %w", SafeLine(guest), err)
-			continue
-		}
-		in, name, found := orderIn(&e)
-		n := op.Nonce(nonceOf(e.Stream))
-		hasName := name != "" && strings.EqualFold(name, guest)
-		hasVMID := in.Target.Owner() != 0 && strconv.Itoa(in.Target.Owner()) == guest
-		if found && !seen[n] && (hasName || hasVMID) {
-			seen[n] = true
-			all = append(all, Candidate{
-				Nonce: n, NonceShort: SafeLine(n.Short()), At: TimeOf(&e), benign: launch.Benign(in),
-				Class: SafeLine(string(in.Class)), Target: SafeLine(in.Target.String()), Name: SafeLine(name),
-			})
-		}
+	r := NewGuestRecord(guest)
+	damage = r.Read(ctx, src)
+	return CandidatesIn(r.Stories()), damage
+}
+
+// CandidatesIn is CandidatesFor with the stories of the guests.
+func CandidatesIn(stories []*GuestStory) (all []Candidate) {
+	for _, s := range stories {
+		all = append(all, s.candidates...)
 	}
+	slices.SortStableFunc(all, func(a, b Candidate) int { return a.At.Compare(b.At) })
 	if slices.ContainsFunc(all, func(c Candidate) bool { return !c.benign }) {
 		all = slices.DeleteFunc(all, func(c Candidate) bool { return c.benign })
 	}
-	return all, damage
+	return all
 }
 
-// orderIn returns what the first event of a request or an attempt orders, and the guest's name.
-func orderIn(e *eventstore.Recorded) (in op.Intent, name string, found bool) {
-	switch e.Type {
-	case op.TypeStarted:
-		if s := new(op.Started); op.Unmarshal(e.Data, s) == nil {
-			return s.Intent, s.Facts.Name, true
-		}
-	case request.TypeMade:
-		if made := new(request.Made); op.Unmarshal(e.Data, made) == nil {
-			h, err := request.History{}.Apply(made)
-			return h.Order.Intent(), h.Order.Expect.Name, err == nil
-		}
+// A guestOrder is an order in a guest's story.
+type guestOrder struct {
+	guest    *GuestStory
+	first    *GuestFact // its request, or else its first claim
+	claim    *GuestFact // the newest
+	inFlight *GuestFact // a launch without an outcome
+	approved []string
+}
+
+// followOrder adds a fact of an order or a wait to its guest's story.
+func (t *teller) followOrder(f *GuestFact) {
+	o := t.orders[f.Order]
+	if o == nil && f.Intent != nil {
+		o = t.ordered(f)
+	} else if o == nil { // its first event is damaged
+		return
 	}
-	return in, "", false
+	switch s := o.guest; f.Type {
+	case request.TypeApproved:
+		o.approve(f, f.By)
+	case op.TypeStarted:
+		o.claim = f
+		for _, person := range f.Signers {
+			if !f.Standing && !slices.Contains(o.approved, person) {
+				o.approve(f, person)
+			}
+		}
+	case op.TypeLaunching:
+		o.guest, o.inFlight = t.see(f, *f.Identity), f
+	case op.TypeSucceeded:
+		o.succeeded(f)
+	case op.TypeFailed:
+		t.failed(o, f)
+	case op.TypeVoided:
+		s.add(f, "withdrawn", f.By, because(fmt.Sprintf("%s withdrew %s", actor(cmp.Or(f.By, "The service")), o.what()), f.Text))
+	case request.TypeExpired:
+		s.add(f, "expired", "", "The request "+o.what()+" expired")
+	default:
+		s.followWait(f)
+	}
+}
+
+func (t *teller) ordered(f *GuestFact) *guestOrder {
+	s, in := t.meant(f), *f.Intent
+	o := &guestOrder{guest: s, first: f, claim: f}
+	t.orders[f.Order] = o
+	s.Orders = append(s.Orders, orderID(f.Order))
+	s.candidates = append(s.candidates, Candidate{
+		Nonce: f.Order, NonceShort: SafeLine(f.Order.Short()), At: f.At.UTC(), benign: launch.Benign(in),
+		Class: SafeLine(string(in.Class)), Target: SafeLine(in.Target.String()), Name: SafeLine(f.Name),
+	})
+	if !launch.Benign(in) || f.Type == request.TypeMade {
+		s.add(f, "requested", bin.CallerOrNone(f.By), because(o.requested(o.what()), f.Text))
+	}
+	return o
+}
+
+func actor(caller string) string {
+	if caller == "" || caller == gate.Tokenless {
+		return "An unidentified caller"
+	}
+	return caller
+}
+
+func because(what, reason string) string {
+	if reason == "" || reason == request.NoReason {
+		return what
+	}
+	return what + ": " + reason
+}
+
+// requested names the caller that acted. The requester in a document is the caller's owner, or only a claim.
+func (o *guestOrder) requested(what string) string {
+	f := o.first
+	switch {
+	case !bin.IsCaller(f.By):
+		return "The record doesn't show who removed it. The service requested " + what
+	case f.For == "" || f.For == f.By:
+		return actor(f.By) + " requested " + what
+	case f.Type == op.TypeStarted && !f.Standing:
+		return fmt.Sprintf("%s submitted %s in a file that names %s as its requester", actor(f.By), what, f.For)
+	}
+	return fmt.Sprintf("%s requested %s in the name of %s", actor(f.By), what, f.For)
+}
+
+func (o *guestOrder) what() string {
+	in := o.first.Intent
+	words := []string{cmp.Or(in.About().Order, string(in.Class)), in.About().Part, in.Params.Snapshot, in.Target.Volume}
+	switch {
+	case in.Class == op.HostCall:
+		words = []string{cmp.Or(in.Params.CallTitle(), string(in.Class))}
+	case in.Class == op.SnapshotRollback:
+		words[1] = "to"
+	case in.Params.Archive != "":
+		words = append(words, "with", in.Params.Archive)
+	case o.first.AtOnce:
+		words = append(words, "at once")
+	}
+	return "“" + strings.Join(strings.Fields(strings.Join(words, " ")), " ") + "”"
+}
+
+func (o *guestOrder) approve(f *GuestFact, person string) {
+	o.approved = append(o.approved, person)
+	o.guest.add(f, "approved", person, person+" approved "+o.what())
+}
+
+// authority says who ordered the op, and whose signatures counted.
+func (o *guestOrder) authority() string {
+	switch signers := o.claim.Signers; {
+	case o.claim.Standing:
+		return o.requested("it") + ", " + request.UnderOrderOf(signers)
+	case len(signers) > 0:
+		return o.requested("it") + ", and " + strings.Join(signers, " and ") + " approved it"
+	}
+	return o.requested("it") + ", and it needed no approval"
+}
+
+func settledBy(f *GuestFact) string {
+	if len(f.Signers) == 0 {
+		return ""
+	}
+	return ". The outcome rests on the word of " + strings.Join(f.Signers, " and ")
+}
+
+func (o *guestOrder) succeeded(f *GuestFact) {
+	s, class, notes := o.guest, o.first.Intent.Class, settledBy(f)
+	if o.inFlight = nil; f.Type == op.TypeSucceeded && f.Text != "" {
+		notes += ". The host didn't remove " + f.Text
+	}
+	switch {
+	case class == op.GuestDestroy:
+		words := "was destroyed at " + toSecond(f.At)
+		if !s.inBinSince.IsZero() {
+			words += ", after it had been in the recycle bin since " + toSecond(s.inBinSince)
+		}
+		if o.first.AtOnce {
+			notes += ". The order was to destroy it at once"
+		}
+		s.add(f, "destroyed", "", s.name()+" was destroyed"+notes)
+		s.end(f, FateDestroyed, words+". "+o.authority()+notes)
+	case class == op.GuestSetAside:
+		s.enterBin(f)
+	case class == op.GuestKeep && s.Fate == FateWaiting: // older versions have no stream for the wait
+		s.kept(&GuestFact{At: f.At, Position: f.Position, By: bin.CallerOrNone(o.first.By)})
+	case class != op.GuestKeep:
+		s.add(f, "done", "", o.what()+" was carried out. "+o.authority()+notes)
+	}
+	if class == op.RestoreOverwrite {
+		s.restored()
+		s.become(FateExists, "was replaced by a backup at "+toSecond(f.At)+". "+o.authority())
+	} else if class == op.SnapshotRollback {
+		s.id.VMGenID = ""
+	}
+}
+
+func (t *teller) failed(o *guestOrder, f *GuestFact) {
+	s := o.guest
+	o.inFlight = nil
+	switch f.Effect {
+	case op.EffectDone:
+		o.succeeded(f)
+	case op.EffectPartial:
+		o.unclear(f, "was only partly carried out")
+	case op.EffectUnknown:
+		o.unclear(f, "ended with an unknown effect")
+	case op.EffectNone:
+		s.add(f, "failed", "", because(o.what()+" failed without effect", f.Text)+settledBy(f))
+	}
+	otherRegistration := slices.Contains(f.Differs, "uid") || slices.Contains(f.Differs, "rtime")
+	unexplained := len(f.Differs) > 0 && s.id.UID == "" && len(t.editsBetween(s.lastSeen, f.At)) == 0
+	if otherRegistration || (unexplained && (s.IsGone() || namesDiffer(s.id.Name, o.claim.Name))) {
+		if s == t.newest() {
+			t.begin(f)
+		}
+		spared := t.see(f, op.Identity{Guest: s.id.Guest, Name: o.claim.Name})
+		spared.add(f, "protected", "", fmt.Sprintf("%s was protected: %s was for an earlier guest with its number", spared.name(), o.what()))
+	}
+}
+
+func (o *guestOrder) unclear(f *GuestFact, how string) {
+	o.guest.add(f, "unknown", "", because(o.what()+" "+how, f.Text)+settledBy(f))
+	if launch.TakesGuest(*o.first.Intent) {
+		o.guest.become(FateUnknown, fmt.Sprintf("may have been destroyed: %s %s. %s", o.what(), how, o.authority()))
+	}
+}
+
+func (s *GuestStory) followWait(f *GuestFact) {
+	switch f.Type {
+	case bin.TypeBegan:
+		if f.InBin {
+			s.enterBin(f)
+		} else if s.Fate != FateUnknown {
+			s.become(FateWaiting, "has been waiting for an operation since "+toSecond(f.At))
+		}
+		s.add(f, "waiting", "", "Its order can run from "+f.Text)
+	case bin.TypeDayMoved:
+		s.add(f, "waiting", "", because("It waits longer", f.Text))
+	case bin.TypeStranded, bin.TypeFailed:
+		s.add(f, "stranded", "", because("Its order can't run any more", f.Text))
+		if s.Fate != FateUnknown {
+			s.become(FateWaiting, "has been stranded since "+toSecond(f.At)+", and stays until people decide")
+		}
+	case bin.TypeKept:
+		s.kept(f)
+	case bin.TypeMarksRemoved:
+		s.wasCalled(f.Name, f.At)
+	case bin.TypeDestroyed:
+		if s.Fate == FateWaiting { // it has waited for an op other than its destroy
+			s.become(FateExists, "")
+		}
+	case bin.TypeVanished:
+		s.missing(f, "writ no longer found it at "+toSecond(f.At))
+	}
+}
+
+func (s *GuestStory) enterBin(f *GuestFact) {
+	if s.inBinSince.IsZero() {
+		s.inBinSince = f.At
+		s.add(&GuestFact{At: f.At, Position: f.Position}, "waiting", "", "It was put into the recycle bin")
+	}
+	if s.Fate != FateUnknown {
+		s.become(FateWaiting, "has been in the recycle bin since "+toSecond(s.inBinSince))
+	}
+}
+
+func (s *GuestStory) kept(f *GuestFact) {
+	words := "was kept"
+	if f.By == gate.Tokenless {
+		words += " by an unidentified caller"
+	} else if f.By != "" {
+		words += " by " + f.By
+	}
+	// A keep first withdraws the guest's order, but people did only one thing.
+	id, by := orderID(f.Order), SafeLine(f.By)
+	s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "withdrawn" && e.Order == id && e.By == by })
+	s.add(f, "kept", f.By, because(s.name()+" "+words, f.Text))
+	if f.Type != bin.TypeKeepCarried {
+		words += " at " + toSecond(f.At)
+	}
+	if s.Fate == FateUnknown {
+		words += ", after an operation that may have destroyed a part of it"
+	}
+	s.inBinSince = time.Time{}
+	s.become(FateKept, words)
 }

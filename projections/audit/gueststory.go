@@ -1,129 +1,258 @@
 package audit
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 )
 
-// guestStreamsOf returns the streams of the guest or volume that a story's op is about.
-func guestStreamsOf(events []eventstore.Recorded) []string {
-	for _, e := range events {
-		in, _, _ := orderIn(&e)
-		if t := in.Target; t.Owner() != 0 {
-			return slices.Compact([]string{bin.StreamOf(t), bin.GuestStream(t.Owner())})
+// A Fate is what became of a guest.
+type Fate string
+
+// The fates.
+const (
+	FateExists           Fate = "exists" // as far as the record shows
+	FateWaiting          Fate = "waiting"
+	FateKept             Fate = "kept"
+	FateUnknown          Fate = "unknown" // a destroy was sent, and its effect is partial or not on record
+	FateDestroyed        Fate = "destroyed"
+	FateDestroyedOutside Fate = "destroyed-outside"
+	FateMissing          Fate = "missing" // the record doesn't show why
+)
+
+// A GuestStory is what the record shows about one guest. Its texts are safe to display, and hold no whole nonce.
+type GuestStory struct {
+	VMID     int          `json:"vmid"`
+	Type     string       `json:"type,omitempty" doc:"qemu or lxc, if known."`
+	Name     string       `json:"name,omitempty" doc:"The guest's newest name on record."`
+	Names    []string     `json:"names" nullable:"false" doc:"All of its names on record."`
+	Identity string       `json:"identity,omitempty" doc:"Its SMBIOS UUID or writ-id, if known."`
+	Fate     Fate         `json:"fate" enum:"exists,waiting,kept,unknown,destroyed,destroyed-outside,missing" doc:"What became of it, as far as the record shows. unknown: a destroy may have had an effect. missing: it is gone, and the record doesn't show why."`
+	Headline string       `json:"headline" doc:"The fate in words."`
+	After    time.Time    `json:"after,omitzero" doc:"When the previous guest with this VMID was gone."`
+	GoneAt   time.Time    `json:"gone_at,omitzero" doc:"When the guest was destroyed, or found to be missing."`
+	Orders   []string     `json:"orders" nullable:"false" doc:"The ids of its orders: the first 8 digits of each nonce."`
+	Entries  []StoryEntry `json:"entries" nullable:"false" doc:"What happened, oldest first."`
+	Doubts   []string     `json:"doubts" nullable:"false" doc:"What the record can't tell."`
+
+	id                  op.Identity
+	firstSeen, lastSeen time.Time
+	inBinSince          time.Time
+	createdBy           string // the host's task
+	became              string // the headline, without the guest's name
+	candidates          []Candidate
+}
+
+// A StoryEntry is one thing that happened to a guest.
+type StoryEntry struct {
+	At       time.Time `json:"at"`
+	Kind     string    `json:"kind" enum:"created,changed,renamed,requested,approved,withdrawn,expired,waiting,stranded,kept,done,failed,unknown,protected,destroyed,outside,missing"`
+	By       string    `json:"by,omitempty" doc:"The person or program that acted. Omitted if writ did, or if the record doesn't show it."`
+	Text     string    `json:"text"`
+	Order    string    `json:"order,omitempty" doc:"The id of its order, if it has one."`
+	Position uint64    `json:"position,omitzero" doc:"The position of its event. Changes at the gateway have none."`
+}
+
+// A teller follows the guests that have had one VMID.
+type teller struct {
+	vmid     int
+	stories  []*GuestStory // the last one is the guest that had the VMID most recently
+	orders   map[op.Nonce]*guestOrder
+	launched map[op.Nonce]*op.Identity // what each order's first launch found
+	changes  []change.Change           // by time
+}
+
+// tellStories tells the story of each guest that has had a VMID. Every reader's history of a guest comes from here.
+func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores []time.Time) []*GuestStory {
+	slices.SortStableFunc(changes, func(a, b change.Change) int { return a.At.Compare(b.At) })
+	t := &teller{vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes}
+	for _, f := range slices.Backward(facts) {
+		if f.Type == op.TypeLaunching {
+			t.launched[f.Order] = f.Identity
 		}
 	}
-	return nil
-}
-
-// dropOtherGuests removes the streams of guests that a story isn't about.
-func dropOtherGuests(events []eventstore.Recorded) []eventstore.Recorded {
-	own := guestStreamsOf(events)
-	return slices.DeleteFunc(events, func(e eventstore.Recorded) bool {
-		return strings.HasPrefix(string(e.Stream), bin.StreamPrefix) && !slices.Contains(own, string(e.Stream))
-	})
-}
-
-// guestSteps describes the wait in which a request was its guest's order, and every keep of the guest. It also returns how
-// the wait stands; empty if there is none.
-func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headline string) {
-	for _, stream := range guestStreamsOf(events) {
-		var wait []Step
-		g, own := bin.New(stream), false
-		flush := func() {
-			steps = append(steps, slices.DeleteFunc(wait, func(s Step) bool { return !own && s.Event != bin.TypeKept })...)
-			wait, own = nil, false
+	for _, f := range facts {
+		switch f.Type {
+		case client.TypeMadeGuest:
+			t.created(f)
+		case outside.TypeDestroyed:
+			t.destroyedOutside(f)
+		case bin.TypeKeepCarried:
+			t.see(f, op.Identity{Name: f.Name}).kept(f)
+		default:
+			t.followOrder(f)
 		}
-		for i := range events {
-			e := &events[i]
-			if string(e.Stream) != stream {
-				continue
-			}
-			ev, err := bin.Decode(e.Type, e.Data)
-			if err == nil {
-				g, err = g.Apply(ev)
-			}
-			if err != nil {
-				break // a finding says so
-			}
-			switch {
-			case e.Type == bin.TypeOrdered:
-				flush()
-			case e.Type == bin.TypeUnchanged && wait[len(wait)-1].Event == e.Type:
-				wait = wait[:len(wait)-1] // one is made every day
-			}
-			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
-			own = own || strings.HasPrefix(string(g.Request), given)
-			if own {
-				headline = SafeLine(g.Name() + " " + guestStates[g.State])
-			}
-			if own && e.Type == bin.TypeDestroyed && strings.HasPrefix(string(g.Request), given) {
-				headline = "" // the op's own headline says so
-			}
-		}
-		flush()
 	}
-	return steps, headline
-}
-
-var guestStates = map[bin.State]string{
-	bin.StateEntering: "is about to wait for its day", bin.StateWaiting: "is waiting for its day", bin.StateDue: "has reached its day",
-	bin.StateDestroying: "was released for its operation", bin.StateStranded: "stays until people decide",
-	bin.StateLeaving: "was kept, and still has its marks", bin.StateKept: "was kept", bin.StateGone: "no longer waits",
-}
-
-// guestWords describes the event that has led to a guest's state.
-func guestWords(g bin.Guest, ev bin.Event) string {
-	name := g.Name()
-	switch e := ev.(type) {
-	case *bin.Ordered:
-		if e.SetAside != "" {
-			return fmt.Sprintf("Request %s ordered %s into the recycle bin.", e.Request.Short(), name)
+	for _, f := range facts {
+		if o := t.orders[f.Order]; o != nil && o.inFlight == f {
+			o.unclear(f, "was sent to the host, and its outcome isn't on record")
 		}
-		return fmt.Sprintf("Request %s made %s wait until %s.", e.Request.Short(), name, stamp(e.NotBefore))
-	case *bin.Replaced:
-		if e.AtOnce {
-			return fmt.Sprintf("Request %s replaced the order of %s, to destroy it at once.", e.Request.Short(), name)
-		}
-		return fmt.Sprintf("Request %s replaced the order of %s.", e.Request.Short(), name)
-	case *bin.Began:
-		return fmt.Sprintf("The wait of %s began; its day is %s.", name, stamp(e.Day))
-	case *bin.Unchanged:
-		return fmt.Sprintf("A check found %s unchanged since its wait began.", name)
-	case *bin.DayCame:
-		return fmt.Sprintf("The day of %s came.", name)
-	case *bin.DayMoved:
-		return fmt.Sprintf("People got more time to keep %s: %s.", name, e.Reason)
-	case *bin.Stranded:
-		return fmt.Sprintf("The order of %s can't run any more: %s.", name, e.Reason)
-	case *bin.Released:
-		return fmt.Sprintf("A last check found %s unchanged, so its order was released.", name)
-	case *bin.Interrupted:
-		return fmt.Sprintf("The order of %s is due again: %s.", name, e.Reason)
-	case *bin.Failed:
-		return fmt.Sprintf("The order of %s has failed: %s.", name, e.Reason)
-	case *bin.Destroyed:
-		return fmt.Sprintf("The order of %s was carried out.", name)
-	case *bin.Kept:
-		return fmt.Sprintf("%s kept %s, which bars every earlier writ: %s.", e.By, name, e.Reason)
-	case *bin.KeepCarried:
-		return fmt.Sprintf("The keep of %s was carried over: %s.", name, e.Text())
-	case *bin.DetachBegan:
-		return fmt.Sprintf("The protection of %s was lifted, so that %s could detach %s.", name, e.By, strings.Join(e.Volumes, ", "))
-	case *bin.DetachEnded:
-		if e.Config == "" {
-			return fmt.Sprintf("The detach from %s ended without the expected change.", name)
-		}
-		return fmt.Sprintf("The volumes were detached from %s, which doesn't count as a change.", name)
-	case *bin.MarksRemoved:
-		if e.Protected {
-			return fmt.Sprintf("The wait of %s ended, and it stayed protected.", name)
-		}
-		return fmt.Sprintf("The wait of %s ended, and no marks remain.", name)
 	}
-	return fmt.Sprintf("The wait of %s ended, because it no longer exists.", name)
+	t.addChanges()
+	t.stories = slices.DeleteFunc(t.stories, func(s *GuestStory) bool { return len(s.Entries) == 0 })
+	for i, s := range t.stories {
+		if i > 0 {
+			s.After = t.stories[i-1].GoneAt
+		}
+		s.finish(restores)
+	}
+	return t.stories
+}
+
+func (t *teller) created(f *GuestFact) {
+	if s := t.newest(); s != nil && !s.IsGone() && s.createdBy != "" && s.createdBy == f.Text {
+		s.learn(f, *f.Identity) // the client has changed the identity of its guest
+		return
+	}
+	s := t.see(f, *f.Identity)
+	s.createdBy = f.Text
+	s.add(f, "created", f.By, f.By+" created it")
+}
+
+func (t *teller) destroyedOutside(f *GuestFact) {
+	d := f.Outside
+	if d.Target.Guest == nil {
+		t.owner(f).add(f, "outside", f.By, d.String())
+		return
+	}
+	s, by := t.lostOutside(f), cmp.Or(f.By, "an unknown user")
+	if d.UPID == "" {
+		s.missing(f, "it was last listed at "+toSecond(d.Time))
+		return
+	}
+	s.add(f, "outside", f.By, d.String())
+	switch {
+	case d.Failed != "":
+		s.become(FateUnknown, fmt.Sprintf("may be partly destroyed: %s tried that outside writ at %s", by, toSecond(d.Time)))
+	case d.Replaced:
+		s.restored()
+		s.become(FateExists, fmt.Sprintf("was replaced by a backup outside writ, by %s at %s", by, toSecond(d.Time)))
+	default:
+		s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "missing" })
+		s.end(f, FateDestroyedOutside, fmt.Sprintf("was destroyed outside writ, without approval, by %s at %s", by, toSecond(d.Time)))
+		// The host's times are whole seconds, and a node's clock may be behind.
+		if ended := d.Time.Add(time.Second); ended.After(s.lastSeen) && ended.Before(s.GoneAt) {
+			s.GoneAt = ended
+		}
+	}
+}
+
+// addChanges gives each call at the gateway to the guest that had the VMID then.
+func (t *teller) addChanges() {
+	i := 0
+	for _, c := range t.changes {
+		for i < len(t.stories) && t.wasGone(i, c) {
+			i++
+		}
+		f, path := &GuestFact{At: c.At}, guestPath.FindStringSubmatch(c.Path)
+		if i == len(t.stories) {
+			t.begin(f).id.Type = op.GuestType(path[1])
+		}
+		s, by := t.stories[i], cmp.Or(c.Client, strings.TrimSuffix(c.User+"!"+c.Token, "!"))
+		s.wasCalled(c.Name, c.At)
+		what := c.Call
+		what.Path, what.Name = path[3], ""
+		if c.Outcome != change.Done {
+			s.add(f, "changed", by, fmt.Sprintf("%s sent %s. Its result isn't on record", by, what.String()))
+		} else {
+			s.add(f, "changed", by, fmt.Sprintf("%s changed it: %s", by, what.String()))
+		}
+		s.wasCalled(newName(c), c.At)
+	}
+}
+
+// IsGone reports whether the record shows that the guest no longer exists.
+func (s *GuestStory) IsGone() bool { return !s.GoneAt.IsZero() }
+
+// maxEntry is more than any reason has.
+const maxEntry = 4096
+
+func sentence(text string) string {
+	return SafeText(HideNonces(strings.TrimSuffix(strings.Join(strings.Fields(text), " "), ".")), maxEntry) + "."
+}
+
+func toSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func orderID(n op.Nonce) string { return SafeLine(strings.TrimSuffix(n.Short(), "…")) }
+
+func (s *GuestStory) add(f *GuestFact, kind, by, text string) {
+	s.Entries = append(s.Entries, StoryEntry{f.At.UTC(), kind, SafeLine(by), sentence(text), orderID(f.Order), f.Position})
+}
+
+func (s *GuestStory) doubt(format string, args ...any) {
+	s.Doubts = append(s.Doubts, sentence(fmt.Sprintf(format, args...)))
+}
+
+// become changes the fate, unless the guest is gone: its orders can end later than the guest.
+func (s *GuestStory) become(fate Fate, words string) {
+	if !s.IsGone() {
+		s.Fate, s.became = fate, words
+	}
+}
+
+func (s *GuestStory) end(f *GuestFact, fate Fate, words string) {
+	s.Fate, s.became, s.GoneAt = fate, words, cmp.Or(s.GoneAt, f.At.UTC())
+}
+
+func (s *GuestStory) missing(f *GuestFact, sign string) {
+	if s.IsGone() {
+		return
+	}
+	words := "is gone, and the record doesn't show who destroyed or moved it: " + sign
+	if s.Fate == FateUnknown {
+		words = s.became + ". It is gone: " + sign
+	}
+	s.add(&GuestFact{At: f.At, Position: f.Position}, "missing", "", "It was missing: "+sign)
+	s.end(f, FateMissing, words)
+}
+
+func (s *GuestStory) name() string { return cmp.Or(s.id.Name, fmt.Sprint("Guest ", s.VMID)) }
+
+func (s *GuestStory) finish(restores []time.Time) {
+	slices.SortStableFunc(s.Entries, func(a, b StoryEntry) int { return a.At.Compare(b.At) })
+	s.Type, s.Name, s.Identity = SafeLine(string(s.id.Type)), SafeLine(s.id.Name), SafeLine(cmp.Or(s.id.SMBIOSUUID, s.id.WritID))
+	title := s.name()
+	if s.Name != "" {
+		title += fmt.Sprintf(" (%s %d)", cmp.Or(s.Type, "guest"), s.VMID)
+	}
+	s.Headline = sentence(title + " " + cmp.Or(s.became, "has no destroy on record"))
+	for _, at := range restores {
+		if at.After(s.After) && (!s.IsGone() || at.Before(s.GoneAt)) {
+			s.doubt("An older copy of the ledger was accepted at %s, so earlier events may be missing", toSecond(at))
+		}
+	}
+}
+
+// WriteGuestStories writes what became of each guest that had a name or VMID, and then their stories.
+func WriteGuestStories(w io.Writer, guest string, all []*GuestStory) error {
+	var b bytes.Buffer
+	if len(all) > 1 {
+		fmt.Fprintf(&b, "%d different guests match %s:\n", len(all), SafeLine(guest))
+	}
+	for _, s := range all {
+		fmt.Fprintln(&b, s.Headline)
+	}
+	for i, s := range all {
+		fmt.Fprintln(&b)
+		if len(all) > 1 {
+			fmt.Fprintf(&b, "Guest %d of %d: %s\n", i+1, len(all), SafeLine(s.name()))
+		}
+		for _, e := range s.Entries {
+			fmt.Fprintf(&b, "%s  %-8s  %s\n", e.At.Format("2006-01-02 15:04:05 UTC"), e.Order, e.Text)
+		}
+		for _, doubt := range s.Doubts {
+			fmt.Fprintln(&b, "Note:", doubt)
+		}
+	}
+	return writeForPeople(w, &b)
 }

@@ -156,8 +156,8 @@ func TestPeriodReportHasDatesGuestsPeopleAndExceptions(t *testing.T) {
 	h := handInWithChanges(t, r.memory, []string{shellChange("a", "23", "alice@pve", "termproxy")}, period.Scope{})
 	golden.Compare(t, "testdata/period.txt", []byte(h.text))
 	golden.Compare(t, "testdata/period.csv", []byte(h.csv))
-	if !h.Audit.Sound || strings.Contains(h.text, "None on record") {
-		t.Errorf("want a sound record with every kind of exception; findings %+v", h.Audit.Findings)
+	if !h.Audit.Sound || !strings.Contains(h.text, "None in this report: skipped waits.") || h.Alarms() != h.Audit.Alarms.Count {
+		t.Errorf("want a sound record with every other kind of exception, and the audit's alarms; findings %+v", h.Audit.Findings)
 	}
 	for n := range r.ops {
 		if strings.Contains(h.html+h.csv, string(n[:9])) {
@@ -436,7 +436,7 @@ func TestStandingOrdersAreSummedUp(t *testing.T) {
 		if row["standing_order"] == "" || row["second_person"] != "true" || strings.Count(h.html, "<small>Operation ") > 0 {
 			t.Errorf("got %v, want an op of a standing order that only the CSV lists", row)
 		}
-		handIn(t, w.Memory, period.Scope{VMID: h.Operations[0].VMID}).says(t, "Operation "+row["op"])
+		handIn(t, w.Memory, period.Scope{VMID: h.Operations[0].VMID}).says(t, "Operation "+row["nonce"])
 		return
 	}
 	t.Error("no op ran under a standing order")

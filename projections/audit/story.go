@@ -34,6 +34,20 @@ type Story struct {
 	// parts of the ledger, which may contain more of its events.
 	Findings []Finding      `json:"findings"`
 	NotRerun map[string]int `json:"not_rerun"`
+
+	waitingGuest string
+}
+
+// WaitingGuest returns the VMID of the guest whose wait the headline describes, if any.
+func (s *Story) WaitingGuest() string { return s.waitingGuest }
+
+// AddFate completes such a headline if the guest is gone. A guest that was kept can be destroyed later.
+func (s *Story) AddFate(guests []*GuestStory) {
+	for _, g := range guests {
+		if s.waitingGuest != "" && g.IsGone() && slices.Contains(g.Orders, strings.TrimSuffix(s.NonceShort, "…")) {
+			s.Headline += ". In the end, " + strings.TrimSuffix(g.Headline, ".")
+		}
+	}
 }
 
 // A Step describes an event.
@@ -89,11 +103,13 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	if len(own) > 0 {
 		s = newStoryWriter(string(src.LedgerID()), events).write(own)
 	} else if requestHeadline != "" {
-		s.Headline = requestHeadline + "; " + s.Headline
+		s.Headline = requestHeadline + lapsedApprovals(events) + "; " + s.Headline
 	}
 	waited, guestHeadline := guestSteps(events, given)
 	if guestHeadline != "" {
 		s.Headline += "; " + guestHeadline
+		streams := guestStreamsOf(events)
+		s.waitingGuest = strings.TrimPrefix(streams[len(streams)-1], bin.StreamPrefix)
 	}
 	s.Steps = append(append(s.Steps, requested...), waited...)
 	s.NotRerun = r.NotRerun

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -362,6 +363,37 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 		steps = append(steps, step)
 	}
 	return steps, headline
+}
+
+// lapsedApprovals names the approvals of an open request that the newest policy no longer counts.
+func lapsedApprovals(events []eventstore.Recorded) (words string) {
+	var h request.History
+	var newest gate.Loaded
+	for _, e := range events {
+		if loaded := new(gate.Loaded); e.Stream == gate.PolicyStream && op.Unmarshal(e.Data, loaded) == nil {
+			newest = *loaded
+		} else if ev, err := request.Decode(e.Type, e.Data); err == nil {
+			if h, err = h.Apply(ev); err != nil || (e.Type != request.TypeMade && e.Type != request.TypeApproved) {
+				return ""
+			}
+		}
+	}
+	policy, err := gate.Compile(newest.Policy, newest.Serial)
+	if err != nil || len(h.Approvals) == 0 {
+		return ""
+	}
+	envelope, _ := h.Envelope() // Parse then fails
+	u, err := signedop.Parse(envelope)
+	if err != nil {
+		return ""
+	}
+	counted := gate.CountApprovals(TimeOf(&events[len(events)-1]), policy, u).Signatures
+	for _, a := range h.Approvals {
+		if !slices.ContainsFunc(counted, func(s gate.SignatureState) bool { return s.Person == a.Person && s.Fault == "" }) {
+			words += fmt.Sprintf("; the approval of %s no longer counts under policy %d", SafeLine(a.Person), newest.Serial)
+		}
+	}
+	return words
 }
 
 func madeWords(e *request.Made) (text string, details []string, standing bool) {

@@ -136,7 +136,8 @@ type DecisionPage struct {
 	Next      *Cursor
 }
 
-// Decisions returns a page of the decisions that match a query's guest, node, person, search and times. It ignores the other filters.
+// Decisions returns a page of the decisions that match a query's guest, node, person, signer, search and times. It ignores the
+// other filters.
 func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err error) {
 	if q.After != nil && q.After.Format != format {
 		return page, &ForeignCursorError{q.After.Format, format}
@@ -172,6 +173,8 @@ func (d *Decision) matches(q *Query) bool {
 	onGuest := d.Target.Guest != nil && d.Target.Guest.VMID == q.VMID
 	switch {
 	case q.VMID != 0 && !onGuest,
+		q.Name != "" && !q.hasOrder(d.Nonce),
+		q.Signer != "" && (d.Kind != Approval || !slices.Contains(d.By, q.Signer)),
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):
 		return false

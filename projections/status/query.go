@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
@@ -37,6 +38,10 @@ type Query struct {
 
 	Name string // of the guest, regardless of case
 	ID   string // the beginning of the nonce
+	// Orders and Lives extend Name to what happened while its guests had other names. Orders has the first 8 digits of nonces. Lives is
+	// for the lists of changes.
+	Orders map[string]bool
+	Lives  []change.Life
 	// Selects is a further filter, for what the view doesn't know. It only runs for ops that pass all other filters. Optional.
 	Selects func(*Op) bool
 
@@ -284,7 +289,7 @@ func (q *Query) matchesButPerson(o *Op) bool {
 		len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, o.Outcome),
 		q.Class != "" && o.Class != q.Class,
 		q.VMID != 0 && !onGuest,
-		q.Name != "" && !strings.EqualFold(o.Name, q.Name),
+		q.Name != "" && !strings.EqualFold(o.Name, q.Name) && !q.hasOrder(o.Nonce),
 		!strings.HasPrefix(string(o.Nonce), q.ID),
 		q.Search != "" && !o.contains(strings.ToLower(q.Search)),
 		q.Identity != "" && o.Identity != q.Identity,
@@ -294,6 +299,8 @@ func (q *Query) matchesButPerson(o *Op) bool {
 	}
 	return q.Selects == nil || q.Selects(o)
 }
+
+func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), minIDSearch)])] }
 
 // people returns who signed, requested or withdrew the op.
 func (o *Op) people() []string {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -110,7 +111,7 @@ func (a *api) registerActivity() {
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
 		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, " +
 			"the attempts that it refused, and what was destroyed outside writ. Items must match all filters. " +
-			"Changes have no state, class, identity, signer, id or attempt, so these filters exclude them, as does a guest's name.",
+			"Changes have no state, class, identity, signer, id or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
 	}, route.ScopeRead), a.listActivity)
@@ -161,10 +162,11 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
 	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
-	filtersByWrit := q.Class != "" || q.Identity != "" || q.Signer != "" || q.Name != "" || q.ID != ""
+	filtersByWrit := q.Class != "" || q.Identity != "" || q.ID != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
 	withDecisions := in.Decisions && in.Kind == "" && len(q.Outcomes) == 0
-	excluded := []bool{in.Kind == "change", onlyOps, onlyOps, onlyOps || !withDecisions} // in the order of lists
+	noChanges := onlyOps || q.Signer != ""
+	excluded := []bool{in.Kind == "change", noChanges, noChanges, onlyOps || !withDecisions} // in the order of lists
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {
 			continue
@@ -271,6 +273,7 @@ func (a *api) activeChanges(ctx context.Context, q status.Query, cursor string) 
 		return p, errActivityCursor
 	}
 	of := changeQuery(q)
+	of.Name, of.Lives = q.Name, q.Lives
 	of.After = change.Position(after)
 	page, err := a.Changes.List(ctx, of)
 	for i := range page.Changes {
@@ -291,7 +294,12 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 	of := changeQuery(q)
 	page, err := outside.List(ctx, a.Ledger, eventstore.Revision(before))
 	for _, r := range page.Reports {
-		if r.Matches(&of) {
+		// The service notices a destroy late, so the time of the task counts.
+		during := func(l change.Life) bool {
+			return l.VMID == r.Target.Owner() && r.Time.After(l.From) && (l.Until.IsZero() || !r.Time.After(l.Until))
+		}
+		named := q.Name == "" || strings.EqualFold(r.Name, q.Name) || slices.ContainsFunc(q.Lives, during)
+		if named && r.Matches(&of) {
 			p.items = append(p.items, datedItem{ActivityItem{Outside: new(destroyedOf(r.Destroyed))}, r.At, fmt.Sprint(r.Revision + 1)})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // An Engine runs ops.
@@ -32,6 +33,8 @@ type Config struct {
 	Orders Orders
 	// Changes lists the changes that passed the gateway; nil disables the list.
 	Changes Changes
+	// GuestRecord returns what the ledger has about the guests with a name or VMID; nil disables their stories.
+	GuestRecord func(ctx context.Context, guest string) (*audit.GuestRecord, error)
 	// RecordsChanges is false if the gateway is off.
 	RecordsChanges bool
 	// Applied lists spent nonces; nil disables the route.
@@ -82,4 +85,5 @@ func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a.registerActivity()
 	a.registerPlan()
 	a.registerGuests()
+	a.registerStories()
 }

@@ -50,7 +50,7 @@ type Filter struct {
 	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
-	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that had this name or VMID at the time."`
+	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that have had this whole name or VMID."`
 	ID       string   `query:"id" maxLength:"128" doc:"Only operations whose nonce begins with these 8 or more digits."`
 	Identity string   `query:"identity" maxLength:"64" doc:"Only operations on the guest with this identity, as returned by GET /v1/guests/{vmid} and by this list. Guests without an identity never match."`
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
@@ -193,6 +193,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
+	a.followRenames(ctx, &q)
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
 		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)

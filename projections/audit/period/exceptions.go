@@ -23,6 +23,7 @@ const (
 	RequesterAlone   Kind = "requester-alone"
 	UnknownRequester Kind = "unknown-requester"
 	WithoutOrder     Kind = "without-order"
+	SkippedWait      Kind = "skipped-wait"
 	SettledByHand    Kind = "settled-by-hand"
 	OutcomeUnknown   Kind = "outcome-unknown"
 	DisksLeft        Kind = "disks-left"
@@ -37,9 +38,22 @@ type heading struct {
 	Title, Meaning string
 }
 
-// headings explain the kinds to readers who have never seen writ, in the order of the page. A new key comes first, because
-// all other signs of such an operation are normal.
+// headings explain the kinds to readers who have never seen writ, in the order of the page: the worst first.
 var headings = []heading{
+	{
+		WithoutOrder, "Destroyed outside writ",
+		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
+	},
+	{SkippedWait, "Skipped waits", "People ordered these guests destroyed at once, which ended the time in which others could keep them."},
+	{Alarm, "Alarms", "The service reported a problem that needed a person."},
+	{
+		Forgotten, "Periods that the host had forgotten",
+		"Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed.",
+	},
+	{
+		Rollback, "Accepted rollbacks",
+		"The record was replaced with an older copy. Operations after that copy are missing from this report.",
+	},
 	{
 		NewKey, "Approved with a key that was less than a day old",
 		"An administrator can add a key under any person's name, and then approve in that name. " +
@@ -51,22 +65,9 @@ var headings = []heading{
 		"The requester is a shared account such as root@pam, a program without an owner, or not a person of the policy. " +
 			"The approver may have made the request.",
 	},
-	{
-		WithoutOrder, "Destroyed outside writ",
-		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
-	},
 	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
 	{OutcomeUnknown, "Outcome unknown or partial", "The record doesn't show that the operation was either completed or without effect."},
 	{DisksLeft, "Disks left behind", "Proxmox VE didn't remove these disks, so their data may still exist."},
-	{
-		Rollback, "Accepted rollbacks",
-		"The record was replaced with an older copy. Operations after that copy are missing from this report.",
-	},
-	{Alarm, "Alarms", "The service reported a problem that needed a person."},
-	{
-		Forgotten, "Periods that the host had forgotten",
-		"Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed.",
-	},
 	{
 		Shell, "Shells on nodes without approval",
 		"The policy let people open these. Root can do anything there, and the record doesn't show what was typed.",
@@ -78,10 +79,12 @@ type Exception struct {
 	Kind        Kind
 	At          time.Time
 	Title, Text string
-	Op          string // the id of its operation, if it has one
+	Op, Order   string // the ids of its attempt and its order, if it has any
 
-	rank   int  // within its kind, the lowest first
-	marked bool // a row of the CSV has it in the column exceptions
+	topic   string // the page has one card for the exceptions of a kind that share it
+	isAlarm bool   // writ audit verify lists it as an alarm
+	rank    int    // within its kind, the lowest first
+	marked  bool   // a row of the CSV has it in the column exceptions
 }
 
 // A settlement is the word of people about one attempt.
@@ -118,9 +121,11 @@ func (p *replay) alarmRaised(e notice.RaisedAlarm) {
 		return
 	}
 	x := Exception{Kind: Alarm, At: e.At, Title: "Instance " + audit.SafeLine(e.Instance) + " raised an alarm", Text: text(e.Message)}
+	x.isAlarm = true
 	if p.VMID != 0 {
 		x.Text = "Its text can name other guests, so only the report for all guests has it."
 	}
+	x.topic = x.Text
 	p.Exceptions = append(p.Exceptions, x)
 }
 
@@ -129,10 +134,14 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	if e.UPID == "" { // Time is when it was last seen
 		at = e.At
 	}
-	if !p.has(at) || !p.concerns(op.Intent{Target: e.Target}) {
+	if !p.concerns(op.Intent{Target: e.Target}) {
 		return
 	}
-	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String()), marked: true}
+	if !p.has(at) {
+		p.noteLeftOut(at)
+		return
+	}
+	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String()), Text: "This raised an alarm.", marked: true, isAlarm: !e.Expected}
 	if e.Expected {
 		x.Text, x.rank = "The configuration expects this of the user, or writ setup removed its own guest. There was no alarm.", 1
 	}
@@ -161,10 +170,12 @@ func outsideRow(e outside.Destroyed, x Exception, number uint64) *Operation {
 }
 
 func (p *replay) tasksRead(e outside.TasksRead) {
+	before := len(p.Exceptions)
 	for _, gap := range e.Missed {
 		if p.before(gap.From) && !gap.To.Before(p.From) {
 			p.Exceptions = append(p.Exceptions, Exception{
 				Kind: Forgotten, At: gap.From, Title: fmt.Sprintf("Node %s, until %s", audit.SafeLine(gap.Node), when(gap.To)),
+				isAlarm: len(p.Exceptions) == before, // one alarm names all gaps
 			})
 		}
 	}
@@ -188,7 +199,7 @@ func (p *replay) findExceptions() {
 	for _, row := range p.Operations {
 		for _, x := range row.ownExceptions() {
 			x.Title = row.What()
-			x.Op = row.ID
+			x.Op, x.Order = row.ID, row.Nonce
 			x.marked = true
 			p.Exceptions = append(p.Exceptions, x)
 			row.mark(x.Kind)
@@ -222,6 +233,9 @@ func (row *Operation) mark(k Kind) {
 func (row *Operation) ownExceptions() (all []Exception) {
 	if row.Order == nil && row.ID != "" { // without an id, even its claim is damaged
 		all = row.exceptions(row.Began)
+	}
+	if row.skipped != "" && row.Outcome != NoEffect {
+		all = append(all, Exception{Kind: SkippedWait, At: row.Attempted, Text: row.skipped})
 	}
 	for _, s := range row.settlements {
 		all = append(all, Exception{Kind: SettledByHand, At: s.at, Text: s.said})
@@ -257,6 +271,7 @@ func (a Approval) exceptions(at time.Time) (all []Exception) {
 	default:
 		x.Text = fmt.Sprintf("%s requested and approved it, as policy %d allowed.", a.Requester, a.Policy)
 	}
+	x.topic = x.Text
 	return append(all, x)
 }
 
@@ -274,5 +289,6 @@ func (k newKey) exception(did string) Exception {
 		x.rank--
 	}
 	x.Text += " The new key is " + audit.SafeLine(gate.ShortFingerprint(k.Key))
+	x.topic = k.Person + k.Key + stamp(k.added)
 	return x
 }

@@ -71,7 +71,7 @@ type page struct {
 	CSV    string
 
 	Groups []group // the kinds that have exceptions
-	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes listing }
+	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Stories listing }
 
 	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
 	overflow []*Operation
@@ -100,6 +100,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	for _, h := range headings {
 		p.addGroup(&l, h)
 	}
+	p.Lists.Stories = fit(&l, "story", r.Stories, roomForKind)
 	p.Lists.Changes = fit(&l, "change", r.Changes, roomForOthers)
 	p.Lists.Powers = fit(&l, "power", r.Powers(), roomForOthers)
 	p.Lists.Operations = fit(&l, "operation", p.listed(), roomForOperations)
@@ -135,11 +136,32 @@ func (p *page) addGroup(l *layout, h heading) {
 		return
 	}
 	first := all[:min(len(all), maxPerKind)]
-	part := fit(l, "exception", first, roomForKind)
-	part.Count = len(all)
-	part.Omitted += len(all) - len(first)
+	part := fit(l, "exception", cardsOf(first), roomForKind)
+	for part.Omitted > 0 && len(first) > 0 && l.err == nil { // it counts cards, but the page must say how many exceptions it omits
+		first = first[:len(first)-part.Omitted]
+		part = fit(l, "exception", cardsOf(first), roomForKind)
+	}
+	part.Count, part.Omitted = len(all), len(all)-len(first)
 	p.Groups = append(p.Groups, group{h, part})
 	p.addOverflow(part, h.Kind, unmarked)
+}
+
+// A card explains an exception, and lists the others with the same cause.
+type card struct {
+	Exception
+
+	Others []Exception
+}
+
+func cardsOf(all []Exception) (cards []card) {
+	for _, x := range all {
+		if i := slices.IndexFunc(cards, func(c card) bool { return x.topic != "" && c.topic == x.topic }); i >= 0 {
+			cards[i].Others = append(cards[i].Others, x)
+		} else {
+			cards = append(cards, card{Exception: x})
+		}
+	}
+	return cards
 }
 
 // addOverflow puts a whole list into the CSV if the page omits some of it.
@@ -156,7 +178,7 @@ func (p *page) addOverflow(part listing, kind Kind, all []Note) {
 func (p *page) Absent() string {
 	var titles []string
 	for _, h := range headings {
-		if !slices.ContainsFunc(p.Exceptions, func(x Exception) bool { return x.Kind == h.Kind }) {
+		if !slices.ContainsFunc(p.Exceptions, func(x Exception) bool { return x.Kind == h.Kind || (h.Kind == Alarm && x.isAlarm) }) {
 			titles = append(titles, strings.ToLower(h.Title))
 		}
 	}

@@ -90,6 +90,10 @@ type Report struct {
 	Policy  gate.Loaded
 	// First and Last are the times of the record's first and last event.
 	First, Last time.Time
+	// NextBegan is when the first operation after the period began, if there is one.
+	NextBegan time.Time
+	// Stories are those of the guests that had the report's VMID in the period.
+	Stories []*audit.GuestStory
 
 	outside []*Operation // the CSV's rows for what was destroyed outside writ
 }
@@ -103,6 +107,8 @@ type replay struct {
 	requests map[op.Nonce]*asked
 	orders   map[op.Nonce]*StandingOrder
 	waits    map[string]wait // by stream
+	guests   *audit.GuestRecord
+	declined map[string]int // the index in Declined of each order
 	keys     keys
 	newest   gate.Loaded
 	freezes  []freeze
@@ -124,6 +130,7 @@ func Build(
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
 		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
+		guests: audit.NewGuestRecord(number(uint64(s.VMID))), declined: make(map[string]int),
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
@@ -151,6 +158,7 @@ var orderStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, r
 // observe collects an event. It skips unreadable ones, which the audit reports.
 func (p *replay) observe(e audit.Observed) {
 	rec := e.Event
+	p.followGuests(e)
 	if !p.periodEnded && !p.Until.IsZero() && orderStreams.Passes(rec.Stream) && !p.before(audit.TimeOf(rec)) {
 		p.listWaiting()
 	}

@@ -29,6 +29,8 @@ type asked struct {
 	by       requester // as of the request: a guest in the recycle bin is destroyed many days later
 	via      string
 	backups  Backups
+	// earlierDay is the day of the wait whose order it has replaced.
+	earlierDay time.Time
 }
 
 func (p *replay) requestEvent(rec *eventstore.Recorded) {
@@ -101,6 +103,7 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 	if s.Outcome == request.OutcomeKept || s.Outcome == request.OutcomeDeclined {
 		fate = strings.ToUpper(s.Word()[:1]) + s.Word()[1:]
 	}
+	p.declined[short(n)] = len(p.Declined)
 	p.Declined = append(p.Declined, a.note(e.At, fmt.Sprintf("%s by %s: “%s”.", fate, audit.SafeLine(e.By), text(e.Reason))))
 }
 

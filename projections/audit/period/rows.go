@@ -62,6 +62,7 @@ type Operation struct {
 	Exceptions []Kind
 
 	writ        *signedop.Unverified // of the running attempt
+	skipped     string               // describes the wait that its order has skipped
 	settlements []settlement         // of all attempts
 	first, last uint64               // numbers of its events
 	listed      bool                 // an attempt falls in the period
@@ -159,6 +160,9 @@ func (s Scope) concerns(in op.Intent) bool {
 
 // begin returns the row of an op that the report may list. One that began before the period can have a later attempt.
 func (p *replay) begin(e audit.Observed, in op.Intent, at time.Time) *Operation {
+	if p.concerns(in) && !launch.Benign(in) {
+		p.noteLeftOut(at)
+	}
 	if !p.before(at) || !p.concerns(in) {
 		return nil
 	}
@@ -174,6 +178,12 @@ func (p *replay) begin(e audit.Observed, in op.Intent, at time.Time) *Operation 
 	row.Nonce = short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix)))
 	p.rows[stream] = row
 	return row
+}
+
+func (p *replay) noteLeftOut(at time.Time) {
+	if !p.before(at) && (p.NextBegan.IsZero() || at.Before(p.NextBegan)) {
+		p.NextBegan = at
+	}
 }
 
 // describe returns a row that says what an intent orders.
@@ -234,6 +244,9 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 			row.Approved = row.Order.Signed
 		}
 	}
+	if doc.AtOnce {
+		row.skipped = skippedWait(row, in, e.At)
+	}
 	x := doc.Expect
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
 	row.Attempts, row.Attempted = e.Attempt, e.At
@@ -253,6 +266,18 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 			*row.Backups = in.backups
 		}
 	}
+}
+
+// skippedWait describes the wait that an order to destroy at once has skipped. It is empty if the guest's day had come.
+func skippedWait(row *Operation, in *asked, at time.Time) string {
+	who := fmt.Sprintf("%s requested that, and %s approved.", row.Requester, list(row.Approvers))
+	switch {
+	case in == nil || in.earlierDay.IsZero():
+		return "The guest didn't have to wait. " + who
+	case in.earlierDay.After(at):
+		return fmt.Sprintf("The guest would have waited until %s. %s", when(in.earlierDay), who)
+	}
+	return ""
 }
 
 // identity distinguishes a guest from others that had its VMID.
@@ -344,6 +369,7 @@ func (p *replay) sumUp() {
 		}
 	}
 	p.listFreezes()
+	p.tellStories()
 	if !p.periodEnded {
 		p.listWaiting()
 	}

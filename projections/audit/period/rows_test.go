@@ -1,19 +1,24 @@
 package period
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestReportCountsRecreatedContainerAsAnotherGuest(t *testing.T) {
 	in := op.Intent{Class: op.GuestStop, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 105}}}
-	var r Report
-	for _, uid := range []string{"aaaaaaaaaaaaaaaaaaaa", "aaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbb"} {
-		var row Operation
-		row.launched(in, &op.Launching{Observed: op.Observed{UID: uid, MACs: []string{"BC:24:11:00:00:01"}}})
-		r.Operations = append(r.Operations, &row)
+	r := replay{Report: &Report{Scope: Scope{VMID: 105}}, guests: audit.NewGuestRecord("105")}
+	for i, uid := range []string{"aaaaaaaaaaaaaaaaaaaa", "aaaaaaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbbbbbb"} {
+		r.guests.Add(audit.GuestFact{
+			Type: request.TypeMade, VMID: 105, Order: op.Nonce(strconv.Itoa(i)), Intent: &in,
+			Identity: &op.Identity{UID: uid, MACs: []string{"BC:24:11:00:00:01"}},
+		})
 	}
+	r.tellStories()
 	if got := r.Guests(); got != 2 {
 		t.Errorf("got %d guests, want 2", got)
 	}

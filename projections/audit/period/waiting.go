@@ -24,6 +24,7 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	if !known {
 		w.guest = bin.New(stream)
 	}
+	day := w.guest.Day
 	e, err := bin.Decode(rec.Type, rec.Data)
 	if err == nil {
 		w.guest, err = w.guest.Apply(e)
@@ -33,6 +34,9 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	}
 	if a := p.requests[w.guest.Request]; a != nil && !slices.Contains(w.orders, a) {
 		w.orders = append(w.orders, a)
+		if rec.Type == bin.TypeReplaced {
+			a.earlierDay = day
+		}
 	}
 	for _, a := range w.orders {
 		a.streams.Guest, a.streams.Wait = w.guest, w.guest

@@ -143,15 +143,34 @@ func (r *Report) Coverage() string {
 	return text + " That covers every operation listed, but not the rest of the period."
 }
 
-// Guests counts the different guests that had the report's VMID.
-func (r *Report) Guests() int {
-	seen := make(map[string]bool)
-	for _, row := range r.Operations {
-		if row.Identity != "" && row.VMID == r.VMID {
-			seen[row.Identity] = true
+func (r *Report) exceptionsWith(has func(Exception) bool) (n int) {
+	for _, x := range r.Exceptions {
+		if has(x) {
+			n++
 		}
 	}
-	return len(seen)
+	return n
+}
+
+// Alarms counts the period's alarms as an audit does. They include destroys outside writ, and periods that the host had forgotten.
+func (r *Report) Alarms() int { return r.exceptionsWith(func(x Exception) bool { return x.isAlarm }) }
+
+// Worst counts what an auditor must not miss. It is empty if there is nothing.
+func (r *Report) Worst() string {
+	var parts []string
+	if n := r.exceptionsWith(func(x Exception) bool { return x.Kind == WithoutOrder }); n > 0 {
+		parts = append(parts, count(n, "destroy")+" without approval")
+	}
+	if n := r.exceptionsWith(func(x Exception) bool { return x.Kind == SkippedWait }); n > 0 {
+		parts = append(parts, count(n, "skipped wait"))
+	}
+	if n := r.Alarms(); n > 0 {
+		parts = append(parts, count(n, "alarm")+" in all")
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return list(parts) + "."
 }
 
 // A Power says who could approve what.

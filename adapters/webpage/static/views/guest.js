@@ -1,16 +1,16 @@
-// A guest: how it is now, and what writ did with it. Earlier guests that had its number are left out.
+// A guest: how it is now, and its story. With the id of an order, it is the guest of that order, even if another one has its number now.
 
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { isMoving, keeper, requester, stayNote } from '../stay.js';
-import { dayText, time } from '../time.js';
-import { askerText, capital, kindText, listText, named, newsText, orderText, outcomeOf, underOrderOf, whyText } from '../words.js';
+import { dayText } from '../time.js';
+import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
 
-export async function show(place, [number], context) {
+export async function show(place, [number, order], context) {
   const { get, session } = context, vmid = Number(number);
   const me = session.person ?? session.name;
   const keep = keeper(context, draw, look), again = requester(context, draw);
-  let guest, ops, requests, stay, end, plan, complete;
+  let guest, story, others, requests, stay, plan, record;
 
   await context.follow(look);
   askHost();
@@ -23,47 +23,50 @@ export async function show(place, [number], context) {
   }
 
   async function look() {
-    const [now, { ops: all, caught_up: caughtUp }, { requests: open },
-      { guests }] = await Promise.all([
-        describe(get, vmid), get(`/v1/ops?vmid=${vmid}&keeps_once=true&limit=200`),
-        get('/v1/requests?state=open&limit=200'), get('/v1/bin'),
-      ]);
-    const here = ({ target }) => target.guest?.vmid === vmid;
-    const gone = !now && all[0]?.class === 'guest-destroy' && all[0].outcome === 'done' ? all[0] : undefined;
-    // People can also sign an operation without a request.
-    end = gone && { ...gone, request: await get(`/v1/requests/${gone.nonce}`).catch(() => undefined) };
-    [guest, ops, requests, stay, complete] = [now, all, open.filter(here), guests.find(here), caughtUp];
+    const [now, stories, { requests: open }, { guests }] = await Promise.all([
+      describe(get, vmid),
+      // People must be able to keep the guest while the service rebuilds its stories.
+      get(`/v1/stories?guest=${vmid}&limit=200`).catch(() => ({ guests: [], partial: true })),
+      get('/v1/requests?state=open&limit=200'), get('/v1/bin'),
+    ]);
+    const all = stories.guests, newest = all.at(-1);
+    const present = !now || (newest && isSame(newest, now)) ? newest : undefined;
+    const asked = all.find(s => s.orders.includes(order) || s.entries[0].at === order);
+    story = asked ?? (order && stories.partial ? undefined : present);
+    const isPresent = story === present && (asked || !order || !stories.partial), here = ({ target }) => isPresent && target.guest?.vmid === vmid;
+    [guest, requests, stay, record] = [isPresent ? now : undefined, open.filter(here), guests.find(here), stories];
+    others = all.filter(s => s !== story).reverse();
     draw();
     return Boolean(stay) && isMoving(stay);
   }
 
   function draw() {
-    const last = guest ?? { ...ops[0]?.target?.guest, name: ops[0]?.name, identity: ops[0]?.identity };
-    const name = last.name || `Guest ${vmid}`;
-    // An order that was blocked names the guest before, and spared this one.
-    const own = ops.filter(o =>
-      last.identity && o.identity && o.outcome !== 'blocked' ? o.identity === last.identity : o.name === last.name);
+    const last = guest ?? story ?? {}, name = last.name || `Guest ${vmid}`;
     context.title(name);
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(name, last)),
           element('p', { class: 'lead' },
             guest ? leadOf(guest)
-              : end ? endOf(end) : `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`)),
+              : story?.gone_at ? plain(story.headline) : `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`)),
         keep.said(),
         again.said(),
         stay && stayNote(stay, keep.button(stay), again.button(stay)),
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),
-          own.length > 0 ? element('ol', { class: 'story' }, own.map(line))
-            : element('p', {},
-              complete ? 'writ has done nothing with it.' : 'Unknown: the list of operations lags behind the record.'),
-          own.length > 0 && !last.identity &&
+          story ? element('ol', { class: 'story' }, story.entries.map(line).reverse())
+            : !record.partial && element('p', {}, 'writ has done nothing with it.'),
+          story?.doubts.map(text => element('p', { class: 'under' }, plain(text))),
+          story && guest && !guest.identity &&
             element('p', { key: 'mixed', class: 'under' },
-              `This ${kindText(last)} has no unique ID. Earlier ones with its number and name can be in this list.`),
-          own.length < ops.length &&
-            element('p', { class: 'more' }, element('a', { href: `#/ops/${vmid}` }, 'Earlier guests with this number')))),
+              `This ${kindText(guest)} has no unique ID. If it was just replaced outside writ, this is the history of the one before.`),
+          record.partial && element('p', { key: 'partial', class: 'under' },
+            'This history may be incomplete. For all of it, run ', element('code', {}, `writ audit why ${vmid}`))),
+        others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other guests with this number'),
+          others.map(s => element('p', {},
+            element('a', { href: `#/guest/${vmid}/${s.orders[0] ?? s.entries[0].at}` }, s.name || `Guest ${vmid}`),
+            s.gone_at && `, gone since ${dayText(new Date(s.gone_at))}`)))),
       guest && element('aside', {},
         element('section', {}, element('h2', {}, 'Now'),
           factList([...guestFacts(guest), ['Backup', plan && backupFact(plan)], ['Snapshots', plan && snapshotsText(plan)]]),
@@ -82,10 +85,9 @@ function leadOf(guest) {
   return `${place}${up && `, ${up}`}.`;
 }
 
-// endOf says when a guest was destroyed, who approved that, and since when it could have been kept.
-const endOf = ({ since, signers, request, standing_order: standing }) => ['Destroyed ', time(since, 'on'),
-  request?.set_aside_at && [', after it had been in the recycle bin since ', time(request.set_aside_at, 'within')], '. ',
-  standing ? `It was removed ${underOrderOf(signers)}.` : signers?.length > 0 && `${listText(signers)} approved it.`];
+// isSame reports whether a story is about the guest on the host. The record may not know yet that the number was reused.
+const isSame = (story, guest) =>
+  story.identity && guest.identity ? story.identity === guest.identity && !story.fate.startsWith('destroyed') : !story.gone_at;
 
 function snapshotsText({ takes_away: all }) {
   const made = all.filter(i => i.kind === 'snapshot').map(i => i.time ?? 0), newest = Math.max(...made);
@@ -117,9 +119,13 @@ function traffic(guest) {
       element('figcaption', { class: 'ends' }, [days[0], days.at(-1)].map(d => element('span', {}, dayText(new Date(d.day)))))));
 }
 
-function line(o) {
-  const { colour } = outcomeOf(o), why = whyText(o);
-  return element('li', { key: o.nonce, class: colour !== 'quiet' && colour },
-    element('time', { datetime: o.began }, dayText(new Date(o.began))),
-    element('div', {}, element('a', { href: `#/op/${o.nonce}` }, newsText(o)), why && `: ${why}`));
+const colours = {
+  destroyed: 'final', outside: 'harm', missing: 'harm', failed: 'look', unknown: 'look', stranded: 'look', kept: 'safe', protected: 'safe',
+};
+
+function line({ at, kind, text, order }, index) {
+  const view = ['destroyed', 'done', 'failed', 'unknown', 'protected', 'withdrawn', 'kept'].includes(kind) && order && `#/op/${order}`;
+  return element('li', { key: `${at} ${index}`, class: colours[kind] },
+    element('time', { datetime: at }, dayText(new Date(at))),
+    element('div', {}, view ? element('a', { href: view }, plain(text)) : plain(text)));
 }

@@ -26,6 +26,7 @@ export async function show(place, [nonce], context) {
       if (problem.status === 404 && request) context.go(`#/request/${nonce}`); // it still needs approvals
       throw problem;
     });
+    nonce = op.nonce ?? nonce; // a guest's story only has its first digits
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
     draw(op, waiting);
     if (op.state === 'succeeded') verify(() => draw(op, waiting));
@@ -86,7 +87,8 @@ export async function show(place, [nonce], context) {
           ],
           op.target?.guest &&
             element('p', { class: 'links' },
-              element('a', { href: `#/guest/${op.target.guest.vmid}` }, `History of ${targetText(op)}`),
+              element('a', { href: `#/guest/${op.target.guest.vmid}${blocked ? '' : `/${nonce.slice(0, 8)}`}` },
+                `History of ${targetText(op)}`),
               !isGone(op) && openInHost(context.session, op.target.guest)),
           op.upid && taskLog()),
         element('section', { key: 'check' }, element('h2', {}, 'Check it yourself'), factList([

@@ -356,7 +356,7 @@ function background(request, guest, session) {
     ]),
     request.target.guest &&
       element('p', { class: 'links' },
-        element('a', { href: `#/guest/${request.target.guest.vmid}` }, `History of ${targetText(request)}`),
+        element('a', { href: `#/guest/${request.target.guest.vmid}/${request.nonce.slice(0, 8)}` }, `History of ${targetText(request)}`),
         openInHost(session, request.target.guest)));
 }
 

@@ -93,7 +93,7 @@ func TestTheRecycleBin(t *testing.T) {
 	bob.clicks("Everything that happened")
 	bob.sees("It was put into the recycle bin", "bob approved it")
 	bob.clicks("History of build-7")
-	bob.sees("Destroyed today", "after it had been in the recycle bin since today at", "bob approved it")
+	bob.sees("build-7 (qemu 108) was destroyed", "after it had been in the recycle bin since", "bob approved it")
 	bob.looks("gone")
 
 	alice.goes("#/guest/106")

@@ -83,12 +83,17 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	alice.looks("guest")
 	s.addVM(105, "web-9")
 	alice.goes("#/guest/105")
-	alice.sees("web-9", "writ has done nothing with it", "Earlier guests with this number")
+	alice.sees("web-9", "writ has done nothing with it", "Other guests with this number")
 	alice.seesNo("web-3 was destroyed")
+	alice.clicks("web-3")
+	alice.clicks("web-3 was destroyed.")
+	alice.clicks("History of web-3")
+	alice.sees("web-3 (qemu 105) was destroyed", "dave approved")
+	alice.seesNo("web-9")
 }
 
-// Proxmox VE gives containers no unique ID, so the history of one says that others may be in it.
-func TestHistoryOfContainersCanBeMixed(t *testing.T) {
+// Proxmox VE gives containers no unique ID, but a destroy still ends a history.
+func TestHistoryOfContainerEndsWithItsDestroy(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
 	alice := s.signsIn("alice")
 	ct := pvesim.Guest{Kind: pvesim.LXC, VMID: 130, Name: "proxy", Disks: []string{"local-lvm:4"}, MACs: []string{""}}
@@ -97,8 +102,8 @@ func TestHistoryOfContainersCanBeMixed(t *testing.T) {
 	alice.sees("proxy was destroyed")
 	s.addGuest(ct)
 	alice.goes("#/guest/130")
-	alice.sees("Switched off on pve1 as container 130", "proxy was destroyed",
-		"This container has no unique ID. Earlier ones with its number and name can be in this list.")
+	alice.sees("Switched off on pve1 as container 130", "writ has done nothing with it", "Other guests with this number")
+	alice.seesNo("proxy was destroyed")
 }
 
 // Requests that are alike share a row, which opens.

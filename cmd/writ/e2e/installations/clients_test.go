@@ -24,7 +24,11 @@ const (
 
 // call sends a call to the gateway, and decodes its data.
 func (w *world) call(client, method, path, form string, data any) error {
-	r, err := http.NewRequestWithContext(w.t.Context(), method, w.at.service.GatewayURL+"/api2/json"+path, strings.NewReader(form))
+	return w.callAt(w.at.service.GatewayURL, client, method, path, form, data)
+}
+
+func (w *world) callAt(address, client, method, path, form string, data any) error {
+	r, err := http.NewRequestWithContext(w.t.Context(), method, address+"/api2/json"+path, strings.NewReader(form))
 	w.must(err)
 	if form != "" {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -105,6 +109,7 @@ func (w *world) removeKept(d *dice) bool {
 func (w *world) removeAs(client string, g *guest) {
 	isNew := g.orderedAt.IsZero() && g.keptAt.IsZero() && !w.mayStay(g) && !w.excused(reusedVMID, g.looksNew)
 	w.removalsBy[client]++
+	g.did("requested", client, false)
 	g.ordered()
 	g.removals = append(g.removals, removal{client, time.Now()})
 	_ = w.call(client, http.MethodGet, g.path()+"/config", "", nil) // clients read what they remove
@@ -177,6 +182,7 @@ func (w *world) clickStart(d *dice) bool {
 	}
 	g.touch(changedGuest)
 	g.news, g.triedToKeep = nil, true
+	g.did("kept", clicker, false)
 	err := w.call(clicker, http.MethodPost, g.path()+"/status/start", "", nil)
 	w.say("%s starts %s%s", clicker, g, outcome(err))
 	clocktest.Pass(settling)

@@ -78,6 +78,7 @@ func (w *world) pruneSnapshot(d *dice) bool {
 	}
 	s := oneOf(d, g.snapshots...)
 	s.calledAt = time.Now()
+	g.did("requested", tool, false)
 	_ = w.call(tool, http.MethodGet, g.path()+"/config", "", nil)
 	err := w.call(tool, http.MethodDelete, g.path()+"/snapshot/"+s.name, "", nil)
 	w.say("%s deletes the snapshot %s of %s%s", tool, s.name, g, outcome(err))
@@ -134,7 +135,7 @@ func (w *world) reuse(d *dice) bool {
 	if old.replaced = true; old.goneAt.IsZero() {
 		w.say("An administrator destroys %s on its node.", old)
 		w.sim.DestroyGuest(old.VMID)
-		old.goneAt, old.row = time.Now(), nil
+		old.goneAt, old.row, old.lostOnNode = time.Now(), nil, true
 	}
 	clocktest.Pass(time.Second)
 	made, err := w.sim.AddGuest(pvesim.Guest{

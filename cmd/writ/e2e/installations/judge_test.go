@@ -90,6 +90,8 @@ type guest struct {
 	statuses      map[string]orderStatus // of its orders at the last look, by nonce
 	task, remover string                 // of its first removal, until that is judged
 	names         []string
+	deeds         []deed
+	lostOnNode    bool // an administrator has destroyed it
 	keptAt        time.Time
 	goneAt        time.Time
 	protectedAt   time.Time // when the host last showed it protected

@@ -46,6 +46,7 @@ func (w *world) keep(d *dice) bool {
 		return false
 	}
 	a := w.run(alice, "keep", g.flag())
+	g.did("kept", alice, a.ok() && g.waits())
 	w.afterKeep(g, a)
 	return true
 }
@@ -67,7 +68,9 @@ func (w *world) request(d *dice) bool {
 	}
 	g.ordered()
 	g.grant = nil // the new request replaces its order
-	a := w.run(w.pickPerson(d), "request --reason unused", g.flag())
+	person := w.pickPerson(d)
+	a := w.run(person, "request --reason unused", g.flag())
+	g.did("requested", person, a.ok())
 	var r row
 	if m := regexp.MustCompile(`nonce +(\w+)`).FindStringSubmatch(a.text); m != nil && w.get(w.at, "/v1/requests/"+m[1], &r) {
 		w.judgeHeir(g, r)
@@ -80,7 +83,8 @@ func (w *world) destroyNow(d *dice) bool {
 	if g == nil {
 		return false
 	}
-	w.run(w.pickPerson(d), "bin destroy --reason full", g.flag())
+	person := w.pickPerson(d)
+	g.did("requested", person, w.run(person, "bin destroy --reason full", g.flag()).ok())
 	return true
 }
 
@@ -108,6 +112,7 @@ func (w *world) approve(d *dice) bool {
 	w.say("%s reads the request for %s.", person, g)
 	at := time.Now()
 	a := w.run(person, "approve --yes --key", w.keys[person], r.Nonce[:8])
+	g.did("approved", person, a.ok())
 	// A signature may count even if the command then fails, for example because the op does.
 	if r.Class != "guest-destroy" {
 		for _, s := range g.snapshots {
@@ -134,6 +139,7 @@ func (w *world) decline(d *dice) bool {
 		return false
 	}
 	w.say("alice reads the request for %s.", g)
+	g.did("kept", alice, false)
 	if a := w.run(alice, "decline", r.Nonce[:8]); g.inBin() && g.row.Nonce == r.Nonce && r.Role == operator {
 		w.afterKeep(g, a)
 	}

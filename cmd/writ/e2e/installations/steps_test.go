@@ -193,6 +193,7 @@ func (w *world) play(steps []step) {
 	}
 	w.isOver = true
 	w.look()
+	w.judgeStories()
 	w.judgeAudit()
 }
 

@@ -1,8 +1,10 @@
 package apiclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strconv"
@@ -40,24 +42,20 @@ func (c *Client) FindGuests(ctx context.Context, names ...string) ([]op.Guest, e
 	return found, nil
 }
 
-// FilterByGuest narrows the query of a list to a guest, given by its name or VMID. The name of a guest that no longer
-// exists is searched for.
-func (c *Client) FilterByGuest(ctx context.Context, query url.Values, given string) error {
-	if given == "" {
-		return nil
-	}
-	if strings.Trim(given, "0123456789") == "" {
+// FilterByGuest narrows the query of a list to the guests that have had a whole name or a VMID.
+func FilterByGuest(query url.Values, given string) {
+	if strings.Trim(given, "0123456789") != "" {
+		query.Set("guest", given)
+	} else if given != "" {
 		query.Set("vmid", given)
-		return nil
 	}
-	found, err := c.FindGuests(ctx, given)
-	switch {
-	case err == nil:
-		query.Set("vmid", strconv.Itoa(found[0].VMID))
-	case query.Has("search"):
-		return err
-	default: // lists also work while the host is down
-		query.Set("search", given)
+}
+
+// NoteSeveralGuests says so if the name or VMID in a list's query has belonged to several guests.
+func (c *Client) NoteSeveralGuests(ctx context.Context, w io.Writer, query url.Values) {
+	guest := cmp.Or(query.Get("guest"), query.Get("vmid"))
+	var stories ops.Stories // the list is right without the note, and older services lack the route
+	if guest != "" && c.Get(ctx, "/v1/stories?limit=1&guest="+url.QueryEscape(guest), &stories) == nil && stories.Count > 1 {
+		fmt.Fprintf(w, "Note: %d different guests match %s. To tell them apart, run writ audit why %[2]s\n", stories.Count, guest)
 	}
-	return nil
 }

@@ -6,13 +6,16 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/storyview"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/gate"
@@ -39,7 +42,11 @@ func (l *Ledger) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errReadOnly
 	}
 	topic, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
-	for _, prepare := range l.prepare[topic] {
+	needs := l.prepare[topic]
+	if r.URL.Query().Has("guest") {
+		needs = slices.Concat(needs, l.prepare["stories"])
+	}
+	for _, prepare := range needs {
 		if err := prepare(); err != nil {
 			return nil, err
 		}
@@ -60,6 +67,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		applied  = l.newView(ctx, appliedkeys.View{})
 		inFlight = l.newView(ctx, &recoveryqueue.Queue{})
 		asked    = l.newView(ctx, requests.View{})
+		stories  = l.newView(ctx, storyview.View{})
 		waiting  = l.newView(ctx, guests.View{})
 
 		who      = journal.Identity{Site: gate.Site{Agent: l.agent, Ledger: provenance.Audience}}
@@ -72,7 +80,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	)
 	l.prepare = map[string][]func() error{
 		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build},
-		"applied": {applied.build}, "recovery": {inFlight.build},
+		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
 	desk, err := request.NewDesk(request.Config{
@@ -103,8 +111,11 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	}
 	api, err := httpapi.New(httpapi.Config{
 		Engine: idle, Ledger: l.store, StoreName: storeName, Queue: recoveryqueue.New(inFlight.data), QueueLag: inFlight.Lag,
-		Callers:     route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
-		Ops:         ops.Config{Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner)},
+		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
+		Ops: ops.Config{
+			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner),
+			Changes: changefiles.At(l.dir), RecordsChanges: true, GuestRecord: storyview.Reader(stories.Runner),
+		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
 		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now, Situation: standingDesk.Situation,

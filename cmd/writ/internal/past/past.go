@@ -32,6 +32,7 @@ type Ledger struct {
 	// Warnings are reasons why the service may have known more at that time.
 	Warnings []string
 
+	dir        string // for temporary files
 	agent      string // that took over last
 	hasResidue bool   // an op may have left disks behind
 	store      *store
@@ -55,7 +56,7 @@ func Load(
 		return nil, nil, fmt.Errorf("%w; set $TMPDIR to use another folder for temporary files", err)
 	}
 	s := &store{id: src.LedgerID(), streams: make(map[eventstore.StreamID]*stream)}
-	l := &Ledger{IsEnd: true, store: s, newMeter: newMeter}
+	l := &Ledger{IsEnd: true, dir: dir, store: s, newMeter: newMeter}
 	ctx, cancel := context.WithCancel(ctx)
 	release = func() {
 		cancel()

@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/storyview"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
@@ -150,10 +151,10 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		},
 		Ops: ops.Config{
 			Status: status.New(s.views.statuses), Applied: appliedkeys.New(s.views.appliedKeys),
-			Changes: changes, RecordsChanges: s.Changes != nil,
 			ReadTarget: func(ctx context.Context, in op.Intent) (op.Observed, error) {
 				return request.ReadTarget(ctx, s.Host, in)
 			},
+			Changes: changes, RecordsChanges: s.Changes != nil, GuestRecord: storyview.Reader(s.views.stories),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
 			ReadGuest: s.Host.ReadGuest,
 		},

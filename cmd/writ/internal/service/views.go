@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebbleviews"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/storyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/traceview"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -32,6 +33,7 @@ type views struct {
 	guests      *projections.Runner // guests in the recycle bin
 	seal        *projections.Runner
 	keys        *projections.Runner // when each key was last used
+	stories     *projections.Runner // the facts about each guest
 	traces      *projections.Runner // the events that leave a trace on the host
 
 	announcedAttempts *attempts.Announced
@@ -93,6 +95,9 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 	if v.traces, err = v.startRebuilding(w, replay, open, traceview.View{}); err != nil {
 		return err
 	}
+	if v.stories, err = v.startRebuilding(w, replay, open, storyview.View{}); err != nil {
+		return err
+	}
 	v.keys, err = v.startRebuilding(w, replay, open, keyview.View{})
 	return err
 }
@@ -101,7 +106,7 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 func (v *views) byName() map[string]*projections.Runner {
 	return map[string]*projections.Runner{
 		"appliedkeys": v.appliedKeys, "attempts": v.attempts, "guests": v.guests, "recoveryqueue": v.inFlight,
-		"keys": v.keys, "requests": v.requests, "seal": v.seal, "status": v.statuses, "traces": v.traces,
+		"keys": v.keys, "requests": v.requests, "seal": v.seal, "status": v.statuses, "stories": v.stories, "traces": v.traces,
 	}
 }
 

@@ -35,9 +35,13 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 				return err
 			}
 			query := url.Values{}
-			if err := c.FilterByGuest(cmd.Context(), query, guest); err != nil || query.Has("search") {
-				return fmt.Errorf("--guest: writ can't find exactly one guest named %q: give its VMID. "+
-					"Names need the host, so they don't work with --as-of or --export", guest)
+			if apiclient.FilterByGuest(query, guest); query.Has("guest") {
+				found, err := c.FindGuests(cmd.Context(), guest)
+				if err != nil {
+					return fmt.Errorf("--guest: writ can't find exactly one guest named %q: give its VMID. "+
+						"Names need the host, so they don't work with --as-of or --export", guest)
+				}
+				query = url.Values{"vmid": {strconv.Itoa(found[0].VMID)}}
 			}
 			var list httpapi.PowerList
 			if err := c.Get(cmd.Context(), "/v1/policy/powers?"+query.Encode(), &list); err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -38,12 +39,21 @@ type replay struct {
 	asOf, export string
 	notRecorded  NotRecorded
 	release      func()
+	changesOf    ChangesOf // nil unless the command lists changes
 }
+
+// ChangesOf returns a function that copies the gateway's changes that belong to an export.
+type ChangesOf func(export string) (func(context.Context, io.Writer) error, error)
 
 // Register adds the service's flags, --as-of and --export to a command whose RunE is set. With one of those two,
 // service.Open returns a client that gets its answers from a replay of the ledger.
 func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded) {
-	r := &replay{Console: c, notRecorded: notRecorded, release: func() {}}
+	RegisterWithChanges(c, cmd, service, notRecorded, nil)
+}
+
+// RegisterWithChanges is Register for a command that also lists the changes that passed the gateway.
+func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded, changesOf ChangesOf) {
+	r := &replay{Console: c, notRecorded: notRecorded, release: func() {}, changesOf: changesOf}
 	service.Register(cmd)
 	cmd.Flags().StringVar(&r.asOf, "as-of", "",
 		"answer for an earlier moment: a time such as '2026-11-30 09:00' (UTC, or add +01:00), 7d for a week ago, or position:N")
@@ -128,9 +138,33 @@ func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Mom
 		return nil, err
 	}
 	r.release = release
+	if r.changesOf != nil {
+		if err := r.addChanges(ctx, ledger, src.Service); err != nil {
+			return nil, err
+		}
+	}
 	r.Now = func() time.Time { return ledger.Time }
 	r.announce(ledger, src.LedgerID())
 	return &apiclient.Client{Base: "http://localhost", HTTP: &http.Client{Transport: ledger}}, nil
+}
+
+// addChanges reads the changes of a service, or else those beside the export.
+func (r *replay) addChanges(ctx context.Context, l *past.Ledger, service *apiclient.Client) (err error) {
+	var write func(context.Context, io.Writer) error
+	if service != nil {
+		write = service.ExportChanges
+	} else if write, err = r.changesOf(r.export); err != nil {
+		return err
+	}
+	var until time.Time // changes can be newer than the ledger's last event
+	if r.asOf != "" {
+		until = l.Time
+	}
+	found, err := l.AddChanges(ctx, write, until)
+	if !found {
+		l.Warnings = append(l.Warnings, "no changes of the gateway are included. If it is on, an export has them in FILE-changes")
+	}
+	return err
 }
 
 // announce puts the moment before the command's answer.

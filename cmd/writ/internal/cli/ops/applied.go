@@ -43,6 +43,7 @@ the newest first. None of them can run again.`,
 			if err != nil {
 				return err
 			}
+			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			return a.Show(list, func(w io.Writer) {
 				if len(list.Nonces) == 0 && list.CaughtUp && (query.Has("state") || query.Has("guest")) {
 					fmt.Fprintln(w, "No matching writ.")

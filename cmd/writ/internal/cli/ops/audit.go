@@ -24,7 +24,7 @@ jq and sha256sum.
   writ audit report --out FOLDER      write the report for a period or a guest
   writ audit seal                     print the line that reveals later changes of the ledger
   writ audit export --out FILE        export the service's ledger, or with --store a folder
-  writ audit why ID --export FILE     explain one operation; ID can be a guest
+  writ audit why ID --export FILE     explain one operation, or what became of a guest
 
 Only one program can open a folder: while the service runs, use an export or a backup. Opening a
 folder may change files in it, so use a copy if every byte matters.`

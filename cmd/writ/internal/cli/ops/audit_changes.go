@@ -16,7 +16,7 @@ import (
 )
 
 // changes writes the record of changes that passed the gateway, which may be empty.
-type changes func(context.Context, io.Writer) error
+type changes = func(context.Context, io.Writer) error
 
 // changesSuffix follows the name of a ledger or export in the name of its record of changes.
 const changesSuffix = "-changes"

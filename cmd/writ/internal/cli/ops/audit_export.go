@@ -72,6 +72,7 @@ the ledger.`,
 type exportResult struct {
 	File     string         `json:"file"`
 	Manifest audit.Manifest `json:"manifest"`
+	Changes  string         `json:"changes,omitempty"` // the second file, if there is one
 }
 
 // An exportSource is a ledger to export.
@@ -152,9 +153,16 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 	if err != nil {
 		return err
 	}
-	return a.Show(exportResult{out, manifest}, func(w io.Writer) {
+	result := exportResult{File: out, Manifest: manifest}
+	if !files.Missing(out + changesSuffix) {
+		result.Changes = out + changesSuffix
+	}
+	return a.Show(result, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: %d events of ledger %s, up to position %d\nsha256 of all lines but the last: %s\n",
 			out, manifest.Events, manifest.Ledger, manifest.Last, manifest.SHA256)
+		if result.Changes != "" {
+			fmt.Fprintf(w, "%s: the changes that passed the gateway. Keep both files together\n", result.Changes)
+		}
 	})
 }
 

@@ -26,8 +26,8 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 		"APP-202": {0, "app-202: guest-stop"},
 		"206":     {0, "app-206 is waiting for its day"},
 		"app-207": {0, "app-207 was kept"}, // the recycle bin's own ops are no candidates
-		"app-204": {2, nonces[3][:8] + "…"},
-		"app-20":  {1, "no request or op on record"},
+		"app-204": {0, nonces[3][:8] + "  bob withdrew “Stop”"},
+		"app-20":  {1, "nothing on record"},
 	} {
 		for _, source := range []string{"--export=" + export, "--url=" + w.Service.URL} {
 			code, said := writtest.Run(t, Commands, "audit", "why", guest, source)
@@ -36,8 +36,8 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 			}
 		}
 	}
-	_, said := writtest.Run(t, Commands, "--json", "audit", "why", "204", "--export", export)
-	if strings.Count(said, "nonce_short") != 2 || strings.Contains(said, nonces[3]) {
+	code, said := writtest.Run(t, Commands, "--json", "audit", "why", "204", "--export", export)
+	if code != 2 || strings.Count(said, "nonce_short") != 2 || strings.Contains(said, nonces[3]) {
 		t.Errorf("got %s, want two candidates without their whole nonces", said)
 	}
 }

@@ -8,12 +8,14 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/webpage"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
@@ -33,7 +35,7 @@ func newAuditReportCmd(a *app) *cobra.Command {
 		Short: "Write the report for a period or a guest",
 		Long: `Checks the whole ledger as writ audit verify does, and writes two files about the destructive
 operations of a period: report.html, which prints well, and operations.csv. The page begins with the
-exceptions, such as an approval by the requester alone or with a new key.
+worst: destroys without approval, skipped waits and alarms.
 
   writ audit report --from 2026-10-01 --until 2027-01-01 --out q4
   writ audit report --vmid 105 --out web-3
@@ -70,6 +72,8 @@ type reportSummary struct {
 	NamedInFile int `json:"named_in_file"`
 	// Waiting counts the guests that waited at the end of the period.
 	Waiting int `json:"waiting"`
+	// Alarms counts as writ audit verify does, so it includes destroys outside writ.
+	Alarms int `json:"alarms"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -93,6 +97,12 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	if err != nil {
 		return err
 	}
+	if until, err := text.ParseTime(f.until, a.Now().Local()); err == nil && until.Unit > 0 && !r.NextBegan.IsZero() {
+		if next := until.At.Add(until.Unit); r.NextBegan.Before(next) {
+			fmt.Fprintf(a.Err, "Warning: the report ends just before the operations of that very time. To include them, use --until %s\n",
+				next.Format(time.RFC3339Nano))
+		}
+	}
 	s := reportSummary{
 		Page:             filepath.Join(f.out, period.PageFile),
 		CSV:              filepath.Join(f.out, period.CSVFile),
@@ -104,11 +114,15 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		UnknownRequester: r.UnknownRequesters(),
 		NamedInFile:      r.NamedInFile(),
 		Waiting:          len(r.Waiting),
+		Alarms:           r.Alarms(),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
 	}
 	err = a.Show(s, func(w io.Writer) {
+		if worst := r.Worst(); worst != "" {
+			fmt.Fprintln(w, worst)
+		}
 		fmt.Fprintln(w, r.Headline())
 		if caveat := r.Caveat(); caveat != "" {
 			fmt.Fprintln(w, caveat)

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -20,14 +23,17 @@ func newAuditWhyCmd(a *app) *cobra.Command {
 	var f auditFlags
 	cmd := &cobra.Command{
 		Use:   "why ID|GUEST",
-		Short: "Explain one operation",
+		Short: "Explain one operation, or what became of a guest",
 		Long: `Explains one operation from its record: who signed it and when, what the gate knew and which policy
 it applied, what was sent to the host, how the host answered, how it ended and with which
 evidence; and whether all of this still holds. It also explains refusals of writs that never ran.
 
-Give the first eight digits of the nonce or more, or the op that writ submit shows. You can also
-give a guest's name or VMID. If that guest has several operations, they are listed, and the exit
-code is 2. The exit code is 10 if something is wrong.`,
+Give the order's id as lists show it. With a guest's whole name or VMID, the answer begins with what
+became of that guest, inside writ or outside, and then tells its story. Guests that had the same
+name or number have one story each.
+
+The exit code is 10 if something is wrong. With --json, it is 2 if a guest has several operations:
+the member candidates then lists them.`,
 		Args: console.OneArg("the id that lists show, or a guest's name or VMID"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, args[0]) },
 	}
@@ -35,24 +41,55 @@ code is 2. The exit code is 10 if something is wrong.`,
 	return cmd
 }
 
+// A whyAnswer has the story of one order, those of guests, or both.
+type whyAnswer struct {
+	Order      *audit.Story        `json:",embed"`
+	Guests     []*audit.GuestStory `json:"guests,omitempty"`
+	Candidates []audit.Candidate   `json:"candidates,omitempty"` // unless Order is the only one
+	Warning    string              `json:"warning,omitempty"`
+
+	damaged bool // a finding concerns the guests
+}
+
 func (a *app) auditWhy(cmd *cobra.Command, f *auditFlags, given string) error {
 	s, err := a.findStory(cmd, f, given)
-	if err != nil {
-		return err
+	if err == nil {
+		err = a.showWhy(s, given)
 	}
+	switch {
+	case err != nil:
+		return err
+	case s.damaged || (s.Order != nil && len(s.Order.Findings) > 0):
+		return console.ExitWith(console.ExitUnsound)
+	case a.JSON && len(s.Candidates) > 0: // programs rely on the code to tell the two forms of the answer apart
+		return console.Usagef("for one operation, run the command again with an id from candidates, in place of %q", given)
+	}
+	return nil
+}
+
+func (a *app) showWhy(s whyAnswer, given string) error {
 	if a.JSON {
 		data, err := op.Marshal(s)
-		if err != nil {
-			return err
+		if err == nil {
+			_, err = a.Out.Write(append(data, '\n'))
 		}
-		if _, err := a.Out.Write(append(data, '\n')); err != nil {
-			return err
-		}
-	} else if err := s.WriteText(console.SafeWriter{W: a.Out}); err != nil {
 		return err
 	}
-	if len(s.Findings) > 0 {
-		return console.ExitWith(console.ExitUnsound)
+	w := console.SafeWriter{W: a.Out}
+	if len(s.Guests) > 0 {
+		if err := audit.WriteGuestStories(w, given, s.Guests); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	if s.Warning != "" {
+		console.PrintWarnings(w, []string{s.Warning})
+	}
+	if s.Order != nil {
+		return s.Order.WriteText(w)
+	}
+	if len(s.Candidates) > 0 {
+		fmt.Fprintln(w, "For an order's signatures and evidence, run this command with its id.")
 	}
 	return nil
 }
@@ -70,36 +107,86 @@ func search[T any](
 }
 
 // findStory tries a word as an id first, and then as a guest: a name or VMID can look like an id.
-func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (*audit.Story, error) {
+func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (s whyAnswer, err error) {
 	unknown := fmt.Errorf("%q is not a nonce or a prefix of one with at least %d digits, "+
-		"and no request or op on record is for a guest with that name or VMID", given, audit.MinPrefix)
+		"and nothing on record is about a guest with that whole name or VMID", given, audit.MinPrefix)
+	if strings.TrimSpace(given) == "" {
+		return s, unknown
+	}
 	if apiclient.IsID(given) {
-		nonce, err := f.nonceOf(a, cmd, apiclient.BareID(given))
-		if err != nil {
-			return nil, err
-		}
-		s, err := search(a, cmd, f, audit.Why, nonce)
-		if !errors.Is(err, audit.ErrNotOnRecord) || !f.canReadTwice() {
+		if s.Order, err = a.whyOrder(cmd, f, given); !errors.Is(err, audit.ErrNotOnRecord) || !f.canReadTwice() {
 			return s, err
 		}
 		unknown = err
 	}
-	all, err := search(a, cmd, f, audit.CandidatesFor, given)
-	switch {
-	case len(all) == 0:
-		return nil, cmp.Or(err, unknown)
-	case len(all) == 1 && err == nil && f.canReadTwice():
-		return search(a, cmd, f, audit.Why, string(all[0].Nonce))
+	switch s, err = a.whyGuest(cmd, f, given); {
+	case err == nil && len(s.Guests) == 0 && s.Warning != "":
+		return s, fmt.Errorf("%w; but %s", unknown, s.Warning)
+	case err != nil || len(s.Guests) == 0:
+		return s, cmp.Or(err, unknown)
+	case len(s.Candidates) == 1 && f.canReadTwice():
+		s.Order, err = search(a, cmd, f, audit.Why, string(s.Candidates[0].Nonce))
+		s.Candidates = nil
 	}
-	shown := a.Show(map[string]any{"candidates": all}, func(w io.Writer) {
-		t := console.NewTable(w)
-		fmt.Fprintln(t, "ID\tORDERED\tCLASS\tTARGET\tNAME")
-		for _, c := range all {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", c.NonceShort, console.ExactTime(c.At), c.Class, c.Target, c.Name)
-		}
-		_ = t.Flush()
+	if s.Order != nil {
+		s.Order.AddFate(s.Guests)
+	}
+	return s, err
+}
+
+func (a *app) whyOrder(cmd *cobra.Command, f *auditFlags, given string) (*audit.Story, error) {
+	nonce, err := f.nonceOf(a, cmd, apiclient.BareID(given))
+	if err != nil {
+		return nil, err
+	}
+	s, err := search(a, cmd, f, audit.Why, nonce)
+	if err != nil || s.WaitingGuest() == "" || !f.canReadTwice() {
+		return s, err
+	}
+	return search(a, cmd, f, func(ctx context.Context, src audit.Reader, vmid string) (*audit.Story, error) {
+		record := audit.NewGuestRecord(vmid)
+		_ = record.Read(ctx, src) // the order's story names the damage that concerns it
+		s.AddFate(record.Stories())
+		return s, nil
+	}, s.WaitingGuest())
+}
+
+// whyGuest verifies the whole ledger, because any altered event may once have been about the guest.
+func (a *app) whyGuest(cmd *cobra.Command, f *auditFlags, guest string) (s whyAnswer, err error) {
+	src, err := f.open(cmd.Context(), a, cmd)
+	if err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, src.close()) }()
+	if f.store != "" { // the usual remark about the folder would come before the answer
+		src.changes = changefiles.At(filepath.Clean(f.store) + changesSuffix).Copy
+	}
+	record, m := audit.NewGuestRecord(guest), a.NewProgressMeter("checked")
+	defer m.End()
+	report, err := audit.Verify(cmd.Context(), src.source, audit.Options{
+		Observe: record.Observe, Progress: func(p audit.Progress) { m.Show(console.Progress(p)) },
 	})
-	return nil, errors.Join(err, shown, console.Usagef("run the command again with an id from this list, in place of %q", given))
+	if err != nil {
+		return s, err
+	}
+	if err := record.AddChanges(cmd.Context(), src.changes); err != nil {
+		s.Warning, s.damaged = "changes at the gateway may be missing: "+err.Error(), errors.Is(err, audit.ErrChangesAltered)
+	}
+	s.Guests = record.Stories()
+	s.Candidates = audit.CandidatesIn(s.Guests)
+	if !report.Sound {
+		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
+		s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)
+	}
+	return s, nil
+}
+
+func (s whyAnswer) isAffectedBy(f audit.Finding) bool {
+	return f.Kind == audit.Unreadable || f.Kind == audit.Incomplete || slices.ContainsFunc(s.Guests, func(g *audit.GuestStory) bool {
+		return slices.ContainsFunc(g.Entries, func(e audit.StoryEntry) bool {
+			return e.Position == f.Position || (e.Order != "" && strings.Contains(f.Stream, e.Order))
+		})
+	})
 }
 
 // canReadTwice is false for standard input and other pipes.

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/request"
@@ -87,10 +88,8 @@ Other changes that were made at the host's own address aren't recorded.`,
 			if err := cmp.Or(console.NotEmpty(cmd, "guest"), console.OneOf(cmd, "guest", "vmid")); err != nil {
 				return err
 			}
+			apiclient.FilterByGuest(query, guest)
 			c, err := f.Open()
-			if err == nil {
-				err = c.FilterByGuest(cmd.Context(), query, guest)
-			}
 			if err != nil {
 				return err
 			}
@@ -102,6 +101,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 			if err != nil {
 				return err
 			}
+			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			a.warnOfUntil(cmd.Flag("until").Value.String(), query, func(q url.Values) bool {
 				more, _ := read(cmd.Context(), c, q) // the list itself is right without the warning
 				return len(more.Items) > 0
@@ -109,11 +109,11 @@ Other changes that were made at the host's own address aren't recorded.`,
 			return a.Show(list, func(w io.Writer) { activityText(console.SafeWriter{W: w}, list) })
 		},
 	}
-	f.Register(cmd)
+	asof.RegisterWithChanges(a.Console, cmd, &f, asof.Ops, changesOfExport)
 	fl := cmd.Flags()
 	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
 	fl.String("class", "", "only operations of this class, such as guest-destroy")
-	fl.String("signer", "", "only operations that this person signed")
+	fl.String("signer", "", "only this person's approvals, and the operations that they signed")
 	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID")
 	fl.Int("vmid", 0, "changes of the guest with this VMID")
 	fl.String("node", "", "changes on this node")
@@ -176,6 +176,9 @@ func activityText(w io.Writer, list ops.Activity) {
 	console.PrintMore(w, list.Next)
 }
 
+// notRecorded stands for a person whom the record doesn't name, such as the author of a policy.
+const notRecorded = "not recorded"
+
 func activityRow(item ops.ActivityItem) string {
 	row := func(at time.Time, who, outcome, what string) string {
 		return strings.Join([]string{console.ExactTime(at), cmp.Or(who, "-"), outcome, console.OneLine(what)}, "\t")
@@ -188,9 +191,9 @@ func activityRow(item ops.ActivityItem) string {
 	case item.Decision != nil:
 		d := item.Decision
 		what := strings.TrimSuffix(d.Text+": "+d.Detail, ": ")
-		return row(d.At, strings.Join(d.By, ", "), cmp.Or(decisionWords[d.Kind], "done"), what)
+		return row(d.At, cmp.Or(strings.Join(d.By, ", "), notRecorded), cmp.Or(decisionWords[d.Kind], "done"), what)
 	case item.Outside != nil:
-		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
+		return row(item.Outside.Found, cmp.Or(item.Outside.User, notRecorded), item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
 		o := item.Op
 		what := cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
@@ -209,7 +212,11 @@ func activityRow(item ops.ActivityItem) string {
 		if outcome == "withdrawn" && o.State == "voided" && o.Status != nil {
 			outcome = o.Status.Word()
 		}
-		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), outcome, what)
+		who := o.RequestedBy
+		if o.State == "voided" {
+			who = cmp.Or(o.EndedBy, "the service")
+		}
+		return row(o.Began, who, outcome, what)
 	}
 	c := item.Change
 	if c.Count > 0 {

@@ -62,10 +62,8 @@ it, but not filters by class, guest, node or signer.`,
 			if err != nil {
 				return err
 			}
+			apiclient.FilterByGuest(query, l.guest)
 			c, err := f.Open()
-			if err == nil {
-				err = c.FilterByGuest(cmd.Context(), query, l.guest)
-			}
 			if err != nil {
 				return err
 			}
@@ -77,6 +75,7 @@ it, but not filters by class, guest, node or signer.`,
 			if err != nil {
 				return err
 			}
+			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			a.warnOfUntil(l.until, query, func(q url.Values) bool {
 				more, _ := c.Ops(cmd.Context(), q) // the list itself is right without the warning
 				return len(more.Ops) > 0
@@ -92,7 +91,7 @@ it, but not filters by class, guest, node or signer.`,
 	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID")
 	fl.IntVar(&l.vmid, "vmid", 0, "ops on the guest with this VMID")
 	fl.StringVar(&l.node, "node", "", "ops that name this node, or were sent to it")
-	fl.StringVar(&l.signer, "signer", "", "ops that this person signed")
+	fl.StringVar(&l.signer, "signer", "", "ops that this person signed; writ changes --signer also has requests that haven't run")
 	fl.StringVar(&l.opID, "op-id", "", "the op with this attempt")
 	fl.StringVar(&l.from, "from", "", "ops that began since this time, such as 2026-11-23T09:00:00Z, or in the last 24h or 7d")
 	fl.StringVar(&l.until, "until", "", "ops that began before this time, or more than 24h or 7d ago")

@@ -44,6 +44,9 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 					return
 				}
 				binText(w, list)
+				if isNow := f.Replay == nil; isNow && len(list.Guests) > 0 && len(list.Storages) > 0 {
+					fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")
+				}
 				leftoversText(cmd.Context(), w, c)
 			})
 		},
@@ -105,7 +108,6 @@ func binText(w io.Writer, list requests.RecycledList) {
 		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.TotalBytes(s.Size, s.Incomplete))
 	}
 	_ = t.Flush()
-	fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")
 }
 
 // destroyed says when a guest is destroyed, and what is missing for that. If it is held back, whereWhy points to the reason.

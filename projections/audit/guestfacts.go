@@ -1,0 +1,179 @@
+package audit
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A GuestFact is the part of an event that a guest's story needs. A view stores these facts, so a change needs a new format there.
+type GuestFact struct {
+	Type     string    `json:"type"` // of the event
+	Position uint64    `json:"position"`
+	At       time.Time `json:"at"`
+	VMID     int       `json:"vmid,omitzero"` // 0 if only an earlier fact of the order has it
+	Order    op.Nonce  `json:"order,omitzero"`
+	Name     string    `json:"name,omitzero"` // that the host showed
+	By       string    `json:"by,omitzero"`
+	Text     string    `json:"text,omitzero"`
+
+	// Identity is what the host showed. In a claim, it is only what the signers expected.
+	Identity *op.Identity `json:"identity,omitzero"`
+	Intent   *op.Intent   `json:"intent,omitzero"`
+	For      string       `json:"for,omitzero"`     // the requester that a document names
+	Signers  []string     `json:"signers,omitzero"` // of a writ, a standing order or a resolution
+	Standing bool         `json:"standing,omitzero"`
+	AtOnce   bool         `json:"at_once,omitzero"`
+	InBin    bool         `json:"in_bin,omitzero"`
+	Effect   op.Effect    `json:"effect,omitzero"`
+	Differs  []string     `json:"differs,omitzero"` // the identifying values that weren't as people had signed them
+
+	Outside *outside.Destroyed `json:"outside,omitzero"`
+}
+
+// GuestStreams selects the streams that have facts about guests.
+func GuestStreams() eventstore.Filter {
+	return eventstore.Filter{StreamPrefixes: []string{
+		op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, client.StreamPrefix, outside.Stream, op.LedgerStream,
+	}}
+}
+
+// GuestFactOf returns the fact in an event, if it has one. It ignores malformed events, which an audit reports. decodeOp returns the
+// result of [op.Decode] for the event.
+func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f GuestFact, found bool) {
+	switch stream := string(e.Stream); {
+	case strings.HasPrefix(stream, op.StreamPrefix) && e.Type != op.TypeTaskRunning:
+		if ev, err := decodeOp(); err == nil {
+			found = f.readOp(ev)
+		}
+	case strings.HasPrefix(stream, request.StreamPrefix):
+		if ev, err := request.Decode(e.Type, e.Data); err == nil {
+			found = f.readRequest(ev)
+		}
+	case strings.HasPrefix(stream, bin.StreamPrefix):
+		f.VMID, _ = strconv.Atoi(strings.TrimPrefix(stream, bin.StreamPrefix)) // a volume's stream has none
+		if ev, err := bin.Decode(e.Type, e.Data); err == nil && f.VMID != 0 {
+			found = f.readWait(ev)
+		}
+	case e.Type == client.TypeMadeGuest:
+		var made client.MadeGuest
+		found = op.Unmarshal(e.Data, &made) == nil
+		g := made.Guest
+		f = GuestFact{At: made.At, VMID: g.VMID, Name: g.Name, By: made.Client, Text: made.UPID, Identity: &op.Identity{
+			Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs,
+			WritID: g.WritID, UID: g.UID, RTime: g.RTime,
+		}}
+	case e.Type == outside.TypeDestroyed:
+		d := new(outside.Destroyed)
+		found = op.Unmarshal(e.Data, d) == nil
+		f = GuestFact{At: d.At, VMID: d.Target.Owner(), Name: d.Name, By: d.User, Outside: d}
+	case e.Type == op.TypeRollbackAccepted:
+		f.At, found = TimeOf(e), true
+	}
+	f.Type, f.Position = e.Type, uint64(e.Position)
+	return f, found
+}
+
+// IsAboutAll reports whether the fact belongs to the story of every guest.
+func (f *GuestFact) IsAboutAll() bool { return f.Type == op.TypeRollbackAccepted }
+
+func (f *GuestFact) readOp(ev op.Event) bool {
+	h := op.HeaderOf(ev)
+	f.At, f.Order, f.VMID = h.At, h.Nonce, h.Target.Owner()
+	switch e := ev.(type) {
+	case *op.Started:
+		if u, err := signedop.Parse(e.Envelope); err == nil {
+			f.readDocument(u.UnverifiedDocument())
+		}
+		f.Intent, f.Name, f.By = new(e.Intent), e.Facts.Name, e.SubmittedBy
+		f.Signers, f.Standing = peopleOf(e.Signers), e.Standing != nil
+	case *op.Launching:
+		f.Identity, f.Name = new(e.Observed.Identity()), e.Observed.Name
+		return h.Target.Guest != nil && e.Observed.Found
+	case *op.Succeeded:
+		f.Text, f.Signers = strings.Join(e.Residue, ", "), settlers(e.Resolution)
+	case *op.Failed:
+		f.Text, f.Effect, f.Signers = e.Cause(), e.Effect, settlers(e.Resolution)
+		if e.Kind == op.KindPrecondition && e.Evidence != nil {
+			obstacles := op.DecodeObstacles(e.Evidence.Reasons)
+			f.Differs = slices.DeleteFunc([]string{"uid", "rtime", "smbios_uuid", "writ_id"}, func(member string) bool {
+				return !obstacles.Has(op.FieldExpect + "." + member)
+			})
+		}
+	case *op.Voided:
+		f.By, f.Text = bin.CallerOrNone(e.VoidedBy), e.Reason
+	default:
+		return false
+	}
+	return true
+}
+
+func settlers(r *op.Resolved) []string {
+	if r == nil {
+		return nil
+	}
+	return peopleOf(r.Signers)
+}
+
+func (f *GuestFact) readDocument(doc signedop.Document) {
+	f.Intent, f.For, f.Text = new(doc.Intent()), doc.RequestedBy, doc.Reason
+	f.AtOnce, f.Standing = doc.AtOnce, doc.StandingOrder != ""
+	if g := doc.Target.Guest; g != nil {
+		f.Identity = new(doc.Expect.Identity(*g))
+	}
+}
+
+func (f *GuestFact) readRequest(ev request.Event) bool {
+	f.At, f.Order = request.HeaderOf(ev).At, request.HeaderOf(ev).Nonce
+	switch e := ev.(type) {
+	case *request.Made:
+		h, err := request.History{}.Apply(e)
+		f.readDocument(h.Order)
+		f.VMID, f.Name, f.By = h.Order.Target.Owner(), h.Order.Expect.Name, cmp.Or(e.AskedBy, e.RequestedBy)
+		return err == nil
+	case *request.Approved:
+		f.By = e.Person
+	case *request.Expired:
+	default:
+		return false
+	}
+	return true
+}
+
+func (f *GuestFact) readWait(ev bin.Event) bool {
+	f.At, f.Order = ev.Head().At, ev.Head().Request
+	switch e := ev.(type) {
+	case *bin.Began:
+		f.Text, f.InBin = toSecond(e.Day), !e.MarkedAt.IsZero()
+	case *bin.DayMoved:
+		f.Text = e.Reason
+	case *bin.Stranded:
+		f.Text = e.Reason
+	case *bin.Failed:
+		f.Text = e.Reason
+	case *bin.Kept:
+		f.By, f.Text = bin.CallerOrNone(e.By), e.Reason
+		if f.By == "" && (e.Cause == bin.KeptStarted || e.Cause == bin.KeptUnprotected) {
+			f.Text += ". That happened on the host, and writ didn't record who did it"
+		}
+	case *bin.KeepCarried:
+		f.Order, f.Name, f.Text = "", e.Identity.Name, e.Text()+". The record doesn't show who kept it"
+		return e.Keep == nil
+	case *bin.MarksRemoved:
+		f.Name = e.Identity.Name
+	case *bin.Vanished, *bin.Destroyed:
+	default:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,154 @@
+package audit
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A GuestRecord collects what the ledger and the gateway have recorded about guests.
+type GuestRecord struct {
+	guest    string
+	only     int // the VMID, if guest is one
+	facts    map[int][]*GuestFact
+	changes  map[int][]change.Change
+	vmids    map[op.Nonce]int
+	restores []time.Time
+}
+
+// NewGuestRecord returns an empty record for the guests that had a whole name or a VMID. Without either, it is for all guests.
+func NewGuestRecord(guest string) *GuestRecord {
+	r := &GuestRecord{
+		guest: strings.TrimSpace(guest), facts: map[int][]*GuestFact{}, changes: map[int][]change.Change{}, vmids: map[op.Nonce]int{},
+	}
+	r.only, _ = strconv.Atoi(r.guest)
+	return r
+}
+
+// Read adds a whole source, and verifies nothing. If a part is damaged, it adds the rest and returns an error.
+func (r *GuestRecord) Read(ctx context.Context, src Reader) (damage error) {
+	for e, err := range src.Events(ctx, GuestStreams()) {
+		if err != nil {
+			damage = fmt.Errorf("part of the record can't be read, and may have more about the guest: %w", err)
+			continue
+		}
+		r.Observe(Observed{Event: &e})
+	}
+	return damage
+}
+
+// Observe adds the next event of an audit.
+func (r *GuestRecord) Observe(e Observed) {
+	if e.Op != nil && e.Op.Started != nil && !r.wants(e.Op.Started.Target.Owner()) {
+		return
+	}
+	if f, found := GuestFactOf(e.Event, func() (op.Event, error) { return op.Decode(e.Event.Type, e.Event.Data) }); found {
+		r.Add(f)
+	}
+}
+
+// wants is true of every VMID if the record is for a name, because any guest may get that name later.
+func (r *GuestRecord) wants(vmid int) bool { return vmid != 0 && (r.only == 0 || r.only == vmid) }
+
+// Add adds a fact. The facts of one VMID must come in the ledger's order.
+func (r *GuestRecord) Add(f GuestFact) {
+	if f.VMID == 0 {
+		f.VMID = r.vmids[f.Order]
+	}
+	if f.IsAboutAll() {
+		r.restores = append(r.restores, f.At)
+	} else if r.wants(f.VMID) {
+		r.facts[f.VMID] = append(r.facts[f.VMID], &f)
+		if f.Intent != nil {
+			r.vmids[f.Order] = f.VMID
+		}
+	}
+}
+
+// VMIDs returns the numbers about which the record has anything, in order.
+func (r *GuestRecord) VMIDs() []int {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(r.facts)), maps.Keys(r.changes))
+	if r.only != 0 {
+		all = append(all, r.only)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+var guestPath = regexp.MustCompile(`^/nodes/[^/]+/(qemu|lxc)/(\d+)/(.+)`)
+
+// AddChange adds a call that passed the gateway, if it may have changed a guest.
+func (r *GuestRecord) AddChange(c change.Change) {
+	if m := guestPath.FindStringSubmatch(c.Path); m != nil && c.Outcome != change.Refused && c.Outcome != change.Failed {
+		if vmid, _ := strconv.Atoi(m[2]); r.wants(vmid) {
+			r.changes[vmid] = append(r.changes[vmid], c)
+		}
+	}
+}
+
+// AddChanges adds the whole record of changes, which write copies as lines. Its errors are those of [ReadChanges].
+func (r *GuestRecord) AddChanges(ctx context.Context, write func(context.Context, io.Writer) error) error {
+	unanswered := make(map[string]change.Change)
+	err := ReadChanges(ctx, write, func(e change.Entry, _ []byte) error {
+		if c, called := unanswered[e.ID]; called && e.Result != nil {
+			delete(unanswered, e.ID)
+			c.Outcome = e.Result.Outcome()
+			r.AddChange(c)
+		} else if e.Kind == change.Called && e.Call != nil {
+			unanswered[e.ID] = change.Change{At: e.At, Call: *e.Call, Outcome: change.Unknown}
+		}
+		return nil
+	})
+	for _, c := range unanswered {
+		r.AddChange(c)
+	}
+	return err
+}
+
+// ErrChangesAltered means that the hash chain of a record of changes is broken.
+var ErrChangesAltered = errors.New("the record of changes was altered")
+
+// ReadChanges calls each with every line that write copies. At a line that breaks the chain, it returns ErrChangesAltered.
+func ReadChanges(ctx context.Context, write func(context.Context, io.Writer) error, each func(e change.Entry, line []byte) error) error {
+	lines, out := io.Pipe()
+	defer func() { _ = lines.Close() }() // never fails
+	go func() { _ = out.CloseWithError(write(ctx, out)) }()
+	in := bufio.NewScanner(lines)
+	in.Buffer(make([]byte, 64<<10), maxLine)
+	for line, prev := 1, ""; in.Scan() && in.Err() == nil; line++ {
+		var e change.ChainedEntry
+		if op.Unmarshal(in.Bytes(), &e) != nil || (line > 1 && e.Prev != prev) {
+			return fmt.Errorf("%w at line %d, or right before it", ErrChangesAltered, line)
+		}
+		prev = change.Digest(in.Bytes())
+		if err := each(e.Entry, in.Bytes()); err != nil {
+			return err
+		}
+	}
+	return in.Err()
+}
+
+// Stories returns the story of each guest that the record is for, by VMID, and then oldest first.
+func (r *GuestRecord) Stories() []*GuestStory {
+	all := []*GuestStory{}
+	isName := func(name string) bool { return strings.EqualFold(name, r.guest) }
+	for _, vmid := range r.VMIDs() {
+		for _, s := range tellStories(vmid, r.facts[vmid], r.changes[vmid], r.restores) {
+			if r.guest == "" || r.only != 0 || slices.ContainsFunc(s.Names, isName) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,69 @@
+package audit_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/audit"
+)
+
+func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
+	type facts = []audit.GuestFact
+	guest := op.Guest{Type: op.QEMU, VMID: 105}
+	target := op.Target{Guest: &guest}
+	minute := func(n int) time.Time { return time.Date(2026, 11, 23, 9, n, 0, 0, time.UTC) }
+	seen := func(typ, name, uuid string) audit.GuestFact {
+		return audit.GuestFact{
+			Type: typ, Order: nonce(name + uuid), Name: name, By: "alice", Intent: &op.Intent{Class: op.GuestDestroy, Target: target},
+			Identity: &op.Identity{Guest: guest, Name: name, SMBIOSUUID: uuid},
+		}
+	}
+	asked := func(name, uuid string) audit.GuestFact { return seen(request.TypeMade, name, uuid) }
+	db, launched := asked("db", "1"), seen(op.TypeLaunching, "db", "1")
+	then := func(typ string) audit.GuestFact { return audit.GuestFact{Type: typ, Order: db.Order} }
+	lost := func(upid string, at int) audit.GuestFact {
+		return audit.GuestFact{
+			Type: outside.TypeDestroyed, Outside: &outside.Destroyed{Target: target, Name: "db", UPID: upid, Time: minute(at).Add(time.Second)},
+		}
+	}
+	staleFile := seen(op.TypeStarted, "db", "1")
+	staleFile.Name = "pay"
+	for name, c := range map[string]struct {
+		facts facts // one a minute
+		want  string
+	}{
+		"renamed":                    {facts{db, asked("pay", "1")}, "[db pay] exists"},
+		"renamed, or another":        {facts{asked("db", ""), asked("pay", "")}, "[db pay] exists?"},
+		"replaced unnoticed":         {facts{db, asked("db", "2")}, "[db] missing [db] exists"},
+		"destroyed, and restored":    {facts{db, launched, then(op.TypeSucceeded), asked("pay", "1")}, "[db] destroyed [pay] exists"},
+		"in flight":                  {facts{db, launched}, "[db] unknown"},
+		"only destroyed outside":     {facts{lost("task", 0)}, "[db] destroyed-outside"},
+		"kept, then destroyed":       {facts{db, then(bin.TypeKept), lost("task", 1)}, "[db] destroyed-outside"},
+		"destroyed, then kept":       {facts{db, lost("task", 0), then(bin.TypeKept)}, "[db] destroyed-outside"},
+		"vanished, then explained":   {facts{db, then(bin.TypeVanished), lost("task", 0)}, "[db] destroyed-outside"},
+		"noticed after the next one": {facts{db, asked("db", "2"), lost("task", 0)}, "[db] destroyed-outside [db] exists"},
+		"unknown before the next":    {facts{asked("pay", "2"), lost("task", -1)}, "[db] destroyed-outside [pay] exists"},
+		"missing, and back":          {facts{db, lost("", 0), asked("pay", "1")}, "[db pay] exists?"},
+		"a file for an earlier one":  {facts{asked("pay", "2"), staleFile}, "[db] missing [pay] exists"},
+		"an older ledger":            {facts{db, {Type: op.TypeRollbackAccepted}}, "[db] exists?"},
+	} {
+		record := audit.NewGuestRecord("105")
+		for i, f := range c.facts {
+			f.VMID, f.At = 105, minute(i)
+			record.Add(f)
+		}
+		var got []string
+		for _, s := range record.Stories() {
+			got = append(got, fmt.Sprintf("%v %s%s", s.Names, s.Fate, strings.Repeat("?", len(s.Doubts))))
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: got %v, want %s", name, got, c.want)
+		}
+	}
+}
