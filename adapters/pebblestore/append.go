@@ -37,8 +37,7 @@ func newRequest(stream eventstore.StreamID, expected eventstore.Expected, events
 	return r
 }
 
-// Append implements [eventstore.Appender].
-func (s *Store) Append(
+func (s *store) Append(
 	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
 ) (eventstore.Appended, error) {
 	check := eventstore.CheckAppend
@@ -107,6 +106,6 @@ func checkSystemAppend(stream eventstore.StreamID, expected eventstore.Expected,
 
 // halted is the error of appends after a halt. It isn't definite, because the outcome of
 // appends in progress at that moment is unknown.
-func (s *Store) halted() error {
+func (s *store) halted() error {
 	return fmt.Errorf("the ledger has stopped, reopen it to continue: %w", s.fs.Reason())
 }

@@ -16,16 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore/failstop"
 )
 
-// Backup writes a copy of the ledger into a folder that is empty or doesn't exist, and returns
-// the position of the copy's last event. The ledger stays in use. The copy is a ledger with the same
-// id, and holds at least every event that was acknowledged before the call. When Backup returns
-// nil, the copy is durable and has been read completely. It shares no files with the ledger.
-//
-// After an error, at most an empty folder remains. A crash may leave files that Open rejects. A
-// failed backup doesn't affect the ledger. Only one backup can run at a time, and Close waits for it.
-//
-// A service that runs on the copy may not know all spent nonces.
-func (s *Store) Backup(ctx context.Context, dir string) (eventstore.Position, error) {
+func (s *store) Backup(ctx context.Context, dir string) (eventstore.Position, error) {
 	fail := func(err error) (eventstore.Position, error) {
 		return 0, fmt.Errorf("back up ledger %s to %s: %w", s.dir, dir, err)
 	}
@@ -57,7 +48,7 @@ func (s *Store) Backup(ctx context.Context, dir string) (eventstore.Position, er
 }
 
 // checkTarget accepts an empty or missing folder outside of any ledger.
-func (s *Store) checkTarget(dir string) error {
+func (s *store) checkTarget(dir string) error {
 	for up := dir; ; up = s.disk.PathDir(up) {
 		if up != dir {
 			if _, err := s.disk.Stat(s.disk.PathJoin(up, markerFile)); err == nil {
@@ -78,7 +69,7 @@ func (s *Store) checkTarget(dir string) error {
 	return nil
 }
 
-func (s *Store) backUp(ctx context.Context, dir string) (eventstore.Position, error) {
+func (s *store) backUp(ctx context.Context, dir string) (eventstore.Position, error) {
 	least := s.shown().end
 	if err := s.copyTo(ctx, dir); err != nil {
 		return 0, err
@@ -107,7 +98,7 @@ func (s *Store) backUp(ctx context.Context, dir string) (eventstore.Position, er
 }
 
 // copyTo makes pebble copy a consistent state of its files.
-func (s *Store) copyTo(ctx context.Context, dir string) error {
+func (s *store) copyTo(ctx context.Context, dir string) error {
 	var abandoned atomic.Bool
 	s.fs.SetBackupStop(func() error {
 		if abandoned.Load() {
@@ -126,7 +117,7 @@ func (s *Store) copyTo(ctx context.Context, dir string) error {
 
 // compare opens a copy, which checks all its tables, and compares its last event with the
 // ledger's.
-func (s *Store) compare(ctx context.Context, dir string) (end eventstore.Position, err error) {
+func (s *store) compare(ctx context.Context, dir string) (end eventstore.Position, err error) {
 	o := Options{FS: s.disk, CacheBytes: 1 << 20, CheckAtOpen: math.MaxInt64}
 	c, err := hold(ctx, dir, marker{ledger: s.ledger}, o.withDefaults())
 	if err != nil {

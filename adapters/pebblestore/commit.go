@@ -30,7 +30,7 @@ type group struct {
 
 // commitAll is the only goroutine that writes events. It doesn't wait for fsyncs. After a
 // halt it writes no more, and Append answers the waiting callers.
-func (s *Store) commitAll() {
+func (s *store) commitAll() {
 	defer close(s.written)
 	end := s.shown().end
 	for s.fs.Reason() == nil {
@@ -49,7 +49,7 @@ func (s *Store) commitAll() {
 	}
 }
 
-func (s *Store) gather(first *request) []*request {
+func (s *store) gather(first *request) []*request {
 	waiting, total := []*request{first}, first.size
 	for len(waiting) < s.maxGroup && total < maxGroupBytes {
 		select {
@@ -65,7 +65,7 @@ func (s *Store) gather(first *request) []*request {
 
 // commit decides appends one by one and writes the accepted ones as one batch. From then on the
 // committer's look-ups see them. Readers don't, until show moves the end.
-func (s *Store) commit(requests []*request, end eventstore.Position) *group {
+func (s *store) commit(requests []*request, end eventstore.Position) *group {
 	b := newGroupBuilder(s, end)
 	g := &group{requests: requests, outcomes: make([]outcome, len(requests))}
 	for i, r := range requests {
@@ -89,7 +89,7 @@ func (s *Store) commit(requests []*request, end eventstore.Position) *group {
 
 // A groupBuilder decides the appends of one group and collects their events.
 type groupBuilder struct {
-	store *Store
+	store *store
 	batch *pebble.Batch
 	now   time.Time
 	end   eventstore.Position                           // of the ledger, including events that aren't durable yet
@@ -98,7 +98,7 @@ type groupBuilder struct {
 	stored *pebble.Iterator
 }
 
-func newGroupBuilder(s *Store, end eventstore.Position) *groupBuilder {
+func newGroupBuilder(s *store, end eventstore.Position) *groupBuilder {
 	return &groupBuilder{
 		store: s, batch: s.db.NewBatch(), now: s.clock().UTC(), end: end,
 		added: make(map[eventstore.StreamID][]eventstore.Recorded),
@@ -201,7 +201,7 @@ func (b *groupBuilder) wrong(r *request) error {
 // acknowledgeAll answers groups in the order in which they were written, each once it is
 // durable. It ends with the first group that may not be on disk, because later groups may
 // depend on it.
-func (s *Store) acknowledgeAll() {
+func (s *store) acknowledgeAll() {
 	defer close(s.stopped)
 	for g := range s.written {
 		if !s.durable(g) {
@@ -226,7 +226,7 @@ func (s *Store) acknowledgeAll() {
 
 // durable waits until a group is on disk, and reports whether it is. Groups that only
 // hold refusals are answered in order as well: each refusal may rest on an earlier group.
-func (s *Store) durable(g *group) bool {
+func (s *store) durable(g *group) bool {
 	if s.fs.Reason() != nil {
 		return false
 	}
@@ -247,14 +247,14 @@ type durableEnd struct {
 	changed <-chan struct{} // closed when end moves
 }
 
-func (s *Store) shown() durableEnd {
+func (s *store) shown() durableEnd {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return durableEnd{end: s.end, changed: s.changed}
 }
 
 // show makes a durable group visible and wakes the subscribers.
-func (s *Store) show(g *group) {
+func (s *store) show(g *group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.end = g.end

@@ -156,10 +156,7 @@ func (s *compactionScheduler) listen(l *pebble.EventListener) {
 	l.CompactionEnd = func(pebble.CompactionInfo) { note(func() { s.compacting, s.postponedAt = false, time.Time{} }) }
 }
 
-// CompactionSpace returns how many bytes of free disk space compactions may still need, at most
-// [MaxCompactionBytes]. With less free space there are no compactions, and in the end appends
-// wait. It looks at every table, which is too slow to do for each op.
-func (s *Store) CompactionSpace() (uint64, error) {
+func (s *store) CompactionSpace() (uint64, error) {
 	done, err := s.reading(context.Background())
 	if err != nil {
 		return 0, err
@@ -175,9 +172,7 @@ func (s *Store) CompactionSpace() (uint64, error) {
 	return needs - min(needs, written), nil
 }
 
-// DiskSpace returns how many bytes of the ledger's disk are free, and its size. An append that
-// finds no space halts the store, so callers keep a reserve to record how ops in progress end.
-func (s *Store) DiskSpace() (free, total uint64, err error) {
+func (s *store) DiskSpace() (free, total uint64, err error) {
 	u, err := s.disk.GetDiskUsage(s.dir)
 	if err != nil {
 		return 0, 0, fmt.Errorf("ask for the free space in %s: %w", s.dir, err)

@@ -21,7 +21,7 @@ var (
 
 // Throttle waits as scrub does after reading so many bytes.
 func Throttle(bytes int, closing chan struct{}) {
-	s := &Store{closing: closing, fs: failstop.New(vfs.NewMem(), "")}
+	s := &store{closing: closing, fs: failstop.New(vfs.NewMem(), "")}
 	s.throttle(bytes)
 }
 
@@ -53,9 +53,9 @@ type busy struct{ pebble.DBForCompaction }
 func (busy) GetAllowedWithoutPermission() int { return 0 }
 
 // Sublevels returns the number of sublevels of level 0.
-func Sublevels(s *Store) int { return int(s.db.Metrics().Levels[0].Sublevels) }
+func Sublevels(s *Store) int { return int(s.impl.(*store).db.Metrics().Levels[0].Sublevels) }
 
 var DiskFor = diskFor
 
 // Gathered returns how many appends wait for the next group.
-func Gathered(s *Store) int { return len(s.requests) }
+func Gathered(s *Store) int { return len(s.impl.(*store).requests) }

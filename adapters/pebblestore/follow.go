@@ -12,8 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// ReadAll implements [eventstore.Reader].
-func (s *Store) ReadAll(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
+func (s *store) ReadAll(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	end := s.shown().end // at the time of the call, not of the first read
 	return func(yield func(eventstore.Recorded, error) bool) {
 		at, _ := after.Position()
@@ -37,8 +36,7 @@ func (s *Store) ReadAll(ctx context.Context, after eventstore.Cursor, filter eve
 	}
 }
 
-// Subscribe implements [eventstore.Subscriber].
-func (s *Store) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
+func (s *store) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
 	return func(yield func(eventstore.Notice, error) bool) {
 		f := &follower{store: s, filter: filter, seen: after, yield: yield}
 		f.at, _ = after.Position()
@@ -51,7 +49,7 @@ func (s *Store) Subscribe(ctx context.Context, after eventstore.Cursor, filter e
 
 // A follower is one subscription.
 type follower struct {
-	store    *Store
+	store    *store
 	filter   eventstore.Filter
 	at       eventstore.Position // searched up to here
 	reported eventstore.Position // the last position reported to the reader
@@ -109,7 +107,7 @@ func (f *follower) report(n eventstore.Notice) bool {
 
 // ledgerPage returns the next events after a position that pass a filter, and the position up to
 // which it has searched.
-func (s *Store) ledgerPage(
+func (s *store) ledgerPage(
 	ctx context.Context, at, end eventstore.Position, filter eventstore.Filter,
 ) (page []eventstore.Recorded, reached eventstore.Position, err error) {
 	done, err := s.reading(ctx)
@@ -127,7 +125,7 @@ func (s *Store) ledgerPage(
 
 // indexAfter returns the next index entries after a position whose streams pass a filter, and
 // the position up to which it has searched. After an error it returns those before the damage.
-func (s *Store) indexAfter(
+func (s *store) indexAfter(
 	at, end eventstore.Position, filter eventstore.Filter,
 ) (passing []indexEntry, reached eventstore.Position, err error) {
 	if at >= end {
@@ -170,7 +168,7 @@ type indexEntry struct {
 }
 
 // indexEntryAt decodes the iterator's current key, which must be that of position want.
-func (s *Store) indexEntryAt(it *pebble.Iterator, want eventstore.Position) (indexEntry, error) {
+func (s *store) indexEntryAt(it *pebble.Iterator, want eventstore.Position) (indexEntry, error) {
 	if key := it.Key(); len(key) != 9 || eventstore.Position(binary.BigEndian.Uint64(key[1:])) != want {
 		return indexEntry{}, &eventstore.CorruptError{Why: fmt.Sprintf("position %d is missing, key %x follows", want, key)}
 	}
@@ -190,7 +188,7 @@ func (s *Store) indexEntryAt(it *pebble.Iterator, want eventstore.Position) (ind
 
 // eventsAt returns the events of index entries, as many as fit a page. After an error it
 // returns those before the damage.
-func (s *Store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, err error) {
+func (s *store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, err error) {
 	it, err := s.lookUp()
 	if err != nil {
 		return nil, err

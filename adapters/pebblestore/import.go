@@ -27,7 +27,7 @@ const importChunk = 1024
 // ledger, and must be emptied before the next attempt.
 func Import(dir string, ledger eventstore.LedgerID, o Options, events iter.Seq2[eventstore.Recorded, error]) error {
 	fill := func(db *pebble.DB) error {
-		im := &importer{store: &Store{db: db}, batch: db.NewBatch(), ends: make(map[eventstore.StreamID]eventstore.Revision)}
+		im := &importer{store: &store{db: db}, batch: db.NewBatch(), ends: make(map[eventstore.StreamID]eventstore.Revision)}
 		return im.run(events)
 	}
 	if err := create(dir, ledger, o.withDefaults(), fill); err != nil {
@@ -37,7 +37,7 @@ func Import(dir string, ledger eventstore.LedgerID, o Options, events iter.Seq2[
 }
 
 type importer struct {
-	store *Store // only for look-ups in earlier batches
+	store *store // only for look-ups in earlier batches
 	batch *pebble.Batch
 	ends  map[eventstore.StreamID]eventstore.Revision // the last revision of each stream in the batch
 	imported
@@ -171,7 +171,7 @@ func readImported(db *pebble.DB) (imported, error) {
 }
 
 // gapAt returns the index entry of a gap.
-func (s *Store) gapAt(first eventstore.Position, positions uint64) (indexEntry, error) {
+func (s *store) gapAt(first eventstore.Position, positions uint64) (indexEntry, error) {
 	if positions == 0 || first >= s.imported.end || positions > uint64(s.imported.end-first) {
 		return indexEntry{}, &eventstore.CorruptError{Why: fmt.Sprintf(
 			"position %d starts a gap of %d, but only the imported part has gaps, up to %d", first, positions, s.imported.end)}
@@ -180,7 +180,7 @@ func (s *Store) gapAt(first eventstore.Position, positions uint64) (indexEntry, 
 }
 
 // endOfGap returns the last position of the gap that contains the given position. Outside a gap, it returns that position.
-func (s *Store) endOfGap(at eventstore.Position) (eventstore.Position, error) {
+func (s *store) endOfGap(at eventstore.Position) (eventstore.Position, error) {
 	if at == 0 || at >= s.imported.end {
 		return at, nil
 	}

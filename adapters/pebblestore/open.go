@@ -21,8 +21,8 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore/failstop"
 )
 
-// A Store is an open ledger. It implements [eventstore.Store].
-type Store struct {
+// A store implements [Store].
+type store struct {
 	dir      string
 	ledger   eventstore.LedgerID
 	db       *pebble.DB
@@ -118,19 +118,23 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return hold(context.Background(), dir, m, o)
+	s, err := hold(context.Background(), dir, m, o)
+	if err != nil {
+		return nil, err
+	}
+	return &Store{s}, nil
 }
 
 // hold opens the folder that a marker describes. ctx is only for opening.
-func hold(ctx context.Context, dir string, m marker, o Options) (*Store, error) {
+func hold(ctx context.Context, dir string, m marker, o Options) (*store, error) {
 	g := failstop.New(o.FS, dir)
 	db, err := openPebble(dir, o, g, func(p *pebble.Options) { p.ErrorIfNotExists = true })
 	if err != nil {
 		return nil, fmt.Errorf("open ledger %s: %w", dir, err)
 	}
-	s := &Store{
+	s := &store{
 		dir: dir, ledger: m.ledger, db: db, fs: g, disk: o.FS, log: o.Logger, clock: o.Clock, maxGroup: o.MaxGroup,
-		readTables: o.readTables(), system: o.SystemStreams,
+		readTables: readerOptions(o), system: o.SystemStreams,
 
 		requests: make(chan *request, o.MaxGroup),
 		closing:  make(chan struct{}),
@@ -154,7 +158,7 @@ func hold(ctx context.Context, dir string, m marker, o Options) (*Store, error) 
 
 // start checks the ledger before it changes the folder. It returns the tables that it hasn't
 // checked completely.
-func (s *Store) start(ctx context.Context, o Options) (unread []table, err error) {
+func (s *store) start(ctx context.Context, o Options) (unread []table, err error) {
 	noted, err := readDamageNote(s.disk, s.dir)
 	if err != nil {
 		return nil, err
@@ -190,23 +194,17 @@ func (s *Store) start(ctx context.Context, o Options) (unread []table, err error
 	return unread, nil
 }
 
-// Halted is closed after a failed write or sync, or when damage was found. From then on
-// every append fails, and reads return what is durable and undamaged. To continue, restart
-// the process. HaltReason returns the cause.
-func (s *Store) Halted() <-chan struct{} { return s.fs.Halted() }
+func (s *store) Halted() <-chan struct{} { return s.fs.Halted() }
 
-// SyncTimes returns a histogram of the log's fsyncs; see [failstop.FS.SyncTimes].
-func (s *Store) SyncTimes() (count uint64, within map[float64]uint64, sum float64) {
+func (s *store) SyncTimes() (count uint64, within map[float64]uint64, sum float64) {
 	return s.fs.SyncTimes()
 }
 
-// HaltReason returns why the store has halted, or nil. If the ledger is damaged, the error
-// is an *eventstore.CorruptError.
-func (s *Store) HaltReason() error { return s.fs.Reason() }
+func (s *store) HaltReason() error { return s.fs.Reason() }
 
 // openPebble opens the database. Its errors hold no pebble types.
 func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options)) (*pebble.DB, error) {
-	p := o.pebble(g)
+	p := pebbleOptions(o, g)
 	with(p)
 	merging := newCompactionScheduler(g, o)
 	merging.listen(p.EventListener)
@@ -236,7 +234,7 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 // as torn by a crash. Either would silently lose events, and then an op could run again.
 // keys is the number of keys in tables. Right after opening, that is all keys, because pebble
 // has put the content of the log into a table.
-func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) error {
+func (s *store) checkComplete(ctx context.Context, keys uint64, every bool) error {
 	id, closer, err := s.db.Get(metaKey("ledger"))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return &eventstore.CorruptError{Why: "the record of the ledger's id is gone: restore the folder from a backup"}
@@ -284,7 +282,7 @@ func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 }
 
 // lastPosition returns the newest position on record.
-func (s *Store) lastPosition() (eventstore.Position, error) {
+func (s *store) lastPosition() (eventstore.Position, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{positionPrefix}, UpperBound: []byte{positionPrefix + 1}})
 	if err != nil {
 		return 0, translate(err, "")
@@ -299,17 +297,13 @@ func (s *Store) lastPosition() (eventstore.Position, error) {
 	return eventstore.Position(binary.BigEndian.Uint64(it.Key()[1:])), nil
 }
 
-func (s *Store) writeEnd() error {
+func (s *store) writeEnd() error {
 	return writeFile(s.disk, s.dir, endFile, fmt.Appendf(nil, "%d\n", s.end))
 }
 
-// LedgerID implements [eventstore.Store].
-func (s *Store) LedgerID() eventstore.LedgerID { return s.ledger }
+func (s *store) LedgerID() eventstore.LedgerID { return s.ledger }
 
-// Close finishes the appends in progress, ends everything else with ErrClosed, and releases
-// the folder. If the store has halted, Close returns the reason and leaves the folder as it
-// is. Pebble's memory is then lost until the process ends.
-func (s *Store) Close() error {
+func (s *store) Close() error {
 	s.mu.Lock()
 	select {
 	case <-s.closing:

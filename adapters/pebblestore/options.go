@@ -80,7 +80,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o Options) pebble(g *failstop.FS) *pebble.Options {
+func pebbleOptions(o Options, g *failstop.FS) *pebble.Options {
 	p := &pebble.Options{
 		FS:           g,
 		MemTableSize: o.MemTableBytes,
@@ -128,8 +128,8 @@ func (o Options) pebble(g *failstop.FS) *pebble.Options {
 }
 
 // readTables returns the options for reading the tables that pebble writes.
-func (o Options) readTables() sstable.ReaderOptions {
-	p := o.pebble(failstop.New(o.FS, ""))
+func readerOptions(o Options) sstable.ReaderOptions {
+	p := pebbleOptions(o, failstop.New(o.FS, ""))
 	p.EnsureDefaults()
 	return p.MakeReaderOptions()
 }

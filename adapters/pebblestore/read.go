@@ -25,7 +25,7 @@ const (
 var errNoEvent = errors.New("no such event")
 
 // reading keeps Close waiting until done is called.
-func (s *Store) reading(ctx context.Context) (done func(), err error) {
+func (s *store) reading(ctx context.Context) (done func(), err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -38,7 +38,7 @@ func (s *Store) reading(ctx context.Context) (done func(), err error) {
 }
 
 // lookUp returns an iterator for seekEvent.
-func (s *Store) lookUp() (*pebble.Iterator, error) {
+func (s *store) lookUp() (*pebble.Iterator, error) {
 	// Most look-ups are for new ops. pebble.DB.Get skips the filters of the lowest
 	// level, which holds most events, and would read a block for each of them.
 	it, err := s.db.NewIter(&pebble.IterOptions{UseL6Filters: true})
@@ -57,7 +57,7 @@ func seekEvent(it *pebble.Iterator, stream eventstore.StreamID, r eventstore.Rev
 }
 
 // get returns one event, durable or not, or errNoEvent.
-func (s *Store) get(stream eventstore.StreamID, r eventstore.Revision) (eventstore.Recorded, error) {
+func (s *store) get(stream eventstore.StreamID, r eventstore.Revision) (eventstore.Recorded, error) {
 	it, err := s.lookUp()
 	if err != nil {
 		return eventstore.Recorded{}, err
@@ -72,7 +72,7 @@ func has(it *pebble.Iterator, stream eventstore.StreamID, r eventstore.Revision)
 }
 
 // exists returns eventstore.ErrStreamNotFound unless the stream has an event up to end.
-func (s *Store) exists(stream eventstore.StreamID, end eventstore.Position) error {
+func (s *store) exists(stream eventstore.StreamID, end eventstore.Position) error {
 	first, err := s.get(stream, 0)
 	isNotYetDurable := err == nil && first.Position > end
 	if isNotYetDurable || errors.Is(err, errNoEvent) {
@@ -82,7 +82,7 @@ func (s *Store) exists(stream eventstore.StreamID, end eventstore.Position) erro
 }
 
 // events returns an iterator over the events of a stream.
-func (s *Store) events(stream eventstore.StreamID) (*pebble.Iterator, error) {
+func (s *store) events(stream eventstore.StreamID) (*pebble.Iterator, error) {
 	lower, upper := boundsOf(stream)
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	return it, translate(err, stream)
@@ -96,8 +96,7 @@ func boundsOf(stream eventstore.StreamID) (lower, upper []byte) {
 	return lower, upper
 }
 
-// Head implements [eventstore.Reader].
-func (s *Store) Head(ctx context.Context, stream eventstore.StreamID) (eventstore.Recorded, error) {
+func (s *store) Head(ctx context.Context, stream eventstore.StreamID) (eventstore.Recorded, error) {
 	done, err := s.reading(ctx)
 	if err != nil {
 		return eventstore.Recorded{}, fmt.Errorf("read the head of %s: %w", stream, err)
@@ -121,7 +120,7 @@ const maxHeads = 32
 
 // knownHead returns the cache entry for a stream's head as of the returned end. An append to the stream removes the
 // entry before its caller is answered, so later readers never get a stale head.
-func (s *Store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstore.Recorded], eventstore.Position) {
+func (s *store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstore.Recorded], eventstore.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.heads[stream] == nil {
@@ -134,7 +133,7 @@ func (s *Store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstor
 }
 
 // head returns the newest event of a stream up to end.
-func (s *Store) head(stream eventstore.StreamID, end eventstore.Position) (eventstore.Recorded, error) {
+func (s *store) head(stream eventstore.StreamID, end eventstore.Position) (eventstore.Recorded, error) {
 	filtered, err := s.lookUp()
 	if err != nil {
 		return eventstore.Recorded{}, err
@@ -168,8 +167,7 @@ func decodeValue(it *pebble.Iterator) (eventstore.Recorded, error) {
 	return decodeEvent(it.Key(), value)
 }
 
-// ReadStream implements [eventstore.Reader].
-func (s *Store) ReadStream(
+func (s *store) ReadStream(
 	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
 ) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
@@ -198,7 +196,7 @@ func (s *Store) ReadStream(
 
 // streamPage returns the events of a stream from next on, and whether there may be more.
 // last is the position of the event before; 0 for the first page.
-func (s *Store) streamPage(
+func (s *store) streamPage(
 	ctx context.Context, stream eventstore.StreamID, next eventstore.Revision, last eventstore.Position,
 ) (page []eventstore.Recorded, more bool, err error) {
 	done, err := s.reading(ctx)
@@ -240,8 +238,7 @@ func (s *Store) streamPage(
 	return page, false, translate(it.Error(), stream)
 }
 
-// EventFrom implements [eventstore.Reader].
-func (s *Store) EventFrom(ctx context.Context, p eventstore.Position) (eventstore.Recorded, error) {
+func (s *store) EventFrom(ctx context.Context, p eventstore.Position) (eventstore.Recorded, error) {
 	before := eventstore.Cursor{}
 	if p > 1 {
 		before = eventstore.After(p - 1) // valid even if no event is there
@@ -252,11 +249,9 @@ func (s *Store) EventFrom(ctx context.Context, p eventstore.Position) (eventstor
 	return eventstore.Recorded{}, fmt.Errorf("read the event at %d: %w", p, eventstore.ErrNoEvent)
 }
 
-// Newest implements [eventstore.Reader].
-func (s *Store) Newest(context.Context) (eventstore.Position, error) { return s.shown().end, nil }
+func (s *store) Newest(context.Context) (eventstore.Position, error) { return s.shown().end, nil }
 
-// Step implements [eventstore.Stepper].
-func (s *Store) Step(after eventstore.Cursor) (eventstore.Cursor, bool) {
+func (s *store) Step(after eventstore.Cursor) (eventstore.Cursor, bool) {
 	at, _ := after.Position()
 	if at >= s.shown().end {
 		return after, false

@@ -21,7 +21,7 @@ const scrubRate = 32 << 20
 
 // checkTables checks the frame of each table and counts the keys of all. It checks the newest
 // tables completely, up to so many bytes, and returns the others.
-func (s *Store) checkTables(ctx context.Context, upTo int64) (keys uint64, unread []table, err error) {
+func (s *store) checkTables(ctx context.Context, upTo int64) (keys uint64, unread []table, err error) {
 	tables, err := s.tables()
 	if err != nil {
 		return 0, nil, err
@@ -44,7 +44,7 @@ func (s *Store) checkTables(ctx context.Context, upTo int64) (keys uint64, unrea
 // scrub checks the tables that Open hasn't, until the store is closed. If damage is found,
 // by scrub or by anything else, it writes damageFile, so that a new process doesn't
 // continue until it reads the same block.
-func (s *Store) scrub(unread []table) {
+func (s *store) scrub(unread []table) {
 	defer close(s.scrubbed)
 	for _, t := range unread {
 		if s.stopping() {
@@ -73,7 +73,7 @@ func (s *Store) scrub(unread []table) {
 func unthrottled(int) {}
 
 // throttle waits as long as reading so many bytes may take, or until the store stops.
-func (s *Store) throttle(bytes int) {
+func (s *store) throttle(bytes int) {
 	pause := time.NewTimer(time.Duration(bytes) * time.Second / scrubRate)
 	defer pause.Stop()
 	select {
@@ -84,7 +84,7 @@ func (s *Store) throttle(bytes int) {
 }
 
 // stopping reports whether the store is being closed or has halted.
-func (s *Store) stopping() bool {
+func (s *store) stopping() bool {
 	select {
 	case <-s.closing:
 		return true
@@ -95,7 +95,7 @@ func (s *Store) stopping() bool {
 
 // checkUsed checks a table completely. It ignores errors if a compaction has replaced the
 // table meanwhile.
-func (s *Store) checkUsed(ctx context.Context, t table, pause func(bytes int)) error {
+func (s *store) checkUsed(ctx context.Context, t table, pause func(bytes int)) error {
 	_, err := s.check(ctx, t, true, pause)
 	if err == nil {
 		return nil
@@ -114,7 +114,7 @@ func (s *Store) checkUsed(ctx context.Context, t table, pause func(bytes int)) e
 
 // damaged halts the store if err reports damage: an append could rest on the damage, and
 // a compaction could spread it. It returns err.
-func (s *Store) damaged(err error) error {
+func (s *store) damaged(err error) error {
 	var corrupt *eventstore.CorruptError
 	if errors.As(err, &corrupt) {
 		s.fs.Halt(err)
@@ -147,7 +147,7 @@ type table struct {
 }
 
 // tables returns the tables in use, newest first.
-func (s *Store) tables() ([]table, error) {
+func (s *store) tables() ([]table, error) {
 	levels, err := s.db.SSTables()
 	if err != nil {
 		return nil, translate(err, "")
@@ -170,7 +170,7 @@ func (s *Store) tables() ([]table, error) {
 // its checksum. It compares the first and last key with the manifest. If whole, it reads all
 // other blocks as well, and then calls pause. An *eventstore.CorruptError means
 // that the table is damaged; after other errors its state is unknown.
-func (s *Store) check(ctx context.Context, t table, whole bool, pause func(bytes int)) (keys uint64, err error) {
+func (s *store) check(ctx context.Context, t table, whole bool, pause func(bytes int)) (keys uint64, err error) {
 	damaged := func(err error) error {
 		return &eventstore.CorruptError{Why: fmt.Sprintf("table %s: %s", t.path, err)}
 	}

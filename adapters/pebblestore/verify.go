@@ -9,15 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// Verify reads the whole ledger. It checks the checksum of each block, and that
-//
-//   - every position up to the end holds one event, except in gaps that Import left;
-//   - the revisions of every stream start at 0 and have no gap;
-//   - the index by position and the streams agree.
-//
-// Otherwise the store halts, and the error is an *eventstore.CorruptError. Verify can run while
-// the store is in use, and delays Close.
-func (s *Store) Verify(ctx context.Context) error {
+func (s *store) Verify(ctx context.Context) error {
 	done, err := s.reading(ctx)
 	if err != nil {
 		return fmt.Errorf("verify ledger %s: %w", s.dir, err)
@@ -29,7 +21,7 @@ func (s *Store) Verify(ctx context.Context) error {
 	return nil
 }
 
-func (s *Store) verifyAll(ctx context.Context) error {
+func (s *store) verifyAll(ctx context.Context) error {
 	end := s.shown().end
 	tables, err := s.tables()
 	if err != nil {
@@ -48,7 +40,7 @@ func (s *Store) verifyAll(ctx context.Context) error {
 
 // verifyEvents checks the events up to end. Each position must lead to an event that holds this
 // position. So if there are as many events as positions, every event has a position.
-func (s *Store) verifyEvents(ctx context.Context, end eventstore.Position) error {
+func (s *store) verifyEvents(ctx context.Context, end eventstore.Position) error {
 	places, err := s.verifyPlaces(ctx, end)
 	if err != nil {
 		return err
@@ -64,7 +56,7 @@ func (s *Store) verifyEvents(ctx context.Context, end eventstore.Position) error
 }
 
 // verifyPlaces returns the number of positions that hold an event.
-func (s *Store) verifyPlaces(ctx context.Context, end eventstore.Position) (n uint64, err error) {
+func (s *store) verifyPlaces(ctx context.Context, end eventstore.Position) (n uint64, err error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{positionPrefix}, UpperBound: positionKey(end + 1)})
 	if err != nil {
 		return 0, translate(err, "")
@@ -100,7 +92,7 @@ func (s *Store) verifyPlaces(ctx context.Context, end eventstore.Position) (n ui
 }
 
 // verifyStreams returns the number of events in all streams.
-func (s *Store) verifyStreams(ctx context.Context, end eventstore.Position) (n uint64, err error) {
+func (s *store) verifyStreams(ctx context.Context, end eventstore.Position) (n uint64, err error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{eventPrefix}, UpperBound: []byte{eventPrefix + 1}})
 	if err != nil {
 		return 0, translate(err, "")

@@ -1,4 +1,4 @@
 package pebbleviews
 
 // CachedBytes returns the size of the cached blocks.
-func CachedBytes(s *Store) int64 { return s.db.Metrics().BlockCache.Size }
+func CachedBytes(s *Store) int64 { return s.impl.(*store).db.Metrics().BlockCache.Size }

@@ -55,8 +55,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// A Store is an open folder of views. All methods may be called concurrently.
-type Store struct {
+// A store implements [Store].
+type store struct {
 	dir string
 	db  *pebble.DB
 	fs  *failstop.FS
@@ -69,7 +69,7 @@ type Store struct {
 
 // begin registers a call into db, which ends with calls.Done. Calls may be nested, for instance a commit
 // during a scan.
-func (s *Store) begin() error {
+func (s *store) begin() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -105,12 +105,12 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	var db *pebble.DB
 	err := unlessHalted(h, func() (err error) {
-		db, err = pebble.Open(in, o.pebble(h))
+		db, err = pebble.Open(in, pebbleOptions(o, h))
 		return err
 	})
 	switch {
 	case err == nil:
-		return &Store{dir: dir, db: db, fs: h}, nil
+		return &Store{&store{dir: dir, db: db, fs: h}}, nil
 	case h.LockError() != nil:
 		return nil, fmt.Errorf("open views %s: another process holds the folder: stop that one, or use another folder (%v)", dir, err)
 	case h.Reason() != nil:
@@ -205,7 +205,7 @@ func readFile(disk vfs.FS, name string) (string, error) {
 	return string(b), err
 }
 
-func (o Options) pebble(h *failstop.FS) *pebble.Options {
+func pebbleOptions(o Options, h *failstop.FS) *pebble.Options {
 	p := &pebble.Options{
 		FS: h,
 		// Pebble counts two tables in memory as part of its cache: the one being written,
@@ -242,8 +242,7 @@ func (o Options) pebble(h *failstop.FS) *pebble.Options {
 	return p
 }
 
-// Close waits for running calls, makes all commits durable and releases the folder.
-func (s *Store) Close() error {
+func (s *store) Close() error {
 	s.mu.Lock()
 	was := s.closed
 	s.closed = true
@@ -266,10 +265,9 @@ func (s *Store) Close() error {
 
 var viewName = regexp.MustCompile(`^[a-z0-9-]+$`)
 
-// View returns the view with a name of 1 to 64 characters: a-z, 0-9 and hyphen.
-func (s *Store) View(name string) (*View, error) {
+func (s *store) View(name string) (*View, error) {
 	if len(name) > 64 || !viewName.MatchString(name) {
 		return nil, fmt.Errorf("view %.80q: a name is 1 to 64 of a-z, 0-9 and hyphen", name)
 	}
-	return &View{store: s, name: name, lower: []byte(name + "\x00"), upper: []byte(name + "\x01")}, nil
+	return &View{&view{store: s, name: name, lower: []byte(name + "\x00"), upper: []byte(name + "\x01")}}, nil
 }

@@ -12,24 +12,22 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// A View implements [projections.ViewStore]. In the database, its keys are prefixed with its name and a
-// zero byte.
-type View struct {
-	store        *Store
+// A view implements [View].
+type view struct {
+	store        *store
 	name         string
 	lower, upper []byte           // bounds of its keys
 	snapshot     *pebble.Snapshot // nil: reads return the newest state
 }
 
-func (v *View) reader(db *pebble.DB) pebble.Reader {
+func (v *view) reader(db *pebble.DB) pebble.Reader {
 	if v.snapshot != nil {
 		return v.snapshot
 	}
 	return db
 }
 
-// Snapshot implements [projections.ViewStore].
-func (v *View) Snapshot(ctx context.Context, read func(projections.ViewReader) error) error {
+func (v *view) Snapshot(ctx context.Context, read func(projections.ViewReader) error) error {
 	if err := v.store.begin(); err != nil {
 		return fmt.Errorf("read view %s: %w", v.name, err)
 	}
@@ -50,12 +48,12 @@ func (v *View) Snapshot(ctx context.Context, read func(projections.ViewReader) e
 	return errors.Join(read(&then), unlessHalted(v.store.fs, func() error { return own(then.snapshot.Close()) }))
 }
 
-func (v *View) key(key string) []byte {
+func (v *view) key(key string) []byte {
 	return append(v.lower[:len(v.lower):len(v.lower)], key...)
 }
 
 // use calls the database unless it is closed or halted.
-func (v *View) use(ctx context.Context, what string, call func(db *pebble.DB) error) error {
+func (v *view) use(ctx context.Context, what string, call func(db *pebble.DB) error) error {
 	err := v.store.begin()
 	if err == nil {
 		defer v.store.calls.Done()
@@ -70,8 +68,7 @@ func (v *View) use(ctx context.Context, what string, call func(db *pebble.DB) er
 	return nil
 }
 
-// Get implements [projections.ViewStore].
-func (v *View) Get(ctx context.Context, key string) (value []byte, found bool, err error) {
+func (v *view) Get(ctx context.Context, key string) (value []byte, found bool, err error) {
 	err = v.use(ctx, "read", func(db *pebble.DB) error {
 		have, closer, err := v.reader(db).Get(v.key(key))
 		if errors.Is(err, pebble.ErrNotFound) {
@@ -86,13 +83,11 @@ func (v *View) Get(ctx context.Context, key string) (value []byte, found bool, e
 	return value, found, err
 }
 
-// Scan implements [projections.ViewStore].
-func (v *View) Scan(ctx context.Context, prefix string) iter.Seq2[projections.Entry, error] {
+func (v *view) Scan(ctx context.Context, prefix string) iter.Seq2[projections.Entry, error] {
 	return v.ScanFrom(ctx, prefix, "")
 }
 
-// ScanFrom implements [projections.ViewStore].
-func (v *View) ScanFrom(ctx context.Context, prefix, from string) iter.Seq2[projections.Entry, error] {
+func (v *view) ScanFrom(ctx context.Context, prefix, from string) iter.Seq2[projections.Entry, error] {
 	return func(yield func(projections.Entry, error) bool) {
 		stopped := false
 		err := v.use(ctx, "scan", func(db *pebble.DB) (err error) {
@@ -141,9 +136,7 @@ func after(prefix []byte) []byte {
 	return end
 }
 
-// Commit implements [projections.ViewStore]. It only waits for the disk when pebble's tables in memory are
-// full. Then it ignores ctx, because an abandoned commit could still take effect later.
-func (v *View) Commit(ctx context.Context, b projections.Batch) error {
+func (v *view) Commit(ctx context.Context, b projections.Batch) error {
 	return v.write(ctx, "commit", func(w *pebble.Batch) error {
 		for _, e := range b.Set {
 			if err := w.Set(v.key(e.Key), e.Value, nil); err != nil {
@@ -159,14 +152,13 @@ func (v *View) Commit(ctx context.Context, b projections.Batch) error {
 	})
 }
 
-// Clear implements [projections.ViewStore].
-func (v *View) Clear(ctx context.Context) error {
+func (v *view) Clear(ctx context.Context) error {
 	return v.write(ctx, "clear", func(w *pebble.Batch) error {
 		return w.DeleteRange(v.lower, v.upper, nil)
 	})
 }
 
-func (v *View) write(ctx context.Context, what string, fill func(*pebble.Batch) error) error {
+func (v *view) write(ctx context.Context, what string, fill func(*pebble.Batch) error) error {
 	return v.use(ctx, what, func(db *pebble.DB) error {
 		w := db.NewBatch()
 		if err := fill(w); err != nil {
