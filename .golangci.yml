@@ -221,7 +221,7 @@ linters:
         # Commands import the service and its parts, never the reverse.
         service:
           list-mode: lax
-          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{cli,demo,policychange,simcluster,undoorder}/**"]
+          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{bubbletest,cli,demo,policychange,simcluster,undoorder}/**"]
           deny:
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/cli, desc: the service runs without the commands}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/apiclient, desc: the service doesn't call its own API}
@@ -230,12 +230,13 @@ linters:
         # The program holds no test support, and reaches Proxmox VE through one package, which never repeats a mutation.
         program:
           list-mode: lax
-          files: ["$all", "!$test", "!**/cmd/writ/e2e/**", "!**/adapters/proxmox/api/**", "!**/{proxmoxtest,storetest}/**"]
+          files: ["$all", "!$test", "!**/cmd/writ/e2e/**", "!**/adapters/proxmox/api/**", "!**/{bubbletest,proxmoxtest,storetest}/**"]
           deny:
             - {pkg: github.com/luthermonson/go-proxmox, desc: only adapters/proxmox/api may use it}
             - {pkg: github.com/writ-pve/writ/adapters/esdbserver/esdbservertest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/slowtest, desc: for tests only}
 
@@ -251,7 +252,7 @@ linters:
       - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
       # Tests use their own files and random numbers.
-      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|servicetest|sitetest|golden)/
+      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
         linters: [gosec]
       # Packages that tests share count as tests.
       - path: /(proxmoxtest|servicetest|sitetest)/

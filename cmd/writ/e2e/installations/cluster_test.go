@@ -9,8 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // This file has the cluster, and the steps that happen there without writ.
@@ -47,11 +47,8 @@ func (w *world) startCluster() {
 	})
 	w.must(err)
 	w.t.Cleanup(w.sim.Close)
-	w.host = porttest.Refusing(w.t) // a dialer that bypasses the simulated network must not reach a real node
-	server, err := w.sim.Start(pvesim.Listen{Addr: w.host + ",127.0.0.2", Plain: true, Within: true})
-	w.must(err)
-	w.t.Cleanup(func() { server.Close() })
-	w.net.dialHost = server.Dial
+	server := bubbletest.ServeCluster(w.t, w.sim, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
+	w.host = strings.TrimPrefix(server.URL, "http://")
 	w.sim.SetPassword(clicker, rootPassword)
 	toolUser, _, _ := strings.Cut(toolToken, "!")
 	for _, user := range []string{toolUser, driver} {
@@ -99,8 +96,8 @@ func (w *world) hostFails(d *dice) bool {
 	}
 	w.say("The host stops answering.")
 	w.cutAt = time.Now()
-	w.net.change(func() { w.net.hostCut = true })
-	w.trouble(func() { w.net.change(func() { w.net.hostCut = false }) })
+	bubbletest.CutHost(true)
+	w.trouble(func() { bubbletest.CutHost(false) })
 	return true
 }
 
@@ -123,17 +120,15 @@ func (w *world) writesFail(d *dice) bool {
 	left := d.roll(3)
 	w.say("After %d more changes, the host fails to write the configurations of guests.", left)
 	remove := func() {}
-	w.net.change(func() {
-		w.net.onChange = func() {
-			if left--; left == -1 {
-				remove = w.inject(cluster.Fault{
-					Kind: cluster.FaultAnswer, Method: http.MethodPut, Path: "/nodes/*/*/*/config", Status: 500, Reason: "unable to write",
-				})
-			}
+	bubbletest.BeforeHostChange(func() {
+		if left--; left == -1 {
+			remove = w.inject(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: http.MethodPut, Path: "/nodes/*/*/*/config", Status: 500, Reason: "unable to write",
+			})
 		}
 	})
 	w.trouble(func() {
-		w.net.change(func() { w.net.onChange = nil })
+		bubbletest.BeforeHostChange(nil)
 		remove()
 	})
 	return true

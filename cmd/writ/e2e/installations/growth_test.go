@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -228,7 +229,7 @@ func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
 	if *growthDir != "" {
 		runtime.MemProfileRate = 4096
-		synctest.Test(t, func(t *testing.T) { test(newWorld(t, *growthDir, instances)) })
+		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, *growthDir, instances)) })
 		return
 	}
 	slowtest.OnlyInCI(t)

@@ -10,12 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
 
 // This file has the steps that happen to writ's machines.
@@ -30,13 +29,6 @@ type instance struct {
 }
 
 func (in *instance) path(name string) string { return filepath.Join(in.dir, name) }
-
-// A database is one connection to the ledger that two instances share.
-type database struct{ *storetest.Faulty }
-
-func (database) Name() string                 { return "memory" }
-func (database) Health(context.Context) error { return nil }
-func (database) Close() error                 { return nil }
 
 func (w *world) install(instances int, notify string) {
 	a := &instance{name: "one", dir: filepath.Join(w.dir, "one")}
@@ -72,14 +64,11 @@ func (w *world) install(instances int, notify string) {
 func (w *world) addStandby(a *instance) {
 	embedded, err := ledger.OpenWhole(a.path("ledger"))
 	w.must(err)
-	shared := storetest.NewMemory(embedded.LedgerID())
+	connection := bubbletest.ShareDatabase(w.t, embedded.LedgerID())
 	w.must(embedded.Close())
 	w.must(os.RemoveAll(a.path("ledger")))
-	ledger.OpenDatabase = func(context.Context, esdb.Options) (ledger.Database, error) {
-		return database{storetest.NewFaulty(shared)}, nil
-	}
 	text := regexp.MustCompile(`(?m)^store:.*\n( .*\n)+`).ReplaceAllString(w.read(a.path("writ.yaml")),
-		"store: {eventstoredb: {connection: 'esdb://127.0.0.1:2113?tls=false'}}\n")
+		"store: {eventstoredb: {connection: '"+connection+"'}}\n")
 	w.write(a.path("writ.yaml"), text)
 	b := &instance{name: "two", dir: filepath.Join(w.dir, "two")}
 	w.putDisk(b, w.diskOf(a))
@@ -144,7 +133,7 @@ func (w *world) stopAll() {
 // kill ends an instance, and discards what it writes while it stops.
 func (w *world) kill(in *instance) {
 	before := w.diskOf(in)
-	if db, shared := in.service.Store.Store.(database); shared {
+	if db, shared := in.service.Store.Store.(bubbletest.Database); shared {
 		db.Cut()
 	}
 	w.stop(in, 0)

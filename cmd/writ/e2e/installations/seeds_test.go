@@ -28,10 +28,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -100,7 +100,7 @@ func TestReplay(t *testing.T) {
 		check(t, h, *shrinks)
 		return
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, filepath.Dir(*verdict), h.instances)
 		w.play(h.steps)
 		data, err := json.Marshal(w.result)

@@ -31,7 +31,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 const (
@@ -51,7 +50,6 @@ type world struct {
 
 	t         *testing.T
 	dir       string
-	net       *network
 	sim       *pvesim.Sim
 	host      string // the first node's address
 	instances []*instance
@@ -74,17 +72,13 @@ type message struct {
 }
 
 func newWorld(t *testing.T, dir string, instances int) *world {
-	clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
-	w := &world{t: t, dir: dir, hooked: map[string]orderStatus{}, net: &network{listeners: map[string]*listener{}}}
+	w := &world{t: t, dir: dir, hooked: map[string]orderStatus{}}
 	w.removalsBy, w.result.Excuses = map[string]int{}, map[excuse]bool{}
 	t.Cleanup(func() {
-		clocktest.Pass(time.Hour) // idle connections end
 		if t.Failed() {
 			t.Log(strings.Join(w.result.Story, "\n"))
 		}
 	})
-	machine.Dial, machine.DialSocket, machine.Listen = w.net.dial, w.net.dial, w.net.listen
-	http.DefaultTransport = &http.Transport{DialContext: w.net.dial, DisableKeepAlives: true}
 	w.startCluster()
 	notify := w.startRecipient()
 	t.Chdir(dir)
@@ -102,7 +96,7 @@ func newWorld(t *testing.T, dir string, instances int) *world {
 
 // startRecipient starts the recipient of the manual's example and a webhook, and returns their configuration.
 func (w *world) startRecipient() string {
-	l, err := w.net.listen(w.t.Context(), "tcp", recipientAddress)
+	l, err := machine.Listen(w.t.Context(), "tcp", recipientAddress)
 	w.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

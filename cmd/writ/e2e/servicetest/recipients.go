@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/notice"
 )
@@ -16,11 +16,10 @@ import (
 // Hook adds a recipient, and returns a function that waits for a notice with a text and returns all of it.
 func (w *World) Hook(n config.Notify) (await func(text string) string) {
 	got := make(chan string, 100)
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := bubbletest.Serve(w.T, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		got <- string(body)
 	}))
-	w.T.Cleanup(server.Close)
 	n.Type, n.URLFile, n.SecretFile = "webhook", writtest.File(w.T, "hook",
 		server.URL), writtest.File(w.T, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	w.Conf.Notify = append(w.Conf.Notify, n)
@@ -44,7 +43,7 @@ func (w *World) Hook(n config.Notify) (await func(text string) string) {
 func (w *World) Collect() (upTo func(typ string) []notice.Event) {
 	w.T.Helper()
 	got := make(chan notice.Event, 1000)
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	server := bubbletest.Serve(w.T, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		var events []notice.Event
 		if w.Away.Load() {
 			rw.WriteHeader(http.StatusServiceUnavailable)
@@ -61,7 +60,6 @@ func (w *World) Collect() (upTo func(typ string) []notice.Event) {
 			got <- e
 		}
 	}))
-	w.T.Cleanup(server.Close)
 	w.Conf.Notify = append(w.Conf.Notify, config.Notify{Name: "lake", Type: "http-json", URLFile: writtest.File(w.T, "lake", server.URL)})
 	return func(typ string) (all []notice.Event) {
 		w.T.Helper()

@@ -1,4 +1,5 @@
 // Package servicetest runs a service with the gateway in front of a simulated cluster, for the tests of both.
+// Make a [World] inside bubbletest.Run, unless the test needs real sockets.
 package servicetest
 
 import (
@@ -17,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
@@ -108,6 +110,7 @@ func (w *World) Start() {
 	}
 	w.Service, w.Gateway = s, s.GatewayURL
 	<-s.Ready()
+	bubbletest.Tick()
 }
 
 // Call sends a request as terraform, with the parameters in a form.
@@ -139,6 +142,8 @@ func (w *World) CallAs(token, at, method, path string, form ...string) sitetest.
 
 func (w *World) Send(r *http.Request) sitetest.Answer {
 	w.T.Helper()
+	bubbletest.Tick()
+	defer bubbletest.Tick()
 	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		w.T.Fatal(err)

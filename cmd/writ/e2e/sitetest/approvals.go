@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -54,11 +55,7 @@ func OneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 	}); err != nil {
 		t.Fatal(err)
 	}
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Close() })
+	server := bubbletest.ServeCluster(t, sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
 	c, err = config.Load(New(t, filepath.Join(t.TempDir(), "w")), append(environ,
 		"WRIT_HOST_PROXMOX_URL="+server.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="+writtest.File(t, "secret", "secret\n"),
 		"WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=test",

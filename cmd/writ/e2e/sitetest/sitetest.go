@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
@@ -50,14 +51,8 @@ func Cluster(t *testing.T) (environ []string) {
 	if _, err := sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"}); err != nil {
 		t.Fatal(err)
 	}
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = server.Close()
-		sim.Close()
-	})
+	t.Cleanup(sim.Close)
+	server := bubbletest.ServeCluster(t, sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
 	return []string{
 		"WRIT_HOST_PROXMOX_URL=" + server.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=writ@pve!writ", "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" +
 			writtest.File(t, "secret", "secret\n"),

@@ -1,7 +1,8 @@
-package installations
+package bubbletest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -10,17 +11,34 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A network connects the service, its commands, the tools and the cluster in memory. Nothing leaves the process.
 type network struct {
-	dialHost func(ctx context.Context, network, address string) (net.Conn, error)
+	t *testing.T
 
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
+	clusters  []*pvesim.Server
 	sockets   int
 	hostCut   bool
-	onChange  func() // called before each PUT reaches the host
+	onChange  func()
+}
+
+// CutHost makes the bubble's clusters unreachable, or reachable again.
+func CutHost(cut bool) {
+	n := current.Load()
+	n.change(func() { n.hostCut = cut })
+}
+
+// BeforeHostChange calls f before each PUT reaches one of the bubble's clusters. Nil ends that.
+func BeforeHostChange(f func()) {
+	n := current.Load()
+	n.change(func() { n.onChange = f })
 }
 
 func (n *network) change(f func()) {
@@ -31,6 +49,9 @@ func (n *network) change(f func()) {
 
 // listen opens a port. For a socket, it writes a file with the listener's name, because the service renames its socket.
 func (n *network) listen(_ context.Context, kind, address string) (net.Listener, error) {
+	if address == "127.0.0.1:0" {
+		address = porttest.Refusing(n.t) // a dialer that bypasses this network must not reach a real server
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if kind == "unix" {
@@ -44,7 +65,7 @@ func (n *network) listen(_ context.Context, kind, address string) (net.Listener,
 	if n.listeners[address] != nil {
 		return nil, &net.OpError{Op: "listen", Net: kind, Err: syscall.EADDRINUSE}
 	}
-	l := &listener{address: address, incoming: make(chan net.Conn, 64), closed: make(chan struct{})}
+	l := &listener{address: address, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	l.close = sync.OnceFunc(func() {
 		n.change(func() { delete(n.listeners, address) })
 		close(l.closed)
@@ -59,21 +80,24 @@ func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, err
 		address = string(name)
 	}
 	n.mu.Lock()
-	l, cut := n.listeners[strings.Replace(address, "localhost", "127.0.0.1", 1)], n.hostCut
+	l, cut, clusters := n.listeners[strings.Replace(address, "localhost", "127.0.0.1", 1)], n.hostCut, n.clusters
 	n.mu.Unlock()
-	switch {
-	case l != nil:
+	if l != nil {
 		near, far := net.Pipe()
-		l.incoming <- loopbackConn{far, l.Addr()}
-		return near, nil
-	case cut:
-		return nil, &net.OpError{Op: "dial", Net: kind, Err: syscall.ECONNREFUSED}
+		select {
+		case l.incoming <- loopbackConn{far, l.Addr()}:
+			return near, nil
+		case <-l.closed:
+		case <-ctx.Done():
+		}
+	} else if !cut {
+		for _, cluster := range clusters {
+			if conn, err := cluster.Dial(ctx, kind, address); err == nil {
+				return hostConn{conn, n}, nil
+			}
+		}
 	}
-	conn, err := n.dialHost(ctx, kind, address)
-	if err != nil {
-		return nil, err
-	}
-	return hostConn{conn, n}, nil
+	return nil, &net.OpError{Op: "dial", Net: kind, Err: cmp.Or(ctx.Err(), error(syscall.ECONNREFUSED))}
 }
 
 type listener struct {

@@ -1,0 +1,75 @@
+// Package bubbletest runs a test's installation in memory. The service, its commands, the tools and the simulated cluster share
+// one network and the clock of a synctest bubble, so a busy machine can't cause a timeout. Only the files are real.
+//
+//	bubbletest.Run(t, func(t *testing.T) {
+//		w := servicetest.NewWorld(t)
+//		...
+//	})
+//
+// Outside [Run], the servers of this package use real sockets. Browsers and other processes need those.
+package bubbletest
+
+import (
+	"net/http"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/domain/clocktest"
+)
+
+// current is the network of the running bubble, or nil.
+var current atomic.Pointer[network]
+
+// Run runs test in a bubble, which begins on a Monday morning. Bubbles replace the process's network, so neither t nor its
+// parents may be parallel. Call t.Run and t.Skip outside the bubble.
+func Run(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	t.Setenv("WRIT_TEST_BUBBLE", t.Name()) // panics if the test is parallel
+	emptyPools()
+	defer emptyPools()
+	synctest.Test(t, func(t *testing.T) {
+		clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
+		n := &network{t: t, listeners: map[string]*listener{}}
+		transport := http.RoundTripper(&http.Transport{DialContext: n.dial, DisableKeepAlives: true})
+		replace(t, &machine.Dial, n.dial)
+		replace(t, &machine.DialSocket, n.dial)
+		replace(t, &machine.Listen, n.listen)
+		replace(t, &http.DefaultTransport, transport)
+		replace(t, &writtest.Client.Transport, transport)
+		current.Store(n)
+		t.Cleanup(func() {
+			clocktest.Pass(time.Hour) // idle connections end
+			current.Store(nil)
+		})
+		test(t)
+	})
+}
+
+// Active reports whether a bubble is running.
+func Active() bool { return current.Load() != nil }
+
+// Tick lets a millisecond pass in a bubble, where work takes no time. All work in progress first runs as far as it can.
+func Tick() {
+	if Active() {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// emptyPools empties every sync.Pool, which takes two collections. Pebble pools channels, and a channel only works in the
+// bubble that made it.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
+
+// replace sets a variable until the test ends.
+func replace[T any](t *testing.T, variable *T, value T) {
+	old := *variable
+	*variable = value
+	t.Cleanup(func() { *variable = old })
+}
