@@ -1,6 +1,6 @@
-// Package docs_test checks that the documents name what exists: files, packages, tests and
+// Package manual checks that the documents name what exists: files, packages, tests and
 // benchmarks.
-package docs_test
+package manual
 
 import (
 	"errors"
@@ -26,10 +26,14 @@ var (
 	testForm    = regexp.MustCompile(`(?m)^func ((?:Test|Benchmark)\w*)\(`)
 )
 
+// docs is the folder of the manual. The tests run there, so that their paths are those of its links.
+const docs = "../../docs"
+
 // made is a folder that only exists after the first build.
 const made = ".ci/tools"
 
 func TestDocsNameExistingFilesAndTests(t *testing.T) {
+	t.Chdir(docs)
 	slowtest.OnlyInCI(t)
 	others := []string{"../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md"}
 	for _, page := range slices.Concat(manualPages(t), pagesIn(t, "runbooks"), others) {
@@ -65,6 +69,7 @@ func TestDocsNameExistingFilesAndTests(t *testing.T) {
 }
 
 func TestPagesAreLinkedFromReadme(t *testing.T) {
+	t.Chdir(docs)
 	const start = "README.md"
 	reached := map[string]bool{start: true}
 	for next := []string{start}; len(next) > 0; next = next[1:] {
@@ -175,6 +180,7 @@ func testsBelow(t *testing.T, pattern string) (names []string) {
 
 // Operators look up messages in two tables of incidents.md.
 func TestIncidentsQuoteMessages(t *testing.T) {
+	t.Chdir(docs)
 	page, err := os.ReadFile("incidents.md")
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"fmt"
@@ -18,6 +18,7 @@ var (
 )
 
 func TestEveryGuaranteeHasAQuickTest(t *testing.T) {
+	t.Chdir(docs)
 	page := readText(t, "robustness.md")
 	var guarded []string
 	for _, row := range guardRowForm.FindAllStringSubmatch(page, -1) {

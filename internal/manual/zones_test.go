@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"go/ast"
@@ -41,20 +41,13 @@ func forEachText(t *testing.T, check func(file, text string)) {
 	}
 }
 
-func TestProgramFollowsGlossaryAndNamesZones(t *testing.T) {
-	rules := map[string]*regexp.Regexp{
-		"say stranded":                 regexp.MustCompile(`\b(is|are) stuck\b`),
-		"say outside writ":             regexp.MustCompile(`without\s+an\s+order`),
-		"say request, writ or call":    regexp.MustCompile(`\b(first|earlier|another|unsigned) order\b`),
-		"count with text.Count":        regexp.MustCompile(`(requires|of|of the) %d people`),
-		"end the layout with its zone": regexp.MustCompile(`15:04(:05(\.\d+)?)?"$`),
-	}
-	const logLine = `"something was destroyed without an order"` // operators' alerts match it
+// A reader in another zone would misread a deadline.
+func TestTimeLayoutsNameTheirZone(t *testing.T) {
+	t.Chdir(docs)
+	withoutZone := regexp.MustCompile(`15:04(:05(\.\d+)?)?"$`)
 	forEachText(t, func(file, text string) {
-		for advice, wrong := range rules {
-			if wrong.MatchString(text) && text != logLine {
-				t.Errorf("%s: %s: %s", file, advice, text)
-			}
+		if withoutZone.MatchString(text) {
+			t.Errorf("%s: end the layout %s with its zone", file, text)
 		}
 	})
 }

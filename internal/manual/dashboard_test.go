@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"encoding/json"
@@ -29,6 +29,7 @@ func readPanels(t *testing.T) []panel {
 
 // Two instances share the ledger lab, and a third has its own. Each reports 10 of everything.
 func TestDashboardCountsEachLedgerOnce(t *testing.T) {
+	t.Chdir(docs)
 	slowtest.OnlyInCI(t)
 	promtool := slowtest.Program(t, "promtool")
 	var test strings.Builder

@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"fmt"
@@ -26,6 +26,7 @@ var headers = []struct {
 
 // TestEventMembers compares the table of members in events.md with the schemas.
 func TestEventMembers(t *testing.T) {
+	t.Chdir(docs)
 	schemas, err := eventschema.All()
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +55,7 @@ func TestEventMembers(t *testing.T) {
 }
 
 func TestEveryEventTypeIsDocumented(t *testing.T) {
+	t.Chdir(docs)
 	page := readText(t, "events.md")
 	for _, typ := range catalog.Types() {
 		// The generated table of members explains nothing, so it doesn't count.
@@ -66,6 +68,7 @@ func TestEveryEventTypeIsDocumented(t *testing.T) {
 
 // TestEventStreams compares the table of streams in events.md with the code that names them.
 func TestEventStreams(t *testing.T) {
+	t.Chdir(docs)
 	_, table, _ := strings.Cut(readText(t, "events.md"), "| stream | holds |\n| --- | --- |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	described, written := make(map[string]bool), make(map[string]bool)
@@ -87,6 +90,7 @@ func TestEventStreams(t *testing.T) {
 
 // Collectors have rules for these names.
 func TestCollectorMembers(t *testing.T) {
+	t.Chdir(docs)
 	_, table, _ := strings.Cut(readText(t, "operations.md"), "| member | holds |\n| --- | --- |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	var described []string

@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 )
 
 func TestIndexListsEveryPageOnce(t *testing.T) {
+	t.Chdir(docs)
 	index := readText(t, "README.md")
 	_, tables, _ := strings.Cut(index, "\n## ") // the introduction may link to pages, too
 	for _, page := range manualPages(t) {

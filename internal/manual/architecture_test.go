@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"path/filepath"
@@ -10,6 +10,7 @@ import (
 var rowForm = regexp.MustCompile("(?m)^\\| .* \\| `([\\w./]+)` \\| (.*) \\|$")
 
 func TestWhereToLook(t *testing.T) {
+	t.Chdir(docs)
 	_, table, _ := strings.Cut(readText(t, "architecture.md"), "### Where to look\n")
 	table, _, _ = strings.Cut(table, "\n#")
 	rows := rowForm.FindAllStringSubmatch(table, -1)

@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"encoding/json"
@@ -29,6 +29,7 @@ func readText(t *testing.T, path string) string {
 
 // Each alert has a Prometheus test and a runbook.
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
+	t.Chdir(docs)
 	slowtest.OnlyInCI(t)
 	rules, tries := readText(t, "monitoring/alerts.yaml"), readText(t, "monitoring/alerts_test.yaml")
 	var alerts []string
@@ -61,6 +62,7 @@ func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 
 // A renamed metric would leave a panel empty and an alert silent.
 func TestAlertsAndDashboardUseExistingMetrics(t *testing.T) {
+	t.Chdir(docs)
 	var there []string
 	sources, err := filepath.Glob("../adapters/metrics/*.go")
 	if err != nil {

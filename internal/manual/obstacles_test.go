@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"io/fs"
@@ -10,6 +10,7 @@ import (
 )
 
 func TestObstaclesAreNotComparedWithEmptyStrings(t *testing.T) {
+	t.Chdir(docs)
 	compared := regexp.MustCompile(`(\b(why\w*|obstacle|problem|blocked|lacks|refusal|failure)| fault|\b[wW]hy\w*\([^;\n]*\)(; \w+)?) [=!]= ""`)
 	// The simulator's refusals are the texts of the host's replies.
 	exempt := regexp.MustCompile(`_test\.go$|^adapters/pvesim/`)

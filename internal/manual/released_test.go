@@ -1,4 +1,4 @@
-package docs_test
+package manual
 
 import (
 	"os"
@@ -46,6 +46,7 @@ var releasedLinks = []string{
 }
 
 func TestReleasedLinksStillWork(t *testing.T) {
+	t.Chdir(docs)
 	for _, link := range releasedLinks {
 		page, anchor, hasAnchor := strings.Cut(link, "#")
 		if _, err := os.Stat(page); err != nil {
