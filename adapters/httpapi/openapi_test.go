@@ -57,6 +57,9 @@ func precompute(s *huma.Schema) {
 		precompute(p)
 	}
 	precompute(s.Items)
+	if s.AdditionalProperties == nil && len(s.Properties) > 0 {
+		s.AdditionalProperties = false // later versions may add members, but this one must announce all of its own
+	}
 	if extra, ok := s.AdditionalProperties.(map[string]any); ok {
 		text, _ := yaml.Dump(extra)
 		sub := new(huma.Schema)

@@ -17,6 +17,7 @@ var mayNameHostCall = map[string]string{
 	"domain/op/class.go":                     "declares its name",
 	"domain/feature/feature.go":              "finds it in recorded events",
 	"domain/gate/hostcall.go":                "names it in messages about policies",
+	"domain/gate/powers_words.go":            "names it in sentences about powers",
 	"adapters/gateway/call/hostcall.go":      "makes such ops",
 	"adapters/proxmox/executor/executor.go":  "registers its executor",
 	"cmd/writ/internal/everyday/edit.go":     "writes a rule for it",

@@ -20,7 +20,10 @@ func eventsDuring(t *testing.T, w *world, d time.Duration) (events int) {
 		t.Fatal(err)
 	}
 	pass(d)
-	for range w.store.ReadAll(t.Context(), eventstore.After(end), eventstore.Filter{}) {
+	for _, err := range w.store.ReadAll(t.Context(), eventstore.After(end), eventstore.Filter{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		events++
 	}
 	return events
@@ -63,13 +66,14 @@ func TestTakeoverFollowsWithinLeaseAndOneCheck(t *testing.T) {
 func TestOneLostHeartbeatCausesNoTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t)
-		appends := 0
-		a.store.OnAppend = func(storetest.AppendCall) storetest.Fault {
-			if appends++; appends%7 == 0 {
-				return storetest.Lost
+		a.store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(call storetest.AppendCall) storetest.Fault {
+				if call.N%7 == 0 {
+					return storetest.Lost
+				}
+				return 0
 			}
-			return 0
-		}
+		})
 		if pass(time.Hour); b.engine.Leadership().Leads || !a.engine.Leadership().Leads {
 			t.Error("the leader has changed")
 		}

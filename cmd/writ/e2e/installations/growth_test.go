@@ -218,7 +218,10 @@ func (c searchCounter) ReadAll(ctx context.Context, after eventstore.Cursor, f e
 }
 
 func (c searchCounter) Subscribe(ctx context.Context, after eventstore.Cursor, f eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
-	for range c.Database.ReadAll(ctx, after, eventstore.Filter{}) {
+	for _, err := range c.Database.ReadAll(ctx, after, eventstore.Filter{}) {
+		if err != nil {
+			break // the subscription reports it
+		}
 		c.events.Add(1)
 	}
 	return c.Database.Subscribe(ctx, after, f)

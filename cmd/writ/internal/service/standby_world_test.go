@@ -83,9 +83,7 @@ func pathsOf(t *testing.T, route string, nonces []string) (paths []string) {
 		}
 		return paths
 	}
-	if route == "/v1/plan" {
-		route += "?class=guest-destroy&type=qemu&vmid=206"
-	}
+	route += map[string]string{"/v1/plan": "?class=guest-destroy&type=qemu&vmid=206", "/v1/stories": "?guest=206"}[route]
 	path := strings.NewReplacer("{vmid}", "206", "{person}", "bob", "{number}", "4719-0362").Replace(route)
 	if strings.Contains(path, "{") {
 		t.Fatalf("%s: give its parameter a value in pathsOf", route)
