@@ -10,7 +10,6 @@ import (
 	"io"
 	"math/big"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
@@ -172,11 +172,10 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	got := make(chan string, 100)
-	topic := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	topic := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		got <- r.Header.Get("Title") + string(body)
 	}))
-	t.Cleanup(topic.Close)
 	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
 	s, err := startTest(t, c)
 	sitetest.NoError(t, err)

@@ -3,7 +3,6 @@ package service
 import (
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -16,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -194,11 +194,10 @@ func TestChecksKeepIdleServiceUnderItsLimit(t *testing.T) {
 func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
 	t.Parallel()
 	tried := make(chan struct{}, 100)
-	topic := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	topic := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusGone)
 		tried <- struct{}{}
 	}))
-	t.Cleanup(topic.Close)
 	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
 	s, err := startTest(t, c)
 	sitetest.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/webpage"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -49,7 +50,7 @@ func TestServiceSendsNotices(t *testing.T) {
 		to, kind, text, link string
 	}
 	got := make(chan message, 100)
-	hooks := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	hooks := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
@@ -73,7 +74,6 @@ func TestServiceSendsNotices(t *testing.T) {
 		}
 		got <- message{strings.Trim(r.URL.Path, "/"), m.Type, m.Data.Title + "\n" + m.Data.Text, m.Data.Link}
 	}))
-	t.Cleanup(hooks.Close)
 	secret := writtest.File(t, "hook.secret", webhookSecret+"\n")
 	c, bob := oneSignerSite(t, "WRIT_NOTIFY=["+
 		"{name: bob, type: webhook, people: [bob], secret_file: "+secret+", url_file: "+writtest.File(t, "bob", hooks.URL+"/bob\n")+"},"+

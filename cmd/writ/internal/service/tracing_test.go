@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -50,8 +51,7 @@ func newCollector(t *testing.T) *testCollector {
 	t.Helper()
 	c := &testCollector{t: t}
 	c.came = sync.NewCond(&c.mu)
-	server := httptest.NewServer(c)
-	t.Cleanup(server.Close)
+	server := bubbletest.Serve(t, c)
 	c.URL = server.URL
 	return c
 }
@@ -176,7 +176,7 @@ func newTracedSite(t *testing.T, environ ...string) *tracedSite {
 	s.sim.AddRole("WritAttempt", "VM.Allocate")
 	s.sim.AddRole("WritService", "VM.Allocate", "VM.Config.Options")
 	s.sim.Grant("/vms", "launch@pve", "WritService", true)
-	host := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	host := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
 		s.sim.Handler().ServeHTTP(answer, r)
 		s.mu.Lock()
@@ -191,7 +191,6 @@ func newTracedSite(t *testing.T, environ ...string) *tracedSite {
 		w.WriteHeader(answer.Code)
 		_, _ = w.Write(answer.Body.Bytes())
 	}))
-	t.Cleanup(host.Close)
 	s.conf.Host.Proxmox.URL = host.URL
 	return s
 }
@@ -329,11 +328,10 @@ func TestNoTracesWithoutEndpoint(t *testing.T) {
 func TestRejectedTracesAreCounted(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
-	c := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	c := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		asked.Add(1)
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
-	defer c.Close()
 	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
 	s, err := startTest(t, site.conf)
 	if err != nil {
