@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -27,125 +28,134 @@ func newBackupUser(t *testing.T) page {
 }
 
 func TestBackupThatMustPruneWaitsForApproval(t *testing.T) {
-	t.Parallel()
-	dave := newBackupUser(t)
-	w := dave.w
-	oldest := w.addBackups(911, "nas", 1)
-	w.Behind.Store(int64(time.Minute))
-	dave.finish(dave.call("POST", vzdumpPath, backupNow+"1").Text())
-	w.Behind.Store(0)
-	if w.backups(911) != 2 {
-		t.Fatalf("below the limit: got %d backups, want 2", w.backups(911))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		dave := newBackupUser(t)
+		w := dave.w
+		oldest := w.addBackups(911, "nas", 1)
+		w.Behind.Store(int64(time.Minute))
+		dave.finish(dave.call("POST", vzdumpPath, backupNow+"1").Text())
+		w.Behind.Store(0)
+		if w.backups(911) != 2 {
+			t.Fatalf("below the limit: got %d backups, want 2", w.backups(911))
+		}
 
-	r := dave.asks("POST", vzdumpPath, backupNow+"1")
-	c, err := w.documentOf(r).Params.ParseCall()
-	if err != nil || "nas:backup/"+c.Old.Get(op.OldAtRisk) != oldest || c.Form.Get("lockwait") != "0" {
-		t.Fatalf("got %+v, %v, want only %s at risk, and no wait for other backups", c, err, oldest)
-	}
-	w.Sign(r)
-	dave.call("POST", vzdumpPath, backupNow+"1")
-	if o := w.endedOp(r.Nonce); o.Succeeded == nil || w.backups(911) != 2 || w.hasVolume(oldest) {
-		t.Errorf("got %+v and %d backups, want the oldest replaced", o.Failed, w.backups(911))
-	}
-	w.WantSound()
+		r := dave.asks("POST", vzdumpPath, backupNow+"1")
+		c, err := w.documentOf(r).Params.ParseCall()
+		if err != nil || "nas:backup/"+c.Old.Get(op.OldAtRisk) != oldest || c.Form.Get("lockwait") != "0" {
+			t.Fatalf("got %+v, %v, want only %s at risk, and no wait for other backups", c, err, oldest)
+		}
+		w.Sign(r)
+		dave.call("POST", vzdumpPath, backupNow+"1")
+		if o := w.endedOp(r.Nonce); o.Succeeded == nil || w.backups(911) != 2 || w.hasVolume(oldest) {
+			t.Errorf("got %+v and %d backups, want the oldest replaced", o.Failed, w.backups(911))
+		}
+		w.WantSound()
+	})
 }
 
 func TestApprovedBackupPrunesOnlyWhatApproversSaw(t *testing.T) {
-	t.Parallel()
-	dave := newBackupUser(t)
-	w := dave.w
-	w.addBackups(911, "nas", 2)
-	r := dave.asks("POST", vzdumpPath, backupNow+"1")
-	w.Sign(r)
-	if _, err := w.Sim.AddBackup(911, "nas"); err != nil {
-		t.Fatal(err)
-	}
-	if again := dave.asks("POST", vzdumpPath, backupNow+"1"); again.Nonce == r.Nonce || w.backups(911) != 3 {
-		t.Errorf("got %d backups, want all 3, and a new request", w.backups(911))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		dave := newBackupUser(t)
+		w := dave.w
+		w.addBackups(911, "nas", 2)
+		r := dave.asks("POST", vzdumpPath, backupNow+"1")
+		w.Sign(r)
+		if _, err := w.Sim.AddBackup(911, "nas"); err != nil {
+			t.Fatal(err)
+		}
+		if again := dave.asks("POST", vzdumpPath, backupNow+"1"); again.Nonce == r.Nonce || w.backups(911) != 3 {
+			t.Errorf("got %d backups, want all 3, and a new request", w.backups(911))
+		}
+	})
 }
 
 func TestBackupWithoutPruneIsLeftToTheHost(t *testing.T) {
-	t.Parallel()
-	dave := newBackupUser(t)
-	dave.w.addBackups(911, "nas", 2)
-	if a := dave.call("POST", vzdumpPath, backupNow+"0"); a.Success != 1 || len(dave.w.Requests()) > 0 || dave.w.backups(911) != 2 {
-		t.Errorf("got %s, want the host's own task, and no request", a.Body)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		dave := newBackupUser(t)
+		dave.w.addBackups(911, "nas", 2)
+		if a := dave.call("POST", vzdumpPath, backupNow+"0"); a.Success != 1 || len(dave.w.Requests()) > 0 || dave.w.backups(911) != 2 {
+			t.Errorf("got %s, want the host's own task, and no request", a.Body)
+		}
+	})
 }
 
 func TestFailedBackupNamesCauseFromItsLog(t *testing.T) {
-	t.Parallel()
-	dave := newBackupUser(t)
-	w := dave.w
-	w.addBackups(911, "nas", 2)
-	r := dave.asks("POST", vzdumpPath, backupNow+"1")
-	w.Sign(r)
-	w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "archive", Text: "no space left"})
-	dave.call("POST", vzdumpPath, backupNow+"1")
-	if o := w.endedOp(r.Nonce); o.Failed == nil || !strings.Contains(o.Failed.Message, "no space left") {
-		t.Errorf("got %s, %+v, want it failed, with the cause", o.State, o.Failed)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		dave := newBackupUser(t)
+		w := dave.w
+		w.addBackups(911, "nas", 2)
+		r := dave.asks("POST", vzdumpPath, backupNow+"1")
+		w.Sign(r)
+		w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "archive", Text: "no space left"})
+		dave.call("POST", vzdumpPath, backupNow+"1")
+		if o := w.endedOp(r.Nonce); o.Failed == nil || !strings.Contains(o.Failed.Message, "no space left") {
+			t.Errorf("got %s, %+v, want it failed, with the cause", o.State, o.Failed)
+		}
+	})
 }
 
 func TestOwnFailedBackupNamesCauseFromItsLog(t *testing.T) {
-	t.Parallel()
-	w := newCallSite(t)
-	w.Start()
-	w.Sim.PowerGuest(911, true)
-	w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "mark", Text: "no space left"})
-	upid := w.Call(w.Gateway, "POST", vzdumpPath, "vmid=911", "storage=local", "mode=stop").Text()
-	if exit := w.Approved(w.Requests()[0], upid); !strings.Contains(exit, "no space left") {
-		t.Errorf("got %q, want the cause", exit)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		w.Start()
+		w.Sim.PowerGuest(911, true)
+		w.fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "mark", Text: "no space left"})
+		upid := w.Call(w.Gateway, "POST", vzdumpPath, "vmid=911", "storage=local", "mode=stop").Text()
+		if exit := w.Approved(w.Requests()[0], upid); !strings.Contains(exit, "no space left") {
+			t.Errorf("got %q, want the cause", exit)
+		}
+	})
 }
 
 func TestRequesterReadsWarningOfRestore(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	archive := w.backUp(911).VolID
-	w.Call(w.Host, "PUT", config911, "scsi5=local-lvm:2")
-	upid := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=911", "force=1", "archive="+archive).Text()
-	if log := w.log(upid); !strings.Contains(log, "scsi5 (2 GiB) will be detached") || !strings.Contains(log, "free VMID") {
-		t.Errorf("got the task's log %q, want the disk and the advice", log)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		archive := w.backUp(911).VolID
+		w.Call(w.Host, "PUT", config911, "scsi5=local-lvm:2")
+		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=911", "force=1", "archive="+archive).Text()
+		if log := w.log(upid); !strings.Contains(log, "scsi5 (2 GiB) will be detached") || !strings.Contains(log, "free VMID") {
+			t.Errorf("got the task's log %q, want the disk and the advice", log)
+		}
+	})
 }
 
 func TestRequestWithoutGuestSaysNoGuestWaits(t *testing.T) {
-	t.Parallel()
-	w := newCallSite(t)
-	w.Start()
-	if r := w.page("alice").asks("POST", "/nodes/pve1/status", "command=reboot"); r.GuestWaits || r.GuestInBin {
-		t.Errorf("got guest_waits %t and guest_in_bin %t, want neither", r.GuestWaits, r.GuestInBin)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		w.Start()
+		if r := w.page("alice").asks("POST", "/nodes/pve1/status", "command=reboot"); r.GuestWaits || r.GuestInBin {
+			t.Errorf("got guest_waits %t and guest_in_bin %t, want neither", r.GuestWaits, r.GuestInBin)
+		}
+	})
 }
 
 func TestBackupWithoutModeTakesThatOfItsNode(t *testing.T) {
-	t.Parallel()
-	const job = "schedule=21:00&storage=local&vmid=105&id="
-	w := newGatewayWorld(t, "pve1", "pve2")
-	w.Sim.SetBackupDefaults("pve1", map[string]string{"mode": "stop"})
-	w.Sim.PowerGuest(105, true)
-	alice := w.page("alice")
-	alice.wantRefused("POST", "/cluster/backup", job+"any", "the default of node pve1 may stop guests")
-	alice.do("POST", "/cluster/backup", job+"elsewhere&node=pve2")
-	alice.do("POST", "/cluster/backup", job+"nightly&mode=snapshot")
-	alice.wantRefused("PUT", nightlyJob, "delete=mode", "use mode=snapshot")
-	alice.wantRefused("POST", "/nodes/pve1/vzdump", "all=1&storage=local", "use mode=snapshot")
-	w.Call(w.Gateway, "POST", "/nodes/pve1/vzdump", "vmid=105&storage=local")
-	if r := w.newestRequest(105); r.Plan.Class != "backup-offline" {
-		t.Errorf("got %s", r.Document)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		const job = "schedule=21:00&storage=local&vmid=105&id="
+		w := newGatewayWorld(t, "pve1", "pve2")
+		w.Sim.SetBackupDefaults("pve1", map[string]string{"mode": "stop"})
+		w.Sim.PowerGuest(105, true)
+		alice := w.page("alice")
+		alice.wantRefused("POST", "/cluster/backup", job+"any", "the default of node pve1 may stop guests")
+		alice.do("POST", "/cluster/backup", job+"elsewhere&node=pve2")
+		alice.do("POST", "/cluster/backup", job+"nightly&mode=snapshot")
+		alice.wantRefused("PUT", nightlyJob, "delete=mode", "use mode=snapshot")
+		alice.wantRefused("POST", "/nodes/pve1/vzdump", "all=1&storage=local", "use mode=snapshot")
+		w.Call(w.Gateway, "POST", "/nodes/pve1/vzdump", "vmid=105&storage=local")
+		if r := w.newestRequest(105); r.Plan.Class != "backup-offline" {
+			t.Errorf("got %s", r.Document)
+		}
+	})
 }
 
 func TestHostJudgesNotificationModeOfBackupThatPasses(t *testing.T) {
-	t.Parallel()
-	const backup, form = "/nodes/pve1/vzdump", "vmid=105&storage=local&mode=snapshot&notification-mode="
-	w := newGatewayWorld(t)
-	alice := w.page("alice")
-	alice.wantRefused("POST", backup, form+"none", "Parameter verification failed")
-	w.upgradeHost()
-	alice.do("POST", backup, form+"none")
-	alice.wantRefused("POST", backup, form+"newer", "Parameter verification failed")
+	bubbletest.Run(t, func(t *testing.T) {
+		const backup, form = "/nodes/pve1/vzdump", "vmid=105&storage=local&mode=snapshot&notification-mode="
+		w := newGatewayWorld(t)
+		alice := w.page("alice")
+		alice.wantRefused("POST", backup, form+"none", "Parameter verification failed")
+		w.upgradeHost()
+		alice.do("POST", backup, form+"none")
+		alice.wantRefused("POST", backup, form+"newer", "Parameter verification failed")
+	})
 }

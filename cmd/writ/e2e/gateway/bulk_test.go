@@ -4,69 +4,72 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownGivesEachGuestItsOwnTime(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	for _, path := range []string{"/nodes/pve1/stopall", "/cluster/bulk-action/guest/shutdown"} {
-		w := newGatewayWorld(t)
-		w.addGuest(912, "quick")
-		for vmid, startup := range map[int]string{105: "order=1,down=1800", 911: "order=2,up=30", 912: "down=5"} {
-			w.Sim.PowerGuest(vmid, true)
-			w.Sim.EditGuest(vmid, map[string]string{"startup": startup})
-		}
-		w.page("ui-alice").call("POST", path, "force-stop=1&timeout=200&vms=105&vms=911&vms=912")
-		w.Until("the requests", func() bool { return len(w.Requests()) == 3 })
-		want := map[int]string{105: `"timeout":1800`, 911: `"timeout":200`, 912: `"timeout":5`}
-		for _, r := range w.Requests() {
-			if vmid := r.Plan.Target.Guest.VMID; !strings.Contains(strings.ReplaceAll(string(r.Document), " ", ""), want[vmid]) {
-				t.Errorf("%s: guest %d gets %s, want %s", path, vmid, r.Document, want[vmid])
+	bubbletest.Run(t, func(t *testing.T) {
+		for _, path := range []string{"/nodes/pve1/stopall", "/cluster/bulk-action/guest/shutdown"} {
+			w := newGatewayWorld(t)
+			w.addGuest(912, "quick")
+			for vmid, startup := range map[int]string{105: "order=1,down=1800", 911: "order=2,up=30", 912: "down=5"} {
+				w.Sim.PowerGuest(vmid, true)
+				w.Sim.EditGuest(vmid, map[string]string{"startup": startup})
+			}
+			w.page("ui-alice").call("POST", path, "force-stop=1&timeout=200&vms=105&vms=911&vms=912")
+			w.Until("the requests", func() bool { return len(w.Requests()) == 3 })
+			want := map[int]string{105: `"timeout":1800`, 911: `"timeout":200`, 912: `"timeout":5`}
+			for _, r := range w.Requests() {
+				if vmid := r.Plan.Target.Guest.VMID; !strings.Contains(strings.ReplaceAll(string(r.Document), " ", ""), want[vmid]) {
+					t.Errorf("%s: guest %d gets %s, want %s", path, vmid, r.Document, want[vmid])
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
-	t.Parallel()
-	const node, cluster = "/nodes/pve1/startall", "/cluster/bulk-action/guest/start"
-	w := newRecyclingWorld(t)
-	w.addGuest(912, "in-ha")
-	w.Sim.SetHA(912, "stopped")
-	alice := w.page("ui-alice")
-	alice.remove(105)
-	for _, c := range [][2]string{{node, "force=1&vms=105,911"}, {node, "force=1"}, {cluster, "vms=105&vms=911"}, {cluster, ""}} {
-		w.Sim.PowerGuest(911, false)
-		a := alice.call("POST", c[0], c[1])
-		if a.Success != 1 {
-			t.Fatalf("%v: got %+v", c, a)
+	bubbletest.Run(t, func(t *testing.T) {
+		const node, cluster = "/nodes/pve1/startall", "/cluster/bulk-action/guest/start"
+		w := newRecyclingWorld(t)
+		w.addGuest(912, "in-ha")
+		w.Sim.SetHA(912, "stopped")
+		alice := w.page("ui-alice")
+		alice.remove(105)
+		for _, c := range [][2]string{{node, "force=1&vms=105,911"}, {node, "force=1"}, {cluster, "vms=105&vms=911"}, {cluster, ""}} {
+			w.Sim.PowerGuest(911, false)
+			a := alice.call("POST", c[0], c[1])
+			if a.Success != 1 {
+				t.Fatalf("%v: got %+v", c, a)
+			}
+			w.Until("the other guest's start", func() bool { return w.isRunning(911) && len(w.Sim.Running()) == 0 })
+			if w.isRunning(105) || w.isRunning(912) || !w.isInBin(105) {
+				t.Fatalf("%v has started the guest in the recycle bin, or the one in HA", c)
+			}
 		}
-		w.Until("the other guest's start", func() bool { return w.isRunning(911) && len(w.Sim.Running()) == 0 })
-		if w.isRunning(105) || w.isRunning(912) || !w.isInBin(105) {
-			t.Fatalf("%v has started the guest in the recycle bin, or the one in HA", c)
-		}
-	}
 
-	for _, g := range w.Sim.Guests() {
-		if g.VMID != 105 && g.HA == "" {
-			w.Sim.DestroyGuest(g.VMID)
+		for _, g := range w.Sim.Guests() {
+			if g.VMID != 105 && g.HA == "" {
+				w.Sim.DestroyGuest(g.VMID)
+			}
 		}
-	}
-	before := w.sent("POST", node) + w.sent("POST", cluster)
-	for _, c := range [][2]string{{node, "force=1&vms=105"}, {node, "force=1"}, {cluster, "vms=105"}, {cluster, ""}} {
-		if a := alice.call("POST", c[0], c[1]); a.Success != 0 || !strings.Contains(a.Message, "nothing was started") ||
-			!strings.Contains(a.Message, "Keep") {
-			t.Errorf("%v with no other guest: got %+v", c, a)
+		before := w.sent("POST", node) + w.sent("POST", cluster)
+		for _, c := range [][2]string{{node, "force=1&vms=105"}, {node, "force=1"}, {cluster, "vms=105"}, {cluster, ""}} {
+			if a := alice.call("POST", c[0], c[1]); a.Success != 0 || !strings.Contains(a.Message, "nothing was started") ||
+				!strings.Contains(a.Message, "Keep") {
+				t.Errorf("%v with no other guest: got %+v", c, a)
+			}
 		}
-	}
-	if a := w.pageWith("ui-aud", "PVEAuditor", "/").call("POST", node, "vms=105"); !strings.HasPrefix(a.Message, "Permission check failed") {
-		t.Errorf("an auditor gets %+v", a)
-	}
-	if got := w.sent("POST", node) + w.sent("POST", cluster); got != before {
-		t.Errorf("the host got %d calls that start nothing, or everything", got-before)
-	}
-	if a := alice.call("POST", node, ""); a.Success != 1 {
-		t.Errorf("the start of the guests with autostart: got %+v", a)
-	}
+		if a := w.pageWith("ui-aud", "PVEAuditor", "/").call("POST", node, "vms=105"); !strings.HasPrefix(a.Message, "Permission check failed") {
+			t.Errorf("an auditor gets %+v", a)
+		}
+		if got := w.sent("POST", node) + w.sent("POST", cluster); got != before {
+			t.Errorf("the host got %d calls that start nothing, or everything", got-before)
+		}
+		if a := alice.call("POST", node, ""); a.Success != 1 {
+			t.Errorf("the start of the guests with autostart: got %+v", a)
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -41,146 +42,151 @@ func (w *gatewayWorld) changes() (all []string) {
 }
 
 func TestGatewayRecordsChanges(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.NameClient("ci")
-	w.Calls.Arrives = func() {
-		page, err := changefiles.At(w.Conf.Serve.ProxmoxChanges).List(t.Context(), change.Query{Limit: 1})
-		if err != nil || len(page.Changes) == 0 || page.Changes[0].Outcome != change.Unknown {
-			t.Errorf("the host gets a call, and the record has %+v, %v", page, err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.NameClient("ci")
+		w.Calls.Arrives = func() {
+			page, err := changefiles.At(w.Conf.Serve.ProxmoxChanges).List(t.Context(), change.Query{Limit: 1})
+			if err != nil || len(page.Changes) == 0 || page.Changes[0].Outcome != change.Unknown {
+				t.Errorf("the host gets a call, and the record has %+v, %v", page, err)
+			}
 		}
-	}
-	w.Start()
-	const at = "/nodes/pve1/qemu/911/config"
-	w.Call(w.Gateway, "PUT", at, "memory=2048", "cipassword=hunter2", "description=root:hunter2")
-	alice := w.page("alice")
-	alice.call("PUT", at, "memory=4096&delete=net0,cipassword")
-	alice.call("POST", "/nodes/pve1/qemu/911/snapshot", "snapname=-")
-	w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105") // becomes an op
-	w.Call(w.Gateway, "GET", at)
-	var token struct{ Value string }
-	if err := json.Unmarshal(w.Call(w.Gateway, "POST", "/access/users/terraform@pve/token/next").Data,
-		&token); err != nil || token.Value == "" {
-		t.Fatalf("a new token: got %+v, %v", token, err)
-	}
-	r, err := http.NewRequestWithContext(t.Context(), "PUT", w.Gateway+"/api2/json"+at+"?memory=1", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=guessed")
-	if resp, err := writtest.Client.Do(r); err != nil || resp.StatusCode != http.StatusUnauthorized {
-		t.Errorf("a wrong secret: got %+v, %v", resp, err)
-	}
-	const file = "--b\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"boot.iso\"\r\n\r\nx\r\n--b--\r\n"
-	r, err = http.NewRequestWithContext(t.Context(), "POST",
-		w.Gateway+"/api2/json/nodes/pve1/storage/local/upload", strings.NewReader(file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header = http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}, "Content-Type": {"multipart/form-data; boundary=b"}}
-	if resp, err := writtest.Client.Do(r); err != nil {
-		t.Errorf("an upload: got %+v, %v", resp, err)
-	}
-	want := []string{
-		"terraform@pve!tf ci: PUT " + at + " cipassword description memory=2048 (was 512): 200",
-		"alice@pve! : PUT " + at + " delete=net0,cipassword memory=4096 (was 2048) net0 (was virtio=*,bridge=vmbr0): 200",
-		"alice@pve! : POST /nodes/pve1/qemu/911/snapshot snapname=-: 400",
-		"terraform@pve!tf ci: POST /access/users/terraform@pve/token/next: 200",
-		"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload filename=boot.iso: 400",
-	}
-	if got := w.changes(); !slices.Equal(got, want) {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*"))
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
-	secrets := regexp.MustCompile("hunter2|horse|" + token.Value)
-	for _, file := range files {
-		if text, err := os.ReadFile(file); err != nil || secrets.Match(text) {
-			t.Errorf("%s holds a secret, or can't be read: %v\n%s", file, err, text)
+		w.Start()
+		const at = "/nodes/pve1/qemu/911/config"
+		w.Call(w.Gateway, "PUT", at, "memory=2048", "cipassword=hunter2", "description=root:hunter2")
+		alice := w.page("alice")
+		alice.call("PUT", at, "memory=4096&delete=net0,cipassword")
+		alice.call("POST", "/nodes/pve1/qemu/911/snapshot", "snapname=-")
+		w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105") // becomes an op
+		w.Call(w.Gateway, "GET", at)
+		var token struct{ Value string }
+		if err := json.Unmarshal(w.Call(w.Gateway, "POST", "/access/users/terraform@pve/token/next").Data,
+			&token); err != nil || token.Value == "" {
+			t.Fatalf("a new token: got %+v, %v", token, err)
 		}
-	}
+		r, err := http.NewRequestWithContext(t.Context(), "PUT", w.Gateway+"/api2/json"+at+"?memory=1", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=guessed")
+		if resp, err := writtest.Client.Do(r); err != nil || resp.StatusCode != http.StatusUnauthorized {
+			t.Errorf("a wrong secret: got %+v, %v", resp, err)
+		}
+		const file = "--b\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"boot.iso\"\r\n\r\nx\r\n--b--\r\n"
+		r, err = http.NewRequestWithContext(t.Context(), "POST",
+			w.Gateway+"/api2/json/nodes/pve1/storage/local/upload", strings.NewReader(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header = http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}, "Content-Type": {"multipart/form-data; boundary=b"}}
+		if resp, err := writtest.Client.Do(r); err != nil {
+			t.Errorf("an upload: got %+v, %v", resp, err)
+		}
+		want := []string{
+			"terraform@pve!tf ci: PUT " + at + " cipassword description memory=2048 (was 512): 200",
+			"alice@pve! : PUT " + at + " delete=net0,cipassword memory=4096 (was 2048) net0 (was virtio=*,bridge=vmbr0): 200",
+			"alice@pve! : POST /nodes/pve1/qemu/911/snapshot snapname=-: 400",
+			"terraform@pve!tf ci: POST /access/users/terraform@pve/token/next: 200",
+			"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload filename=boot.iso: 400",
+		}
+		if got := w.changes(); !slices.Equal(got, want) {
+			t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		}
+		files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*"))
+		if err != nil || len(files) == 0 {
+			t.Fatal(files, err)
+		}
+		secrets := regexp.MustCompile("hunter2|horse|" + token.Value)
+		for _, file := range files {
+			if text, err := os.ReadFile(file); err != nil || secrets.Match(text) {
+				t.Errorf("%s holds a secret, or can't be read: %v\n%s", file, err, text)
+			}
+		}
+	})
 }
 
 // A read stays fast because it costs one request to the host, and no write to a disk. BenchmarkGatewayRead measures the time.
 func TestReadsCostOneRequestAndNoRecord(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	const reads, background = 100, 50 // the service also reads for itself
-	w.Calls.Take()
-	for range reads {
-		if a := w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config"); a.Status != "200 OK" {
-			t.Fatalf("got %+v", a)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		const reads, background = 100, 50 // the service also reads for itself
+		w.Calls.Take()
+		for range reads {
+			if a := w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config"); a.Status != "200 OK" {
+				t.Fatalf("got %+v", a)
+			}
 		}
-	}
-	if all := w.Calls.Take(); len(all) < reads || len(all) > reads+background {
-		t.Errorf("%d reads caused %d requests to the host:\n%s", reads, len(all), strings.Join(all, "\n"))
-	}
-	if got := w.changes(); len(got) > 0 {
-		t.Errorf("reads are recorded: %q", got)
-	}
+		if all := w.Calls.Take(); len(all) < reads || len(all) > reads+background {
+			t.Errorf("%d reads caused %d requests to the host:\n%s", reads, len(all), strings.Join(all, "\n"))
+		}
+		if got := w.changes(); len(got) > 0 {
+			t.Errorf("reads are recorded: %q", got)
+		}
+	})
 }
 
 // The folder for the record is a file.
 func TestChangesThatCannotBeRecorded(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.Conf.Serve.ProxmoxChanges = writtest.File(t, "changes", "")
-	w.Start()
-	const path = "/nodes/pve1/qemu/911/config"
-	if a := w.Call(w.Gateway, "PUT", path, "memory=2048"); a.Status != "200 OK" {
-		t.Errorf("by default: got %+v", a)
-	}
-	w.Conf.Serve.ProxmoxChangesRequired = true
-	w.restart()
-	if a := w.Call(w.Gateway, "PUT", path, "memory=4096"); !strings.HasPrefix(a.Status, "500 writ can't record this change") ||
-		w.value(911, "memory") != "2048" {
-		t.Errorf("if the record is required: got %+v", a)
-	}
-	if a := w.Call(w.Gateway, "GET", path); a.Status != "200 OK" {
-		t.Errorf("a read: got %+v", a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.Conf.Serve.ProxmoxChanges = writtest.File(t, "changes", "")
+		w.Start()
+		const path = "/nodes/pve1/qemu/911/config"
+		if a := w.Call(w.Gateway, "PUT", path, "memory=2048"); a.Status != "200 OK" {
+			t.Errorf("by default: got %+v", a)
+		}
+		w.Conf.Serve.ProxmoxChangesRequired = true
+		w.restart()
+		if a := w.Call(w.Gateway, "PUT", path, "memory=4096"); !strings.HasPrefix(a.Status, "500 writ can't record this change") ||
+			w.value(911, "memory") != "2048" {
+			t.Errorf("if the record is required: got %+v", a)
+		}
+		if a := w.Call(w.Gateway, "GET", path); a.Status != "200 OK" {
+			t.Errorf("a read: got %+v", a)
+		}
+	})
 }
 
 func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.Conf.Serve.ProxmoxChangesKeep = config.Duration(48 * time.Hour)
-	if err := os.Mkdir(w.Conf.Serve.ProxmoxChanges, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for _, day := range []string{"2020-01-01", "2020-01-02", "2020-01-03"} {
-		if err := os.WriteFile(filepath.Join(w.Conf.Serve.ProxmoxChanges, day+".jsonl"), nil, 0o600); err != nil {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.Conf.Serve.ProxmoxChangesKeep = config.Duration(48 * time.Hour)
+		if err := os.Mkdir(w.Conf.Serve.ProxmoxChanges, 0o700); err != nil {
 			t.Fatal(err)
 		}
-	}
-	w.Start()
-	w.changes() // once it has begun to record
-	files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*.jsonl"))
-	if err != nil || len(files) != 3 || filepath.Base(files[0]) != "2020-01-02.jsonl" {
-		t.Errorf("got %q, %v, want today's and two older ones", files, err)
-	}
+		for _, day := range []string{"2020-01-01", "2020-01-02", "2020-01-03"} {
+			if err := os.WriteFile(filepath.Join(w.Conf.Serve.ProxmoxChanges, day+".jsonl"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		w.Start()
+		w.changes() // once it has begun to record
+		files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*.jsonl"))
+		if err != nil || len(files) != 3 || filepath.Base(files[0]) != "2020-01-02.jsonl" {
+			t.Errorf("got %q, %v, want today's and two older ones", files, err)
+		}
+	})
 }
 
 // The host gets each write that passes, and most fail there: it is the record that matters.
 func TestEveryWriteThatPassesIsRecorded(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newGatewayWorld(t)
-	text, err := os.ReadFile("../../../../adapters/gateway/call/testdata/writes.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		f := strings.Fields(line)
-		if f[0] == "#" || signsIn.MatchString(f[2]) || strings.HasSuffix(f[2], "/upload") { // which needs a body
-			continue
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		text, err := os.ReadFile("../../../../adapters/gateway/call/testdata/writes.txt")
+		if err != nil {
+			t.Fatal(err)
 		}
-		path := inPath.ReplaceAllString(strings.NewReplacer("{node}", "pve1", "{vmid}", "911", "{storage}", "local").Replace(f[2]), "x")
-		sitetest.AskGateway(t, f[1], w.Gateway+"/api2/json"+path, "terraform@pve!tf=secret")
-	}
-	w.wantEveryChange()
+		for line := range strings.Lines(string(text)) {
+			f := strings.Fields(line)
+			if f[0] == "#" || signsIn.MatchString(f[2]) || strings.HasSuffix(f[2], "/upload") { // which needs a body
+				continue
+			}
+			path := inPath.ReplaceAllString(strings.NewReplacer("{node}", "pve1", "{vmid}", "911", "{storage}", "local").Replace(f[2]), "x")
+			sitetest.AskGateway(t, f[1], w.Gateway+"/api2/json"+path, "terraform@pve!tf=secret")
+		}
+		w.wantEveryChange()
+	})
 }
 
 var (
@@ -207,25 +213,26 @@ func (w *gatewayWorld) wantEveryChange() {
 }
 
 func TestChangeWithErrorIsNotRecordedAsFailedIfItHappened(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	const at = "/nodes/pve1/qemu/911/config"
-	for i, c := range []struct {
-		status  int
-		written bool
-		want    change.Outcome
-	}{
-		{400, true, change.Unknown},
-		{500, true, change.Unknown},
-		{597, false, change.Unknown},
-		{400, false, change.Failed},
-		{500, false, change.Failed},
-	} {
-		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: at, Status: c.status, After: c.written})
-		w.Call(w.Gateway, "PUT", at, fmt.Sprint("cores=", i+2))
-		page, err := w.Service.Changes.List(t.Context(), change.Query{Limit: 1})
-		if err != nil || len(page.Changes) != 1 || page.Changes[0].Outcome != c.want {
-			t.Errorf("%+v: got %+v, %v", c, page.Changes, err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		const at = "/nodes/pve1/qemu/911/config"
+		for i, c := range []struct {
+			status  int
+			written bool
+			want    change.Outcome
+		}{
+			{400, true, change.Unknown},
+			{500, true, change.Unknown},
+			{597, false, change.Unknown},
+			{400, false, change.Failed},
+			{500, false, change.Failed},
+		} {
+			w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: at, Status: c.status, After: c.written})
+			w.Call(w.Gateway, "PUT", at, fmt.Sprint("cores=", i+2))
+			page, err := w.Service.Changes.List(t.Context(), change.Query{Limit: 1})
+			if err != nil || len(page.Changes) != 1 || page.Changes[0].Outcome != c.want {
+				t.Errorf("%+v: got %+v, %v", c, page.Changes, err)
+			}
 		}
-	}
+	})
 }

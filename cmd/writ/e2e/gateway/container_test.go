@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -38,55 +39,57 @@ func (w *gatewayWorld) wantRecycledWithoutForce(upid string) request.Request {
 }
 
 func TestForceStopsContainerWherePolicyLetsStopsPass(t *testing.T) {
-	t.Parallel()
-	w := newUndoWorld(t)
-	w.letStopsPass("300")
-	w.AllowRemovals(toolToken, "14d")
-	w.runContainer()
-	r := w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
-	if r.StandingOrder == "" || !w.hasChange("/status/stop") {
-		t.Errorf("got %s and the changes %q, want the standing order and the stop", r.Document, w.changes())
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newUndoWorld(t)
+		w.letStopsPass("300")
+		w.AllowRemovals(toolToken, "14d")
+		w.runContainer()
+		r := w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
+		if r.StandingOrder == "" || !w.hasChange("/status/stop") {
+			t.Errorf("got %s and the changes %q, want the standing order and the stop", r.Document, w.changes())
+		}
+	})
 }
 
 func TestForceStopsContainerUnderStandingOrder(t *testing.T) {
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 1, op.GuestStop)
-	w.runContainer()
-	w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 1, op.GuestStop)
+		w.runContainer()
+		w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
+	})
 }
 
 func TestForceWaitsForApprovalOfStop(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	for _, approved := range []bool{true, false} {
-		w := newRecyclingWorld(t)
-		w.runContainer()
-		upid := w.Call(w.Gateway, "DELETE", forced300).Text()
-		w.restart()
-		again, open := w.Call(w.Gateway, "DELETE", forced300), w.Requests()
-		if again.Text() != upid || len(open) != 2 || !w.running(300) {
-			t.Fatalf("got %+v and %d requests, want the same task, and a container that runs", again, len(open))
+	bubbletest.Run(t, func(t *testing.T) {
+		for _, approved := range []bool{true, false} {
+			w := newRecyclingWorld(t)
+			w.runContainer()
+			upid := w.Call(w.Gateway, "DELETE", forced300).Text()
+			w.restart()
+			again, open := w.Call(w.Gateway, "DELETE", forced300), w.Requests()
+			if again.Text() != upid || len(open) != 2 || !w.running(300) {
+				t.Fatalf("got %+v and %d requests, want the same task, and a container that runs", again, len(open))
+			}
+			stop := open[slices.IndexFunc(open, func(r request.Request) bool { return r.Plan.Class == op.GuestStop })]
+			if approved {
+				w.Sign(stop)
+				w.wantRecycledWithoutForce(upid)
+				continue
+			}
+			if _, err := w.Service.Desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, stop.Nonce, "in use"); err != nil {
+				t.Fatal(err)
+			}
+			if exit := w.Ended(upid); !strings.Contains(exit, "in use") || !w.running(300) {
+				t.Errorf("after the stop was declined: %s", exit)
+			}
 		}
-		stop := open[slices.IndexFunc(open, func(r request.Request) bool { return r.Plan.Class == op.GuestStop })]
-		if approved {
-			w.Sign(stop)
-			w.wantRecycledWithoutForce(upid)
-			continue
-		}
-		if _, err := w.Service.Desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, stop.Nonce, "in use"); err != nil {
-			t.Fatal(err)
-		}
-		if exit := w.Ended(upid); !strings.Contains(exit, "in use") || !w.running(300) {
-			t.Errorf("after the stop was declined: %s", exit)
-		}
-	}
+	})
 }
 
 func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for want, prepare := range map[string]func(*gatewayWorld){
 		"is protected":         func(w *gatewayWorld) { w.Sim.EditGuest(300, map[string]string{"protection": "1"}) },
 		"is replicated":        func(w *gatewayWorld) { w.Sim.AddReplication(300, "pve2") },
@@ -97,47 +100,48 @@ func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 		},
 	} {
 		t.Run(want, func(t *testing.T) {
-			t.Parallel()
-			w := newCallSite(t, "pve1", "pve2")
-			w.Start()
-			w.letStopsPass("300")
-			w.runContainer()
-			prepare(w)
-			if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, want) || !w.running(300) || len(w.Requests()) > 0 {
-				t.Errorf("got %+v; running: %t", a, w.running(300))
-			}
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newCallSite(t, "pve1", "pve2")
+				w.Start()
+				w.letStopsPass("300")
+				w.runContainer()
+				prepare(w)
+				if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, want) || !w.running(300) || len(w.Requests()) > 0 {
+					t.Errorf("got %+v; running: %t", a, w.running(300))
+				}
+			})
 		})
 	}
 }
 
 func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, c := range map[string]struct{ own, undo bool }{"own": {own: true}, "read": {}, "with undo": {undo: true}} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var w *gatewayWorld
-			if c.undo {
-				w = newUndoWorld(t)
-				w.AllowRemovals(toolToken, "14d")
-			} else {
-				w = newGatewayWorld(t)
-				w.Allow(signedop.On{VMIDs: []string{"300-301"}}, signedop.Only{Own: c.own}, 5, op.GuestDestroy)
-			}
-			at := map[bool]string{true: w.Gateway, false: w.Host}[c.own]
-			remove := func(vmid, card string) string {
-				const form = "hostname=ci&ostemplate=local:vztmpl/a.tar.gz&rootfs=local-lvm:1&vmid="
-				w.finished(at, w.Call(at, "POST", "/nodes/pve1/lxc", form+vmid+card).Text())
-				w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/"+vmid+"/config")
-				return w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/"+vmid).Text()
-			}
-			if exit := w.Ended(remove("301", "&net0=name%3Deth0,link_down%3D1")); exit != "OK" {
-				t.Errorf("with the advised card: %s", exit)
-			}
-			remove("300", "")
-			if r := w.newestRequest(300); !strings.Contains(string(r.Document), "a disconnected card (link_down=1)") {
-				t.Errorf("got %s", r.Document)
-			}
+			bubbletest.Run(t, func(t *testing.T) {
+				var w *gatewayWorld
+				if c.undo {
+					w = newUndoWorld(t)
+					w.AllowRemovals(toolToken, "14d")
+				} else {
+					w = newGatewayWorld(t)
+					w.Allow(signedop.On{VMIDs: []string{"300-301"}}, signedop.Only{Own: c.own}, 5, op.GuestDestroy)
+				}
+				at := map[bool]string{true: w.Gateway, false: w.Host}[c.own]
+				remove := func(vmid, card string) string {
+					const form = "hostname=ci&ostemplate=local:vztmpl/a.tar.gz&rootfs=local-lvm:1&vmid="
+					w.finished(at, w.Call(at, "POST", "/nodes/pve1/lxc", form+vmid+card).Text())
+					w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/"+vmid+"/config")
+					return w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/"+vmid).Text()
+				}
+				if exit := w.Ended(remove("301", "&net0=name%3Deth0,link_down%3D1")); exit != "OK" {
+					t.Errorf("with the advised card: %s", exit)
+				}
+				remove("300", "")
+				if r := w.newestRequest(300); !strings.Contains(string(r.Document), "a disconnected card (link_down=1)") {
+					t.Errorf("got %s", r.Document)
+				}
+			})
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -39,59 +40,61 @@ func (w *gatewayWorld) requestOnContainer(class op.Class, p op.Params) request.R
 
 func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.addBusyContainer()
-	run := func(class op.Class, snapshot string) op.Op {
-		r := w.requestOnContainer(class, op.Params{Snapshot: snapshot})
-		w.Sign(r)
-		return w.endedOp(r.Nonce)
-	}
-	if f := run(op.GuestDestroy, "").Failed; f == nil || f.Effect != op.EffectPartial {
-		t.Fatalf("the destroy: got %+v, want it partial", f)
-	}
-	w.restart()
-	f := run(op.SnapshotRollback, "before").Failed
-	if f == nil || f.Kind != op.KindPrecondition || !strings.Contains(f.Message, "pct rollback 202 before") {
-		t.Errorf("the rollback: got %+v, want it refused, with the way on the node", f)
-	}
-	if !w.hasVolume("local-lvm:vm-202-disk-0") {
-		t.Fatal("the disk is gone")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.addBusyContainer()
+		run := func(class op.Class, snapshot string) op.Op {
+			r := w.requestOnContainer(class, op.Params{Snapshot: snapshot})
+			w.Sign(r)
+			return w.endedOp(r.Nonce)
+		}
+		if f := run(op.GuestDestroy, "").Failed; f == nil || f.Effect != op.EffectPartial {
+			t.Fatalf("the destroy: got %+v, want it partial", f)
+		}
+		w.restart()
+		f := run(op.SnapshotRollback, "before").Failed
+		if f == nil || f.Kind != op.KindPrecondition || !strings.Contains(f.Message, "pct rollback 202 before") {
+			t.Errorf("the rollback: got %+v, want it refused, with the way on the node", f)
+		}
+		if !w.hasVolume("local-lvm:vm-202-disk-0") {
+			t.Fatal("the disk is gone")
+		}
 
-	w.Behind.Store(-int64(2 * time.Second)) // snapshots have whole seconds
-	w.Sim.AddSnapshot(202, "after", "")
-	w.Behind.Store(0)
-	if o := run(op.SnapshotRollback, "after"); o.State != op.StateSucceeded {
-		t.Errorf("a rollback to a later snapshot: got %s, %+v", o.State, o.Failed)
-	}
+		w.Behind.Store(-int64(2 * time.Second)) // snapshots have whole seconds
+		w.Sim.AddSnapshot(202, "after", "")
+		w.Behind.Store(0)
+		if o := run(op.SnapshotRollback, "after"); o.State != op.StateSucceeded {
+			t.Errorf("a rollback to a later snapshot: got %s, %+v", o.State, o.Failed)
+		}
+	})
 }
 
 func TestFailedDestroyFromBinEndsStrandedAndProtected(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.addPastTask()
-	w.shortenUndo()
-	w.addBusyContainer()
-	r := w.requestOnContainer(op.GuestDestroy, op.Params{})
-	w.Sign(r)
-	var g bin.Guest
-	w.Until("the end of the guest's wait", func() bool {
-		var err error
-		if g, err = bin.Load(t.Context(), w.Service.Store, bin.GuestStream(202)); err != nil {
-			t.Fatal(err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.addPastTask()
+		w.shortenUndo()
+		w.addBusyContainer()
+		r := w.requestOnContainer(op.GuestDestroy, op.Params{})
+		w.Sign(r)
+		var g bin.Guest
+		w.Until("the end of the guest's wait", func() bool {
+			var err error
+			if g, err = bin.Load(t.Context(), w.Service.Store, bin.GuestStream(202)); err != nil {
+				t.Fatal(err)
+			}
+			return g.State == bin.StateStranded || !g.State.Active()
+		})
+		if now, _ := w.Sim.Guest(202); g.State != bin.StateStranded || !now.Protection {
+			t.Errorf("the guest is %s (%s), protected: %t; want it stranded and protected", g.State, g.Reason, now.Protection)
 		}
-		return g.State == bin.StateStranded || !g.State.Active()
+		if f := w.endedOp(r.Nonce).Failed; f == nil || f.Effect != op.EffectPartial {
+			t.Errorf("the op: got %+v, want it partial", f)
+		}
+		rep, err := audit.Verify(t.Context(), audit.NewStoreReader(w.Service.Store), audit.Options{})
+		if err != nil || !rep.Sound {
+			t.Errorf("the audit: got the findings %+v, %v", rep.Findings, err)
+		}
 	})
-	if now, _ := w.Sim.Guest(202); g.State != bin.StateStranded || !now.Protection {
-		t.Errorf("the guest is %s (%s), protected: %t; want it stranded and protected", g.State, g.Reason, now.Protection)
-	}
-	if f := w.endedOp(r.Nonce).Failed; f == nil || f.Effect != op.EffectPartial {
-		t.Errorf("the op: got %+v, want it partial", f)
-	}
-	rep, err := audit.Verify(t.Context(), audit.NewStoreReader(w.Service.Store), audit.Options{})
-	if err != nil || !rep.Sound {
-		t.Errorf("the audit: got the findings %+v, %v", rep.Findings, err)
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -87,198 +88,203 @@ func (w *gatewayWorld) running(vmid int) bool {
 }
 
 func TestOnlyUploadsSkipTheCSRFCheck(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	alice := w.page("ui-alice")
-	const refused = "400 Origin: another site"
-	for i, c := range []struct {
-		header []string
-		want   string
-	}{
-		{nil, "200"},
-		{[]string{"Origin", w.Gateway}, "200"},
-		{[]string{"Origin", "https://proxy.example.org", "Sec-Fetch-Site", "same-origin"}, "200"},
-		{[]string{"Origin", "https://other.example.org"}, refused},
-		{[]string{"Origin", "null"}, refused},
-		{[]string{"Origin", "http://127.0.0.1:1", "Sec-Fetch-Site", "same-site"}, refused},
-	} {
-		name := fmt.Sprint(i, ".iso")
-		a := alice.upload("/nodes/pve1/storage/local/upload", name, c.header...)
-		if alice.finish(a.Text()); !strings.HasPrefix(a.Status, c.want) || w.hasVolume("local:iso/"+name) != (c.want == "200") {
-			t.Errorf("with %q: got %s, want %s", c.header, a.Status, c.want)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		alice := w.page("ui-alice")
+		const refused = "400 Origin: another site"
+		for i, c := range []struct {
+			header []string
+			want   string
+		}{
+			{nil, "200"},
+			{[]string{"Origin", w.Gateway}, "200"},
+			{[]string{"Origin", "https://proxy.example.org", "Sec-Fetch-Site", "same-origin"}, "200"},
+			{[]string{"Origin", "https://other.example.org"}, refused},
+			{[]string{"Origin", "null"}, refused},
+			{[]string{"Origin", "http://127.0.0.1:1", "Sec-Fetch-Site", "same-site"}, refused},
+		} {
+			name := fmt.Sprint(i, ".iso")
+			a := alice.upload("/nodes/pve1/storage/local/upload", name, c.header...)
+			if alice.finish(a.Text()); !strings.HasPrefix(a.Status, c.want) || w.hasVolume("local:iso/"+name) != (c.want == "200") {
+				t.Errorf("with %q: got %s, want %s", c.header, a.Status, c.want)
+			}
 		}
-	}
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, w.Gateway+"/api2/json/nodes/pve1/qemu/911", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(alice.ticket))
-	if a := w.Send(r); a.Status != "401 Permission denied - invalid csrf token" {
-		t.Errorf("a destroy without a CSRF token: got %s", a.Status)
-	}
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, w.Gateway+"/api2/json/nodes/pve1/qemu/911", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(alice.ticket))
+		if a := w.Send(r); a.Status != "401 Permission denied - invalid csrf token" {
+			t.Errorf("a destroy without a CSRF token: got %s", a.Status)
+		}
+	})
 }
 
 func TestPersonUndoesOwnProtection(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	alice, carl := w.page("ui-alice"), w.page("ui-carl")
-	vmid := 300
-	set := func(p page, form string) func() {
-		return func() { p.call("PUT", fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid), form) }
-	}
-	protect, undo := set(alice, "protection=1"), set(alice, "delete=protection")
-	onHost := func() { w.Sim.EditGuest(vmid, map[string]string{"protection": "1"}) }
-	// A fence relies on the protection that it finds.
-	duringOp := func(do func()) func() {
-		return func() {
-			guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}
-			if err := w.Service.Engine.WhileIdle(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest}, do); err != nil {
-				t.Fatal(err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		alice, carl := w.page("ui-alice"), w.page("ui-carl")
+		vmid := 300
+		set := func(p page, form string) func() {
+			return func() { p.call("PUT", fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid), form) }
+		}
+		protect, undo := set(alice, "protection=1"), set(alice, "delete=protection")
+		onHost := func() { w.Sim.EditGuest(vmid, map[string]string{"protection": "1"}) }
+		// A fence relies on the protection that it finds.
+		duringOp := func(do func()) func() {
+			return func() {
+				guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}
+				if err := w.Service.Engine.WhileIdle(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest}, do); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	stays := func() {
-		if undo(); w.value(vmid, "protection") != "1" {
-			t.Error("the protection was removed during an op")
+		stays := func() {
+			if undo(); w.value(vmid, "protection") != "1" {
+				t.Error("the protection was removed during an op")
+			}
 		}
-	}
-	for _, c := range []struct {
-		name    string
-		before  []func()
-		removed bool
-	}{
-		{"set before an op, which has ended", []func(){protect, duringOp(stays)}, true},
-		{"set during an op", []func(){duringOp(protect)}, false},
-		{"just set", []func(){protect}, true},
-		{"set a second time", []func(){protect, undo, protect}, true},
-		{"protected before", []func(){onHost, protect}, false},
-		{"changed since", []func(){protect, set(carl, "memory=1024")}, false},
-		{"set by a colleague", []func(){set(carl, "protection=1")}, false},
-		{"set on the host after the undo", []func(){protect, undo, onHost}, false},
-	} {
-		w.addGuest(vmid, "web")
-		for _, step := range c.before {
-			step()
+		for _, c := range []struct {
+			name    string
+			before  []func()
+			removed bool
+		}{
+			{"set before an op, which has ended", []func(){protect, duringOp(stays)}, true},
+			{"set during an op", []func(){duringOp(protect)}, false},
+			{"just set", []func(){protect}, true},
+			{"set a second time", []func(){protect, undo, protect}, true},
+			{"protected before", []func(){onHost, protect}, false},
+			{"changed since", []func(){protect, set(carl, "memory=1024")}, false},
+			{"set by a colleague", []func(){set(carl, "protection=1")}, false},
+			{"set on the host after the undo", []func(){protect, undo, onHost}, false},
+		} {
+			w.addGuest(vmid, "web")
+			for _, step := range c.before {
+				step()
+			}
+			if undo(); (w.value(vmid, "protection") == "") != c.removed {
+				t.Errorf("%s: the protection is %q", c.name, w.value(vmid, "protection"))
+			}
+			vmid++
 		}
-		if undo(); (w.value(vmid, "protection") == "") != c.removed {
-			t.Errorf("%s: the protection is %q", c.name, w.value(vmid, "protection"))
-		}
-		vmid++
-	}
+	})
 }
 
 // Two folders on one file system look alike, and so do a disk and its fresh copy.
 func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	alice := w.page("ui-alice")
-	direct := alice
-	direct.at = w.Host
-	tank := func(path string) {
-		w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "dir", Path: path, Content: []string{"images"}})
-	}
-	tank("/mnt/tank")
-	for _, id := range []string{"one", "link"} {
-		w.Sim.AddStorage(pvesim.Storage{ID: id, Type: "dir", Path: "/mnt/" + id, On: "share", Content: []string{"images"}})
-	}
-	vmid := 300
-	guest := func() string { return fmt.Sprint("/nodes/pve1/qemu/", vmid) }
-	move := func(p page, to string) func() {
-		return func() { p.do("POST", guest()+"/move_disk", "disk=scsi0&storage="+to) }
-	}
-	for _, c := range []struct {
-		name    string
-		before  []func()
-		removed bool
-	}{
-		{"moved", []func(){move(alice, "local")}, true},
-		{"moved at the host's own address", []func(){move(direct, "local")}, false},
-		{"moved within one folder", []func(){move(alice, "one"), move(alice, "link"), func() {
-			copied, _, _ := strings.Cut(w.value(vmid, "scsi0"), ",")
-			w.Sim.EditGuest(vmid, map[string]string{"unused0": strings.Replace(copied, "link:", "one:", 1)})
-		}}, false},
-		{"moved from a storage that was redefined", []func(){move(alice, "local"), func() { tank("/mnt/tank/.") }}, false},
-	} {
-		w.aMinuteAgo(func() {
-			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"tank:1"}})
-			for _, step := range c.before {
-				step()
-			}
-		})
-		before := len(w.Sim.Volumes())
-		a := alice.call("PUT", guest()+"/config", "delete=unused0")
-		alice.finish(a.Text())
-		removed := len(w.Sim.Volumes()) < before
-		if removed != c.removed || (!removed && !strings.Contains(a.Message, "the same disk is in use")) {
-			t.Errorf("%s: got %q; removed: %t", c.name, a.Message, removed)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		alice := w.page("ui-alice")
+		direct := alice
+		direct.at = w.Host
+		tank := func(path string) {
+			w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "dir", Path: path, Content: []string{"images"}})
 		}
-		vmid++
-	}
+		tank("/mnt/tank")
+		for _, id := range []string{"one", "link"} {
+			w.Sim.AddStorage(pvesim.Storage{ID: id, Type: "dir", Path: "/mnt/" + id, On: "share", Content: []string{"images"}})
+		}
+		vmid := 300
+		guest := func() string { return fmt.Sprint("/nodes/pve1/qemu/", vmid) }
+		move := func(p page, to string) func() {
+			return func() { p.do("POST", guest()+"/move_disk", "disk=scsi0&storage="+to) }
+		}
+		for _, c := range []struct {
+			name    string
+			before  []func()
+			removed bool
+		}{
+			{"moved", []func(){move(alice, "local")}, true},
+			{"moved at the host's own address", []func(){move(direct, "local")}, false},
+			{"moved within one folder", []func(){move(alice, "one"), move(alice, "link"), func() {
+				copied, _, _ := strings.Cut(w.value(vmid, "scsi0"), ",")
+				w.Sim.EditGuest(vmid, map[string]string{"unused0": strings.Replace(copied, "link:", "one:", 1)})
+			}}, false},
+			{"moved from a storage that was redefined", []func(){move(alice, "local"), func() { tank("/mnt/tank/.") }}, false},
+		} {
+			w.aMinuteAgo(func() {
+				w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"tank:1"}})
+				for _, step := range c.before {
+					step()
+				}
+			})
+			before := len(w.Sim.Volumes())
+			a := alice.call("PUT", guest()+"/config", "delete=unused0")
+			alice.finish(a.Text())
+			removed := len(w.Sim.Volumes()) < before
+			if removed != c.removed || (!removed && !strings.Contains(a.Message, "the same disk is in use")) {
+				t.Errorf("%s: got %q; removed: %t", c.name, a.Message, removed)
+			}
+			vmid++
+		}
+	})
 }
 
 func TestStartAfterwardsIsOneRequest(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.Conf.Host.Proxmox.User, w.Conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
-		"password", simcluster.AddServiceUser(w.Sim)+"\n")
-	w.Start()
-	alice := w.page("ui-alice")
-	w.Sim.AddSnapshot(911, "before", "")
-	w.Sim.AddUser("rollback@pve", "")
-	w.Sim.AddRole("Rollback", "VM.Snapshot.Rollback", "VM.Audit")
-	w.Sim.Grant("/", "rollback@pve", "Rollback", true)
-	if _, err := w.Sim.AddToken("rollback@pve!ci", pvesim.Token{Secret: "secret"}); err != nil {
-		t.Fatal(err)
-	}
-	const rollback = "/nodes/pve1/qemu/911/snapshot/before/rollback"
-	if a := w.CallAs("rollback@pve!ci", w.Gateway, "POST", rollback,
-		"start=1"); a.Status != "403 Permission check failed (/vms/911, VM.PowerMgmt)" {
-		t.Errorf("without the right to start: got %s", a.Status)
-	}
-	for vmid, c := range map[int][2]string{
-		911: {rollback, "start=1"},
-		105: {"/nodes/pve1/qemu", w.withBackup("vmid=105&force=1&start=1&archive=local%3Abackup%2Fvzdump-qemu-105-x")},
-	} {
-		a := alice.call("POST", c[0], c[1])
-		if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"start":true`) || w.running(vmid) {
-			t.Fatalf("%s: got %+v and %d requests", c[0], a, len(open))
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.Conf.Host.Proxmox.User, w.Conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
+			"password", simcluster.AddServiceUser(w.Sim)+"\n")
+		w.Start()
+		alice := w.page("ui-alice")
+		w.Sim.AddSnapshot(911, "before", "")
+		w.Sim.AddUser("rollback@pve", "")
+		w.Sim.AddRole("Rollback", "VM.Snapshot.Rollback", "VM.Audit")
+		w.Sim.Grant("/", "rollback@pve", "Rollback", true)
+		if _, err := w.Sim.AddToken("rollback@pve!ci", pvesim.Token{Secret: "secret"}); err != nil {
+			t.Fatal(err)
 		}
-		alice.finish(a.Text())
-		w.Until("the start", func() bool { return w.running(vmid) })
-	}
-	w.WantSound()
+		const rollback = "/nodes/pve1/qemu/911/snapshot/before/rollback"
+		if a := w.CallAs("rollback@pve!ci", w.Gateway, "POST", rollback,
+			"start=1"); a.Status != "403 Permission check failed (/vms/911, VM.PowerMgmt)" {
+			t.Errorf("without the right to start: got %s", a.Status)
+		}
+		for vmid, c := range map[int][2]string{
+			911: {rollback, "start=1"},
+			105: {"/nodes/pve1/qemu", w.withBackup("vmid=105&force=1&start=1&archive=local%3Abackup%2Fvzdump-qemu-105-x")},
+		} {
+			a := alice.call("POST", c[0], c[1])
+			if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"start":true`) || w.running(vmid) {
+				t.Fatalf("%s: got %+v and %d requests", c[0], a, len(open))
+			}
+			alice.finish(a.Text())
+			w.Until("the start", func() bool { return w.running(vmid) })
+		}
+		w.WantSound()
+	})
 }
 
 func TestNodeIsEmptiedWithOneClick(t *testing.T) {
-	t.Parallel()
-	w := newCallSite(t, "pve1", "pve2")
-	w.editPolicy(func(text string) string {
-		return text + "\nwithout_approval: [{classes: [guest-reboot], on: {vmids: [300]}}]\n"
-	})
-	for vmid := 300; vmid <= 302; vmid++ {
-		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: vmid, Name: "ct", Disks: []string{"local-lvm:1"}})
-		w.Sim.PowerGuest(vmid, vmid != 302)
-	}
-	w.Start()
-	alice := w.page("ui-alice")
-	w.Remove(911)
-	arrived := func(vmids ...int) {
-		w.Until("the migrations", func() bool {
-			return !slices.ContainsFunc(vmids, func(vmid int) bool { g, _ := w.Sim.Guest(vmid); return g.Node != "pve2" })
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t, "pve1", "pve2")
+		w.editPolicy(func(text string) string {
+			return text + "\nwithout_approval: [{classes: [guest-reboot], on: {vmids: [300]}}]\n"
 		})
-	}
-	const path, all = "/nodes/pve1/migrateall", "target=pve2&maxworkers=1"
-	if a := alice.call("POST", path, all+"&vms=105,300,302"); a.Success != 1 {
-		t.Fatalf("with a container whose reboots pass, and a stopped one: got %s", a.Message)
-	}
-	arrived(105, 300, 302)
-	r := alice.asks("POST", path, all)
-	if !strings.Contains(string(r.Document), "=301") {
-		t.Errorf("the request doesn't name the container that restarts: %s", r.Document)
-	}
-	w.Sign(r)
-	if a := alice.call("POST", path, all); a.Success != 1 {
-		t.Fatalf("after the approval: got %s", a.Message)
-	}
-	arrived(100, 301, 911)
+		for vmid := 300; vmid <= 302; vmid++ {
+			w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: vmid, Name: "ct", Disks: []string{"local-lvm:1"}})
+			w.Sim.PowerGuest(vmid, vmid != 302)
+		}
+		w.Start()
+		alice := w.page("ui-alice")
+		w.Remove(911)
+		arrived := func(vmids ...int) {
+			w.Until("the migrations", func() bool {
+				return !slices.ContainsFunc(vmids, func(vmid int) bool { g, _ := w.Sim.Guest(vmid); return g.Node != "pve2" })
+			})
+		}
+		const path, all = "/nodes/pve1/migrateall", "target=pve2&maxworkers=1"
+		if a := alice.call("POST", path, all+"&vms=105,300,302"); a.Success != 1 {
+			t.Fatalf("with a container whose reboots pass, and a stopped one: got %s", a.Message)
+		}
+		arrived(105, 300, 302)
+		r := alice.asks("POST", path, all)
+		if !strings.Contains(string(r.Document), "=301") {
+			t.Errorf("the request doesn't name the container that restarts: %s", r.Document)
+		}
+		w.Sign(r)
+		if a := alice.call("POST", path, all); a.Success != 1 {
+			t.Fatalf("after the approval: got %s", a.Message)
+		}
+		arrived(100, 301, 911)
+	})
 }

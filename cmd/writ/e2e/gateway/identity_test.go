@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -36,137 +37,144 @@ func (w *gatewayWorld) destroyAndRestore(vmid int, archive string) {
 
 func TestToolDoesNotOwnContainerThatOthersRecreated(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.upgradeHost()
-	w.AllowOwn(5, op.GuestDestroy)
-	w.makeContainer(w.Gateway)
-	w.Sim.DestroyGuest(300)
-	w.makeContainer(w.Host)
-	a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300")
-	if _, there := w.Sim.Guest(300); !there || !strings.Contains(a.Status, "and this is ci (uid ") {
-		t.Errorf("the container exists: %t; got %+v, want a refusal with both uids", there, a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.upgradeHost()
+		w.AllowOwn(5, op.GuestDestroy)
+		w.makeContainer(w.Gateway)
+		w.Sim.DestroyGuest(300)
+		w.makeContainer(w.Host)
+		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300")
+		if _, there := w.Sim.Guest(300); !there || !strings.Contains(a.Status, "and this is ci (uid ") {
+			t.Errorf("the container exists: %t; got %+v, want a refusal with both uids", there, a)
+		}
+	})
 }
 
 func TestToolThatReadContainerIsRefusedItsSuccessor(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.upgradeHost()
-	w.makeContainer(w.Host)
-	w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
-	w.Sim.DestroyGuest(300)
-	w.makeContainer(w.Host)
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300"); !strings.Contains(a.Status, "knows this number as ci (uid ") {
-		t.Errorf("got %+v, want a refusal with both uids", a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.upgradeHost()
+		w.makeContainer(w.Host)
+		w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
+		w.Sim.DestroyGuest(300)
+		w.makeContainer(w.Host)
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300"); !strings.Contains(a.Status, "knows this number as ci (uid ") {
+			t.Errorf("got %+v, want a refusal with both uids", a)
+		}
+	})
 }
 
 func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newCallSite(t)
-	w.upgradeHost()
-	w.makeContainer(w.Host)
-	_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "db", Disks: []string{"local-lvm:1", "local-lvm:1"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Start()
-	const path, form = "/nodes/pve1/lxc/301/move_volume", "volume=mp0&target-volume=mp0&target-vmid=300"
-	alice := w.page("alice")
-	first := alice.asks("POST", path, form)
-	w.Sign(first)
-	w.Sim.DestroyGuest(300)
-	w.makeContainer(w.Host)
-	if second := alice.asks("POST", path, form); second.Nonce == first.Nonce {
-		t.Error("the approval for the old container counts for the new one")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		w.upgradeHost()
+		w.makeContainer(w.Host)
+		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "db", Disks: []string{"local-lvm:1", "local-lvm:1"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Start()
+		const path, form = "/nodes/pve1/lxc/301/move_volume", "volume=mp0&target-volume=mp0&target-vmid=300"
+		alice := w.page("alice")
+		first := alice.asks("POST", path, form)
+		w.Sign(first)
+		w.Sim.DestroyGuest(300)
+		w.makeContainer(w.Host)
+		if second := alice.asks("POST", path, form); second.Nonce == first.Nonce {
+			t.Error("the approval for the old container counts for the new one")
+		}
+	})
 }
 
 func TestStandingOrderCoversOwnGuestsAcrossHostUpgrade(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.AllowOwn(5, op.GuestDestroy)
-	w.clone(301)
-	w.upgradeHost()
-	w.backUp(301)
-	w.clone(302)
-	for _, vmid := range []int{301, 302} {
-		w.finished(w.Gateway, w.Call(w.Gateway, "DELETE", fmt.Sprint("/nodes/pve1/qemu/", vmid)).Text())
-		if _, there := w.Sim.Guest(vmid); there {
-			t.Errorf("the tool's own machine %d still exists", vmid)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.AllowOwn(5, op.GuestDestroy)
+		w.clone(301)
+		w.upgradeHost()
+		w.backUp(301)
+		w.clone(302)
+		for _, vmid := range []int{301, 302} {
+			w.finished(w.Gateway, w.Call(w.Gateway, "DELETE", fmt.Sprint("/nodes/pve1/qemu/", vmid)).Text())
+			if _, there := w.Sim.Guest(vmid); there {
+				t.Errorf("the tool's own machine %d still exists", vmid)
+			}
 		}
-	}
-	w.WantSound()
+		w.WantSound()
+	})
 }
 
 func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.upgradeHost()
-	w.AllowOwn(5, op.GuestDestroy)
-	w.clone(301)
-	w.destroyAndRestore(301, w.backUp(301).VolID)
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/301"); a.Text() == "" || len(w.Requests()) != 1 {
-		t.Errorf("got %+v, want a request for approval", a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.upgradeHost()
+		w.AllowOwn(5, op.GuestDestroy)
+		w.clone(301)
+		w.destroyAndRestore(301, w.backUp(301).VolID)
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/301"); a.Text() == "" || len(w.Requests()) != 1 {
+			t.Errorf("got %+v, want a request for approval", a)
+		}
+	})
 }
 
 func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, backupHasUID := range map[string]bool{"with its uid": true, "with a new uid": false} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newRecyclingWorld(t)
-			if backupHasUID {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newRecyclingWorld(t)
+				if backupHasUID {
+					w.upgradeHost()
+				}
+				archive := w.backUp(105).VolID
 				w.upgradeHost()
-			}
-			archive := w.backUp(105).VolID
-			w.upgradeHost()
-			w.Sim.EditGuest(105, map[string]string{"cores": "2"}) // so that the keep has a uid
-			w.keptByPeople(105)
-			w.destroyAndRestore(105, archive)
-			w.allowAll()
-			w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
-			w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"))
+				w.Sim.EditGuest(105, map[string]string{"cores": "2"}) // so that the keep has a uid
+				w.keptByPeople(105)
+				w.destroyAndRestore(105, archive)
+				w.allowAll()
+				w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
+				w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"))
+			})
 		})
 	}
 }
 
 func TestNextIDSkipsLongRunsThatHostHasUsed(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.upgradeHost()
-	for vmid := 1001; vmid < 1210; vmid++ {
-		if _, err := w.Sim.AddGuest(pvesim.Guest{VMID: vmid}); err != nil {
-			t.Fatal(err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.upgradeHost()
+		for vmid := 1001; vmid < 1210; vmid++ {
+			if _, err := w.Sim.AddGuest(pvesim.Guest{VMID: vmid}); err != nil {
+				t.Fatal(err)
+			}
+			w.Sim.DestroyGuest(vmid)
 		}
-		w.Sim.DestroyGuest(vmid)
-	}
-	w.Sim.SetOption("next-id", "enforce=1,unique=1,lower=1000,upper=1211")
-	for _, want := range []string{"1000", "1210"} {
-		if got := w.Call(w.Gateway, "GET", "/cluster/nextid"); got.Text() != want {
-			t.Errorf("got %+v, want %s", got, want)
+		w.Sim.SetOption("next-id", "enforce=1,unique=1,lower=1000,upper=1211")
+		for _, want := range []string{"1000", "1210"} {
+			if got := w.Call(w.Gateway, "GET", "/cluster/nextid"); got.Text() != want {
+				t.Errorf("got %+v, want %s", got, want)
+			}
 		}
-	}
-	if got := w.Call(w.Gateway, "GET", "/cluster/nextid"); !strings.Contains(got.Status, "raise the upper limit of next-id") {
-		t.Errorf("got %+v, want the advice for a full range", got)
-	}
+		if got := w.Call(w.Gateway, "GET", "/cluster/nextid"); !strings.Contains(got.Status, "raise the upper limit of next-id") {
+			t.Errorf("got %+v, want the advice for a full range", got)
+		}
+	})
 }
 
 func TestNoOneIsAskedToFreeNumberThatHostWontReuse(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.upgradeHost()
-	w.Sim.SetOption("next-id", "enforce=1,unique=1")
-	w.Remove(105)
-	made := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
-	if !strings.Contains(made.Status, "next-id forbids this one for a new guest") || len(w.Requests()) != 1 {
-		t.Errorf("got %+v and %d requests, want a refusal and no second request", made, len(w.Requests()))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.upgradeHost()
+		w.Sim.SetOption("next-id", "enforce=1,unique=1")
+		w.Remove(105)
+		made := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
+		if !strings.Contains(made.Status, "next-id forbids this one for a new guest") || len(w.Requests()) != 1 {
+			t.Errorf("got %+v and %d requests, want a refusal and no second request", made, len(w.Requests()))
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -21,7 +22,6 @@ func (w *gatewayWorld) keepSays() (says, config string) {
 
 func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	const mac = "BC:24:11:00:00:05"
 	for name, c := range map[string]struct{ notes, successor string }{
 		"same address":    {"", mac},
@@ -29,34 +29,36 @@ func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 		"another address": {"", "BC:24:11:00:00:06"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newRecyclingWorld(t)
-			w.Sim.EditGuest(105, map[string]string{"onboot": "1", "net0": "virtio=" + mac + ",bridge=vmbr0", "description": c.notes + "."})
-			w.Remove(105)
-			w.clone(130)
-			w.Sim.EditGuest(130, map[string]string{"name": "next", "net0": "virtio=" + c.successor + ",bridge=vmbr0"})
-			says, config := w.keepSays()
-			warns := strings.Contains(says, "next (qemu 130) has "+mac) && strings.Contains(says, "its autostart stays off")
-			autostart := strings.Contains(config, `"onboot":1`)
-			if same := c.successor == mac; warns != same || autostart == same || strings.Contains(config, "protection") {
-				t.Errorf("autostart: %t; people read %q about %.300s", autostart, says, config)
-			}
-			w.WantSound()
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newRecyclingWorld(t)
+				w.Sim.EditGuest(105, map[string]string{"onboot": "1", "net0": "virtio=" + mac + ",bridge=vmbr0", "description": c.notes + "."})
+				w.Remove(105)
+				w.clone(130)
+				w.Sim.EditGuest(130, map[string]string{"name": "next", "net0": "virtio=" + c.successor + ",bridge=vmbr0"})
+				says, config := w.keepSays()
+				warns := strings.Contains(says, "next (qemu 130) has "+mac) && strings.Contains(says, "its autostart stays off")
+				autostart := strings.Contains(config, `"onboot":1`)
+				if same := c.successor == mac; warns != same || autostart == same || strings.Contains(config, "protection") {
+					t.Errorf("autostart: %t; people read %q about %.300s", autostart, says, config)
+				}
+				w.WantSound()
+			})
 		})
 	}
 }
 
 func TestKeepPrintsRepairForDeletedCloudInitFile(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	const file = "local:snippets/web-3.yaml"
-	w.addFile(file)
-	w.Sim.EditGuest(105, map[string]string{"cicustom": "user=" + file})
-	w.Remove(105)
-	w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+file)
-	w.Until("the file is gone", func() bool { return !w.hasVolume(file) })
-	if says, _ := w.keepSays(); !strings.Contains(says, file) || !strings.Contains(says, "qm set 105 --delete cicustom") {
-		t.Errorf("people read %q", says)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		const file = "local:snippets/web-3.yaml"
+		w.addFile(file)
+		w.Sim.EditGuest(105, map[string]string{"cicustom": "user=" + file})
+		w.Remove(105)
+		w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+file)
+		w.Until("the file is gone", func() bool { return !w.hasVolume(file) })
+		if says, _ := w.keepSays(); !strings.Contains(says, file) || !strings.Contains(says, "qm set 105 --delete cicustom") {
+			t.Errorf("people read %q", says)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -46,124 +47,130 @@ func (w *gatewayWorld) wantAsked(a sitetest.Answer) request.Request {
 
 func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.Remove(105)
-	w.Keep(105)
-	w.allowAll()
-	for range 2 {
-		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.HasPrefix(a.Status, "400 refused by bob: production") {
-			t.Errorf("got %+v, want bob's reason", a)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.Remove(105)
+		w.Keep(105)
+		w.allowAll()
+		for range 2 {
+			if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.HasPrefix(a.Status, "400 refused by bob: production") {
+				t.Errorf("got %+v, want bob's reason", a)
+			}
+			w.restart()
 		}
-		w.restart()
-	}
-	if g, there := w.Sim.Guest(105); !there || g.Protection {
-		t.Errorf("got %+v, want the guest as it was", g)
-	}
-	// The standing order still covers other guests.
-	w.Remove(911)
-	if _, there := w.Sim.Guest(911); there {
-		t.Error("the other guest is still there")
-	}
-	w.WantSound()
+		if g, there := w.Sim.Guest(105); !there || g.Protection {
+			t.Errorf("got %+v, want the guest as it was", g)
+		}
+		// The standing order still covers other guests.
+		w.Remove(911)
+		if _, there := w.Sim.Guest(911); there {
+			t.Error("the other guest is still there")
+		}
+		w.WantSound()
+	})
 }
 
 func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.allowAll()
-	w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
-	w.keptByPeople(105)
-	a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-	r := w.wantAsked(a)
-	again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-	if again.Text() != a.Text() || w.Task(a.Text()) != "running" || w.value(105, "protection") != "" {
-		t.Errorf("retry: got %+v and protection %q, want the same task, and no change", again, w.value(105, "protection"))
-	}
-	w.Sign(r)
-	if got := w.Ended(a.Text()); got != "OK" || w.value(105, "protection") != "1" {
-		t.Errorf("after the approval the task is %s, want the guest in the recycle bin", got)
-	}
-	w.WantSound()
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.allowAll()
+		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
+		w.keptByPeople(105)
+		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
+		r := w.wantAsked(a)
+		again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
+		if again.Text() != a.Text() || w.Task(a.Text()) != "running" || w.value(105, "protection") != "" {
+			t.Errorf("retry: got %+v and protection %q, want the same task, and no change", again, w.value(105, "protection"))
+		}
+		w.Sign(r)
+		if got := w.Ended(a.Text()); got != "OK" || w.value(105, "protection") != "1" {
+			t.Errorf("after the approval the task is %s, want the guest in the recycle bin", got)
+		}
+		w.WantSound()
+	})
 }
 
 func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const image = "local:iso/user-data-300.iso"
-	w := newRecyclingWorld(t)
-	w.addPastTask()
-	w.allowAll()
-	w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300",
-		"scsi0=local-lvm:1", "scsi1=local-lvm:1", "scsi2=local-lvm:1").Text())
-	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1,scsi2")
-	w.addFile(image)
-	w.Sim.AddSnapshot(300, "before", "")
-	w.keptByPeople(300)
-	volumes := len(w.Sim.Volumes())
-	w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300/snapshot/before"))
-	w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+w.value(300, "unused1")))
-	// These two need no op for other guests that the tool has made.
-	w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+image))
-	w.wantAsked(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"))
-	w.Sim.PowerGuest(300, true)
-	w.wantAsked(w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/300/status/stop"))
-	if g, _ := w.Sim.Guest(300); !g.Running || len(w.Sim.Volumes()) != volumes {
-		t.Errorf("running: %t, with %d of %d volumes; want no change", g.Running, len(w.Sim.Volumes()), volumes)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		const image = "local:iso/user-data-300.iso"
+		w := newRecyclingWorld(t)
+		w.addPastTask()
+		w.allowAll()
+		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300",
+			"scsi0=local-lvm:1", "scsi1=local-lvm:1", "scsi2=local-lvm:1").Text())
+		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1,scsi2")
+		w.addFile(image)
+		w.Sim.AddSnapshot(300, "before", "")
+		w.keptByPeople(300)
+		volumes := len(w.Sim.Volumes())
+		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300/snapshot/before"))
+		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+w.value(300, "unused1")))
+		// These two need no op for other guests that the tool has made.
+		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+image))
+		w.wantAsked(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"))
+		w.Sim.PowerGuest(300, true)
+		w.wantAsked(w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/300/status/stop"))
+		if g, _ := w.Sim.Guest(300); !g.Running || len(w.Sim.Volumes()) != volumes {
+			t.Errorf("running: %t, with %d of %d volumes; want no change", g.Running, len(w.Sim.Volumes()), volumes)
+		}
+	})
 }
 
 // A retry submits an approved op again if it has failed without an effect, but not after a keep.
 func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const snapshot = "/nodes/pve1/qemu/105/snapshot/before"
-	w := newRecyclingWorld(t)
-	w.Sim.AddSnapshot(105, "before", "")
-	first := w.Call(w.Gateway, "DELETE", snapshot).Text()
-	w.Sim.EditGuest(105, map[string]string{"lock": "migrate"})
-	w.Sign(w.Requests()[0])
-	if got := w.Ended(first); !strings.Contains(got, "lock") {
-		t.Fatalf("got %q, want a failure because of the lock", got)
-	}
-	w.Sim.EditGuest(105, map[string]string{"lock": ""})
-	w.keptByPeople(105)
-	again := w.Call(w.Gateway, "DELETE", snapshot)
-	w.Sign(w.wantAsked(again))
-	if got := w.Ended(again.Text()); got != "OK" || again.Text() == first {
-		t.Errorf("got %q, want a new task that ends well after a new approval", got)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		const snapshot = "/nodes/pve1/qemu/105/snapshot/before"
+		w := newRecyclingWorld(t)
+		w.Sim.AddSnapshot(105, "before", "")
+		first := w.Call(w.Gateway, "DELETE", snapshot).Text()
+		w.Sim.EditGuest(105, map[string]string{"lock": "migrate"})
+		w.Sign(w.Requests()[0])
+		if got := w.Ended(first); !strings.Contains(got, "lock") {
+			t.Fatalf("got %q, want a failure because of the lock", got)
+		}
+		w.Sim.EditGuest(105, map[string]string{"lock": ""})
+		w.keptByPeople(105)
+		again := w.Call(w.Gateway, "DELETE", snapshot)
+		w.Sign(w.wantAsked(again))
+		if got := w.Ended(again.Text()); got != "OK" || again.Text() == first {
+			t.Errorf("got %q, want a new task that ends well after a new approval", got)
+		}
+	})
 }
 
 func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.addPastTask()
-	w.allowAll()
-	w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "vmgenid=0").Text())
-	w.keptByPeople(300)
-	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D0b7d5c1e-9a41-4f0e-8c55-2d6f3a9e1b70")
-	if !strings.Contains(w.value(300, "smbios1"), "0b7d5c1e") {
-		t.Fatal("the UUID is as it was")
-	}
-	w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"))
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.addPastTask()
+		w.allowAll()
+		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "vmgenid=0").Text())
+		w.keptByPeople(300)
+		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D0b7d5c1e-9a41-4f0e-8c55-2d6f3a9e1b70")
+		if !strings.Contains(w.value(300, "smbios1"), "0b7d5c1e") {
+			t.Fatal("the UUID is as it was")
+		}
+		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"))
+	})
 }
 
 // The daily look at the guest hasn't noticed that yet.
 func TestStandingOrderSparesGuestThatPeopleHaveUnprotected(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.allowAll()
-	w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
-	if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, sitetest.Destroy105()); err != nil {
-		t.Fatal(err)
-	}
-	w.Sim.EditGuest(105, map[string]string{"protection": ""})
-	a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-	if _, there := w.Sim.Guest(105); !there || a.Text() == "" || !strings.Contains(w.log(a.Text()), "waiting for approval") {
-		t.Errorf("got %+v, and the guest exists: %t; want people to be asked", a, there)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.allowAll()
+		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
+		if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, sitetest.Destroy105()); err != nil {
+			t.Fatal(err)
+		}
+		w.Sim.EditGuest(105, map[string]string{"protection": ""})
+		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
+		if _, there := w.Sim.Guest(105); !there || a.Text() == "" || !strings.Contains(w.log(a.Text()), "waiting for approval") {
+			t.Errorf("got %+v, and the guest exists: %t; want people to be asked", a, there)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -29,98 +30,103 @@ func newSnapshotRotation(t *testing.T) *gatewayWorld {
 }
 
 func TestStandingOrderDeletesSnapshotWithoutForce(t *testing.T) {
-	t.Parallel()
-	w := newSnapshotRotation(t)
-	a := w.Call(w.Gateway, "DELETE", forcedDelete)
-	if got := w.exitIfTask(a); got != "OK" || w.hasSnapshot(911, "monday") {
-		t.Fatalf("got %s and %q", a.Status, got)
-	}
-	for _, r := range w.Sim.Requests() {
-		if strings.Contains(r.Query, "force") {
-			t.Errorf("the host got %+v", r)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newSnapshotRotation(t)
+		a := w.Call(w.Gateway, "DELETE", forcedDelete)
+		if got := w.exitIfTask(a); got != "OK" || w.hasSnapshot(911, "monday") {
+			t.Fatalf("got %s and %q", a.Status, got)
 		}
-	}
-	w.WantSound()
+		for _, r := range w.Sim.Requests() {
+			if strings.Contains(r.Query, "force") {
+				t.Errorf("the host got %+v", r)
+			}
+		}
+		w.WantSound()
+	})
 }
 
 func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newSnapshotRotation(t)
-	w.Sim.DropVolumeSnapshot("pve1", "local-lvm:vm-911-disk-0", "monday")
-	w.Call(w.Host, "DELETE", "/nodes/pve1/qemu/911/snapshot/monday") // fails half-way
-	w.Sim.EditGuest(911, map[string]string{"lock": ""})
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/snapshot/monday"); !strings.Contains(a.Status, "incomplete") {
-		t.Fatalf("without force: got %s", a.Status)
-	}
-	upid := w.wantRequestWith(w.Call(w.Gateway, "DELETE", forcedDelete), op.Params{Snapshot: "monday", Force: new(true)})
-	if got := w.Approved(w.Requests()[0], upid); w.hasSnapshot(911, "monday") {
-		t.Errorf("the snapshot is still there: %s", got)
-	}
-	w.WantSound()
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newSnapshotRotation(t)
+		w.Sim.DropVolumeSnapshot("pve1", "local-lvm:vm-911-disk-0", "monday")
+		w.Call(w.Host, "DELETE", "/nodes/pve1/qemu/911/snapshot/monday") // fails half-way
+		w.Sim.EditGuest(911, map[string]string{"lock": ""})
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/snapshot/monday"); !strings.Contains(a.Status, "incomplete") {
+			t.Fatalf("without force: got %s", a.Status)
+		}
+		upid := w.wantRequestWith(w.Call(w.Gateway, "DELETE", forcedDelete), op.Params{Snapshot: "monday", Force: new(true)})
+		if got := w.Approved(w.Requests()[0], upid); w.hasSnapshot(911, "monday") {
+			t.Errorf("the snapshot is still there: %s", got)
+		}
+		w.WantSound()
+	})
 }
 
 func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t) // its attempts have tokens of their own
-	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
-	for vmid, c := range map[int]struct {
-		path, form string
-		nameKey    string
-		more       op.Params
-	}{
-		911: {"/nodes/pve1/qemu", "vmid=911&name=new&sockets=2&archive=", "name", op.Params{Sockets: new(2)}},
-		300: {
-			"/nodes/pve1/lxc", "vmid=300&hostname=new&unprivileged=1&restore=1&ostemplate=", "hostname", op.Params{Unprivileged: new(true)},
-		},
-	} {
-		want := c.more
-		want.Archive, want.Storage = w.backUp(vmid).VolID, "local-lvm"
-		want.GuestName, want.Memory, want.Cores, want.BWLimit = "new", new(4096), new(3), new(0)
-		a := w.Call(w.Gateway, "POST", c.path, c.form+want.Archive, "force=1&storage=local-lvm&memory=4096&cores=3&bwlimit=0")
-		upid := w.wantRequestWith(a, want)
-		if got := w.Approved(w.Requests()[0], upid); got != "OK" {
-			t.Fatalf("guest %d: %s", vmid, got)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t) // its attempts have tokens of their own
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		for vmid, c := range map[int]struct {
+			path, form string
+			nameKey    string
+			more       op.Params
+		}{
+			911: {"/nodes/pve1/qemu", "vmid=911&name=new&sockets=2&archive=", "name", op.Params{Sockets: new(2)}},
+			300: {
+				"/nodes/pve1/lxc", "vmid=300&hostname=new&unprivileged=1&restore=1&ostemplate=", "hostname", op.Params{Unprivileged: new(true)},
+			},
+		} {
+			want := c.more
+			want.Archive, want.Storage = w.backUp(vmid).VolID, "local-lvm"
+			want.GuestName, want.Memory, want.Cores, want.BWLimit = "new", new(4096), new(3), new(0)
+			a := w.Call(w.Gateway, "POST", c.path, c.form+want.Archive, "force=1&storage=local-lvm&memory=4096&cores=3&bwlimit=0")
+			upid := w.wantRequestWith(a, want)
+			if got := w.Approved(w.Requests()[0], upid); got != "OK" {
+				t.Fatalf("guest %d: %s", vmid, got)
+			}
+			if g, _ := w.Sim.Guest(vmid); g.Config[c.nameKey] != "new" || g.Config["memory"] != "4096" || g.Config["cores"] != "3" {
+				t.Errorf("got %v", g.Config)
+			}
 		}
-		if g, _ := w.Sim.Guest(vmid); g.Config[c.nameKey] != "new" || g.Config["memory"] != "4096" || g.Config["cores"] != "3" {
-			t.Errorf("got %v", g.Config)
-		}
-	}
-	w.WantSound()
+		w.WantSound()
+	})
 }
 
 func TestRestoreOverridesNeedTheCallersRights(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.Sim.AddRole("Restore", "VM.Backup", "VM.Audit", "Datastore.AllocateSpace")
-	w.Sim.AddUser("helpdesk@pve", "")
-	w.Sim.Grant("/", "helpdesk@pve", "Restore", true)
-	if _, err := w.Sim.AddToken("helpdesk@pve!restore", pvesim.Token{Secret: "secret"}); err != nil {
-		t.Fatal(err)
-	}
-	restore := "vmid=911&force=1&storage=local-lvm&archive=" + w.backUp(911).VolID
-	for override, privilege := range map[string]string{
-		"name=new": "VM.Config.Options", "memory=4096": "VM.Config.Memory", "cores=2": "VM.Config.CPU", "sockets=2": "VM.Config.CPU",
-	} {
-		for _, at := range []string{w.Host, w.Gateway} {
-			a := w.CallAs("helpdesk@pve!restore", at, "POST", "/nodes/pve1/qemu", restore, override)
-			if !strings.HasPrefix(a.Status, "403") || !strings.Contains(a.Status, privilege) {
-				t.Errorf("%s at %s: got %s", override, at, a.Status)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.Sim.AddRole("Restore", "VM.Backup", "VM.Audit", "Datastore.AllocateSpace")
+		w.Sim.AddUser("helpdesk@pve", "")
+		w.Sim.Grant("/", "helpdesk@pve", "Restore", true)
+		if _, err := w.Sim.AddToken("helpdesk@pve!restore", pvesim.Token{Secret: "secret"}); err != nil {
+			t.Fatal(err)
+		}
+		restore := "vmid=911&force=1&storage=local-lvm&archive=" + w.backUp(911).VolID
+		for override, privilege := range map[string]string{
+			"name=new": "VM.Config.Options", "memory=4096": "VM.Config.Memory", "cores=2": "VM.Config.CPU", "sockets=2": "VM.Config.CPU",
+		} {
+			for _, at := range []string{w.Host, w.Gateway} {
+				a := w.CallAs("helpdesk@pve!restore", at, "POST", "/nodes/pve1/qemu", restore, override)
+				if !strings.HasPrefix(a.Status, "403") || !strings.Contains(a.Status, privilege) {
+					t.Errorf("%s at %s: got %s", override, at, a.Status)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestRestoreWithForceToFreeNumberPassesWithoutForce(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300&force=1&storage=local-lvm&archive="+w.backUp(911).VolID)
-	if _, made := w.Sim.Guest(300); !made {
-		t.Fatalf("got %s", a.Status)
-	}
-	sent := w.Sim.Requests()
-	if got := sent[len(sent)-1].Query; got != "force=0" {
-		t.Errorf("the host got the query %q, and would replace a guest that gets the number meanwhile", got)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300&force=1&storage=local-lvm&archive="+w.backUp(911).VolID)
+		if _, made := w.Sim.Guest(300); !made {
+			t.Fatalf("got %s", a.Status)
+		}
+		sent := w.Sim.Requests()
+		if got := sent[len(sent)-1].Query; got != "force=0" {
+			t.Errorf("the host got the query %q, and would replace a guest that gets the number meanwhile", got)
+		}
+	})
 }

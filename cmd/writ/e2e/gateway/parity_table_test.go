@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
@@ -211,26 +212,27 @@ func (r refusal) isInVerdicts(t *testing.T) bool {
 }
 
 func TestManualListsEveryRefusal(t *testing.T) {
-	t.Parallel()
-	for _, why := range refusedVerdicts(t) {
-		if !slices.ContainsFunc(refusals, func(r refusal) bool { return r.matches(why) }) {
-			t.Errorf("no row of refusals explains %q", why)
-		}
-	}
-	w := newRecyclingWorld(t)
-	w.Remove(105)
-	alice := w.page("alice")
-	var table strings.Builder
-	table.WriteString("| call | why | what works |\n| --- | --- | --- |\n")
-	for _, r := range refusals {
-		fmt.Fprintf(&table, "| %s | %s | %s |\n", r.call, r.why, r.instead)
-		if call := strings.Fields(r.example); len(call) > 0 {
-			if a := alice.call(call[0], call[1], call[2]); a.Success != 0 || !r.matches(a.Message) {
-				t.Errorf("%s: got %s", r.example, a.Body)
+	bubbletest.Run(t, func(t *testing.T) {
+		for _, why := range refusedVerdicts(t) {
+			if !slices.ContainsFunc(refusals, func(r refusal) bool { return r.matches(why) }) {
+				t.Errorf("no row of refusals explains %q", why)
 			}
 		}
-	}
-	golden.CompareSection(t, "../../../../docs/gateway.md", "refusals", table.String())
+		w := newRecyclingWorld(t)
+		w.Remove(105)
+		alice := w.page("alice")
+		var table strings.Builder
+		table.WriteString("| call | why | what works |\n| --- | --- | --- |\n")
+		for _, r := range refusals {
+			fmt.Fprintf(&table, "| %s | %s | %s |\n", r.call, r.why, r.instead)
+			if call := strings.Fields(r.example); len(call) > 0 {
+				if a := alice.call(call[0], call[1], call[2]); a.Success != 0 || !r.matches(a.Message) {
+					t.Errorf("%s: got %s", r.example, a.Body)
+				}
+			}
+		}
+		golden.CompareSection(t, "../../../../docs/gateway.md", "refusals", table.String())
+	})
 }
 
 // People and tools at the gateway use Proxmox VE's page and API, where such a flag doesn't exist.

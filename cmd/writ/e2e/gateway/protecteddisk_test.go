@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -24,16 +25,17 @@ func (w *gatewayWorld) addUnusedDisk() {
 }
 
 func TestGatewayRefusesToDeleteUnusedDiskOfProtectedGuest(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.addUnusedDisk()
-	w.Sim.EditGuest(911, map[string]string{"protection": "1"})
-	for _, at := range []string{w.Host, w.Gateway} {
-		a := w.Call(at, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0")
-		if got := a.Status + w.exitIfTask(a); !strings.Contains(got, "protect") || len(w.Requests()) != 0 || !w.hasVolume(unusedDisk) {
-			t.Errorf("%s: got %q and %d requests", at, got, len(w.Requests()))
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.addUnusedDisk()
+		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
+		for _, at := range []string{w.Host, w.Gateway} {
+			a := w.Call(at, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0")
+			if got := a.Status + w.exitIfTask(a); !strings.Contains(got, "protect") || len(w.Requests()) != 0 || !w.hasVolume(unusedDisk) {
+				t.Errorf("%s: got %q and %d requests", at, got, len(w.Requests()))
+			}
 		}
-	}
+	})
 }
 
 // exitIfTask waits for the task in an answer, and returns its exit status; "" if there is none.
@@ -45,41 +47,44 @@ func (w *gatewayWorld) exitIfTask(a sitetest.Answer) string {
 }
 
 func TestProtectionAfterTheRequestSavesUnusedDisk(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.addUnusedDisk()
-	upid := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0").Text()
-	r := w.Requests()[0]
-	w.Sim.EditGuest(911, map[string]string{"protection": "1"})
-	if got := w.Approved(r, upid); !strings.Contains(got, "guest 911, which is protected") || !w.hasVolume(unusedDisk) {
-		t.Errorf("got %q", got)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.addUnusedDisk()
+		upid := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0").Text()
+		r := w.Requests()[0]
+		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
+		if got := w.Approved(r, upid); !strings.Contains(got, "guest 911, which is protected") || !w.hasVolume(unusedDisk) {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.addUnusedDisk()
-	w.Remove(911)
-	a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+unusedDisk)
-	for _, r := range w.Requests() {
-		if w.documentOf(r).Target.Volume == unusedDisk {
-			w.Approved(r, a.Text())
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.addUnusedDisk()
+		w.Remove(911)
+		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+unusedDisk)
+		for _, r := range w.Requests() {
+			if w.documentOf(r).Target.Volume == unusedDisk {
+				w.Approved(r, a.Text())
+			}
 		}
-	}
-	if w.hasVolume(unusedDisk) {
-		t.Errorf("the disk is still there: %+v", a)
-	}
+		if w.hasVolume(unusedDisk) {
+			t.Errorf("the disk is still there: %+v", a)
+		}
+	})
 }
 
 func TestGatewayRefusesUnusedDiskWithOutdatedDigest(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	read, _ := w.Sim.Guest(911)
-	w.addUnusedDisk()
-	a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0", "digest="+read.Digest)
-	if !strings.Contains(a.Status, "checksum mismatch") || len(w.Requests()) != 0 {
-		t.Errorf("got %s and %d requests", a.Status, len(w.Requests()))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		read, _ := w.Sim.Guest(911)
+		w.addUnusedDisk()
+		a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0", "digest="+read.Digest)
+		if !strings.Contains(a.Status, "checksum mismatch") || len(w.Requests()) != 0 {
+			t.Errorf("got %s and %d requests", a.Status, len(w.Requests()))
+		}
+	})
 }

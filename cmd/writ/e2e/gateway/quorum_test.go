@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -22,21 +23,21 @@ func (w *gatewayWorld) losePeer(expectOneVote bool) {
 
 func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	for _, expectOneVote := range []bool{false, true} {
-		w := newGatewayWorld(t, "pve1", "pve2")
-		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
-		w.losePeer(expectOneVote)
-		exit := w.Approved(w.newestRequest(105), upid)
-		if (exit == "OK") != expectOneVote || w.hasVolume("local-lvm:vm-105-disk-0") == expectOneVote {
-			t.Errorf("expects one vote: %t; the task ended with %s", expectOneVote, exit)
+	bubbletest.Run(t, func(t *testing.T) {
+		for _, expectOneVote := range []bool{false, true} {
+			w := newGatewayWorld(t, "pve1", "pve2")
+			upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
+			w.losePeer(expectOneVote)
+			exit := w.Approved(w.newestRequest(105), upid)
+			if (exit == "OK") != expectOneVote || w.hasVolume("local-lvm:vm-105-disk-0") == expectOneVote {
+				t.Errorf("expects one vote: %t; the task ended with %s", expectOneVote, exit)
+			}
 		}
-	}
+	})
 }
 
 func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, answer := range map[string]string{
 		"no quorum any more": `[{"type":"quorum","node":"pve1","quorate":0}]`,
 		"another node":       `[{"type":"quorum","node":"pve2","quorate":1}]`,
@@ -45,17 +46,18 @@ func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
 		"no list":            `"OK"`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewayWorld(t, "pve1", "pve2")
-			w.losePeer(true)
-			host := w.Service.Host
-			ctx := host.ReadOnce(t.Context())
-			for _, want := range []bool{true, false} {
-				if state, err := host.State(ctx, host.Front); err != nil || state.Quorate != want {
-					t.Errorf("got %+v, %v; want quorum: %t", state, err, want)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewayWorld(t, "pve1", "pve2")
+				w.losePeer(true)
+				host := w.Service.Host
+				ctx := host.ReadOnce(t.Context())
+				for _, want := range []bool{true, false} {
+					if state, err := host.State(ctx, host.Front); err != nil || state.Quorate != want {
+						t.Errorf("got %+v, %v; want quorum: %t", state, err, want)
+					}
+					w.answerAlways("GET", "/cluster/ha/status/current", answer)
 				}
-				w.answerAlways("GET", "/cluster/ha/status/current", answer)
-			}
+			})
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -32,34 +33,35 @@ type dayClick struct {
 // The recording has the everyday clicks in Proxmox VE's page for which administrators would otherwise need the host's own address.
 func TestEverydayClicksWorkThroughGateway(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	file, err := os.Open("testdata/tools/clicks.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	d := newClickReplay(t)
-	clicks := json.NewDecoder(file)
-	for _, c := range d.clicks() {
-		var x pageRequest
-		if err := clicks.Decode(&x); err != nil || !strings.HasPrefix(x.Run, c.run) {
-			t.Fatalf("got %q, %v; want %q", x.Run, err, c.run)
+	bubbletest.Run(t, func(t *testing.T) {
+		file, err := os.Open("testdata/tools/clicks.jsonl")
+		if err != nil {
+			t.Fatal(err)
 		}
-		if c.before != nil {
-			c.before()
+		defer file.Close()
+		d := newClickReplay(t)
+		clicks := json.NewDecoder(file)
+		for _, c := range d.clicks() {
+			var x pageRequest
+			if err := clicks.Decode(&x); err != nil || !strings.HasPrefix(x.Run, c.run) {
+				t.Fatalf("got %q, %v; want %q", x.Run, err, c.run)
+			}
+			if c.before != nil {
+				c.before()
+			}
+			if c.done() {
+				t.Fatalf("%s: it is done before the click", x.Run)
+			}
+			if how := d.click(x, c.done); how != c.how {
+				t.Errorf("%s: it %s, want that it %s", x.Run, how, c.how)
+			}
+			d.Until(x.Run, c.done)
 		}
-		if c.done() {
-			t.Fatalf("%s: it is done before the click", x.Run)
+		if clicks.More() {
+			t.Error("the recording has more clicks")
 		}
-		if how := d.click(x, c.done); how != c.how {
-			t.Errorf("%s: it %s, want that it %s", x.Run, how, c.how)
-		}
-		d.Until(x.Run, c.done)
-	}
-	if clicks.More() {
-		t.Error("the recording has more clicks")
-	}
-	d.WantSound()
+		d.WantSound()
+	})
 }
 
 // A clickReplay is the cluster of the recording, with the administrator's page at the gateway and at the host.

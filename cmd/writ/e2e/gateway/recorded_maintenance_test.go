@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
@@ -33,39 +34,41 @@ var refusedMaintenance = map[string]string{
 // The recording has maintenance calls from Proxmox VE's page that sent an administrator around writ. The policy lets stops pass,
 // and has every topic and storage, as setup writes it for several people.
 func TestMaintenanceCallsWorkOrNameAWayOut(t *testing.T) {
-	defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
-	machine.NodeFolder = filepath.Join(t.TempDir(), "local")
-	d := newMaintenance(t)
-	if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
-		t.Fatal(err)
-	}
-	for run, advice := range refusedMaintenance {
-		x := d.take(run)
-		d.alice.wantRefused(x.Method, withoutAPIRoot(x.Path), x.Body, advice)
-	}
-	removal := d.take("Remove a guest that HA manages")
-	d.alice.call(removal.Method, withoutAPIRoot(removal.Path), removal.Body)
-	d.Until("a request to remove it", func() bool { return len(d.Requests()) == 1 })
-	d.withdrawAll()
-	for _, c := range d.clicks() {
-		x := d.take(c.run)
-		if c.before != nil {
-			c.before()
+	bubbletest.Run(t, func(t *testing.T) {
+		defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
+		machine.NodeFolder = filepath.Join(t.TempDir(), "local")
+		d := newMaintenance(t)
+		if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
+			t.Fatal(err)
 		}
-		if c.done() {
-			t.Fatalf("%s: it is done before the click", x.Run)
+		for run, advice := range refusedMaintenance {
+			x := d.take(run)
+			d.alice.wantRefused(x.Method, withoutAPIRoot(x.Path), x.Body, advice)
 		}
-		if how := d.replay(x, c.done); how != c.how {
-			t.Errorf("%s: it %s, want that it %s", x.Run, how, c.how)
+		removal := d.take("Remove a guest that HA manages")
+		d.alice.call(removal.Method, withoutAPIRoot(removal.Path), removal.Body)
+		d.Until("a request to remove it", func() bool { return len(d.Requests()) == 1 })
+		d.withdrawAll()
+		for _, c := range d.clicks() {
+			x := d.take(c.run)
+			if c.before != nil {
+				c.before()
+			}
+			if c.done() {
+				t.Fatalf("%s: it is done before the click", x.Run)
+			}
+			if how := d.replay(x, c.done); how != c.how {
+				t.Errorf("%s: it %s, want that it %s", x.Run, how, c.how)
+			}
+			d.Until(x.Run, c.done)
 		}
-		d.Until(x.Run, c.done)
-	}
-	// This simulator speaks plain HTTP. TestServiceFollowsClusterAuthority covers a renewed certificate.
-	d.take("Open the page after the node's certificate was renewed")
-	if len(d.recorded) > 0 {
-		t.Errorf("the recording has more calls: %v", d.recorded)
-	}
-	d.WantSound()
+		// This simulator speaks plain HTTP. TestServiceFollowsClusterAuthority covers a renewed certificate.
+		d.take("Open the page after the node's certificate was renewed")
+		if len(d.recorded) > 0 {
+			t.Errorf("the recording has more calls: %v", d.recorded)
+		}
+		d.WantSound()
+	})
 }
 
 // A maintenance is the cluster of that recording.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -30,38 +31,39 @@ type recorded struct {
 
 // The tool reads the log of a task that ends with warnings, and shows its lines with WARN.
 func TestOpenTofuCreatesAndDestroysGuests(t *testing.T) {
-	t.Parallel()
-	file, err := os.Open("testdata/tools/opentofu.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	w := newGatewayWorld(t)
-	if err := w.Sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/bb_1.0_amd64.tar.gz", Node: "pve1", Size: 1 << 20}); err != nil {
-		t.Fatal(err)
-	}
-	w.Sim.AddPool("p1", "")
-	w.stick("*vm-913-*")
-	tasks := make(map[string]string) // by the recorded one
-	for d := json.NewDecoder(file); d.More(); {
-		var x recorded
-		if err := d.Decode(&x); err != nil {
+	bubbletest.Run(t, func(t *testing.T) {
+		file, err := os.Open("testdata/tools/opentofu.jsonl")
+		if err != nil {
 			t.Fatal(err)
 		}
-		if x.Before == "another user starts it" {
-			w.Sim.PowerGuest(901, true)
+		defer file.Close()
+		w := newGatewayWorld(t)
+		if err := w.Sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/bb_1.0_amd64.tar.gz", Node: "pve1", Size: 1 << 20}); err != nil {
+			t.Fatal(err)
 		}
-		for !w.playedBack(x, tasks) {
-			if err := (clock.System{}).Wait(t.Context(), 10*time.Millisecond); err != nil {
+		w.Sim.AddPool("p1", "")
+		w.stick("*vm-913-*")
+		tasks := make(map[string]string) // by the recorded one
+		for d := json.NewDecoder(file); d.More(); {
+			var x recorded
+			if err := d.Decode(&x); err != nil {
 				t.Fatal(err)
 			}
+			if x.Before == "another user starts it" {
+				w.Sim.PowerGuest(901, true)
+			}
+			for !w.playedBack(x, tasks) {
+				if err := (clock.System{}).Wait(t.Context(), 10*time.Millisecond); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-	}
-	if n := w.destroyed(); n != 4 {
-		t.Errorf("%d guests destroyed, want 4", n)
-	}
-	w.wantEveryChange()
-	w.WantSound()
+		if n := w.destroyed(); n != 4 {
+			t.Errorf("%d guests destroyed, want 4", n)
+		}
+		w.wantEveryChange()
+		w.WantSound()
+	})
 }
 
 var (

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -35,63 +36,64 @@ const noCeph = "binary not installed: /usr/bin/ceph-mon\n"
 // Reads return what the host returns. Clicks take effect at once or after an approval.
 func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	file, err := os.Open("testdata/tools/page.jsonl")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	w := newGatewayWorld(t, "pve1", "pve2")
-	alice := w.page("ui-alice")
-	direct := alice
-	direct.at = w.Host
-	reads, clicks := 0, 0
-	for d := json.NewDecoder(file); d.More(); {
-		var x pageRequest
-		if err := d.Decode(&x); err != nil {
+	bubbletest.Run(t, func(t *testing.T) {
+		file, err := os.Open("testdata/tools/page.jsonl")
+		if err != nil {
 			t.Fatal(err)
 		}
-		path := strings.TrimPrefix(strings.TrimPrefix(x.Path, "/api2/json"), "/api2/extjs")
-		if path == "/access/ticket" || strings.Contains(path, "UPID") {
-			continue // passwords and tasks of the recording
-		}
-		if x.Method == http.MethodGet {
-			if m := guestInPath.FindStringSubmatch(path); m != nil {
-				w.guestFor(m[1], m[2])
+		defer file.Close()
+		w := newGatewayWorld(t, "pve1", "pve2")
+		alice := w.page("ui-alice")
+		direct := alice
+		direct.at = w.Host
+		reads, clicks := 0, 0
+		for d := json.NewDecoder(file); d.More(); {
+			var x pageRequest
+			if err := d.Decode(&x); err != nil {
+				t.Fatal(err)
 			}
-			path += "?" + w.withBackup(x.Query)
-			host, gateway := direct.call(x.Method, path, ""), alice.call(x.Method, path, "")
-			if reads++; host.Success != gateway.Success || !slices.Equal(members(host.Data), members(gateway.Data)) {
-				t.Errorf("%s: GET %s: got %s, and the host answers %s", x.Run, path, gateway.Body, host.Body)
-			} else if host.Success == 0 && host.Message != noCeph {
-				t.Errorf("%s: GET %s: the host answers %q", x.Run, path, host.Message)
+			path := strings.TrimPrefix(strings.TrimPrefix(x.Path, "/api2/json"), "/api2/extjs")
+			if path == "/access/ticket" || strings.Contains(path, "UPID") {
+				continue // passwords and tasks of the recording
 			}
-			continue
-		}
-		body := w.arrange(path, x.Body)
-		if x.Query != "" {
-			path += "?" + x.Query
-		}
-		a := alice.call(x.Method, path, body)
-		clicks++
-		if want := refusedClicks[path]; (a.Success == 0 && (want == "" || a.Message != want+"\n")) || (a.Success == 1 && want != "") {
-			t.Errorf("%s: %s %s %s: got %+v", x.Run, x.Method, path, body, a)
-		}
-		if _, err := gateway.ParseUPID(a.Text()); err == nil {
-			for alice.row(a.Text())["endtime"] == nil {
-				w.approveAll()
-				if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
-					t.Fatal(err)
+			if x.Method == http.MethodGet {
+				if m := guestInPath.FindStringSubmatch(path); m != nil {
+					w.guestFor(m[1], m[2])
+				}
+				path += "?" + w.withBackup(x.Query)
+				host, gateway := direct.call(x.Method, path, ""), alice.call(x.Method, path, "")
+				if reads++; host.Success != gateway.Success || !slices.Equal(members(host.Data), members(gateway.Data)) {
+					t.Errorf("%s: GET %s: got %s, and the host answers %s", x.Run, path, gateway.Body, host.Body)
+				} else if host.Success == 0 && host.Message != noCeph {
+					t.Errorf("%s: GET %s: the host answers %q", x.Run, path, host.Message)
+				}
+				continue
+			}
+			body := w.arrange(path, x.Body)
+			if x.Query != "" {
+				path += "?" + x.Query
+			}
+			a := alice.call(x.Method, path, body)
+			clicks++
+			if want := refusedClicks[path]; (a.Success == 0 && (want == "" || a.Message != want+"\n")) || (a.Success == 1 && want != "") {
+				t.Errorf("%s: %s %s %s: got %+v", x.Run, x.Method, path, body, a)
+			}
+			if _, err := gateway.ParseUPID(a.Text()); err == nil {
+				for alice.row(a.Text())["endtime"] == nil {
+					w.approveAll()
+					if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if row := alice.row(a.Text()); row["status"] != "OK" {
+					t.Errorf("%s: %s %s %s: the task is %v", x.Run, x.Method, path, body, row)
 				}
 			}
-			if row := alice.row(a.Text()); row["status"] != "OK" {
-				t.Errorf("%s: %s %s %s: the task is %v", x.Run, x.Method, path, body, row)
-			}
 		}
-	}
-	if reads < 100 || clicks < 30 {
-		t.Errorf("%d reads and %d clicks were played back", reads, clicks)
-	}
+		if reads < 100 || clicks < 30 {
+			t.Errorf("%d reads and %d clicks were played back", reads, clicks)
+		}
+	})
 }
 
 // members returns the sorted names of all members in a response.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -55,89 +56,91 @@ func (w *gatewayWorld) isInBin(vmid int) bool {
 
 func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const guest = "/nodes/pve1/qemu/105"
-	w := newRecyclingWorld(t)
-	w.Sim.EditGuest(105, map[string]string{"tags": "shop"})
-	alice := w.page("ui-alice")
-	alice.remove(105)
-	reads := []string{"/cluster/resources", "/nodes/pve1/qemu", guest + "/status/current"}
-	for _, path := range reads {
-		if got := alice.call("GET", path, ""); got.Success != 1 || strings.Count(got.Body, "recycle-bin") != 1 ||
-			!strings.Contains(got.Body, `recycle-bin"`) {
-			t.Errorf("%s: a browser gets %s, want one guest with the tag", path, got.Body)
+	bubbletest.Run(t, func(t *testing.T) {
+		const guest = "/nodes/pve1/qemu/105"
+		w := newRecyclingWorld(t)
+		w.Sim.EditGuest(105, map[string]string{"tags": "shop"})
+		alice := w.page("ui-alice")
+		alice.remove(105)
+		reads := []string{"/cluster/resources", "/nodes/pve1/qemu", guest + "/status/current"}
+		for _, path := range reads {
+			if got := alice.call("GET", path, ""); got.Success != 1 || strings.Count(got.Body, "recycle-bin") != 1 ||
+				!strings.Contains(got.Body, `recycle-bin"`) {
+				t.Errorf("%s: a browser gets %s, want one guest with the tag", path, got.Body)
+			}
+			if got := string(w.Call(w.Gateway, "GET", path).Data); strings.Contains(got, "recycle-bin") {
+				t.Errorf("%s: a tool gets %s", path, got)
+			}
 		}
-		if got := string(w.Call(w.Gateway, "GET", path).Data); strings.Contains(got, "recycle-bin") {
-			t.Errorf("%s: a tool gets %s", path, got)
+		if got := alice.call("GET", guest+"/status/current", "").Body; !strings.Contains(got, `"tags":"shop;recycle-bin"`) ||
+			!strings.Contains(got, `"status":"stopped"`) {
+			t.Errorf("got %s, want the guest's own tag and status, too", got)
 		}
-	}
-	if got := alice.call("GET", guest+"/status/current", "").Body; !strings.Contains(got, `"tags":"shop;recycle-bin"`) ||
-		!strings.Contains(got, `"status":"stopped"`) {
-		t.Errorf("got %s, want the guest's own tag and status, too", got)
-	}
-	var shown struct{ Description string }
-	_ = json.Unmarshal(alice.call("GET", guest+"/config", "").Data, &shown)
-	if !strings.HasPrefix(shown.Description, "*in the recycle bin: to keep the guest, click Start, or untick Protection") {
-		t.Errorf("the notes are %q", shown.Description)
-	}
+		var shown struct{ Description string }
+		_ = json.Unmarshal(alice.call("GET", guest+"/config", "").Data, &shown)
+		if !strings.HasPrefix(shown.Description, "*in the recycle bin: to keep the guest, click Start, or untick Protection") {
+			t.Errorf("the notes are %q", shown.Description)
+		}
 
-	w.Keep(105)
-	for _, path := range append(reads, guest+"/config") {
-		if got := alice.call("GET", path, "").Body; strings.Contains(got, "recycle") {
-			t.Errorf("%s: after the keep, a browser gets %s", path, got)
+		w.Keep(105)
+		for _, path := range append(reads, guest+"/config") {
+			if got := alice.call("GET", path, "").Body; strings.Contains(got, "recycle") {
+				t.Errorf("%s: after the keep, a browser gets %s", path, got)
+			}
 		}
-	}
-	// A page that is out of date saves what it has shown.
-	hint, _, _ := strings.Cut(shown.Description, "\n\n")
-	alice.call("PUT", guest+"/config", "tags="+url.QueryEscape("shop;Recycle-Bin;new")+"&description="+url.QueryEscape(hint+"\n\nours"))
-	tags, notes := w.value(105, "tags"), w.value(105, "description")
-	if strings.Contains(strings.ToLower(tags), "recycle") || !strings.Contains(tags, "new") || notes != "ours" {
-		t.Errorf("the host has the tags %q and the notes %q", tags, notes)
-	}
+		// A page that is out of date saves what it has shown.
+		hint, _, _ := strings.Cut(shown.Description, "\n\n")
+		alice.call("PUT", guest+"/config", "tags="+url.QueryEscape("shop;Recycle-Bin;new")+"&description="+url.QueryEscape(hint+"\n\nours"))
+		tags, notes := w.value(105, "tags"), w.value(105, "description")
+		if strings.Contains(strings.ToLower(tags), "recycle") || !strings.Contains(tags, "new") || notes != "ours" {
+			t.Errorf("the host has the tags %q and the notes %q", tags, notes)
+		}
+	})
 }
 
 func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const config = "/nodes/pve1/qemu/105/config"
-	w := newRecyclingWorld(t)
-	w.Sim.EditGuest(105, map[string]string{"onboot": "1"})
-	alice, auditor, user := w.page("ui-alice"), w.pageWith("ui-aud", "PVEAuditor", "/"), w.pageWith("ui-user", "PVEVMUser", "/vms/105")
-	upid := alice.remove(105)
-	for name, a := range map[string]sitetest.PageAnswer{
-		"an auditor unticks":         auditor.call("PUT", config, "delete=protection"),
-		"an auditor starts":          auditor.call("POST", "/nodes/pve1/qemu/105/status/start", ""),
-		"a user who may only start":  user.call("PUT", config, "protection=0"),
-		"unticking with more change": alice.call("PUT", config, "delete=protection,net0"),
-	} {
-		if a.Success != 0 || !w.isInBin(105) {
-			t.Fatalf("%s: got %+v, want a refusal that keeps nothing", name, a)
+	bubbletest.Run(t, func(t *testing.T) {
+		const config = "/nodes/pve1/qemu/105/config"
+		w := newRecyclingWorld(t)
+		w.Sim.EditGuest(105, map[string]string{"onboot": "1"})
+		alice, auditor, user := w.page("ui-alice"), w.pageWith("ui-aud", "PVEAuditor", "/"), w.pageWith("ui-user", "PVEVMUser", "/vms/105")
+		upid := alice.remove(105)
+		for name, a := range map[string]sitetest.PageAnswer{
+			"an auditor unticks":         auditor.call("PUT", config, "delete=protection"),
+			"an auditor starts":          auditor.call("POST", "/nodes/pve1/qemu/105/status/start", ""),
+			"a user who may only start":  user.call("PUT", config, "protection=0"),
+			"unticking with more change": alice.call("PUT", config, "delete=protection,net0"),
+		} {
+			if a.Success != 0 || !w.isInBin(105) {
+				t.Fatalf("%s: got %+v, want a refusal that keeps nothing", name, a)
+			}
 		}
-	}
-	if a := w.Call(w.Gateway, "PUT", config,
-		"protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !w.isInBin(105) {
-		t.Errorf("a tool unprotects: got %+v", a)
-	}
+		if a := w.Call(w.Gateway, "PUT", config,
+			"protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !w.isInBin(105) {
+			t.Errorf("a tool unprotects: got %+v", a)
+		}
 
-	g, _ := w.Sim.Guest(105)
-	if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || w.isInBin(105) ||
-		w.value(105, "protection") != "" || w.value(105, "onboot") != "1" {
-		t.Errorf("untick: got %+v, want the guest as it was before", a)
-	}
-	log := strings.Join(alice.log(upid), "\n")
-	if !strings.Contains(log, "the guest was kept by ui-alice: ui-alice unticked Protection in Proxmox VE") {
-		t.Errorf("the log is\n%s", log)
-	}
+		g, _ := w.Sim.Guest(105)
+		if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || w.isInBin(105) ||
+			w.value(105, "protection") != "" || w.value(105, "onboot") != "1" {
+			t.Errorf("untick: got %+v, want the guest as it was before", a)
+		}
+		log := strings.Join(alice.log(upid), "\n")
+		if !strings.Contains(log, "the guest was kept by ui-alice: ui-alice unticked Protection in Proxmox VE") {
+			t.Errorf("the log is\n%s", log)
+		}
 
-	alice.remove(105)
-	a := user.call("POST", "/nodes/pve1/qemu/105/status/start", "")
-	if w.isInBin(105) || w.value(105, "protection") != "" || w.value(105, "onboot") != "1" || w.value(105, "description") != "" {
-		t.Errorf("start: got %+v, want the guest without marks at once", a)
-	}
-	if w.finished(w.Host, a.Text()); !w.isRunning(105) {
-		t.Error("the guest wasn't started")
-	}
-	w.WantSound()
+		alice.remove(105)
+		a := user.call("POST", "/nodes/pve1/qemu/105/status/start", "")
+		if w.isInBin(105) || w.value(105, "protection") != "" || w.value(105, "onboot") != "1" || w.value(105, "description") != "" {
+			t.Errorf("start: got %+v, want the guest without marks at once", a)
+		}
+		if w.finished(w.Host, a.Text()); !w.isRunning(105) {
+			t.Error("the guest wasn't started")
+		}
+		w.WantSound()
+	})
 }
 
 // shortenUndo lets guests leave the recycle bin after a second.
@@ -151,149 +154,153 @@ func (w *gatewayWorld) shortenUndo() {
 
 func TestUntickingProtectionLeavesFence(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const guest = "/nodes/pve1/qemu/105"
-	w := newRecyclingWorld(t)
-	w.addPastTask()
-	w.shortenUndo()
-	alice := w.page("ui-alice")
-	alice.remove(105)
-	w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
-	w.Pace = journal.DefaultIntervals() // its fences stand for minutes
-	w.Pace.HostRetry, w.Pace.HostRetryMax = time.Millisecond, 10*time.Millisecond
-	w.Pace.Poll, w.Pace.PollMax = time.Millisecond, 10*time.Millisecond
-	w.restart()
-	w.Sign(w.Requests()[0])
-	w.Until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
-	w.restart() // recovers the op at once
-	w.Until("the fence", func() bool { return w.value(105, "protection") == "1" })
-	alice.at = w.Gateway
-	var a sitetest.PageAnswer
-	w.Until("the keep", func() bool { // the guest can't be kept while the op is being recovered
-		if a = alice.call("PUT", guest+"/config", "delete=protection"); a.Success != 0 || w.value(105, "protection") != "1" {
-			t.Fatalf("got %s, and the protection is %q", a.Body, w.value(105, "protection"))
+	bubbletest.Run(t, func(t *testing.T) {
+		const guest = "/nodes/pve1/qemu/105"
+		w := newRecyclingWorld(t)
+		w.addPastTask()
+		w.shortenUndo()
+		alice := w.page("ui-alice")
+		alice.remove(105)
+		w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
+		w.Pace = journal.DefaultIntervals() // its fences stand for minutes
+		w.Pace.HostRetry, w.Pace.HostRetryMax = time.Millisecond, 10*time.Millisecond
+		w.Pace.Poll, w.Pace.PollMax = time.Millisecond, 10*time.Millisecond
+		w.restart()
+		w.Sign(w.Requests()[0])
+		w.Until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
+		w.restart() // recovers the op at once
+		w.Until("the fence", func() bool { return w.value(105, "protection") == "1" })
+		alice.at = w.Gateway
+		var a sitetest.PageAnswer
+		w.Until("the keep", func() bool { // the guest can't be kept while the op is being recovered
+			if a = alice.call("PUT", guest+"/config", "delete=protection"); a.Success != 0 || w.value(105, "protection") != "1" {
+				t.Fatalf("got %s, and the protection is %q", a.Body, w.value(105, "protection"))
+			}
+			return strings.Contains(a.Message, "was kept")
+		})
+		if !strings.Contains(a.Message, "it is still protected: it stays protected until") {
+			t.Errorf("got %q, want to learn when the fence ends", a.Message)
 		}
-		return strings.Contains(a.Message, "was kept")
 	})
-	if !strings.Contains(a.Message, "it is still protected: it stays protected until") {
-		t.Errorf("got %q, want to learn when the fence ends", a.Message)
-	}
 }
 
 func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.shortenUndo()
-	alice := w.page("ui-alice")
-	upid := alice.remove(105)
-	first, r := alice.log(upid), w.Requests()[0]
-	if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02 15:04 UTC")+" on") ||
-		first[2] != "TASK OK" {
-		t.Fatalf("the log is %q", first)
-	}
-	w.Sign(r)
-	w.Until("the destroy in the log", func() bool {
-		return strings.Contains(strings.Join(alice.log(upid), "\n"), "the guest was destroyed")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.shortenUndo()
+		alice := w.page("ui-alice")
+		upid := alice.remove(105)
+		first, r := alice.log(upid), w.Requests()[0]
+		if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02 15:04 UTC")+" on") ||
+			first[2] != "TASK OK" {
+			t.Fatalf("the log is %q", first)
+		}
+		w.Sign(r)
+		w.Until("the destroy in the log", func() bool {
+			return strings.Contains(strings.Join(alice.log(upid), "\n"), "the guest was destroyed")
+		})
+		// The page only draws a log again if it has grown.
+		last := alice.log(upid)
+		if !slices.Equal(last[:2], first[:2]) || !strings.HasSuffix(last[2], "UTC: approved by bob") || last[len(last)-1] != "TASK OK" {
+			t.Errorf("at the end, the log is %q", last)
+		}
+		if row := w.page("ui-carol").row(upid); row["status"] != "OK" {
+			t.Errorf("at the end, a colleague sees the row %v", row)
+		}
 	})
-	// The page only draws a log again if it has grown.
-	last := alice.log(upid)
-	if !slices.Equal(last[:2], first[:2]) || !strings.HasSuffix(last[2], "UTC: approved by bob") || last[len(last)-1] != "TASK OK" {
-		t.Errorf("at the end, the log is %q", last)
-	}
-	if row := w.page("ui-carol").row(upid); row["status"] != "OK" {
-		t.Errorf("at the end, a colleague sees the row %v", row)
-	}
 }
 
 func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.Sim.PowerGuest(911, true)
-	alice := w.page("ui-alice")
-	removed, stopping := alice.remove(105), alice.call("POST", "/nodes/pve1/stopall", "vms=911").Text()
-	w.Until("both requests", func() bool { return len(w.Requests()) == 2 })
-	w.restart() // the service has seen no call of alice since
-	sees := func(p page, path string) (ids []string) {
-		t.Helper()
-		var rows []struct{ ID, User, Status string }
-		if a := p.call("GET", path, ""); json.Unmarshal(a.Data, &rows) != nil {
-			t.Fatalf("got %+v", a)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.Sim.PowerGuest(911, true)
+		alice := w.page("ui-alice")
+		removed, stopping := alice.remove(105), alice.call("POST", "/nodes/pve1/stopall", "vms=911").Text()
+		w.Until("both requests", func() bool { return len(w.Requests()) == 2 })
+		w.restart() // the service has seen no call of alice since
+		sees := func(p page, path string) (ids []string) {
+			t.Helper()
+			var rows []struct{ ID, User, Status string }
+			if a := p.call("GET", path, ""); json.Unmarshal(a.Data, &rows) != nil {
+				t.Fatalf("got %+v", a)
+			}
+			for _, row := range rows {
+				if row.User == "ui-alice@pve" {
+					status, _, _ := strings.Cut(row.Status, ": writ approve")
+					ids = append(ids, row.ID+" "+status)
+				}
+			}
+			slices.Sort(ids)
+			return ids
 		}
-		for _, row := range rows {
-			if row.User == "ui-alice@pve" {
-				status, _, _ := strings.Cut(row.Status, ": writ approve")
-				ids = append(ids, row.ID+" "+status)
+		carol, dave := w.pageWith("ui-carol", "PVEAuditor", "/vms"), w.pageWith("ui-dave", "PVEVMUser", "/vms/105")
+		erin, ofNodes := w.pageWith("ui-erin", "PVEVMUser", "/vms/100"), w.pageWith("ui-nodes", "PVEAuditor", "/nodes")
+		alice.at = w.Gateway
+		const waits = "WARNINGS: waiting for approval"
+		for _, c := range []struct {
+			name, path string
+			by         page
+			want       []string
+		}{
+			{"alice", "/cluster/tasks", alice, []string{" " + waits, "105 OK"}},
+			{"an auditor", "/cluster/tasks", carol, []string{"105 OK", "911 " + waits}},
+			{"a guest's history", "/nodes/pve1/tasks?vmid=105&start=0&limit=500", carol, []string{"105 OK"}},
+			{"a user of one guest", "/cluster/tasks", dave, []string{"105 OK"}},
+			{"a user of another guest", "/cluster/tasks", erin, nil},
+		} {
+			if got := sees(c.by, c.path); !slices.Equal(got, c.want) {
+				t.Errorf("%s: got the rows %q, want %q", c.name, got, c.want)
 			}
 		}
-		slices.Sort(ids)
-		return ids
-	}
-	carol, dave := w.pageWith("ui-carol", "PVEAuditor", "/vms"), w.pageWith("ui-dave", "PVEVMUser", "/vms/105")
-	erin, ofNodes := w.pageWith("ui-erin", "PVEVMUser", "/vms/100"), w.pageWith("ui-nodes", "PVEAuditor", "/nodes")
-	alice.at = w.Gateway
-	const waits = "WARNINGS: waiting for approval"
-	for _, c := range []struct {
-		name, path string
-		by         page
-		want       []string
-	}{
-		{"alice", "/cluster/tasks", alice, []string{" " + waits, "105 OK"}},
-		{"an auditor", "/cluster/tasks", carol, []string{"105 OK", "911 " + waits}},
-		{"a guest's history", "/nodes/pve1/tasks?vmid=105&start=0&limit=500", carol, []string{"105 OK"}},
-		{"a user of one guest", "/cluster/tasks", dave, []string{"105 OK"}},
-		{"a user of another guest", "/cluster/tasks", erin, nil},
-	} {
-		if got := sees(c.by, c.path); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got the rows %q, want %q", c.name, got, c.want)
+		if got := string(w.Call(w.Gateway, "GET", "/cluster/tasks").Data); strings.Contains(got, "ui-alice") {
+			t.Errorf("a tool gets %s", got)
 		}
-	}
-	if got := string(w.Call(w.Gateway, "GET", "/cluster/tasks").Data); strings.Contains(got, "ui-alice") {
-		t.Errorf("a tool gets %s", got)
-	}
-	for _, part := range []string{"/log", "/status"} {
-		path := "/nodes/pve1/tasks/" + url.PathEscape(removed) + part
-		if a := erin.call("GET", path, ""); !strings.HasPrefix(a.Message, "Permission check failed (/nodes/pve1, Sys.Audit)") {
-			t.Errorf("a user of another guest reads %s", a.Body)
+		for _, part := range []string{"/log", "/status"} {
+			path := "/nodes/pve1/tasks/" + url.PathEscape(removed) + part
+			if a := erin.call("GET", path, ""); !strings.HasPrefix(a.Message, "Permission check failed (/nodes/pve1, Sys.Audit)") {
+				t.Errorf("a user of another guest reads %s", a.Body)
+			}
+			if a := ofNodes.call("GET", path, ""); a.Success != 1 {
+				t.Errorf("an auditor of the node gets %s", a.Body)
+			}
 		}
-		if a := ofNodes.call("GET", path, ""); a.Success != 1 {
-			t.Errorf("an auditor of the node gets %s", a.Body)
+		if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping),
+			""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.Requests()) != 2 {
+			t.Errorf("a colleague stops the task: got %+v", a)
 		}
-	}
-	if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping),
-		""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.Requests()) != 2 {
-		t.Errorf("a colleague stops the task: got %+v", a)
-	}
-	w.Keep(105)
-	log := strings.Join(dave.log(removed), "\n")
-	if dave.row(removed)["status"] != "WARNINGS: kept by bob, not destroyed" || !strings.Contains(log, "kept by bob: production") {
-		t.Errorf("after the keep, a colleague reads\n%s", log)
-	}
+		w.Keep(105)
+		log := strings.Join(dave.log(removed), "\n")
+		if dave.row(removed)["status"] != "WARNINGS: kept by bob, not destroyed" || !strings.Contains(log, "kept by bob: production") {
+			t.Errorf("after the keep, a colleague reads\n%s", log)
+		}
+	})
 }
 
 func TestSecondRemoveSaysWhereTheGuestIs(t *testing.T) {
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	alice := w.page("ui-alice")
-	alice.remove(105)
-	day := w.Requests()[0].RunsAt.UTC().Format("2006-01-02 15:04 UTC")
-	for name, got := range map[string]string{
-		"alice":       alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message,
-		"a colleague": w.page("ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,
-		"a tool":      w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Status,
-	} {
-		if !strings.Contains(got, "web-3 is in the recycle bin, since ui-alice removed it on ") ||
-			!strings.Contains(got, "waiting until "+day) {
-			t.Errorf("%s: got %q", name, got)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		alice := w.page("ui-alice")
+		alice.remove(105)
+		day := w.Requests()[0].RunsAt.UTC().Format("2006-01-02 15:04 UTC")
+		for name, got := range map[string]string{
+			"alice":       alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message,
+			"a colleague": w.page("ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,
+			"a tool":      w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Status,
+		} {
+			if !strings.Contains(got, "web-3 is in the recycle bin, since ui-alice removed it on ") ||
+				!strings.Contains(got, "waiting until "+day) {
+				t.Errorf("%s: got %q", name, got)
+			}
 		}
-	}
-	_, err := w.Service.Desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message; !strings.HasPrefix(got,
-		"refused by bob: the guest was kept. It can be requested again after ") {
-		t.Errorf("after a keep without a reason: got %q", got)
-	}
+		_, err := w.Service.Desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message; !strings.HasPrefix(got,
+			"refused by bob: the guest was kept. It can be requested again after ") {
+			t.Errorf("after a keep without a reason: got %q", got)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -74,77 +75,78 @@ var noise = regexp.MustCompile(`"(uptime|time|localtime|disk)":[0-9]+|"content":
 
 func TestToolReadsClusterAsIfRemovedGuestWereDestroyed(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newCallSite(t, "pve1", "pve2")
-	w.Sim.AddPool("runners", "", "local")
-	guests := map[int]pvesim.Kind{101: pvesim.QEMU, 102: pvesim.LXC}
-	for vmid, kind := range guests {
-		w.aMinuteAgo(func() {
-			w.add(pvesim.Guest{Kind: kind, VMID: vmid, Name: "runner", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
-		})
-		w.Sim.EditGuest(vmid, map[string]string{"tags": "ci"})
-		w.Sim.AddSnapshot(vmid, "clean", "")
-		w.Sim.SetPool(vmid, "runners")
-		w.Sim.SetHA(vmid, "stopped")
-		w.Sim.Grant(fmt.Sprint("/vms/", vmid), "terraform@pve", "Administrator", true)
-	}
-	w.Sim.SetPool(105, "runners")
-	w.addJob("nightly", "vmid=101,105")
-	replication, backup := w.Sim.AddReplication(101, "pve2"), w.backUp(101)
-	w.Behind.Store(0)
-	task := w.Call(w.Host, "POST", "/nodes/pve1/qemu/105/snapshot", "snapname=other").Text()
-	w.finished(w.Host, task)
-	w.Start()
-
-	fill := strings.NewReplacer("qemu/{vmid}", "qemu/101", "lxc/{vmid}", "lxc/102", "{node}", "pve1", "{snapname}", "clean",
-		"{storage}/prune", "local/prune", "{storage}", "local-lvm", "{volume}", "vm-101-disk-0", "{poolid}", "runners", "{sid}", "vm:101",
-		"backup/{id}", "backup/nightly", "replication/{id}", "replication/"+replication, "{userid}", "terraform@pve", "{tokenid}", "tf",
-		"{upid}", task, "?volume", "?volume="+url.QueryEscape(backup.VolID), "timeframe", "timeframe=hour", "?feature", "?feature=clone",
-		"{", "", "}", "")
-	reads := append(linesOf(t, "testdata/reads.txt")[1:],
-		"/pools?poolid=runners", "/pools/{poolid}?type=lxc", "/cluster/resources?type=vm", "/cluster/nextid?vmid=101")
-	removeAndRead := func(at string) map[string]string {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t, "pve1", "pve2")
+		w.Sim.AddPool("runners", "", "local")
+		guests := map[int]pvesim.Kind{101: pvesim.QEMU, 102: pvesim.LXC}
 		for vmid, kind := range guests {
-			a := w.Call(at, "DELETE", fmt.Sprintf("/nodes/pve1/%s/%d?purge=1", kind, vmid))
-			if a.Text() == "" || w.Ended(a.Text()) != "OK" {
-				t.Fatalf("remove guest %d: %+v", vmid, a)
+			w.aMinuteAgo(func() {
+				w.add(pvesim.Guest{Kind: kind, VMID: vmid, Name: "runner", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+			})
+			w.Sim.EditGuest(vmid, map[string]string{"tags": "ci"})
+			w.Sim.AddSnapshot(vmid, "clean", "")
+			w.Sim.SetPool(vmid, "runners")
+			w.Sim.SetHA(vmid, "stopped")
+			w.Sim.Grant(fmt.Sprint("/vms/", vmid), "terraform@pve", "Administrator", true)
+		}
+		w.Sim.SetPool(105, "runners")
+		w.addJob("nightly", "vmid=101,105")
+		replication, backup := w.Sim.AddReplication(101, "pve2"), w.backUp(101)
+		w.Behind.Store(0)
+		task := w.Call(w.Host, "POST", "/nodes/pve1/qemu/105/snapshot", "snapname=other").Text()
+		w.finished(w.Host, task)
+		w.Start()
+
+		fill := strings.NewReplacer("qemu/{vmid}", "qemu/101", "lxc/{vmid}", "lxc/102", "{node}", "pve1", "{snapname}", "clean",
+			"{storage}/prune", "local/prune", "{storage}", "local-lvm", "{volume}", "vm-101-disk-0", "{poolid}", "runners", "{sid}", "vm:101",
+			"backup/{id}", "backup/nightly", "replication/{id}", "replication/"+replication, "{userid}", "terraform@pve", "{tokenid}", "tf",
+			"{upid}", task, "?volume", "?volume="+url.QueryEscape(backup.VolID), "timeframe", "timeframe=hour", "?feature", "?feature=clone",
+			"{", "", "}", "")
+		reads := append(linesOf(t, "testdata/reads.txt")[1:],
+			"/pools?poolid=runners", "/pools/{poolid}?type=lxc", "/cluster/resources?type=vm", "/cluster/nextid?vmid=101")
+		removeAndRead := func(at string) map[string]string {
+			for vmid, kind := range guests {
+				a := w.Call(at, "DELETE", fmt.Sprintf("/nodes/pve1/%s/%d?purge=1", kind, vmid))
+				if a.Text() == "" || w.Ended(a.Text()) != "OK" {
+					t.Fatalf("remove guest %d: %+v", vmid, a)
+				}
+			}
+			answers := make(map[string]string)
+			for _, read := range reads {
+				a := w.Call(at, "GET", fill.Replace(read))
+				answers[read] = a.Status + " " + noise.ReplaceAllString(sortedJSON(a.Data), "")
+			}
+			return answers
+		}
+		removed := removeAndRead(w.Gateway)
+		if pool := w.Call(w.Host, "GET", "/pools/runners"); strings.Count(string(pool.Data), `"vmid"`) != 3 {
+			t.Errorf("the pool has lost a member at the host: %s", pool.Data)
+		}
+		sitetest.Stop(t, w.Service)
+		w.Service, w.Gateway = nil, w.Host
+		for vmid := range guests {
+			w.Sim.EditGuest(vmid, map[string]string{"protection": ""})
+		}
+		destroyed := removeAndRead(w.Host)
+
+		unused := slices.Clone(readDifferences)
+		for _, read := range reads {
+			unsimulated := strings.HasPrefix(destroyed[read], "501")
+			explains := func(d readDifference) bool { return d.unsimulated == unsimulated && isRead(d.reads, read) }
+			switch {
+			case isRead(aGuest+".*", read) && !strings.Contains(removed[read], ".conf' does not exist"):
+				t.Errorf("%s shows the guest: %s", read, removed[read])
+			case !unsimulated && removed[read] == destroyed[read]:
+			case slices.ContainsFunc(readDifferences, explains):
+				unused = slices.DeleteFunc(unused, explains)
+			case !unsimulated || !isRead(aboutNoGuest, read):
+				t.Errorf("filter %s, or add a reason to readDifferences\n  removed: %s\ndestroyed: %s", read, removed[read], destroyed[read])
 			}
 		}
-		answers := make(map[string]string)
-		for _, read := range reads {
-			a := w.Call(at, "GET", fill.Replace(read))
-			answers[read] = a.Status + " " + noise.ReplaceAllString(sortedJSON(a.Data), "")
+		for _, d := range unused {
+			t.Errorf("no read differs for this reason: %s", d.why)
 		}
-		return answers
-	}
-	removed := removeAndRead(w.Gateway)
-	if pool := w.Call(w.Host, "GET", "/pools/runners"); strings.Count(string(pool.Data), `"vmid"`) != 3 {
-		t.Errorf("the pool has lost a member at the host: %s", pool.Data)
-	}
-	sitetest.Stop(t, w.Service)
-	w.Service, w.Gateway = nil, w.Host
-	for vmid := range guests {
-		w.Sim.EditGuest(vmid, map[string]string{"protection": ""})
-	}
-	destroyed := removeAndRead(w.Host)
-
-	unused := slices.Clone(readDifferences)
-	for _, read := range reads {
-		unsimulated := strings.HasPrefix(destroyed[read], "501")
-		explains := func(d readDifference) bool { return d.unsimulated == unsimulated && isRead(d.reads, read) }
-		switch {
-		case isRead(aGuest+".*", read) && !strings.Contains(removed[read], ".conf' does not exist"):
-			t.Errorf("%s shows the guest: %s", read, removed[read])
-		case !unsimulated && removed[read] == destroyed[read]:
-		case slices.ContainsFunc(readDifferences, explains):
-			unused = slices.DeleteFunc(unused, explains)
-		case !unsimulated || !isRead(aboutNoGuest, read):
-			t.Errorf("filter %s, or add a reason to readDifferences\n  removed: %s\ndestroyed: %s", read, removed[read], destroyed[read])
-		}
-	}
-	for _, d := range unused {
-		t.Errorf("no read differs for this reason: %s", d.why)
-	}
+	})
 }
 
 func sortedJSON(text []byte) string {
@@ -155,24 +157,25 @@ func sortedJSON(text []byte) string {
 }
 
 func TestNoProgramListsTemplateInRecycleBin(t *testing.T) {
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.aMinuteAgo(func() {
-		w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 300, Name: "golden", Template: true, Disks: []string{"local-lvm:1"}})
-	})
-	w.Sim.AddPool("images", "")
-	w.Sim.SetPool(300, "images")
-	alice := w.page("alice")
-	want := func(listed bool) {
-		for _, list := range []string{"/cluster/resources", "/nodes/pve1/qemu", "/pools/images", "/pools?poolid=images"} {
-			tool, page := w.Call(w.Gateway, "GET", list), alice.call("GET", list, "")
-			if tool.Status != "200 OK" || strings.Contains(string(tool.Data), "golden") != listed || !strings.Contains(page.Body, "golden") {
-				t.Errorf("%s: want it listed for the tool: %t; the tool gets %s, and the page %s", list, listed, tool.Data, page.Body)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.aMinuteAgo(func() {
+			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 300, Name: "golden", Template: true, Disks: []string{"local-lvm:1"}})
+		})
+		w.Sim.AddPool("images", "")
+		w.Sim.SetPool(300, "images")
+		alice := w.page("alice")
+		want := func(listed bool) {
+			for _, list := range []string{"/cluster/resources", "/nodes/pve1/qemu", "/pools/images", "/pools?poolid=images"} {
+				tool, page := w.Call(w.Gateway, "GET", list), alice.call("GET", list, "")
+				if tool.Status != "200 OK" || strings.Contains(string(tool.Data), "golden") != listed || !strings.Contains(page.Body, "golden") {
+					t.Errorf("%s: want it listed for the tool: %t; the tool gets %s, and the page %s", list, listed, tool.Data, page.Body)
+				}
 			}
 		}
-	}
-	alice.remove(300)
-	want(false)
-	w.Keep(300)
-	want(true)
+		alice.remove(300)
+		want(false)
+		w.Keep(300)
+		want(true)
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -25,7 +26,6 @@ func (w *gatewayWorld) wantRequestWith(a sitetest.Answer, want op.Params) (upid 
 
 func TestCallWithOtherOptionsIsNoRepeatOfARefusedOne(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	const (
 		all     = "/nodes/pve1/qemu/911?purge=1&destroy-unreferenced-disks=1"
 		nothing = "/nodes/pve1/qemu/911?purge=0&destroy-unreferenced-disks=0"
@@ -50,38 +50,41 @@ func TestCallWithOtherOptionsIsNoRepeatOfARefusedOne(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewayWorld(t)
-			refuse(w)
-			if _, there := w.Sim.Guest(911); !there || len(w.Requests()) != 0 {
-				t.Fatal("the first call wasn't refused")
-			}
-			w.wantRequestWith(w.Call(w.Gateway, "DELETE", nothing), op.Params{Purge: new(false), DestroyUnreferencedDisks: new(false)})
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewayWorld(t)
+				refuse(w)
+				if _, there := w.Sim.Guest(911); !there || len(w.Requests()) != 0 {
+					t.Fatal("the first call wasn't refused")
+				}
+				w.wantRequestWith(w.Call(w.Gateway, "DELETE", nothing), op.Params{Purge: new(false), DestroyUnreferencedDisks: new(false)})
+			})
 		})
 	}
 }
 
 func TestDeclinedCallStaysRefusedAfterOneWithOtherOptions(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.Sim.PowerGuest(911, true)
-	w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown", "forceStop=1")
-	w.withdrawAll()
-	w.wantRequestWith(w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown"), op.Params{})
-	a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown", "forceStop=1")
-	if !strings.Contains(a.Status, "refused by anna") {
-		t.Errorf("the declined call again: got %+v", a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.Sim.PowerGuest(911, true)
+		w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown", "forceStop=1")
+		w.withdrawAll()
+		w.wantRequestWith(w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown"), op.Params{})
+		a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/shutdown", "forceStop=1")
+		if !strings.Contains(a.Status, "refused by anna") {
+			t.Errorf("the declined call again: got %+v", a)
+		}
+	})
 }
 
 func TestRestoreToAnotherStorageGetsItsOwnRequest(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	restore := "vmid=911&force=1&archive=" + w.backUp(911).VolID
-	first := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local").Text()
-	second := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local-lvm").Text()
-	again := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local").Text()
-	if first == second || again != first || len(w.Requests()) != 2 {
-		t.Errorf("got the tasks %s, %s and %s, and %d requests", first, second, again, len(w.Requests()))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		restore := "vmid=911&force=1&archive=" + w.backUp(911).VolID
+		first := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local").Text()
+		second := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local-lvm").Text()
+		again := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", restore, "storage=local").Text()
+		if first == second || again != first || len(w.Requests()) != 2 {
+			t.Errorf("got the tasks %s, %s and %s, and %d requests", first, second, again, len(w.Requests()))
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -44,100 +45,103 @@ func newBackupSite(t *testing.T, nodes ...string) *gatewayWorld {
 }
 
 func TestGuestInBinOnlyBlocksItsOwnRetention(t *testing.T) {
-	t.Parallel()
-	w := newBackupSite(t)
-	w.addJob("nightly", "vmid=911&"+keepThree)
-	w.addJob("old", "all=1&enabled=0&prune-backups=keep-last%3D1")
-	w.addJob("others", "vmid=100&prune-backups=keep-last%3D2")
-	w.Start()
-	alice := w.page("alice")
-	w.Remove(911)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t)
+		w.addJob("nightly", "vmid=911&"+keepThree)
+		w.addJob("old", "all=1&enabled=0&prune-backups=keep-last%3D1")
+		w.addJob("others", "vmid=100&prune-backups=keep-last%3D2")
+		w.Start()
+		alice := w.page("alice")
+		w.Remove(911)
 
-	alice.do("PUT", nightlyJob, "vmid=911,100") // 100 has no backup
-	w.Sign(alice.asks("PUT", nightlyJob, "vmid=911,100,105"))
-	alice.do("PUT", nightlyJob, "vmid=911,100,105")
-	alice.asks("PUT", "/cluster/backup/others", "prune-backups=keep-last%3D1")
-	alice.asks("PUT", "/storage/local", "prune-backups=keep-last%3D1") // its job has its own rule
-	alice.asks("PUT", "/cluster/backup/old", "enabled=1&all=1&exclude=911")
+		alice.do("PUT", nightlyJob, "vmid=911,100") // 100 has no backup
+		w.Sign(alice.asks("PUT", nightlyJob, "vmid=911,100,105"))
+		alice.do("PUT", nightlyJob, "vmid=911,100,105")
+		alice.asks("PUT", "/cluster/backup/others", "prune-backups=keep-last%3D1")
+		alice.asks("PUT", "/storage/local", "prune-backups=keep-last%3D1") // its job has its own rule
+		alice.asks("PUT", "/cluster/backup/old", "enabled=1&all=1&exclude=911")
 
-	const blocked = "the host could prune its backup"
-	alice.wantRefused("PUT", "/cluster/backup/old", "enabled=1", blocked)
-	alice.wantRefused("PUT", "/cluster/backup/others", "vmid=100,911", blocked)
-	alice.wantRefused("PUT", nightlyJob, "prune-backups=keep-last%3D2", blocked)
-	w.WantSound()
+		const blocked = "the host could prune its backup"
+		alice.wantRefused("PUT", "/cluster/backup/old", "enabled=1", blocked)
+		alice.wantRefused("PUT", "/cluster/backup/others", "vmid=100,911", blocked)
+		alice.wantRefused("PUT", nightlyJob, "prune-backups=keep-last%3D2", blocked)
+		w.WantSound()
+	})
 }
 
 func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
-	t.Parallel()
-	w := newBackupSite(t)
-	w.Sim.AddPool("shop", "")
-	w.addJob("nightly", "pool=shop&"+keepThree)
-	w.Sim.AddPool("other", "")
-	w.Start()
-	alice := w.page("alice")
-	alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
-	alice.do("PUT", "/pools", "poolid=other&vms=105")
-	alice.do("PUT", "/pools", "poolid=other&vms=105&delete=1")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t)
+		w.Sim.AddPool("shop", "")
+		w.addJob("nightly", "pool=shop&"+keepThree)
+		w.Sim.AddPool("other", "")
+		w.Start()
+		alice := w.page("alice")
+		alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
+		alice.do("PUT", "/pools", "poolid=other&vms=105")
+		alice.do("PUT", "/pools", "poolid=other&vms=105&delete=1")
 
-	r := alice.asks("PUT", "/pools", "poolid=shop&vms=105")
-	w.Sign(r)
-	alice.do("PUT", "/pools", "poolid=shop&vms=105")
-	if o := w.endedOp(r.Nonce); o.Succeeded == nil {
-		t.Errorf("the op is %s: %+v", o.State, o.Failed)
-	}
+		r := alice.asks("PUT", "/pools", "poolid=shop&vms=105")
+		w.Sign(r)
+		alice.do("PUT", "/pools", "poolid=shop&vms=105")
+		if o := w.endedOp(r.Nonce); o.Succeeded == nil {
+			t.Errorf("the op is %s: %+v", o.State, o.Failed)
+		}
 
-	w.Sign(alice.asks("PUT", "/pools/shop", "vms=911"))
-	w.Remove(911)
-	alice.wantRefused("PUT", "/pools/shop", "vms=911", "the host could prune its backup")
-	w.Keep(911)
-	alice.wantRefused("PUT", "/pools/shop", "vms=911", "was kept after this was requested, and has backups that a job of pool shop")
-	w.WantSound()
+		w.Sign(alice.asks("PUT", "/pools/shop", "vms=911"))
+		w.Remove(911)
+		alice.wantRefused("PUT", "/pools/shop", "vms=911", "the host could prune its backup")
+		w.Keep(911)
+		alice.wantRefused("PUT", "/pools/shop", "vms=911", "was kept after this was requested, and has backups that a job of pool shop")
+		w.WantSound()
+	})
 }
 
 func TestAddingGuestToJobNeedsProofOfNoBackup(t *testing.T) {
-	t.Parallel()
-	w := newBackupSite(t, "pve1", "pve2")
-	w.addJob("nightly", "vmid=911&"+keepThree)
-	w.Start()
-	alice := w.page("alice")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t, "pve1", "pve2")
+		w.addJob("nightly", "vmid=911&"+keepThree)
+		w.Start()
+		alice := w.page("alice")
 
-	w.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = true })
-	alice.asks("PUT", nightlyJob, "vmid=911,100")
-	w.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = false })
+		w.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = true })
+		alice.asks("PUT", nightlyJob, "vmid=911,100")
+		w.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = false })
 
-	elsewhere := pvesim.Volume{
-		VolID: "local:backup/vzdump-qemu-300-2026_01_01-02_00_00.vma.zst",
-		Node:  "pve2", VMID: 300, Size: 5, Content: "backup", Format: "vma.zst",
-	}
-	if err := w.Sim.AddVolume(elsewhere); err != nil {
-		t.Fatal(err)
-	}
-	alice.asks("PUT", nightlyJob, "vmid=911,300")
-	alice.do("PUT", nightlyJob, "vmid=911,301")
+		elsewhere := pvesim.Volume{
+			VolID: "local:backup/vzdump-qemu-300-2026_01_01-02_00_00.vma.zst",
+			Node:  "pve2", VMID: 300, Size: 5, Content: "backup", Format: "vma.zst",
+		}
+		if err := w.Sim.AddVolume(elsewhere); err != nil {
+			t.Fatal(err)
+		}
+		alice.asks("PUT", nightlyJob, "vmid=911,300")
+		alice.do("PUT", nightlyJob, "vmid=911,301")
 
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve2/storage/local/*", Status: 500, Times: -1})
-	alice.asks("PUT", nightlyJob, "vmid=911,301,302")
+		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve2/storage/local/*", Status: 500, Times: -1})
+		alice.asks("PUT", nightlyJob, "vmid=911,301,302")
+	})
 }
 
 func TestGatewayReadsDefaultsOfGuestsNode(t *testing.T) {
-	t.Parallel()
-	w := newCallSite(t, "pve1", "pve2")
-	w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Path: "/mnt/nas", Content: []string{"backup"}, Shared: true})
-	w.Sim.SetBackupDefaults("pve2", map[string]string{"prune-backups": "keep-last=1"})
-	w.Start()
-	alice := w.page("alice")
-	alice.do("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1&node=pve1")
-	alice.do("POST", "/cluster/backup", "schedule=21:00&storage=local&all=1") // it has its own rule
-	alice.asks("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1")
-	alice.asks("PUT", "/storage/local", "delete=prune-backups")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t, "pve1", "pve2")
+		w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Path: "/mnt/nas", Content: []string{"backup"}, Shared: true})
+		w.Sim.SetBackupDefaults("pve2", map[string]string{"prune-backups": "keep-last=1"})
+		w.Start()
+		alice := w.page("alice")
+		alice.do("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1&node=pve1")
+		alice.do("POST", "/cluster/backup", "schedule=21:00&storage=local&all=1") // it has its own rule
+		alice.asks("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1")
+		alice.asks("PUT", "/storage/local", "delete=prune-backups")
 
-	w.Sign(alice.asks("PUT", "/storage/nas", "content-dirs=backup%3Darchive"))
-	alice.do("PUT", "/storage/nas", "content-dirs=backup%3Darchive")
+		w.Sign(alice.asks("PUT", "/storage/nas", "content-dirs=backup%3Darchive"))
+		alice.do("PUT", "/storage/nas", "content-dirs=backup%3Darchive")
+	})
 }
 
 func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, c := range map[string]struct{ job, rule, advice, step string }{
 		"listed":          {"vmid=105,911&" + keepThree, "", "take guest 105 out of that job", "vmid=911"},
 		"only guest":      {"vmid=105&" + keepThree, "", "disable that job", "enabled=0"},
@@ -145,109 +149,112 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 		"backup demanded": {"vmid=105,911&" + keepThree, ", backup: exists", "protect the backups that you need", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newBackupSite(t)
-			w.editPolicy(func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 14d"+c.rule, 1) })
-			w.addJob("nightly", c.job)
-			w.addJob("plain", "all=1")
-			w.addJob("disabled", "all=1&enabled=0&"+keepThree)
-			w.Start()
-			upid := w.Remove(105)
-			r := w.Requests()[0]
-			want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). To stop that, " +
-				c.advice
-			if got := r.Plan.PruneWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], want) {
-				t.Errorf("approvers read %q, want %q", got, want)
-			}
-			if log := w.log(upid); !strings.Contains(log, want) {
-				t.Errorf("the tool's log lacks the warning: %s", log)
-			}
-			if n := notice.OfRequest(r, w.documentOf(r)); n == nil || !strings.Contains(n.Text, want) {
-				t.Errorf("the notice lacks the warning: %+v", n)
-			}
-			if c.step != "" {
-				if a := w.page("alice").call("PUT", nightlyJob, c.step); a.Success != 1 {
-					t.Fatalf("the advised step: %s", a.Message)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newBackupSite(t)
+				w.editPolicy(func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 14d"+c.rule, 1) })
+				w.addJob("nightly", c.job)
+				w.addJob("plain", "all=1")
+				w.addJob("disabled", "all=1&enabled=0&"+keepThree)
+				w.Start()
+				upid := w.Remove(105)
+				r := w.Requests()[0]
+				want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). To stop that, " +
+					c.advice
+				if got := r.Plan.PruneWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], want) {
+					t.Errorf("approvers read %q, want %q", got, want)
 				}
-			}
-			kept, err := w.Service.Desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true},
-				op.Guest{Type: op.QEMU, VMID: 105}, "needed")
-			if err != nil {
-				t.Fatal(err)
-			}
-			const uncovered = "it is no longer backed up by job nightly:"
-			if strings.Contains(kept.Wait.Why, uncovered) != (c.step != "") || strings.Contains(w.log(upid), uncovered) != (c.step != "") {
-				t.Errorf("the keep says %q, and the log %s", kept.Wait.Why, w.log(upid))
-			}
-			w.WantSound()
+				if log := w.log(upid); !strings.Contains(log, want) {
+					t.Errorf("the tool's log lacks the warning: %s", log)
+				}
+				if n := notice.OfRequest(r, w.documentOf(r)); n == nil || !strings.Contains(n.Text, want) {
+					t.Errorf("the notice lacks the warning: %+v", n)
+				}
+				if c.step != "" {
+					if a := w.page("alice").call("PUT", nightlyJob, c.step); a.Success != 1 {
+						t.Fatalf("the advised step: %s", a.Message)
+					}
+				}
+				kept, err := w.Service.Desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true},
+					op.Guest{Type: op.QEMU, VMID: 105}, "needed")
+				if err != nil {
+					t.Fatal(err)
+				}
+				const uncovered = "it is no longer backed up by job nightly:"
+				if strings.Contains(kept.Wait.Why, uncovered) != (c.step != "") || strings.Contains(w.log(upid), uncovered) != (c.step != "") {
+					t.Errorf("the keep says %q, and the log %s", kept.Wait.Why, w.log(upid))
+				}
+				w.WantSound()
+			})
 		})
 	}
 }
 
 func TestKeepNamesJobOfEarlierRequest(t *testing.T) {
-	t.Parallel()
-	w := newBackupSite(t)
-	w.addJob("nightly", "vmid=105,911&"+keepThree)
-	w.Start()
-	w.Remove(105)
-	w.page("alice").do("PUT", nightlyJob, "vmid=911")
-	bob := request.Caller{Name: "bob", Voids: true}
-	again, err := w.Service.Desk.Make(t.Context(), bob, sitetest.Destroy105())
-	if err != nil || len(again.Plan.ActiveJobs()) > 0 {
-		t.Fatalf("got %+v, %v; want a request without jobs", again.Plan, err)
-	}
-	kept, err := w.Service.Desk.Keep(t.Context(), bob, op.Guest{Type: op.QEMU, VMID: 105}, "needed")
-	if err != nil || !strings.Contains(kept.Wait.Why, "no longer backed up by job nightly") {
-		t.Errorf("got %+v, %v", kept.Wait, err)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t)
+		w.addJob("nightly", "vmid=105,911&"+keepThree)
+		w.Start()
+		w.Remove(105)
+		w.page("alice").do("PUT", nightlyJob, "vmid=911")
+		bob := request.Caller{Name: "bob", Voids: true}
+		again, err := w.Service.Desk.Make(t.Context(), bob, sitetest.Destroy105())
+		if err != nil || len(again.Plan.ActiveJobs()) > 0 {
+			t.Fatalf("got %+v, %v; want a request without jobs", again.Plan, err)
+		}
+		kept, err := w.Service.Desk.Keep(t.Context(), bob, op.Guest{Type: op.QEMU, VMID: 105}, "needed")
+		if err != nil || !strings.Contains(kept.Wait.Why, "no longer backed up by job nightly") {
+			t.Errorf("got %+v, %v", kept.Wait, err)
+		}
+	})
 }
 
 func TestUnreadableJobsAreAGapInThePlan(t *testing.T) {
-	t.Parallel()
-	w := newBackupSite(t)
-	w.Start()
-	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/backup", Status: 500, Times: -1})
-	r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "bob"}, sitetest.Destroy105())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, gap := range r.Plan.Unknown {
-		if strings.Contains(gap.What, "prunes its backups") {
-			return
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t)
+		w.Start()
+		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/backup", Status: 500, Times: -1})
+		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "bob"}, sitetest.Destroy105())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	t.Errorf("got %+v, want a gap about pruning", r.Plan.Unknown)
+		for _, gap := range r.Plan.Unknown {
+			if strings.Contains(gap.What, "prunes its backups") {
+				return
+			}
+		}
+		t.Errorf("got %+v, want a gap about pruning", r.Plan.Unknown)
+	})
 }
 
 func TestErrorsNameHiddenGuestsInRecycleBin(t *testing.T) {
-	t.Parallel()
-	w := newRecyclingWorld(t)
-	w.Sim.EditGuest(105, map[string]string{"ide2": "local:iso/tools.iso,media=cdrom"})
-	w.addFile("local:iso/tools.iso")
-	w.Remove(105)
-	const hint = "guest 105 was removed, but still waits in the recycle bin"
-	deletePool := func(text string) sitetest.Answer {
-		w.fault(cluster.Fault{
-			Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/pools", Status: http.StatusInternalServerError, Reason: text,
-			Body: `{"data":null,"message":"` + text + `\n"}`,
-		})
-		return w.Call(w.Gateway, "DELETE", "/pools?poolid=shop")
-	}
-	const notEmpty = "delete pool failed: pool 'shop' is not empty (contains VM "
-	if a := deletePool(notEmpty + "105)"); !strings.HasPrefix(a.Status, "500 "+notEmpty+"105); "+hint) {
-		t.Errorf("the host's error: got %+v", a)
-	}
-	if a := deletePool(notEmpty + "911)"); a.Status != "500 "+notEmpty+"911)" {
-		t.Errorf("an error about another guest: got %+v", a)
-	}
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/local:iso/tools.iso"); !strings.Contains(a.Status, hint) {
-		t.Errorf("deleting an image that the hidden guest uses: got %+v", a)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newRecyclingWorld(t)
+		w.Sim.EditGuest(105, map[string]string{"ide2": "local:iso/tools.iso,media=cdrom"})
+		w.addFile("local:iso/tools.iso")
+		w.Remove(105)
+		const hint = "guest 105 was removed, but still waits in the recycle bin"
+		deletePool := func(text string) sitetest.Answer {
+			w.fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/pools", Status: http.StatusInternalServerError, Reason: text,
+				Body: `{"data":null,"message":"` + text + `\n"}`,
+			})
+			return w.Call(w.Gateway, "DELETE", "/pools?poolid=shop")
+		}
+		const notEmpty = "delete pool failed: pool 'shop' is not empty (contains VM "
+		if a := deletePool(notEmpty + "105)"); !strings.HasPrefix(a.Status, "500 "+notEmpty+"105); "+hint) {
+			t.Errorf("the host's error: got %+v", a)
+		}
+		if a := deletePool(notEmpty + "911)"); a.Status != "500 "+notEmpty+"911)" {
+			t.Errorf("an error about another guest: got %+v", a)
+		}
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/local:iso/tools.iso"); !strings.Contains(a.Status, hint) {
+			t.Errorf("deleting an image that the hidden guest uses: got %+v", a)
+		}
+	})
 }
 
 func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	const (
 		guests = "/nodes/pve1/qemu"
 		disk   = "local-lvm:vm-200-disk-0"
@@ -282,23 +289,23 @@ func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewayWorld(t)
-			w.addPastTask()
-			create(w, "vmid=200&scsi0=local-lvm:1")
-			c.use(w)
-			w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=scsi0")
-			a := w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=unused0")
-			if asked := len(w.Requests()) == 1; w.hasVolume(disk) == c.deleted || asked == c.deleted {
-				t.Errorf("got %+v; the disk exists: %t; people are asked: %t", a, w.hasVolume(disk), asked)
-			}
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewayWorld(t)
+				w.addPastTask()
+				create(w, "vmid=200&scsi0=local-lvm:1")
+				c.use(w)
+				w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=scsi0")
+				a := w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=unused0")
+				if asked := len(w.Requests()) == 1; w.hasVolume(disk) == c.deleted || asked == c.deleted {
+					t.Errorf("got %+v; the disk exists: %t; people are asked: %t", a, w.hasVolume(disk), asked)
+				}
+			})
 		})
 	}
 }
 
 func TestUnlistedDiskIsNotDeleted(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, c := range map[string]struct {
 		kind         pvesim.Kind
 		key, content string
@@ -308,84 +315,88 @@ func TestUnlistedDiskIsNotDeleted(t *testing.T) {
 		"container on a machine's storage": {pvesim.LXC, "mp0", "images"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewaySite(t)
-			w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "dir", Path: "/tank", Content: []string{"images", "rootdir"}})
-			w.aMinuteAgo(func() {
-				w.add(pvesim.Guest{Kind: c.kind, VMID: 201, Name: "db", Disks: []string{"local-lvm:1", "tank:1"}})
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewaySite(t)
+				w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "dir", Path: "/tank", Content: []string{"images", "rootdir"}})
+				w.aMinuteAgo(func() {
+					w.add(pvesim.Guest{Kind: c.kind, VMID: 201, Name: "db", Disks: []string{"local-lvm:1", "tank:1"}})
+				})
+				w.Start()
+				alice, config := w.page("alice"), "/nodes/pve1/"+string(c.kind)+"/201/config"
+				alice.do("PUT", config, "delete="+c.key)
+				disk := w.value(201, "unused0")
+				alice.do("PUT", "/storage/tank", "content="+c.content)
+				w.fault(cluster.Fault{
+					Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/tank/content",
+					Status: 200, Body: `{"data":[]}`, Times: -1,
+				})
+				alice.wantRefused("PUT", config, "delete=unused0", "add that content to the storage")
+				if !w.hasVolume(disk) {
+					t.Errorf("disk %q is gone", disk)
+				}
+				guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.GuestType(c.kind), VMID: 201}}
+				plan, err := w.Service.Host.Plan(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest})
+				saysMissing := slices.ContainsFunc(plan.TakesAway, func(i op.PlanItem) bool { return strings.Contains(i.Note, "missing") })
+				if err != nil || saysMissing || !strings.Contains(plan.Obstacles.String(), "lacks the content") {
+					t.Errorf("got the plan %+v, %v; want an obstacle, and no missing disk", plan, err)
+				}
+				if missing, _ := w.Service.Host.MissingFiles(t.Context(), guest); len(missing) > 0 {
+					t.Errorf("got %q as missing", missing)
+				}
 			})
-			w.Start()
-			alice, config := w.page("alice"), "/nodes/pve1/"+string(c.kind)+"/201/config"
-			alice.do("PUT", config, "delete="+c.key)
-			disk := w.value(201, "unused0")
-			alice.do("PUT", "/storage/tank", "content="+c.content)
-			w.fault(cluster.Fault{
-				Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/tank/content",
-				Status: 200, Body: `{"data":[]}`, Times: -1,
-			})
-			alice.wantRefused("PUT", config, "delete=unused0", "add that content to the storage")
-			if !w.hasVolume(disk) {
-				t.Errorf("disk %q is gone", disk)
-			}
-			guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.GuestType(c.kind), VMID: 201}}
-			plan, err := w.Service.Host.Plan(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest})
-			saysMissing := slices.ContainsFunc(plan.TakesAway, func(i op.PlanItem) bool { return strings.Contains(i.Note, "missing") })
-			if err != nil || saysMissing || !strings.Contains(plan.Obstacles.String(), "lacks the content") {
-				t.Errorf("got the plan %+v, %v; want an obstacle, and no missing disk", plan, err)
-			}
-			if missing, _ := w.Service.Host.MissingFiles(t.Context(), guest); len(missing) > 0 {
-				t.Errorf("got %q as missing", missing)
-			}
 		})
 	}
 }
 
 func TestLinkedCloneIsFoundWithoutItsBase(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	const listed = "local:100/base-100-disk-0.qcow2/105/vm-105-disk-7.qcow2"
-	w.Sim.EditGuest(105, map[string]string{"unused0": "local:105/vm-105-disk-7.qcow2"})
-	w.fault(cluster.Fault{
-		Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local/content", Status: 200, Times: -1,
-		Body: `{"data":[{"volid":"` + listed + `","content":"images","vmid":105,"size":1073741824}]}`,
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		const listed = "local:100/base-100-disk-0.qcow2/105/vm-105-disk-7.qcow2"
+		w.Sim.EditGuest(105, map[string]string{"unused0": "local:105/vm-105-disk-7.qcow2"})
+		w.fault(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local/content", Status: 200, Times: -1,
+			Body: `{"data":[{"volid":"` + listed + `","content":"images","vmid":105,"size":1073741824}]}`,
+		})
+		w.Calls.Take()
+		const config = "/nodes/pve1/qemu/105/config"
+		if a := w.Call(w.Gateway, "PUT", config, "delete=unused0"); w.sent("PUT", config) > 0 {
+			t.Errorf("the call reached the host: %+v", a)
+		}
 	})
-	w.Calls.Take()
-	const config = "/nodes/pve1/qemu/105/config"
-	if a := w.Call(w.Gateway, "PUT", config, "delete=unused0"); w.sent("PUT", config) > 0 {
-		t.Errorf("the call reached the host: %+v", a)
-	}
 }
 
 func TestUnseenGuestDoesNotCountAsStopped(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.Sim.PowerGuest(911, true)
-	w.fault(cluster.Fault{
-		Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/resources", Status: 200, Body: `{"data":[]}`, Times: -1,
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.Sim.PowerGuest(911, true)
+		w.fault(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/resources", Status: 200, Body: `{"data":[]}`, Times: -1,
+		})
+		a := w.Call(w.Gateway, "POST", "/cluster/ha/resources", "sid=vm:911&state=stopped")
+		if !strings.HasPrefix(a.Status, "400 state=stopped stops") {
+			t.Errorf("got %+v, want a refusal", a)
+		}
 	})
-	a := w.Call(w.Gateway, "POST", "/cluster/ha/resources", "sid=vm:911&state=stopped")
-	if !strings.HasPrefix(a.Status, "400 state=stopped stops") {
-		t.Errorf("got %+v, want a refusal", a)
-	}
 }
 
 // An order for a later day is bound to its plan, so leaving the job would strand the guest.
 func TestGuestOfLaterDayStaysInItsJob(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.backUp(105)
-	w.Behind.Store(0)
-	w.addJob("nightly", "vmid=105,911&"+keepThree)
-	w.Start()
-	for wait, want := range map[time.Duration]int{0: 0, 48 * time.Hour: 1} {
-		spec := sitetest.Destroy105()
-		spec.In = wait
-		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "bob", Voids: true}, spec)
-		got := r.Plan.PruneWarnings()
-		if err != nil || len(got) != want || (want > 0 && !strings.Contains(got[0], "protect the backups")) {
-			t.Errorf("in %s: got %q, %v", wait, got, err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.backUp(105)
+		w.Behind.Store(0)
+		w.addJob("nightly", "vmid=105,911&"+keepThree)
+		w.Start()
+		for wait, want := range map[time.Duration]int{0: 0, 48 * time.Hour: 1} {
+			spec := sitetest.Destroy105()
+			spec.In = wait
+			r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "bob", Voids: true}, spec)
+			got := r.Plan.PruneWarnings()
+			if err != nil || len(got) != want || (want > 0 && !strings.Contains(got[0], "protect the backups")) {
+				t.Errorf("in %s: got %q, %v", wait, got, err)
+			}
 		}
-	}
+	})
 }
 
 func (w *gatewayWorld) documentOf(r request.Request) signedop.Document {

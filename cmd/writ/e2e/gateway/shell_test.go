@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
@@ -155,76 +156,79 @@ func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
 }
 
 func TestToolsGetNoShell(t *testing.T) {
-	t.Parallel()
-	w := newShellSite(t)
-	if err := w.Conf.ChangeGatewayClients(func(f *config.GatewayClients) error {
-		f.Clients = append(f.Clients, config.GatewayClient{Name: "playbook", Credential: "ansible@pve"})
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	w.Start()
-	session := func(p page) http.Header {
-		return http.Header{"Cookie": {"PVEAuthCookie=" + url.QueryEscape(p.ticket)}, "Csrfpreventiontoken": {p.csrf}}
-	}
-	inBrowser := func(h http.Header) http.Header {
-		h.Set("Sec-Fetch-Site", "same-origin") // a console sends only this
-		return h
-	}
-	send := func(path string, h http.Header) string {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.Gateway+"/api2/json"+path, nil)
-		if err != nil {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newShellSite(t)
+		if err := w.Conf.ChangeGatewayClients(func(f *config.GatewayClients) error {
+			f.Clients = append(f.Clients, config.GatewayClient{Name: "playbook", Credential: "ansible@pve"})
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
-		r.Header = h
-		return w.Send(r).Status
-	}
-	alice, ansible := w.page("alice"), w.page("ansible")
-	for want, h := range map[string]http.Header{
-		"this is an API token":        inBrowser(http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}}),
-		"belongs to the tool":         inBrowser(session(ansible)),
-		"doesn't come from a browser": session(alice),
-	} {
-		for name := range shellForms {
-			for _, path := range []string{"/nodes/pve1/" + name, "/nodes/pve2/" + name} {
-				if got := send(path, h); !strings.Contains(got, want) || w.sent("POST", path) != 0 {
-					t.Errorf("%s: got %s, want %q", path, got, want)
+		w.Start()
+		session := func(p page) http.Header {
+			return http.Header{"Cookie": {"PVEAuthCookie=" + url.QueryEscape(p.ticket)}, "Csrfpreventiontoken": {p.csrf}}
+		}
+		inBrowser := func(h http.Header) http.Header {
+			h.Set("Sec-Fetch-Site", "same-origin") // a console sends only this
+			return h
+		}
+		send := func(path string, h http.Header) string {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.Gateway+"/api2/json"+path, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Header = h
+			return w.Send(r).Status
+		}
+		alice, ansible := w.page("alice"), w.page("ansible")
+		for want, h := range map[string]http.Header{
+			"this is an API token":        inBrowser(http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}}),
+			"belongs to the tool":         inBrowser(session(ansible)),
+			"doesn't come from a browser": session(alice),
+		} {
+			for name := range shellForms {
+				for _, path := range []string{"/nodes/pve1/" + name, "/nodes/pve2/" + name} {
+					if got := send(path, h); !strings.Contains(got, want) || w.sent("POST", path) != 0 {
+						t.Errorf("%s: got %s, want %q", path, got, want)
+					}
 				}
 			}
 		}
-	}
-	w.Sim.Revoke("/", "alice@pve")
-	alice.wantRefused("POST", "/nodes/pve2/termproxy", "", "Sys.Console")
-	if open := w.Requests(); len(open) > 0 {
-		t.Errorf("got %d requests, want none", len(open))
-	}
-	if got := send(shellOnPVE1, inBrowser(session(w.page("carol")))); got != "200 OK" {
-		t.Errorf("a person's console: got %s", got)
-	}
+		w.Sim.Revoke("/", "alice@pve")
+		alice.wantRefused("POST", "/nodes/pve2/termproxy", "", "Sys.Console")
+		if open := w.Requests(); len(open) > 0 {
+			t.Errorf("got %d requests, want none", len(open))
+		}
+		if got := send(shellOnPVE1, inBrowser(session(w.page("carol")))); got != "200 OK" {
+			t.Errorf("a person's console: got %s", got)
+		}
+	})
 }
 
 func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	alice := w.page("alice")
-	alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup")
-	for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
-		if err != nil || bytes.Contains(e.Data, []byte("termproxy")) {
-			t.Errorf("older versions can't read %s: %v", e.Data, err)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		alice := w.page("alice")
+		alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup")
+		for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+			if err != nil || bytes.Contains(e.Data, []byte("termproxy")) {
+				t.Errorf("older versions can't read %s: %v", e.Data, err)
+			}
 		}
-	}
-	alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot",
-		"add the topic node-reboot to the policy, by hand or with sudo writ setup")
-	if n := w.sent("POST", shellOnPVE1); n != 0 {
-		t.Errorf("the host got %d calls for a shell", n)
-	}
+		alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot",
+			"add the topic node-reboot to the policy, by hand or with sudo writ setup")
+		if n := w.sent("POST", shellOnPVE1); n != 0 {
+			t.Errorf("the host got %d calls for a shell", n)
+		}
+	})
 }
 
 func TestSPICEViewerIsNotSentToWritsMachine(t *testing.T) {
-	t.Parallel()
-	w := newShellSite(t)
-	w.Start()
-	if a := w.page("alice").call("POST", "/nodes/pve1/spiceshell", "proxy=writ.example.org"); !strings.Contains(a.Body, "//pve1:3128") {
-		t.Errorf("got %s, want the node as proxy", a.Body)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newShellSite(t)
+		w.Start()
+		if a := w.page("alice").call("POST", "/nodes/pve1/spiceshell", "proxy=writ.example.org"); !strings.Contains(a.Body, "//pve1:3128") {
+			t.Errorf("got %s, want the node as proxy", a.Body)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -42,106 +43,110 @@ func (p page) stops(vmid int) bool {
 }
 
 func TestStopReadsOnlyWhatItsRuleNeeds(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t, "pve1", "pve2")
-	w.Sim.AddPool("test", "")
-	w.Sim.SetPool(105, "test")
-	alice := w.page("ui-alice")
-	w.letPass("[{classes: [guest-stop], on: {storages: [local-lvm]}}]")
-	if !alice.stops(105) {
-		t.Error("a rule for storages doesn't let the stop pass")
-	}
-	sitetest.HangStorageAndNode(t, w.Sim)
-	const other = ", {classes: [guest-stop], on: {storages: [tank]}}]"
-	for rules, most := range map[string]int{
-		sitetest.SetupsPowerRule: sitetest.MostReadsBeforeStop,
-		"[{classes: [guest-stop], on: {vmids: [105]}, only: {names: [web-3]}}" + other: sitetest.MostReadsBeforeStop,
-		"[{classes: [guest-stop], on: {pools: [test]}}" + other:                        sitetest.MostReadsBeforeStop + 1,
-	} {
-		w.letPass(rules)
-		var reads []int
-		for range 3 { // the service's own reads can fall into the same time
-			w.Calls.Take()
-			if !alice.stops(105) {
-				t.Fatalf("%s: the guest is still running", rules)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t, "pve1", "pve2")
+		w.Sim.AddPool("test", "")
+		w.Sim.SetPool(105, "test")
+		alice := w.page("ui-alice")
+		w.letPass("[{classes: [guest-stop], on: {storages: [local-lvm]}}]")
+		if !alice.stops(105) {
+			t.Error("a rule for storages doesn't let the stop pass")
+		}
+		sitetest.HangStorageAndNode(t, w.Sim)
+		const other = ", {classes: [guest-stop], on: {storages: [tank]}}]"
+		for rules, most := range map[string]int{
+			sitetest.SetupsPowerRule: sitetest.MostReadsBeforeStop,
+			"[{classes: [guest-stop], on: {vmids: [105]}, only: {names: [web-3]}}" + other: sitetest.MostReadsBeforeStop,
+			"[{classes: [guest-stop], on: {pools: [test]}}" + other:                        sitetest.MostReadsBeforeStop + 1,
+		} {
+			w.letPass(rules)
+			var reads []int
+			for range 3 { // the service's own reads can fall into the same time
+				w.Calls.Take()
+				if !alice.stops(105) {
+					t.Fatalf("%s: the guest is still running", rules)
+				}
+				reads = append(reads, sitetest.ReadsBeforeStop(w.Calls.Take()))
 			}
-			reads = append(reads, sitetest.ReadsBeforeStop(w.Calls.Take()))
+			if slices.Min(reads) > most {
+				t.Errorf("%s: got %v reads, want at most %d", rules, reads, most)
+			}
 		}
-		if slices.Min(reads) > most {
-			t.Errorf("%s: got %v reads, want at most %d", rules, reads, most)
-		}
-	}
+	})
 }
 
 func TestStopNeedsApprovalIfOnlyExcludesTheGuest(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	alice := w.page("ui-alice")
-	for _, only := range []string{"names: [db]", "tags: [test]", "nodes: [pve2]"} {
-		if w.letPass("[{classes: [guest-stop], on: {vmids: [105]}, only: {" + only + "}}]"); alice.stops(105) {
-			t.Errorf("%s: the stop passed", only)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		alice := w.page("ui-alice")
+		for _, only := range []string{"names: [db]", "tags: [test]", "nodes: [pve2]"} {
+			if w.letPass("[{classes: [guest-stop], on: {vmids: [105]}, only: {" + only + "}}]"); alice.stops(105) {
+				t.Errorf("%s: the stop passed", only)
+			}
 		}
-	}
+	})
 }
 
 func TestCallsPassWhileStorageAndNodeHang(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t, "pve1", "pve2")
-	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 120, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1"}})
-	w.letPass(sitetest.SetupsPowerRule)
-	alice := w.page("ui-alice")
-	sitetest.HangStorageAndNode(t, w.Sim)
-	const vm = "/nodes/pve1/qemu/105"
-	for _, c := range [][3]string{
-		{"POST", vm + "/status/reset"},
-		{"POST", vm + "/status/reboot"},
-		{"POST", vm + "/status/shutdown", "forceStop=1"},
-		{"POST", vm + "/status/start"},
-		{"POST", vm + "/snapshot", "snapname=before"},
-		{"PUT", vm + "/config", "cores=2"},
-		{"PUT", vm + "/config", "protection=1"},
-		{"PUT", vm + "/config", "protection=0"},
-		{"PUT", "/nodes/pve1/lxc/120/config", "hostname=other"},
-		{"POST", "/nodes/pve1/lxc/120/status/stop"},
-		{"POST", "/nodes/pve1/stopall", "vms=105"},
-		{"POST", "/cluster/bulk-action/guest/shutdown", "vms=105"},
-		{"POST", "/nodes/pve1/qemu", "vmid=130"},
-	} {
-		w.Sim.PowerGuest(105, !strings.HasSuffix(c[1], "start"))
-		w.Sim.PowerGuest(120, true)
-		a := alice.call(c[0], c[1], c[2])
-		if a.Success != 1 || (a.Text() != "" && !sitetest.IsHostsTask(a.Text())) {
-			t.Fatalf("%v: got %s, want the host's answer", c, a.Body)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t, "pve1", "pve2")
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 120, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1"}})
+		w.letPass(sitetest.SetupsPowerRule)
+		alice := w.page("ui-alice")
+		sitetest.HangStorageAndNode(t, w.Sim)
+		const vm = "/nodes/pve1/qemu/105"
+		for _, c := range [][3]string{
+			{"POST", vm + "/status/reset"},
+			{"POST", vm + "/status/reboot"},
+			{"POST", vm + "/status/shutdown", "forceStop=1"},
+			{"POST", vm + "/status/start"},
+			{"POST", vm + "/snapshot", "snapname=before"},
+			{"PUT", vm + "/config", "cores=2"},
+			{"PUT", vm + "/config", "protection=1"},
+			{"PUT", vm + "/config", "protection=0"},
+			{"PUT", "/nodes/pve1/lxc/120/config", "hostname=other"},
+			{"POST", "/nodes/pve1/lxc/120/status/stop"},
+			{"POST", "/nodes/pve1/stopall", "vms=105"},
+			{"POST", "/cluster/bulk-action/guest/shutdown", "vms=105"},
+			{"POST", "/nodes/pve1/qemu", "vmid=130"},
+		} {
+			w.Sim.PowerGuest(105, !strings.HasSuffix(c[1], "start"))
+			w.Sim.PowerGuest(120, true)
+			a := alice.call(c[0], c[1], c[2])
+			if a.Success != 1 || (a.Text() != "" && !sitetest.IsHostsTask(a.Text())) {
+				t.Fatalf("%v: got %s, want the host's answer", c, a.Body)
+			}
+			w.finished(w.Host, a.Text())
 		}
-		w.finished(w.Host, a.Text())
-	}
-	w.Sim.PowerGuest(911, true)
-	if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !sitetest.IsHostsTask(a.Text()) {
-		t.Errorf("a tool's stop: got %+v, want the host's task", a)
-	}
+		w.Sim.PowerGuest(911, true)
+		if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !sitetest.IsHostsTask(a.Text()) {
+			t.Errorf("a tool's stop: got %+v, want the host's task", a)
+		}
+	})
 }
 
 func TestStopPassesAtStandby(t *testing.T) {
-	t.Parallel()
-	w, first, second := newReplicas(t)
-	w.Conf = &first
-	w.Start()
-	standby, err := servicetest.Start(t, &second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, standby)
-	w.Gateway = standby.GatewayURL
-	alice := w.page("ui-alice")
-	if w.letPass(sitetest.SetupsPowerRule); !alice.stops(105) {
-		t.Error("the standby refuses a stop that the leader's policy lets pass")
-	}
-	if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !strings.Contains(a.Status, "not the leader") {
-		t.Errorf("a tool's stop: got %+v, want a refusal", a)
-	}
-	if w.letPass("[]"); alice.stops(105) {
-		t.Error("the standby goes by a policy that was replaced")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w, first, second := newReplicas(t)
+		w.Conf = &first
+		w.Start()
+		standby, err := servicetest.Start(t, &second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sitetest.Stop(t, standby)
+		w.Gateway = standby.GatewayURL
+		alice := w.page("ui-alice")
+		if w.letPass(sitetest.SetupsPowerRule); !alice.stops(105) {
+			t.Error("the standby refuses a stop that the leader's policy lets pass")
+		}
+		if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !strings.Contains(a.Status, "not the leader") {
+			t.Errorf("a tool's stop: got %+v, want a refusal", a)
+		}
+		if w.letPass("[]"); alice.stops(105) {
+			t.Error("the standby goes by a policy that was replaced")
+		}
+	})
 }
 
 func TestStopPassesWithoutDatabase(t *testing.T) {
@@ -188,34 +193,34 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 
 func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, hasServiceUser := range map[string]bool{"service user": true, "shared token": false} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewaySite(t)
-			if host := &w.Conf.Host.Proxmox; hasServiceUser {
-				host.User, host.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.Sim)+"\n")
-			}
-			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "installer", Disks: []string{"local-lvm:1"}, Running: true, Deaf: true})
-			w.Start()
-			alice := w.page("ui-alice")
-			alice.call("POST", "/nodes/pve1/qemu/110/status/shutdown", "forceStop=1&timeout=600")
-			shutdown := w.Requests()[0]
-			w.Sign(shutdown)
-			w.Until("the shutdown's task", func() bool { return len(w.Sim.Running()) > 0 })
-			alice.call("POST", "/nodes/pve1/qemu/110/status/stop", "overrule-shutdown=1")
-			stop := w.Requests()[0]
-			w.Sign(stop)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			if a := w.Service.Engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || w.isRunning(110) {
-				t.Fatalf("the stop: got %+v", a)
-			}
-			if a := w.Service.Engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed ||
-				!strings.Contains(a.Detail, "a stop overruled that") {
-				t.Errorf("the shutdown: got %+v, want it to have ended", a)
-			}
-			w.WantSound()
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewaySite(t)
+				if host := &w.Conf.Host.Proxmox; hasServiceUser {
+					host.User, host.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.Sim)+"\n")
+				}
+				w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "installer", Disks: []string{"local-lvm:1"}, Running: true, Deaf: true})
+				w.Start()
+				alice := w.page("ui-alice")
+				alice.call("POST", "/nodes/pve1/qemu/110/status/shutdown", "forceStop=1&timeout=600")
+				shutdown := w.Requests()[0]
+				w.Sign(shutdown)
+				w.Until("the shutdown's task", func() bool { return len(w.Sim.Running()) > 0 })
+				alice.call("POST", "/nodes/pve1/qemu/110/status/stop", "overrule-shutdown=1")
+				stop := w.Requests()[0]
+				w.Sign(stop)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if a := w.Service.Engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || w.isRunning(110) {
+					t.Fatalf("the stop: got %+v", a)
+				}
+				if a := w.Service.Engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed ||
+					!strings.Contains(a.Detail, "a stop overruled that") {
+					t.Errorf("the shutdown: got %+v, want it to have ended", a)
+				}
+				w.WantSound()
+			})
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -77,140 +78,145 @@ func (w *gatewayWorld) pastTheGateway(vmid int, snapshot string) job.Answer {
 }
 
 func TestStandingOrderSparesGuestThatWaitsForALaterDay(t *testing.T) {
-	t.Parallel()
-	const guest = "/nodes/pve1/qemu/105"
-	w := newGatewayWorld(t)
-	w.Sim.AddSnapshot(105, "monday", "")
-	w.Allow(signedop.On{VMIDs: []string{"100-9999"}}, signedop.Only{}, 50, op.GuestDestroy, op.SnapshotDelete, op.SnapshotRollback)
-	w.Call(w.Gateway, "GET", guest+"/config")
-	w.waits(105)
-	if got := w.pastTheGateway(105, "monday"); !strings.Contains(got.Detail, "so no standing order covers this") {
-		t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
-	}
-	w.askedBecause(w.Call(w.Gateway, "POST", guest+"/snapshot/monday/rollback"), "waits for the day of request")
-	destroy := w.Call(w.Gateway, "DELETE", guest)
-	r := w.askedBecause(destroy, "waits for the day of request")
-	if again := w.Call(w.Gateway, "DELETE", guest); again.Text() != destroy.Text() || !r.GuestWaits {
-		t.Errorf("the retry got %+v, and guest_waits is %t; want the same task, and true", again, r.GuestWaits)
-	}
-	if got := w.Approved(r, destroy.Text()); got != "OK" {
-		t.Errorf("after the approval, the task is %q", got)
-	}
-	w.WantSound()
+	bubbletest.Run(t, func(t *testing.T) {
+		const guest = "/nodes/pve1/qemu/105"
+		w := newGatewayWorld(t)
+		w.Sim.AddSnapshot(105, "monday", "")
+		w.Allow(signedop.On{VMIDs: []string{"100-9999"}}, signedop.Only{}, 50, op.GuestDestroy, op.SnapshotDelete, op.SnapshotRollback)
+		w.Call(w.Gateway, "GET", guest+"/config")
+		w.waits(105)
+		if got := w.pastTheGateway(105, "monday"); !strings.Contains(got.Detail, "so no standing order covers this") {
+			t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
+		}
+		w.askedBecause(w.Call(w.Gateway, "POST", guest+"/snapshot/monday/rollback"), "waits for the day of request")
+		destroy := w.Call(w.Gateway, "DELETE", guest)
+		r := w.askedBecause(destroy, "waits for the day of request")
+		if again := w.Call(w.Gateway, "DELETE", guest); again.Text() != destroy.Text() || !r.GuestWaits {
+			t.Errorf("the retry got %+v, and guest_waits is %t; want the same task, and true", again, r.GuestWaits)
+		}
+		if got := w.Approved(r, destroy.Text()); got != "OK" {
+			t.Errorf("after the approval, the task is %q", got)
+		}
+		w.WantSound()
+	})
 }
 
 func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
-	t.Parallel()
-	const image, content = "local:iso/user-data-300.iso", "/nodes/pve1/storage/local/content/"
-	w := newRecyclingWorld(t)
-	w.addPastTask()
-	w.allowAll()
-	w.Allow(signedop.On{Storages: []string{"local"}}, signedop.Only{}, 50, op.BackupDelete)
-	w.aMinuteAgo(func() {
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
+	bubbletest.Run(t, func(t *testing.T) {
+		const image, content = "local:iso/user-data-300.iso", "/nodes/pve1/storage/local/content/"
+		w := newRecyclingWorld(t)
+		w.addPastTask()
+		w.allowAll()
+		w.Allow(signedop.On{Storages: []string{"local"}}, signedop.Only{}, 50, op.BackupDelete)
+		w.aMinuteAgo(func() {
+			w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
+		})
+		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
+		w.addFile(image)
+		w.Sim.AddSnapshot(300, "monday", "")
+		backup, others := w.backUp(300), w.backUp(105)
+		w.Behind.Store(0)
+		w.waits(300)
+		volumes := len(w.Sim.Volumes())
+		for _, path := range []string{
+			"/nodes/pve1/qemu/300/snapshot/monday", content + backup.VolID, "/nodes/pve1/storage/local-lvm/content/" + w.value(300, "unused0"),
+		} {
+			if r := w.askedBecause(w.Call(w.Gateway, "DELETE", path), "is in the recycle bin"); !r.GuestInBin {
+				t.Errorf("%s: guest_in_bin is false", path)
+			}
+		}
+		if len(w.Sim.Volumes()) != volumes {
+			t.Errorf("got %d of %d volumes", len(w.Sim.Volumes()), volumes)
+		}
+		// The tool's own cloud-init image is an exception, and other guests aren't held.
+		for _, id := range []string{image, others.VolID} {
+			if a := w.Call(w.Gateway, "DELETE", content+id); a.Text() == "" || w.Ended(a.Text()) != "OK" || w.hasVolume(id) {
+				t.Errorf("%s: got %+v, want it deleted", id, a)
+			}
+		}
+		w.WantSound()
 	})
-	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
-	w.addFile(image)
-	w.Sim.AddSnapshot(300, "monday", "")
-	backup, others := w.backUp(300), w.backUp(105)
-	w.Behind.Store(0)
-	w.waits(300)
-	volumes := len(w.Sim.Volumes())
-	for _, path := range []string{
-		"/nodes/pve1/qemu/300/snapshot/monday", content + backup.VolID, "/nodes/pve1/storage/local-lvm/content/" + w.value(300, "unused0"),
-	} {
-		if r := w.askedBecause(w.Call(w.Gateway, "DELETE", path), "is in the recycle bin"); !r.GuestInBin {
-			t.Errorf("%s: guest_in_bin is false", path)
-		}
-	}
-	if len(w.Sim.Volumes()) != volumes {
-		t.Errorf("got %d of %d volumes", len(w.Sim.Volumes()), volumes)
-	}
-	// The tool's own cloud-init image is an exception, and other guests aren't held.
-	for _, id := range []string{image, others.VolID} {
-		if a := w.Call(w.Gateway, "DELETE", content+id); a.Text() == "" || w.Ended(a.Text()) != "OK" || w.hasVolume(id) {
-			t.Errorf("%s: got %+v, want it deleted", id, a)
-		}
-	}
-	w.WantSound()
 }
 
 // Without the wait, this needs no op at all: the tool has made the guest, which has never run.
 func TestToolNeedsApprovalForUnusedDiskOfWaitingGuest(t *testing.T) {
 	slowtest.OnlyInCI(t) // the request waits until the creation lies clearly in the past
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.addPastTask()
-	w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
-	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
-	w.waits(300)
-	w.askedBecause(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"), "waits for the day of request")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.addPastTask()
+		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
+		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
+		w.waits(300)
+		w.askedBecause(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"), "waits for the day of request")
+	})
 }
 
 func TestCallFromBeforeTheWaitBecomesANewRequest(t *testing.T) {
-	t.Parallel()
-	const snapshot = "/nodes/pve1/qemu/105/snapshot/monday"
-	w := newGatewayWorld(t)
-	w.Sim.AddSnapshot(105, "monday", "")
-	first := w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "")
-	w.waits(105)
-	during := w.Call(w.Gateway, "DELETE", snapshot)
-	if again := w.askedBecause(during, "waits for the day of request"); again.Nonce == first.Nonce {
-		t.Error("the call has joined the request from before the wait")
-	}
-	// The keep withdraws that request, which the tool must not get as a refusal for the next hour.
-	w.Keep(105)
-	w.Ended(during.Text())
-	w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "was kept by bob")
+	bubbletest.Run(t, func(t *testing.T) {
+		const snapshot = "/nodes/pve1/qemu/105/snapshot/monday"
+		w := newGatewayWorld(t)
+		w.Sim.AddSnapshot(105, "monday", "")
+		first := w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "")
+		w.waits(105)
+		during := w.Call(w.Gateway, "DELETE", snapshot)
+		if again := w.askedBecause(during, "waits for the day of request"); again.Nonce == first.Nonce {
+			t.Error("the call has joined the request from before the wait")
+		}
+		// The keep withdraws that request, which the tool must not get as a refusal for the next hour.
+		w.Keep(105)
+		w.Ended(during.Text())
+		w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "was kept by bob")
+	})
 }
 
 func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
-	t.Parallel()
-	w := newCallSite(t)
-	policy, err := os.ReadFile(w.Conf.Policy.Path)
-	if err == nil {
-		err = os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(policy), ", undo: 14d", "", 1)), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Start()
-	alice := w.page("alice")
-	w.Sign(alice.asks("DELETE", "/storage/local-lvm", ""))
-	w.waits(911)
-	alice.wantRefused("DELETE", "/storage/local-lvm", "", "target began to wait after this was requested")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		policy, err := os.ReadFile(w.Conf.Policy.Path)
+		if err == nil {
+			err = os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(policy), ", undo: 14d", "", 1)), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Start()
+		alice := w.page("alice")
+		w.Sign(alice.asks("DELETE", "/storage/local-lvm", ""))
+		w.waits(911)
+		alice.wantRefused("DELETE", "/storage/local-lvm", "", "target began to wait after this was requested")
+	})
 }
 
 func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, newWorld := range map[string]func(*testing.T) *gatewayWorld{
 		"in the recycle bin": func(t *testing.T) *gatewayWorld { t.Helper(); return newRecyclingWorld(t) },
 		"for a later day":    func(t *testing.T) *gatewayWorld { t.Helper(); return newGatewayWorld(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			const why = "no other guest can get its disks: keep it first (writ keep 911)"
-			w := newWorld(t)
-			disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
-			w.waits(911)
-			for _, c := range [][3]string{
-				{"PUT", "/nodes/pve1/qemu/105/config", "scsi3=" + disk},
-				{"POST", "/nodes/pve1/qemu", "vmid=300&virtio0=" + disk},
-				{"POST", "/nodes/pve1/qemu/911/move_disk", "disk=scsi0&target-disk=scsi5&target-vmid=105"},
-			} {
-				if a := w.Call(w.Gateway, c[0], c[1], c[2]); !strings.Contains(a.Status, why) {
-					t.Errorf("%v: got %+v", c, a)
+			bubbletest.Run(t, func(t *testing.T) {
+				const why = "no other guest can get its disks: keep it first (writ keep 911)"
+				w := newWorld(t)
+				disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
+				w.waits(911)
+				for _, c := range [][3]string{
+					{"PUT", "/nodes/pve1/qemu/105/config", "scsi3=" + disk},
+					{"POST", "/nodes/pve1/qemu", "vmid=300&virtio0=" + disk},
+					{"POST", "/nodes/pve1/qemu/911/move_disk", "disk=scsi0&target-disk=scsi5&target-vmid=105"},
+				} {
+					if a := w.Call(w.Gateway, c[0], c[1], c[2]); !strings.Contains(a.Status, why) {
+						t.Errorf("%v: got %+v", c, a)
+					}
 				}
-			}
-			if a := w.CallAs("nobody@pve!x", w.Gateway, "PUT", "/nodes/pve1/qemu/105/config",
-				"scsi3="+disk); !strings.HasPrefix(a.Status, "401") {
-				t.Errorf("an unknown caller got %+v", a)
-			}
-			w.Keep(911)
-			if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); w.value(105, "scsi3") == "" {
-				t.Errorf("after the keep: got %+v", a)
-			}
+				if a := w.CallAs("nobody@pve!x", w.Gateway, "PUT", "/nodes/pve1/qemu/105/config",
+					"scsi3="+disk); !strings.HasPrefix(a.Status, "401") {
+					t.Errorf("an unknown caller got %+v", a)
+				}
+				w.Keep(911)
+				if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); w.value(105, "scsi3") == "" {
+					t.Errorf("after the keep: got %+v", a)
+				}
+			})
 		})
 	}
 }
@@ -257,7 +263,6 @@ func newRotatingWorld(t *testing.T) *gatewayWorld {
 
 func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	const howToLift = "sign a new standing order with kept: [{type: qemu, vmid: 105}]"
 	for name, play := range map[string]func(*gatewayWorld){
 		"not listed": func(w *gatewayWorld) {
@@ -286,148 +291,153 @@ func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newRotatingWorld(t)
-			play(w)
-			w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105/snapshot/day0"), howToLift)
-			if got := w.pastTheGateway(105, "day1"); !strings.Contains(got.Detail, "doesn't lift that keep") {
-				t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
-			}
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newRotatingWorld(t)
+				play(w)
+				w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105/snapshot/day0"), howToLift)
+				if got := w.pastTheGateway(105, "day1"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+					t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
+				}
+			})
 		})
 	}
 }
 
 func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const snapshot = "/nodes/pve1/qemu/105/snapshot/"
-	w := newRotatingWorld(t)
-	backup := w.backUp(105)
-	w.Behind.Store(0)
-	w.keptByPeople(105)
-	w.allowAll()
-	w.wantAsked(w.Call(w.Gateway, "DELETE", snapshot+"day0"))
-	w.lift(w.observed(105), soon(), op.BackupDelete)
-	w.allowAll() // a newer order without the list
-	for _, path := range []string{snapshot + "day0", snapshot + "day1", "/nodes/pve1/storage/local/content/" + backup.VolID} {
-		if a := w.Call(w.Gateway, "DELETE", path); a.Text() == "" || w.Ended(a.Text()) != "OK" {
-			t.Errorf("%s: got %+v, want it deleted", path, a)
+	bubbletest.Run(t, func(t *testing.T) {
+		const snapshot = "/nodes/pve1/qemu/105/snapshot/"
+		w := newRotatingWorld(t)
+		backup := w.backUp(105)
+		w.Behind.Store(0)
+		w.keptByPeople(105)
+		w.allowAll()
+		w.wantAsked(w.Call(w.Gateway, "DELETE", snapshot+"day0"))
+		w.lift(w.observed(105), soon(), op.BackupDelete)
+		w.allowAll() // a newer order without the list
+		for _, path := range []string{snapshot + "day0", snapshot + "day1", "/nodes/pve1/storage/local/content/" + backup.VolID} {
+			if a := w.Call(w.Gateway, "DELETE", path); a.Text() == "" || w.Ended(a.Text()) != "OK" {
+				t.Errorf("%s: got %+v, want it deleted", path, a)
+			}
 		}
-	}
-	// The order doesn't lift the bar for classes that it lacks, nor the hold of a new wait.
-	w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"), "")
-	w.waits(105)
-	w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot+"day2"), "is in the recycle bin")
-	w.WantSound()
+		// The order doesn't lift the bar for classes that it lacks, nor the hold of a new wait.
+		w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"), "")
+		w.waits(105)
+		w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot+"day2"), "is in the recycle bin")
+		w.WantSound()
+	})
 }
 
 func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t)
-	w.add(pvesim.Guest{
-		Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"},
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.add(pvesim.Guest{
+			Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"},
+		})
+		w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
+		a, alice := sitetest.Destroy105(), request.Caller{Name: "alice"}
+		a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
+		r, err := w.Service.Desk.Make(t.Context(), alice, a)
+		if err == nil {
+			_, err = w.Service.Desk.Withdraw(t.Context(), alice, r.Nonce, "the wrong one")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 5, op.SnapshotDelete)
+		w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"), "kept: [{type: lxc, vmid: 300}]")
+		w.lift(w.observed(300), soon())
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
+			t.Errorf("got %+v, want the snapshot deleted", a)
+		}
+		w.WantSound()
 	})
-	w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
-	a, alice := sitetest.Destroy105(), request.Caller{Name: "alice"}
-	a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
-	r, err := w.Service.Desk.Make(t.Context(), alice, a)
-	if err == nil {
-		_, err = w.Service.Desk.Withdraw(t.Context(), alice, r.Nonce, "the wrong one")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 5, op.SnapshotDelete)
-	w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"), "kept: [{type: lxc, vmid: 300}]")
-	w.lift(w.observed(300), soon())
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
-		t.Errorf("got %+v, want the snapshot deleted", a)
-	}
-	w.WantSound()
 }
 
 // Without a uid, a guest with only new values would count as its own successor, which no wait holds.
 func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	const container, machine = "/nodes/pve1/lxc/300", "/nodes/pve1/qemu/911"
 	const newMAC = "net0=name%3Deth0,hwaddr%3DBC:24:11:00:00:02"
 	for release, refuses := range map[string]bool{"9.2": true, "9.3": false} {
 		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			w := newGatewayWorld(t)
-			w.addPastTask()
-			if release == "9.3" {
-				w.upgradeHost()
-				w.Call(w.Host, "PUT", machine+"/config", "cores=2") // which gives it a uid
-			}
-			w.AllowOwn(5, op.GuestDestroy)
-			w.aMinuteAgo(func() { w.makeContainer(w.Gateway) })
-			w.waits(911)
-			a := sitetest.Destroy105()
-			a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
-			if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, a); err != nil {
-				t.Fatal(err)
-			}
-			for _, c := range []struct {
-				guest, form string
-				changes     bool
-			}{
-				{container, "hostname=ci", false},
-				{machine, "smbios1=" + url.QueryEscape(w.value(911, "smbios1")), false},
-				{container, "delete=hostname", true},
-				{container, "hostname=other&" + newMAC, true},
-				{machine, "delete=smbios1", true},
-				{machine, "vmgenid=1&smbios1=uuid%3D11111111-2222-3333-4444-555555555555", true},
-			} {
-				got := w.Call(w.Gateway, "PUT", c.guest+"/config", c.form)
-				if refused := strings.Contains(got.Status, "keep it first"); refused != (refuses && c.changes) {
-					t.Errorf("%s: got %+v", c.form, got)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewayWorld(t)
+				w.addPastTask()
+				if release == "9.3" {
+					w.upgradeHost()
+					w.Call(w.Host, "PUT", machine+"/config", "cores=2") // which gives it a uid
 				}
-			}
-			w.askedBecause(w.Call(w.Gateway, "DELETE", container), "waits for the day of request")
+				w.AllowOwn(5, op.GuestDestroy)
+				w.aMinuteAgo(func() { w.makeContainer(w.Gateway) })
+				w.waits(911)
+				a := sitetest.Destroy105()
+				a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
+				if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, a); err != nil {
+					t.Fatal(err)
+				}
+				for _, c := range []struct {
+					guest, form string
+					changes     bool
+				}{
+					{container, "hostname=ci", false},
+					{machine, "smbios1=" + url.QueryEscape(w.value(911, "smbios1")), false},
+					{container, "delete=hostname", true},
+					{container, "hostname=other&" + newMAC, true},
+					{machine, "delete=smbios1", true},
+					{machine, "vmgenid=1&smbios1=uuid%3D11111111-2222-3333-4444-555555555555", true},
+				} {
+					got := w.Call(w.Gateway, "PUT", c.guest+"/config", c.form)
+					if refused := strings.Contains(got.Status, "keep it first"); refused != (refuses && c.changes) {
+						t.Errorf("%s: got %+v", c.form, got)
+					}
+				}
+				w.askedBecause(w.Call(w.Gateway, "DELETE", container), "waits for the day of request")
+			})
 		})
 	}
 }
 
 func TestKeptBindsToUID(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	const guest = "/nodes/pve1/qemu/105"
-	w := newRotatingWorld(t)
-	w.keptByPeople(105)
-	w.upgradeHost()
-	backup := w.backUp(105) // which gives it a uid
-	w.Behind.Store(0)
-	w.Call(w.Gateway, "GET", guest+"/config")
-	w.lift(w.observed(105), soon())
-	if a := w.Call(w.Gateway, "DELETE", guest+"/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
-		t.Fatalf("got %+v, want the snapshot deleted", a)
-	}
-	// The copy has the same UUID and uid, and only another rtime.
-	w.destroyAndRestore(105, backup.VolID)
-	w.Sim.AddSnapshot(105, "later", "")
-	if got := w.pastTheGateway(105, "later"); !strings.Contains(got.Detail, "doesn't lift that keep") {
-		t.Errorf("for the restored copy, got %s: %s", got.Outcome, got.Detail)
-	}
-	w.WantSound()
+	bubbletest.Run(t, func(t *testing.T) {
+		const guest = "/nodes/pve1/qemu/105"
+		w := newRotatingWorld(t)
+		w.keptByPeople(105)
+		w.upgradeHost()
+		backup := w.backUp(105) // which gives it a uid
+		w.Behind.Store(0)
+		w.Call(w.Gateway, "GET", guest+"/config")
+		w.lift(w.observed(105), soon())
+		if a := w.Call(w.Gateway, "DELETE", guest+"/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
+			t.Fatalf("got %+v, want the snapshot deleted", a)
+		}
+		// The copy has the same UUID and uid, and only another rtime.
+		w.destroyAndRestore(105, backup.VolID)
+		w.Sim.AddSnapshot(105, "later", "")
+		if got := w.pastTheGateway(105, "later"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+			t.Errorf("for the restored copy, got %s: %s", got.Outcome, got.Detail)
+		}
+		w.WantSound()
+	})
 }
 
 func TestWipeBecomesARequestWhileAGuestWaits(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.editPolicy(func(text string) string {
-		return strings.Replace(text, "backup-delete]", "backup-delete, storage-wipe]", 1)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewaySite(t)
+		w.editPolicy(func(text string) string {
+			return strings.Replace(text, "backup-delete]", "backup-delete, storage-wipe]", 1)
+		})
+		if err := w.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40}); err != nil {
+			t.Fatal(err)
+		}
+		w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}})
+		w.Start()
+		const pool = "/nodes/pve1/disks/zfs/tank?cleanup-config=1"
+		before := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "")
+		w.waits(105)
+		if during := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "waits for the day of request"); during.Nonce == before.Nonce {
+			t.Error("the call has joined the request from before the wait")
+		}
 	})
-	if err := w.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40}); err != nil {
-		t.Fatal(err)
-	}
-	w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}})
-	w.Start()
-	const pool = "/nodes/pve1/disks/zfs/tank?cleanup-config=1"
-	before := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "")
-	w.waits(105)
-	if during := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "waits for the day of request"); during.Nonce == before.Nonce {
-		t.Error("the call has joined the request from before the wait")
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 )
 
@@ -25,19 +26,20 @@ func TestGatewayProtectsWrongGuest(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			t.Parallel()
-			w := newGatewayWorld(t)
-			victim := w.play(w.Gateway, string(script))
-			if now, alive := w.uuid(911); !alive || now != victim {
-				t.Errorf("%s was destroyed", victim)
-			}
-			if g, _ := w.Sim.Guest(911); strings.Contains(string(script), "which runs") && !g.Running {
-				t.Errorf("%s was stopped", victim)
-			}
-			victim = w.play(w.Host, string(script))
-			if _, alive := w.uuid(911); alive {
-				t.Errorf("the host did not destroy %s, so the script proves nothing", victim)
-			}
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newGatewayWorld(t)
+				victim := w.play(w.Gateway, string(script))
+				if now, alive := w.uuid(911); !alive || now != victim {
+					t.Errorf("%s was destroyed", victim)
+				}
+				if g, _ := w.Sim.Guest(911); strings.Contains(string(script), "which runs") && !g.Running {
+					t.Errorf("%s was stopped", victim)
+				}
+				victim = w.play(w.Host, string(script))
+				if _, alive := w.uuid(911); alive {
+					t.Errorf("the host did not destroy %s, so the script proves nothing", victim)
+				}
+			})
 		})
 	}
 }
@@ -152,20 +154,21 @@ func (w *gatewayWorld) approveAll() {
 
 // A saved plan names the node where the guest was. The guest has moved since.
 func TestGatewayDestroysMovedGuestOnce(t *testing.T) {
-	t.Parallel()
-	w := newGatewayWorld(t, "pve1", "pve2")
-	w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
-	if err := w.Sim.MoveGuest(911, "pve2"); err != nil {
-		t.Fatal(err)
-	}
-	if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/?destroy-unreferenced-disks=1&purge=1"); strings.HasPrefix(a.Status, "200") {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t, "pve1", "pve2")
+		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
+		if err := w.Sim.MoveGuest(911, "pve2"); err != nil {
+			t.Fatal(err)
+		}
+		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/?destroy-unreferenced-disks=1&purge=1"); strings.HasPrefix(a.Status, "200") {
+			w.finished(w.Gateway, a.Text())
+		}
+		w.approveAll()
+		a := w.Call(w.Gateway, "DELETE", "/nodes/pve2/qemu/911/?destroy-unreferenced-disks=1&purge=1")
+		w.approveAll()
 		w.finished(w.Gateway, a.Text())
-	}
-	w.approveAll()
-	a := w.Call(w.Gateway, "DELETE", "/nodes/pve2/qemu/911/?destroy-unreferenced-disks=1&purge=1")
-	w.approveAll()
-	w.finished(w.Gateway, a.Text())
-	if _, there := w.Sim.Guest(911); there || w.destroyed() != 1 {
-		t.Errorf("the guest exists: %t; %d destroyed, want 1: %+v", there, w.destroyed(), a)
-	}
+		if _, there := w.Sim.Guest(911); there || w.destroyed() != 1 {
+			t.Errorf("the guest exists: %t; %d destroyed, want 1: %+v", there, w.destroyed(), a)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/op"
@@ -67,6 +68,7 @@ func (w *World) Remove(vmid int) (upid string) {
 
 func (w *World) Keep(vmid int) {
 	w.T.Helper()
+	defer bubbletest.Tick()
 	_, err := w.Service.Desk.Keep(w.T.Context(), request.Caller{Name: "bob", Voids: true},
 		op.Guest{Type: op.QEMU, VMID: vmid}, "production")
 	if err != nil {
@@ -78,4 +80,5 @@ func (w *World) Keep(vmid int) {
 func (w *World) Sign(r request.Request) {
 	w.T.Helper()
 	sitetest.Sign(w.T, w.Service.Desk, w.Bob, r)
+	bubbletest.Tick()
 }

@@ -142,8 +142,6 @@ func (w *World) CallAs(token, at, method, path string, form ...string) sitetest.
 
 func (w *World) Send(r *http.Request) sitetest.Answer {
 	w.T.Helper()
-	bubbletest.Tick()
-	defer bubbletest.Tick()
 	resp, err := writtest.Client.Do(r)
 	if err != nil {
 		w.T.Fatal(err)

@@ -30,6 +30,8 @@ var current atomic.Pointer[network]
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("WRIT_TEST_BUBBLE", t.Name()) // panics if the test is parallel
+	// On one processor, goroutines take their turns in nearly the same order in every run, and no idle thread spins.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	emptyPools()
 	defer emptyPools()
 	synctest.Test(t, func(t *testing.T) {
@@ -40,7 +42,7 @@ func Run(t *testing.T, test func(t *testing.T)) {
 		replace(t, &machine.DialSocket, n.dial)
 		replace(t, &machine.Listen, n.listen)
 		replace(t, &http.DefaultTransport, transport)
-		replace(t, &writtest.Client.Transport, transport)
+		replace(t, &writtest.Client.Transport, Ticking(transport))
 		current.Store(n)
 		t.Cleanup(func() {
 			clocktest.Pass(time.Hour) // idle connections end
@@ -58,6 +60,19 @@ func Tick() {
 	if Active() {
 		time.Sleep(time.Millisecond)
 	}
+}
+
+// Ticking gives each call a moment of its own, as a real network does. Otherwise the service would take what it has read
+// during one call for fresh in the next.
+func Ticking(transport http.RoundTripper) http.RoundTripper { return tickingTransport{transport} }
+
+type tickingTransport struct{ http.RoundTripper }
+
+// RoundTrip implements [http.RoundTripper].
+func (t tickingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	Tick()
+	defer Tick()
+	return t.RoundTripper.RoundTrip(r)
 }
 
 // emptyPools empties every sync.Pool, which takes two collections. Pebble pools channels, and a channel only works in the

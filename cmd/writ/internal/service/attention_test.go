@@ -141,93 +141,96 @@ func answerOf(t *testing.T, s *Service, method, path, body string) string {
 }
 
 func TestRouteAndMetricShowWhatNeedsAttention(t *testing.T) {
-	t.Parallel()
-	c, _ := oneSignerSite(t)
-	s, err := startTest(t, c)
-	sitetest.NoError(t, err)
-	defer sitetest.Stop(t, s)
-	<-s.Ready()
-	policy, err := os.ReadFile(c.Policy.Path)
-	sitetest.NoError(t, err)
-	wantEntries(t, entriesOf(t, s, attention.Policy))
-	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
-	wantEntries(t, entriesOf(t, s, attention.Policy), "changes that are not in force")
-	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600))
-	wantEntries(t, entriesOf(t, s, attention.Policy), "policy.yaml:1: version")
-	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
-	for path, wants := range map[string][]string{
-		"/v1/status": {`"ok":false`, "The policy file is rejected", "has frozen standing orders"},
-		"/metrics":   {`writ_attention_entries{kind="frozen"} 1`, `writ_attention_entries{kind="ledger"} 0`},
-	} {
-		got := answerOf(t, s, "GET", path, "")
-		for _, want := range wants {
-			if !strings.Contains(got, want) {
-				t.Errorf("%s lacks %q: %.600s", path, want, got)
+	bubbletest.Run(t, func(t *testing.T) {
+		c, _ := oneSignerSite(t)
+		s, err := startTest(t, c)
+		sitetest.NoError(t, err)
+		defer sitetest.Stop(t, s)
+		<-s.Ready()
+		policy, err := os.ReadFile(c.Policy.Path)
+		sitetest.NoError(t, err)
+		wantEntries(t, entriesOf(t, s, attention.Policy))
+		sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+		wantEntries(t, entriesOf(t, s, attention.Policy), "changes that are not in force")
+		sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600))
+		wantEntries(t, entriesOf(t, s, attention.Policy), "policy.yaml:1: version")
+		answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
+		for path, wants := range map[string][]string{
+			"/v1/status": {`"ok":false`, "The policy file is rejected", "has frozen standing orders"},
+			"/metrics":   {`writ_attention_entries{kind="frozen"} 1`, `writ_attention_entries{kind="ledger"} 0`},
+		} {
+			got := answerOf(t, s, "GET", path, "")
+			for _, want := range wants {
+				if !strings.Contains(got, want) {
+					t.Errorf("%s lacks %q: %.600s", path, want, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	got := make(chan string, 100)
-	topic := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		got <- r.Header.Get("Title") + string(body)
-	}))
-	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
-	s, err := startTest(t, c)
-	sitetest.NoError(t, err)
-	defer sitetest.Stop(t, s)
-	<-s.Ready()
-	next := func(want string) {
-		t.Helper()
-		select {
-		case text := <-got:
-			if !strings.Contains(text, want) {
-				t.Fatalf("got %q, want %q", text, want)
+	bubbletest.Run(t, func(t *testing.T) {
+		got := make(chan string, 100)
+		topic := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			got <- r.Header.Get("Title") + string(body)
+		}))
+		c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
+		s, err := startTest(t, c)
+		sitetest.NoError(t, err)
+		defer sitetest.Stop(t, s)
+		<-s.Ready()
+		next := func(want string) {
+			t.Helper()
+			select {
+			case text := <-got:
+				if !strings.Contains(text, want) {
+					t.Fatalf("got %q, want %q", text, want)
+				}
+			case <-time.After(time.Minute):
+				t.Fatalf("no notice %q for a minute", want)
 			}
-		case <-time.After(time.Minute):
-			t.Fatalf("no notice %q for a minute", want)
 		}
-	}
-	_, err = s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
-	sitetest.NoError(t, err)
-	next("NO RECYCLE BIN: Destroy web-3?")
-	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
-	s.watch.update(t.Context(), time.Now().Add(40*time.Minute))
-	next("has frozen standing orders")
-	next("Still waiting for approval")
-	s.watch.update(t.Context(), time.Now().Add(41*time.Minute))
-	brief := sitetest.Destroy105()
-	brief.ValidFor = 10 * time.Second
-	_, err = s.Desk.Make(t.Context(), request.Caller{Name: "other"}, brief)
-	sitetest.NoError(t, err)
-	next("other says")
-	for text := ""; !strings.Contains(text, "the request expired"); {
-		select {
-		case text = <-got:
-		case <-time.After(time.Minute):
-			t.Fatal("no notice of the expiry for a minute")
+		_, err = s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
+		sitetest.NoError(t, err)
+		next("NO RECYCLE BIN: Destroy web-3?")
+		answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
+		s.watch.update(t.Context(), time.Now().Add(40*time.Minute))
+		next("has frozen standing orders")
+		next("Still waiting for approval")
+		s.watch.update(t.Context(), time.Now().Add(41*time.Minute))
+		brief := sitetest.Destroy105()
+		brief.ValidFor = 10 * time.Second
+		_, err = s.Desk.Make(t.Context(), request.Caller{Name: "other"}, brief)
+		sitetest.NoError(t, err)
+		next("other says")
+		for text := ""; !strings.Contains(text, "the request expired"); {
+			select {
+			case text = <-got:
+			case <-time.After(time.Minute):
+				t.Fatal("no notice of the expiry for a minute")
+			}
+			if !strings.Contains(text, "other says") {
+				t.Errorf("a notice was repeated: %q", text)
+			}
 		}
-		if !strings.Contains(text, "other says") {
-			t.Errorf("a notice was repeated: %q", text)
-		}
-	}
+	})
 }
 
 func TestNewReleaseOfHostSuggestsRehearsal(t *testing.T) {
-	t.Parallel()
-	c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
-	s, err := startTest(t, c)
-	sitetest.NoError(t, err)
-	defer sitetest.Stop(t, s)
-	<-s.Ready()
-	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
-	sitetest.NoError(t, sim.Upgrade("9.3"))
-	wantEntries(t, entriesOf(t, s, attention.Rehearsal), "Proxmox VE is now at 9.3")
-	_, err = s.releases.Rehearse(t.Context(), hostversion.Release{Major: 9, Minor: 3}, "bob")
-	sitetest.NoError(t, err)
-	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
+	bubbletest.Run(t, func(t *testing.T) {
+		c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
+		s, err := startTest(t, c)
+		sitetest.NoError(t, err)
+		defer sitetest.Stop(t, s)
+		<-s.Ready()
+		wantEntries(t, entriesOf(t, s, attention.Rehearsal))
+		sitetest.NoError(t, sim.Upgrade("9.3"))
+		wantEntries(t, entriesOf(t, s, attention.Rehearsal), "Proxmox VE is now at 9.3")
+		_, err = s.releases.Rehearse(t.Context(), hostversion.Release{Major: 9, Minor: 3}, "bob")
+		sitetest.NoError(t, err)
+		wantEntries(t, entriesOf(t, s, attention.Rehearsal))
+	})
 }

@@ -192,33 +192,35 @@ func TestChecksKeepIdleServiceUnderItsLimit(t *testing.T) {
 }
 
 func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
-	t.Parallel()
-	tried := make(chan struct{}, 100)
-	topic := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusGone)
-		tried <- struct{}{}
-	}))
-	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
-	s, err := startTest(t, c)
-	sitetest.NoError(t, err)
-	<-s.Ready()
-	wantEntries(t, entriesOf(t, s, attention.Notices))
-	policy, err := os.ReadFile(c.Policy.Path)
-	sitetest.NoError(t, err)
-	sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
-	_, err = s.ReloadPolicy(t.Context()) // its notice waits for no batch
-	sitetest.NoError(t, err)
-	<-tried
-	for len(entriesOf(t, s, attention.Notices)) == 0 && t.Context().Err() == nil {
-		runtime.Gosched() // until the refusal is on record
-	}
-	sitetest.Stop(t, s)
-	s, err = startTest(t, c)
-	sitetest.NoError(t, err)
-	defer sitetest.Stop(t, s)
-	wantEntries(t, entriesOf(t, s, attention.Notices), "Notices don't reach team")
+	bubbletest.Run(t, func(t *testing.T) {
+		tried := make(chan struct{}, 100)
+		topic := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusGone)
+			tried <- struct{}{}
+		}))
+		c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
+		s, err := startTest(t, c)
+		sitetest.NoError(t, err)
+		<-s.Ready()
+		wantEntries(t, entriesOf(t, s, attention.Notices))
+		policy, err := os.ReadFile(c.Policy.Path)
+		sitetest.NoError(t, err)
+		sitetest.NoError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+		_, err = s.ReloadPolicy(t.Context()) // its notice waits for no batch
+		sitetest.NoError(t, err)
+		<-tried
+		for len(entriesOf(t, s, attention.Notices)) == 0 && t.Context().Err() == nil {
+			bubbletest.Tick() // until the refusal is on record
+		}
+		sitetest.Stop(t, s)
+		s, err = startTest(t, c)
+		sitetest.NoError(t, err)
+		defer sitetest.Stop(t, s)
+		wantEntries(t, entriesOf(t, s, attention.Notices), "Notices don't reach team")
+	})
 }
 
+// The service compares the times of files, so this test uses the real clock.
 func TestFailedRenewalNeedsAttentionUntilSetupChoosesAnotherSource(t *testing.T) {
 	t.Parallel()
 	c, _ := oneSignerSite(t)
@@ -237,19 +239,20 @@ func TestFailedRenewalNeedsAttentionUntilSetupChoosesAnotherSource(t *testing.T)
 }
 
 func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
-	t.Parallel()
-	c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
-	sitetest.NoError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
-	s, err := startTest(t, c)
-	sitetest.NoError(t, err)
-	defer sitetest.Stop(t, s)
-	for s.Engine.Suspended() == nil && t.Context().Err() == nil {
-		runtime.Gosched()
-	}
-	s.watch.update(t.Context(), time.Now())
-	if got := s.notifier.current(t.Context()); len(got) > 0 {
-		t.Errorf("got %+v", got)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
+		sitetest.NoError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
+		s, err := startTest(t, c)
+		sitetest.NoError(t, err)
+		defer sitetest.Stop(t, s)
+		for s.Engine.Suspended() == nil && t.Context().Err() == nil {
+			runtime.Gosched()
+		}
+		s.watch.update(t.Context(), time.Now())
+		if got := s.notifier.current(t.Context()); len(got) > 0 {
+			t.Errorf("got %+v", got)
+		}
+	})
 }
 
 func TestRequestThatNoOneCanApproveNeedsAttention(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 )
 
 // With the wall clock alone, a clock that is set back would make an old look at the target seem fresh.
+// A bubble's clock has no monotonic reading, so this test uses the real one.
 func TestEngineClockHasMonotonicReading(t *testing.T) {
 	t.Parallel()
 	if now := (clock.Monotonic{}).Now(); !strings.Contains(now.String(), " m=") {

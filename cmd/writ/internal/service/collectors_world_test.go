@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
@@ -30,101 +31,103 @@ import (
 )
 
 func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
-	t.Parallel()
-	w := servicetest.NewSite(t)
-	upTo := w.Collect()
-	w.NameClient("ci")
-	w.Start()
-	w.Destroy("105")
-	all := upTo("OpSucceeded")
-	var types []string
-	for _, e := range all {
-		types = append(types, e.Type)
-		if e.ID == "" || e.Time.IsZero() || e.Message == "" || e.Agent != w.Conf.Agent || e.Instance == "" ||
-			!strings.Contains(e.Target, "105") || e.Class != "guest-destroy" || e.Nonce != all[0].Nonce {
-			t.Errorf("got incomplete event %+v", e)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t)
+		upTo := w.Collect()
+		w.NameClient("ci")
+		w.Start()
+		w.Destroy("105")
+		all := upTo("OpSucceeded")
+		var types []string
+		for _, e := range all {
+			types = append(types, e.Type)
+			if e.ID == "" || e.Time.IsZero() || e.Message == "" || e.Agent != w.Conf.Agent || e.Instance == "" ||
+				!strings.Contains(e.Target, "105") || e.Class != "guest-destroy" || e.Nonce != all[0].Nonce {
+				t.Errorf("got incomplete event %+v", e)
+			}
+			if id := e.GuestIdentity; e.GuestName != "web-3" || id.SMBIOSUUID == "" || id.VMGenID == "" {
+				t.Errorf("%s: got the guest %q with %+v, want web-3 with its UUID and generation ID", e.Type, e.GuestName, id)
+			}
 		}
-		if id := e.GuestIdentity; e.GuestName != "web-3" || id.SMBIOSUUID == "" || id.VMGenID == "" {
-			t.Errorf("%s: got the guest %q with %+v, want web-3 with its UUID and generation ID", e.Type, e.GuestName, id)
+		if want := []string{
+			"RequestMade", "RequestApproved", "OpStarted", "OpLaunching", "OpTaskRunning", "OpSucceeded",
+		}; !slices.Equal(slices.DeleteFunc(types, func(s string) bool { return s == "RequestSubmitted" }), want) {
+			t.Errorf("got %v, want %v", types, want)
 		}
-	}
-	if want := []string{
-		"RequestMade", "RequestApproved", "OpStarted", "OpLaunching", "OpTaskRunning", "OpSucceeded",
-	}; !slices.Equal(slices.DeleteFunc(types, func(s string) bool { return s == "RequestSubmitted" }), want) {
-		t.Errorf("got %v, want %v", types, want)
-	}
-	started := all[slices.IndexFunc(all, func(e notice.Event) bool { return e.Type == "OpStarted" })]
-	if !slices.Equal(started.Approvers, []string{"bob"}) || !strings.Contains(started.Reason, "from 127.0.0.1") ||
-		started.Kind != notice.Operation || all[0].Kind != notice.Approval {
-		t.Errorf("got %+v", started)
-	}
+		started := all[slices.IndexFunc(all, func(e notice.Event) bool { return e.Type == "OpStarted" })]
+		if !slices.Equal(started.Approvers, []string{"bob"}) || !strings.Contains(started.Reason, "from 127.0.0.1") ||
+			started.Kind != notice.Operation || all[0].Kind != notice.Approval {
+			t.Errorf("got %+v", started)
+		}
 
-	journal.Alarm(w.Service.Log().With("op_id", "4f1c"), "the host started a task", "stream", "op-00112233445566778899aabbccddeeff")
-	all = upTo(notice.TypeAlarm)
-	if e := all[len(all)-1]; e.Kind != notice.AlarmEvent ||
-		!strings.HasPrefix(e.Message, "the host started a task; op_id=4f1c") || strings.Contains(e.Message, "8899aabb") {
-		t.Errorf("got %+v", e)
-	}
+		journal.Alarm(w.Service.Log().With("op_id", "4f1c"), "the host started a task", "stream", "op-00112233445566778899aabbccddeeff")
+		all = upTo(notice.TypeAlarm)
+		if e := all[len(all)-1]; e.Kind != notice.AlarmEvent ||
+			!strings.HasPrefix(e.Message, "the host started a task; op_id=4f1c") || strings.Contains(e.Message, "8899aabb") {
+			t.Errorf("got %+v", e)
+		}
 
-	w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048", "cipassword=hunter2")
-	all = upTo("ChangeAnswered")
-	asked, answered := all[len(all)-2], all[len(all)-1]
-	want := notice.Event{
-		ID: asked.ID, Time: asked.Time, Kind: notice.ChangeEvent, Type: "ChangeCalled", Agent: w.Conf.Agent, Instance: w.Conf.Instance,
-		Message: "PUT /nodes/pve1/qemu/911/config cipassword memory=2048 (was 512)", User: "terraform@pve!tf", Client: "ci", Node: "pve1",
-		Change: asked.Change, Address: "127.0.0.1", Method: "PUT",
-		Path: "/nodes/pve1/qemu/911/config", Params: []string{"cipassword", "memory"},
-	}
-	if !reflect.DeepEqual(asked, want) || asked.Change == "" {
-		t.Errorf("got %+v, want %+v", asked, want)
-	}
-	if answered.Change != asked.Change || answered.Outcome != notice.Success || answered.ID == asked.ID {
-		t.Errorf("got %+v", answered)
-	}
-	w.WantSound()
+		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048", "cipassword=hunter2")
+		all = upTo("ChangeAnswered")
+		asked, answered := all[len(all)-2], all[len(all)-1]
+		want := notice.Event{
+			ID: asked.ID, Time: asked.Time, Kind: notice.ChangeEvent, Type: "ChangeCalled", Agent: w.Conf.Agent, Instance: w.Conf.Instance,
+			Message: "PUT /nodes/pve1/qemu/911/config cipassword memory=2048 (was 512)", User: "terraform@pve!tf", Client: "ci", Node: "pve1",
+			Change: asked.Change, Address: "127.0.0.1", Method: "PUT",
+			Path: "/nodes/pve1/qemu/911/config", Params: []string{"cipassword", "memory"},
+		}
+		if !reflect.DeepEqual(asked, want) || asked.Change == "" {
+			t.Errorf("got %+v, want %+v", asked, want)
+		}
+		if answered.Change != asked.Change || answered.Outcome != notice.Success || answered.ID == asked.ID {
+			t.Errorf("got %+v", answered)
+		}
+		w.WantSound()
+	})
 }
 
 func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
-	t.Parallel()
-	w := servicetest.NewSite(t)
-	w.Start()
-	put := func() { w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048") }
-	put()
-	sitetest.Stop(t, w.Service)
-	// This position was recorded before there was one feed for everything.
-	err := os.WriteFile(filepath.Join(w.Conf.Serve.ProxmoxChanges, "sent-to-lake"),
-		fmt.Appendln(nil, change.DayOf(time.Now().Add(-time.Hour))), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	upTo := w.Collect()
-	w.Start()
-	first := upTo("ChangeAnswered")
-	if len(first) != 2 || first[0].Type != "ChangeCalled" {
-		t.Errorf("got %+v, want the change since the position on record", first)
-	}
-
-	w.Away.Store(true)
-	for range 5 {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t)
+		w.Start()
+		put := func() { w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048") }
 		put()
-		journal.Alarm(w.Service.Log(), "a test")
-	}
-	w.Destroy("105")
-	sitetest.Stop(t, w.Service)
-	w.Away.Store(false)
-	w.Start()
-	var got, want []string
-	for range 5 {
-		want = append(want, "ChangeCalled", notice.TypeAlarm)
-	}
-	for _, e := range upTo("OpSucceeded") {
-		if (e.Type == "ChangeCalled" && e.ID != first[0].ID) || e.Type == notice.TypeAlarm || e.Type == "OpSucceeded" {
-			got = append(got, e.Type)
+		sitetest.Stop(t, w.Service)
+		// This position was recorded before there was one feed for everything.
+		err := os.WriteFile(filepath.Join(w.Conf.Serve.ProxmoxChanges, "sent-to-lake"),
+			fmt.Appendln(nil, change.DayOf(time.Now().Add(-time.Hour))), 0o600)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if want = append(want, "OpSucceeded"); !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
+		upTo := w.Collect()
+		w.Start()
+		first := upTo("ChangeAnswered")
+		if len(first) != 2 || first[0].Type != "ChangeCalled" {
+			t.Errorf("got %+v, want the change since the position on record", first)
+		}
+
+		w.Away.Store(true)
+		for range 5 {
+			put()
+			journal.Alarm(w.Service.Log(), "a test")
+		}
+		w.Destroy("105")
+		sitetest.Stop(t, w.Service)
+		w.Away.Store(false)
+		w.Start()
+		var got, want []string
+		for range 5 {
+			want = append(want, "ChangeCalled", notice.TypeAlarm)
+		}
+		for _, e := range upTo("OpSucceeded") {
+			if (e.Type == "ChangeCalled" && e.ID != first[0].ID) || e.Type == notice.TypeAlarm || e.Type == "OpSucceeded" {
+				got = append(got, e.Type)
+			}
+		}
+		if want = append(want, "OpSucceeded"); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
 }
 
 // rsyslog runs Debian's with the configuration of docs/operations.md.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
@@ -72,33 +73,34 @@ func TestGatewayEvictsSlowUnauthenticatedClients(t *testing.T) {
 }
 
 func TestGatewayReloadsClients(t *testing.T) {
-	t.Parallel()
-	c := testConfig(t)
-	c.Serve.ProxmoxListen = "127.0.0.1:0"
-	s, err := startTest(t, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	id, secret, _ := strings.Cut(readerToken(c), "=")
-	made, own := config.NewGatewayToken("reader", id, secret, time.Now())
-	if err := c.ChangeGatewayClients(func(f *config.GatewayClients) error { f.Clients = append(f.Clients, made); return nil }); err != nil {
-		t.Fatal(err)
-	}
-	for deadline := time.Now().Add(20 * time.Second); ; {
-		status := sitetest.AskGateway(t, "GET", s.GatewayURL+"/api2/json/version", id+"="+own)
-		if status == "200 OK" {
-			break
+	bubbletest.Run(t, func(t *testing.T) {
+		c := testConfig(t)
+		c.Serve.ProxmoxListen = "127.0.0.1:0"
+		s, err := startTest(t, c)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the gateway rejects the new token: %s", status)
+		defer sitetest.Stop(t, s)
+		id, secret, _ := strings.Cut(readerToken(c), "=")
+		made, own := config.NewGatewayToken("reader", id, secret, time.Now())
+		if err := c.ChangeGatewayClients(func(f *config.GatewayClients) error { f.Clients = append(f.Clients, made); return nil }); err != nil {
+			t.Fatal(err)
 		}
-	}
-	direct, err := url.JoinPath(c.Host.Proxmox.URL, "/api2/json/version")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if status := sitetest.AskGateway(t, "GET", direct, id+"="+own); status != "401 Authentication failed!" {
-		t.Errorf("the host accepts the gateway's token: %s", status)
-	}
+		for deadline := time.Now().Add(20 * time.Second); ; {
+			status := sitetest.AskGateway(t, "GET", s.GatewayURL+"/api2/json/version", id+"="+own)
+			if status == "200 OK" {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("the gateway rejects the new token: %s", status)
+			}
+		}
+		direct, err := url.JoinPath(c.Host.Proxmox.URL, "/api2/json/version")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if status := sitetest.AskGateway(t, "GET", direct, id+"="+own); status != "401 Authentication failed!" {
+			t.Errorf("the host accepts the gateway's token: %s", status)
+		}
+	})
 }

@@ -45,83 +45,84 @@ func verifyWebhook(t *testing.T, header http.Header, body []byte) {
 
 // Only people who can approve a request are notified of it. Others are notified when it has run.
 func TestServiceSendsNotices(t *testing.T) {
-	t.Parallel()
-	type message struct {
-		to, kind, text, link string
-	}
-	got := make(chan message, 100)
-	hooks := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
+	bubbletest.Run(t, func(t *testing.T) {
+		type message struct {
+			to, kind, text, link string
+		}
+		got := make(chan message, 100)
+		hooks := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, err := io.ReadAll(r.Body)
+			if err != nil {
+				t.Error(err)
+			}
+			verifyWebhook(t, r.Header, body)
+			var m struct {
+				Type string `json:"type"`
+				Data struct {
+					Title   string            `json:"title"`
+					Text    string            `json:"text"`
+					Link    string            `json:"link"`
+					Details map[string]string `json:"details"`
+				} `json:"data"`
+			}
+			if err := json.Unmarshal(body, &m); err != nil {
+				t.Errorf("%s: %v", body, err)
+			}
+			d := m.Data.Details
+			if m.Type == "request.waiting" && (len(d["request"]) != 8 || d["asked_by"] != "agent" || d["by_agent"] != "false") {
+				t.Errorf("got the details %q", d)
+			}
+			got <- message{strings.Trim(r.URL.Path, "/"), m.Type, m.Data.Title + "\n" + m.Data.Text, m.Data.Link}
+		}))
+		secret := writtest.File(t, "hook.secret", webhookSecret+"\n")
+		c, bob := oneSignerSite(t, "WRIT_NOTIFY=["+
+			"{name: bob, type: webhook, people: [bob], secret_file: "+secret+", url_file: "+writtest.File(t, "bob", hooks.URL+"/bob\n")+"},"+
+			"{name: carol, type: webhook, people: [carol], secret_file: "+secret+", url_file: "+writtest.File(t,
+			"carol", hooks.URL+"/carol\n")+"}]")
+		c.Serve.URL = "https://writ.example.org"
+		s, err := startTest(t, c)
 		if err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
-		verifyWebhook(t, r.Header, body)
-		var m struct {
-			Type string `json:"type"`
-			Data struct {
-				Title   string            `json:"title"`
-				Text    string            `json:"text"`
-				Link    string            `json:"link"`
-				Details map[string]string `json:"details"`
-			} `json:"data"`
+		defer sitetest.Stop(t, s)
+		next := func() message {
+			t.Helper()
+			select {
+			case m := <-got:
+				return m
+			case <-time.After(time.Minute):
+				t.Fatal("no notice for a minute")
+				return message{}
+			}
 		}
-		if err := json.Unmarshal(body, &m); err != nil {
-			t.Errorf("%s: %v", body, err)
+		r, err := s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
+		if err != nil {
+			t.Fatal(err)
 		}
-		d := m.Data.Details
-		if m.Type == "request.waiting" && (len(d["request"]) != 8 || d["asked_by"] != "agent" || d["by_agent"] != "false") {
-			t.Errorf("got the details %q", d)
-		}
-		got <- message{strings.Trim(r.URL.Path, "/"), m.Type, m.Data.Title + "\n" + m.Data.Text, m.Data.Link}
-	}))
-	secret := writtest.File(t, "hook.secret", webhookSecret+"\n")
-	c, bob := oneSignerSite(t, "WRIT_NOTIFY=["+
-		"{name: bob, type: webhook, people: [bob], secret_file: "+secret+", url_file: "+writtest.File(t, "bob", hooks.URL+"/bob\n")+"},"+
-		"{name: carol, type: webhook, people: [carol], secret_file: "+secret+", url_file: "+writtest.File(t,
-		"carol", hooks.URL+"/carol\n")+"}]")
-	c.Serve.URL = "https://writ.example.org"
-	s, err := startTest(t, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	next := func() message {
-		t.Helper()
-		select {
-		case m := <-got:
-			return m
-		case <-time.After(time.Minute):
-			t.Fatal("no notice for a minute")
-			return message{}
-		}
-	}
-	r, err := s.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := next()
-	if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "Destroy web-3? No backup.") ||
-		!strings.Contains(m.text, "writ approve "+string(r.Nonce[:8])) {
-		t.Errorf("got %+v, want bob notified, with the command to approve", m)
-	}
-	if strings.Contains(m.text, string(r.Nonce)) {
-		t.Error("the notice contains the whole nonce")
-	}
-	if want := "https://writ.example.org/#/request/" + string(r.Nonce); m.link != want {
-		t.Errorf("link %s, want %s", m.link, want)
-	}
-	sitetest.Approve(t, s.Desk, bob, r)
-	ends := map[string]string{}
-	for range 2 {
 		m := next()
-		ends[m.to] = m.kind
-		if want := "https://writ.example.org/#/op/" + string(r.Nonce); m.link != want {
+		if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "Destroy web-3? No backup.") ||
+			!strings.Contains(m.text, "writ approve "+string(r.Nonce[:8])) {
+			t.Errorf("got %+v, want bob notified, with the command to approve", m)
+		}
+		if strings.Contains(m.text, string(r.Nonce)) {
+			t.Error("the notice contains the whole nonce")
+		}
+		if want := "https://writ.example.org/#/request/" + string(r.Nonce); m.link != want {
 			t.Errorf("link %s, want %s", m.link, want)
 		}
-	}
-	if ends["bob"] != "op.succeeded" || ends["carol"] != "op.succeeded" {
-		t.Errorf("got %v, want both notified of the success", ends)
-	}
+		sitetest.Approve(t, s.Desk, bob, r)
+		ends := map[string]string{}
+		for range 2 {
+			m := next()
+			ends[m.to] = m.kind
+			if want := "https://writ.example.org/#/op/" + string(r.Nonce); m.link != want {
+				t.Errorf("link %s, want %s", m.link, want)
+			}
+		}
+		if ends["bob"] != "op.succeeded" || ends["carol"] != "op.succeeded" {
+			t.Errorf("got %v, want both notified of the success", ends)
+		}
+	})
 }
 
 func TestNoticesLinkToExistingViews(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
@@ -76,86 +77,88 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 }
 
 func TestFailedReloadKeepsPolicy(t *testing.T) {
-	t.Parallel()
-	c := testConfig(t)
-	s, err := startTest(t, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	if err := os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.ReloadPolicy(t.Context()); err == nil || !strings.Contains(err.Error(), "policy.yaml:1: version") {
-		t.Errorf("reload: %v, want an error at line 1", err)
-	}
-	if p, err := s.policies.Current(t.Context()); err != nil || p.Serial() != 1 {
-		t.Errorf("in force: serial %d, %v; want 1", p.Serial(), err)
-	}
-	if rec, err := s.Store.Head(t.Context(), gate.PolicyStream); err != nil || rec.Revision != 0 {
-		t.Errorf("on record: revision %d, %v; want the first alone", rec.Revision, err)
-	}
-	if err := os.WriteFile(c.Policy.Path, []byte("version: 1\npeople: {}\nroles: {}\nclock_skew: 10s\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.ReloadPolicyFile(t.Context(), op.DigestOf([]byte("another file"))); err == nil ||
-		!strings.Contains(err.Error(), "has changed") {
-		t.Errorf("reload another file: %v", err)
-	}
-	if p, err := s.ReloadPolicy(t.Context()); err != nil || p.Serial() != 2 {
-		t.Errorf("reload: serial %d, %v; want 2", p.Serial(), err)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		c := testConfig(t)
+		s, err := startTest(t, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sitetest.Stop(t, s)
+		if err := os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.ReloadPolicy(t.Context()); err == nil || !strings.Contains(err.Error(), "policy.yaml:1: version") {
+			t.Errorf("reload: %v, want an error at line 1", err)
+		}
+		if p, err := s.policies.Current(t.Context()); err != nil || p.Serial() != 1 {
+			t.Errorf("in force: serial %d, %v; want 1", p.Serial(), err)
+		}
+		if rec, err := s.Store.Head(t.Context(), gate.PolicyStream); err != nil || rec.Revision != 0 {
+			t.Errorf("on record: revision %d, %v; want the first alone", rec.Revision, err)
+		}
+		if err := os.WriteFile(c.Policy.Path, []byte("version: 1\npeople: {}\nroles: {}\nclock_skew: 10s\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.ReloadPolicyFile(t.Context(), op.DigestOf([]byte("another file"))); err == nil ||
+			!strings.Contains(err.Error(), "has changed") {
+			t.Errorf("reload another file: %v", err)
+		}
+		if p, err := s.ReloadPolicy(t.Context()); err != nil || p.Serial() != 2 {
+			t.Errorf("reload: serial %d, %v; want 2", p.Serial(), err)
+		}
+	})
 }
 
 // A start recovers what was in flight. A corrupt stream blocks only its own op.
 func TestServiceRecoversOpsAtStart(t *testing.T) {
-	t.Parallel()
-	c := testConfig(t)
-	store, err := pebblestore.Open(c.Store.Embedded.Path, pebblestore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	claimed, corrupt := viewtest.NewStory(t, store, viewtest.Nonce(1)), viewtest.NewStory(t, store, viewtest.Nonce(2))
-	claimed.Started()
-	corrupt.Started()
-	corrupt.Write("OpTeleported", []byte(`{}`))
-	if err := store.Close(); err != nil {
-		t.Fatal(err)
-	}
-
-	s, err := startTest(t, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	select {
-	case <-s.Engine.Ready():
-	case <-time.After(time.Minute):
-		t.Fatal("recovery has not finished")
-	}
-	a := s.Engine.Wait(t.Context(), claimed.Op.Nonce)
-	if a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
-		t.Errorf("claimed op: got %+v, want it interrupted without effect", a)
-	}
-	var list ops.Recovery
-	for {
-		resp, err := http.Get(s.URL + "/v1/recovery") //nolint:noctx // the service ends with the test
+	bubbletest.Run(t, func(t *testing.T) {
+		c := testConfig(t)
+		store, err := pebblestore.Open(c.Store.Embedded.Path, pebblestore.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = json.NewDecoder(resp.Body).Decode(&list)
-		_ = resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("recovery: status %d, %v", resp.StatusCode, err)
+		claimed, corrupt := viewtest.NewStory(t, store, viewtest.Nonce(1)), viewtest.NewStory(t, store, viewtest.Nonce(2))
+		claimed.Started()
+		corrupt.Started()
+		corrupt.Write("OpTeleported", []byte(`{}`))
+		if err := store.Close(); err != nil {
+			t.Fatal(err)
 		}
-		if len(list.Ops) == 1 {
-			break
+
+		s, err := startTest(t, c)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if it := list.Ops[0]; it.Nonce != string(corrupt.Op.Nonce) || it.Corrupt == "" || it.Revision != nil {
-		t.Errorf("recovery: got %+v, want only the corrupt op, without a revision", it)
-	}
-	if left := s.Engine.Unresolved(); len(left) != 1 || left[0].Nonce != corrupt.Op.Nonce || left[0].Outcome != job.Corrupt {
-		t.Errorf("in flight: got %+v, want only the corrupt op", left)
-	}
+		defer sitetest.Stop(t, s)
+		select {
+		case <-s.Engine.Ready():
+		case <-time.After(time.Minute):
+			t.Fatal("recovery has not finished")
+		}
+		a := s.Engine.Wait(t.Context(), claimed.Op.Nonce)
+		if a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
+			t.Errorf("claimed op: got %+v, want it interrupted without effect", a)
+		}
+		var list ops.Recovery
+		for {
+			resp, err := http.Get(s.URL + "/v1/recovery") //nolint:noctx // the service ends with the test
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = json.NewDecoder(resp.Body).Decode(&list)
+			_ = resp.Body.Close()
+			if err != nil || resp.StatusCode != http.StatusOK {
+				t.Fatalf("recovery: status %d, %v", resp.StatusCode, err)
+			}
+			if len(list.Ops) == 1 {
+				break
+			}
+		}
+		if it := list.Ops[0]; it.Nonce != string(corrupt.Op.Nonce) || it.Corrupt == "" || it.Revision != nil {
+			t.Errorf("recovery: got %+v, want only the corrupt op, without a revision", it)
+		}
+		if left := s.Engine.Unresolved(); len(left) != 1 || left[0].Nonce != corrupt.Op.Nonce || left[0].Outcome != job.Corrupt {
+			t.Errorf("in flight: got %+v, want only the corrupt op", left)
+		}
+	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
@@ -183,7 +184,7 @@ func TestStandbyAnswersEveryGETAsTheLeader(t *testing.T) {
 }
 
 func TestStandbyRefusalsNameTheLeader(t *testing.T) {
-	t.Parallel()
+	bubbletest.Run(t, func(t *testing.T) {
 	w, standby := newLeaderAndStandby(t)
 	r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "local"}, sitetest.Destroy105())
 	sitetest.NoError(t, err)
@@ -212,10 +213,11 @@ func TestStandbyRefusalsNameTheLeader(t *testing.T) {
 	if got := w.Call(standby.GatewayURL, http.MethodDelete, "/nodes/pve1/qemu/911"); !strings.Contains(got.Status, "the leader is first") {
 		t.Errorf("the gateway: got %+v", got)
 	}
+	})
 }
 
 func TestStandbyIsWellUnlessItsPolicyFileDiffers(t *testing.T) {
-	t.Parallel()
+	bubbletest.Run(t, func(t *testing.T) {
 	w, standby := newLeaderAndStandby(t)
 	w.Until("a standby that is well", func() bool {
 		var status struct{ OK bool }
@@ -234,10 +236,11 @@ func TestStandbyIsWellUnlessItsPolicyFileDiffers(t *testing.T) {
 	if got := service.AnswerOf(t, standby, http.MethodGet, "/v1/policy", ""); !strings.Contains(got, `"serial":2`) {
 		t.Errorf("the standby doesn't show the new policy: %s", got)
 	}
+	})
 }
 
 func TestStandbyListsUnknownOutcomeAsNeedingAttention(t *testing.T) {
-	t.Parallel()
+	bubbletest.Run(t, func(t *testing.T) {
 	w, _, second := servicetest.NewReplicas(t)
 	store, err := ledger.Open(t.Context(), &second, slog.New(slog.DiscardHandler))
 	sitetest.NoError(t, err)
@@ -253,4 +256,5 @@ func TestStandbyListsUnknownOutcomeAsNeedingAttention(t *testing.T) {
 	w.Service, err = servicetest.Start(t, &second)
 	sitetest.NoError(t, err)
 	w.Until("the unknown outcome", func() bool { return len(service.EntriesOf(t, w.Service, attention.Outcome)) == 1 })
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/attention"
@@ -34,7 +35,6 @@ func wantListed(w *servicetest.World, kind attention.Kind, text string) {
 
 func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	hide := func(token, secret string) func(*servicetest.World) {
 		return func(w *servicetest.World) {
 			sitetest.NoError(w.T, w.Conf.ChangeGatewayClients(func(f *config.GatewayClients) error {
@@ -54,20 +54,21 @@ func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 		"open_requests_per_caller":     func(w *servicetest.World) { w.Conf.Limits.OpenRequestsPerCaller = 1 },
 	} {
 		t.Run(want, func(t *testing.T) {
-			w := servicetest.NewSite(t)
-			w.NameClient("terraform")
-			spoil(w)
-			if w.Start(); w.Conf.Limits.OpenRequestsPerCaller == 1 {
-				w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
-			}
-			wantListed(w, attention.Tool, want)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewSite(t)
+				w.NameClient("terraform")
+				spoil(w)
+				if w.Start(); w.Conf.Limits.OpenRequestsPerCaller == 1 {
+					w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
+				}
+				wantListed(w, attention.Tool, want)
+			})
 		})
 	}
 }
 
 func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	demote := func(w *servicetest.World) { w.Sim.Grant("/", "terraform@pve", "NoAccess", true) }
 	allow := func(w *servicetest.World) {
 		w.Allow(signedop.On{VMIDs: []string{"911"}}, signedop.Only{}, 1, op.GuestDestroy)
@@ -91,52 +92,56 @@ func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
 		"another order takes over": {steps{allow, useUp, allow}, ""},
 	} {
 		t.Run(title, func(t *testing.T) {
-			w := servicetest.NewSite(t)
-			w.Start()
-			for _, step := range c.steps {
-				step(w)
-			}
-			wantListed(w, attention.Tool, c.want)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewSite(t)
+				w.Start()
+				for _, step := range c.steps {
+					step(w)
+				}
+				wantListed(w, attention.Tool, c.want)
+			})
 		})
 	}
 }
 
 func TestEndAndRevivalOfStandingOrderAreAnnounced(t *testing.T) {
-	t.Parallel()
-	w := servicetest.NewSite(t)
-	await := w.Hook(config.Notify{Name: "team"})
-	w.Start()
-	w.AllowOwn(5, op.GuestDestroy)
-	w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
-	await("request.waiting")
-	change := func(from, to string) {
-		sitetest.Stop(t, w.Service)
-		editPolicy(w, from, to)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t)
+		await := w.Hook(config.Notify{Name: "team"})
 		w.Start()
-	}
-	change("standing: true", "standing: false")
-	await("of terraform@pve!tf has ended")
-	wantListed(w, attention.Tool, "the policy rejects it")
-	change("standing: false", "standing: true")
-	wantListed(w, attention.Policy, "is a version that was replaced") // so only a reload puts it in force
-	_, err := w.Service.ReloadPolicy(t.Context())
-	sitetest.NoError(t, err)
-	await("of terraform@pve!tf allows more")
-	wantListed(w, attention.Tool, "")
-	w.NameClient("terraform")
-	wantListed(w, attention.OrderEnds, "is now called terraform")
+		w.AllowOwn(5, op.GuestDestroy)
+		w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911")
+		await("request.waiting")
+		change := func(from, to string) {
+			sitetest.Stop(t, w.Service)
+			editPolicy(w, from, to)
+			w.Start()
+		}
+		change("standing: true", "standing: false")
+		await("of terraform@pve!tf has ended")
+		wantListed(w, attention.Tool, "the policy rejects it")
+		change("standing: false", "standing: true")
+		wantListed(w, attention.Policy, "is a version that was replaced") // so only a reload puts it in force
+		_, err := w.Service.ReloadPolicy(t.Context())
+		sitetest.NoError(t, err)
+		await("of terraform@pve!tf allows more")
+		wantListed(w, attention.Tool, "")
+		w.NameClient("terraform")
+		wantListed(w, attention.OrderEnds, "is now called terraform")
+	})
 }
 
 func TestGuestThatAStartHasKeptIsAnnounced(t *testing.T) {
-	t.Parallel()
-	w := servicetest.NewRecyclingWorld(t)
-	sitetest.Stop(t, w.Service)
-	await := w.Hook(config.Notify{Name: "team"})
-	awaitInBin := w.Hook(config.Notify{Name: "bin", Of: []notice.Kind{notice.GuestRecycled}})
-	w.Start()
-	w.Remove(911)
-	w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start")
-	sitetest.NoError(t, w.Service.Desk.Refresh(t.Context(), 911))
-	await(`"type":"guest.kept"`)
-	awaitInBin("was kept, and won")
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		sitetest.Stop(t, w.Service)
+		await := w.Hook(config.Notify{Name: "team"})
+		awaitInBin := w.Hook(config.Notify{Name: "bin", Of: []notice.Kind{notice.GuestRecycled}})
+		w.Start()
+		w.Remove(911)
+		w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start")
+		sitetest.NoError(t, w.Service.Desk.Refresh(t.Context(), 911))
+		await(`"type":"guest.kept"`)
+		awaitInBin("was kept, and won")
+	})
 }

@@ -246,173 +246,180 @@ func submit(t *testing.T, s *Service, token string, writ []byte) string {
 }
 
 func TestTraceOfOp(t *testing.T) {
-	c := newCollector(t)
-	strayAuthority, _ := writtest.Certificate(t)
-	// The configuration overrides these.
-	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1/elsewhere")
-	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
-	t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
-	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
-		"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
-	token := "let-me-in-let-me-in-let-me-in-let-me-in"
-	site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
-	s, err := startTest(t, site.conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	doc, writ := site.order(t, s)
-	if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
-		t.Fatalf("got %s", a)
-	}
-
-	all, root := c.trace("op")
-	if hex.EncodeToString(root.TraceId) != callersTrace || hex.EncodeToString(root.ParentSpanId) != callersSpan {
-		t.Errorf("the op is in trace %x below %x, want it in the caller's", root.TraceId, root.ParentSpanId)
-	}
-	text := tree(all, root)
-	text = strings.NewReplacer(doc.Nonce.Short(), "NONCE", attributesOf(root)["writ.op_id"], "OP").Replace(text)
-	text = regexp.MustCompile(`UPID:[^/\s]*`).ReplaceAllString(text, "UPID")
-	text = regexp.MustCompile(`w-[0-9a-f]{40}-`).ReplaceAllString(text, "w-HASH-")
-	golden.Compare(t, "testdata/trace.txt", text)
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	site.mu.Lock()
-	defer site.mu.Unlock()
-	if !bytes.Contains(c.raw, []byte("X-Scope-Orgid:[lab]")) {
-		t.Error("the collector did not receive the configured header")
-	}
-	if len(site.secrets) < 2 {
-		t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
-	}
-	for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
-		doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
-		if bytes.Contains(c.raw, []byte(secret)) {
-			t.Errorf("the collector was sent %q", secret)
+	bubbletest.Run(t, func(t *testing.T) {
+		c := newCollector(t)
+		strayAuthority, _ := writtest.Certificate(t)
+		// The configuration overrides these.
+		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1/elsewhere")
+		t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
+		t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
+		t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
+		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
+			"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
+		token := "let-me-in-let-me-in-let-me-in-let-me-in"
+		site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
+		s, err := startTest(t, site.conf)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, h := range site.headers {
-		if h.Get("traceparent") != "" || h.Get("tracestate") != "" || h.Get("baggage") != "" {
-			t.Errorf("the host was sent %v", h)
+		defer sitetest.Stop(t, s)
+		doc, writ := site.order(t, s)
+		if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
+			t.Fatalf("got %s", a)
 		}
-	}
+
+		all, root := c.trace("op")
+		if hex.EncodeToString(root.TraceId) != callersTrace || hex.EncodeToString(root.ParentSpanId) != callersSpan {
+			t.Errorf("the op is in trace %x below %x, want it in the caller's", root.TraceId, root.ParentSpanId)
+		}
+		text := tree(all, root)
+		text = strings.NewReplacer(doc.Nonce.Short(), "NONCE", attributesOf(root)["writ.op_id"], "OP").Replace(text)
+		text = regexp.MustCompile(`UPID:[^/\s]*`).ReplaceAllString(text, "UPID")
+		text = regexp.MustCompile(`w-[0-9a-f]{40}-`).ReplaceAllString(text, "w-HASH-")
+		golden.Compare(t, "testdata/trace.txt", text)
+
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		site.mu.Lock()
+		defer site.mu.Unlock()
+		if !bytes.Contains(c.raw, []byte("X-Scope-Orgid:[lab]")) {
+			t.Error("the collector did not receive the configured header")
+		}
+		if len(site.secrets) < 2 {
+			t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
+		}
+		for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
+			doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
+			if bytes.Contains(c.raw, []byte(secret)) {
+				t.Errorf("the collector was sent %q", secret)
+			}
+		}
+		for _, h := range site.headers {
+			if h.Get("traceparent") != "" || h.Get("tracestate") != "" || h.Get("baggage") != "" {
+				t.Errorf("the host was sent %v", h)
+			}
+		}
+	})
 }
 
 // Variables of other programs in the environment don't turn on tracing.
 func TestNoTracesWithoutEndpoint(t *testing.T) {
-	c := newCollector(t)
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.URL)
-	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.URL+"/v1/traces")
-	site := newTracedSite(t)
-	s, err := startTest(t, site.conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, writ := site.order(t, s)
-	if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
-		t.Errorf("got %s", a)
-	}
-	stacks := make([]byte, 8<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	sitetest.Stop(t, s)
-	if i := bytes.Index(stacks, []byte("go.opentelemetry.io/otel")); i >= 0 {
-		t.Errorf("OpenTelemetry is running: %.400s", stacks[i:])
-	}
-	if len(c.raw) > 0 {
-		t.Errorf("the collector was sent %q", c.raw)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		c := newCollector(t)
+		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.URL)
+		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.URL+"/v1/traces")
+		site := newTracedSite(t)
+		s, err := startTest(t, site.conf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, writ := site.order(t, s)
+		if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
+			t.Errorf("got %s", a)
+		}
+		stacks := make([]byte, 8<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		sitetest.Stop(t, s)
+		if i := bytes.Index(stacks, []byte("go.opentelemetry.io/otel")); i >= 0 {
+			t.Errorf("OpenTelemetry is running: %.400s", stacks[i:])
+		}
+		if len(c.raw) > 0 {
+			t.Errorf("the collector was sent %q", c.raw)
+		}
+	})
 }
 
 func TestRejectedTracesAreCounted(t *testing.T) {
-	t.Parallel()
-	var asked atomic.Int64
-	c := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		asked.Add(1)
-		w.WriteHeader(http.StatusUnauthorized)
-	}))
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-	s, err := startTest(t, site.conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, writ := site.order(t, s)
-	if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
-		t.Errorf("got %s", a)
-	}
-	sitetest.Stop(t, s) // sends the last traces
-	figures := httptest.NewRecorder()
-	s.metrics.Handler().ServeHTTP(figures, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
-	if !regexp.MustCompile(`(?m)^writ_trace_spans_dropped_total [1-9]`).Match(figures.Body.Bytes()) {
-		t.Error("the metrics count no dropped spans")
-	}
-	if asked.Load() == 0 {
-		t.Error("the collector received nothing")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		var asked atomic.Int64
+		c := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			asked.Add(1)
+			w.WriteHeader(http.StatusUnauthorized)
+		}))
+		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
+		s, err := startTest(t, site.conf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, writ := site.order(t, s)
+		if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
+			t.Errorf("got %s", a)
+		}
+		sitetest.Stop(t, s) // sends the last traces
+		figures := httptest.NewRecorder()
+		s.metrics.Handler().ServeHTTP(figures, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
+		if !regexp.MustCompile(`(?m)^writ_trace_spans_dropped_total [1-9]`).Match(figures.Body.Bytes()) {
+			t.Error("the metrics count no dropped spans")
+		}
+		if asked.Load() == 0 {
+			t.Error("the collector received nothing")
+		}
+	})
 }
 
 // The trace has the reason for a refusal, but nothing of the document. It doesn't continue the trace of an
 // unauthenticated caller.
 func TestTraceOfRefusal(t *testing.T) {
-	t.Parallel()
-	c := newCollector(t)
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-	s, err := startTest(t, site.conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	d, _ := site.order(t, s)
-	d.Role = "role-without-holders"
-	writ, err := signedop.Seal(d, site.bob)
-	if err != nil {
-		t.Fatal(err)
-	}
-	submit(t, s, "", writ)
-	all, root := c.trace("op")
-	if of := attributesOf(root); of["writ.outcome"] != "refused" || of["writ.refused_for"] == "" || of["writ.nonce"] != d.Nonce.Short() {
-		t.Errorf("got %v", of)
-	}
-	if hex.EncodeToString(root.TraceId) == callersTrace || len(root.ParentSpanId) != 0 {
-		t.Errorf("the op is in trace %x below %x, want its own", root.TraceId, root.ParentSpanId)
-	}
-	if got := tree(all, root); !strings.Contains(got, "\n  gate\n") || strings.Contains(got, "claim") {
-		t.Errorf("got %s", got)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if bytes.Contains(c.raw, []byte(d.Role)) {
-		t.Error("the collector received the document's role")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		c := newCollector(t)
+		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
+		s, err := startTest(t, site.conf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sitetest.Stop(t, s)
+		d, _ := site.order(t, s)
+		d.Role = "role-without-holders"
+		writ, err := signedop.Seal(d, site.bob)
+		if err != nil {
+			t.Fatal(err)
+		}
+		submit(t, s, "", writ)
+		all, root := c.trace("op")
+		if of := attributesOf(root); of["writ.outcome"] != "refused" || of["writ.refused_for"] == "" || of["writ.nonce"] != d.Nonce.Short() {
+			t.Errorf("got %v", of)
+		}
+		if hex.EncodeToString(root.TraceId) == callersTrace || len(root.ParentSpanId) != 0 {
+			t.Errorf("the op is in trace %x below %x, want its own", root.TraceId, root.ParentSpanId)
+		}
+		if got := tree(all, root); !strings.Contains(got, "\n  gate\n") || strings.Contains(got, "claim") {
+			t.Errorf("got %s", got)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if bytes.Contains(c.raw, []byte(d.Role)) {
+			t.Error("the collector received the document's role")
+		}
+	})
 }
 
 // Recovery after a crash has its own trace, which the nonce identifies.
 func TestTraceOfRecovery(t *testing.T) {
-	t.Parallel()
-	c := newCollector(t)
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-	store, err := pebblestore.Open(site.conf.Store.Embedded.Path, pebblestore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	claimed := viewtest.NewStory(t, store, viewtest.Nonce(1))
-	claimed.Started()
-	if err := store.Close(); err != nil {
-		t.Fatal(err)
-	}
-	s, err := startTest(t, site.conf)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sitetest.Stop(t, s)
-	all, root := c.trace("recovery")
-	of := attributesOf(root)
-	if of["writ.nonce"] != claimed.Op.Nonce.Short() || of["writ.op_id"] == "" ||
-		of["writ.outcome"] != "failed" || of["writ.effect"] != "none" {
-		t.Errorf("got %v", of)
-	}
-	if len(root.ParentSpanId) != 0 || len(root.Links) != 0 || !strings.Contains(tree(all, root), "\n  end\n    append OpFailed\n") {
-		t.Errorf("got %s", tree(all, root))
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		c := newCollector(t)
+		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
+		store, err := pebblestore.Open(site.conf.Store.Embedded.Path, pebblestore.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		claimed := viewtest.NewStory(t, store, viewtest.Nonce(1))
+		claimed.Started()
+		if err := store.Close(); err != nil {
+			t.Fatal(err)
+		}
+		s, err := startTest(t, site.conf)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sitetest.Stop(t, s)
+		all, root := c.trace("recovery")
+		of := attributesOf(root)
+		if of["writ.nonce"] != claimed.Op.Nonce.Short() || of["writ.op_id"] == "" ||
+			of["writ.outcome"] != "failed" || of["writ.effect"] != "none" {
+			t.Errorf("got %v", of)
+		}
+		if len(root.ParentSpanId) != 0 || len(root.Links) != 0 || !strings.Contains(tree(all, root), "\n  end\n    append OpFailed\n") {
+			t.Errorf("got %s", tree(all, root))
+		}
+	})
 }

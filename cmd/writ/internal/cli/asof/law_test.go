@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -84,6 +85,7 @@ func compare(t *testing.T, s snapshot, flags ...string) {
 }
 
 // The law: in every recorded fact, the answer as of a moment equals what the running service said then.
+// Each event needs a moment of its own, so this test uses the real clock.
 func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	w := servicetest.NewRecyclingWorld(t)
@@ -125,37 +127,39 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 
 func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	w := servicetest.NewUndoWorld(t)
-	w.AllowRemovals("terraform@pve!tf", "1s")
-	task, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy", VMID: 105})
-	sitetest.NoError(t, err)
-	defer task.Release()
-	await := func(command, text string) {
-		w.Until(text, func() bool { return strings.Contains(recordedFacts(t, command, "--url", w.Service.URL), text) })
-	}
-	w.Remove(105)
-	await("ops", `"task-running"`)
-	w.Remove(911) // which waits for the same storage
-	await("bin", `"due"`)
-	guests, _, err := w.Service.Desk.ListBin(t.Context(), request.Caller{ReadsAll: true})
-	sitetest.NoError(t, err)
-	running, due := string(guests[0].Nonce[:8]), string(guests[1].Nonce[:8])
-	shows := []string{"ops show " + running, "recovery show " + running, "status " + running, "status " + due, "requests show " + due}
-	for line, text := range map[string]string{
-		"recovery ls --state task-running --guest 105": running, "recovery ls --state indeterminate": "No matching",
-		"recovery ls --guest 911": "No matching", "bin --state running": "qemu 105", "ops --state running": running,
-		"standing ls --state active": "terraform", "standing ls --state void": "No matching",
-	} {
-		want(t, 0, text, append(strings.Fields(line), "--url", w.Service.URL)...)
-	}
-	queued := askService(t, w, shows...)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewUndoWorld(t)
+		w.AllowRemovals("terraform@pve!tf", "1s")
+		task, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy", VMID: 105})
+		sitetest.NoError(t, err)
+		defer task.Release()
+		await := func(command, text string) {
+			w.Until(text, func() bool { return strings.Contains(recordedFacts(t, command, "--url", w.Service.URL), text) })
+		}
+		w.Remove(105)
+		await("ops", `"task-running"`)
+		w.Remove(911) // which waits for the same storage
+		await("bin", `"due"`)
+		guests, _, err := w.Service.Desk.ListBin(t.Context(), request.Caller{ReadsAll: true})
+		sitetest.NoError(t, err)
+		running, due := string(guests[0].Nonce[:8]), string(guests[1].Nonce[:8])
+		shows := []string{"ops show " + running, "recovery show " + running, "status " + running, "status " + due, "requests show " + due}
+		for line, text := range map[string]string{
+			"recovery ls --state task-running --guest 105": running, "recovery ls --state indeterminate": "No matching",
+			"recovery ls --guest 911": "No matching", "bin --state running": "qemu 105", "ops --state running": running,
+			"standing ls --state active": "terraform", "standing ls --state void": "No matching",
+		} {
+			want(t, 0, text, append(strings.Fields(line), "--url", w.Service.URL)...)
+		}
+		queued := askService(t, w, shows...)
 
-	_, err = w.Service.StandingDesk.Freeze(t.Context(), "bob", "strange deletes")
-	sitetest.NoError(t, err)
-	task.Release()
-	await("bin", "nothing is destroyed unattended")
-	frozen := askService(t, w, shows[2:]...)
-	for _, s := range []snapshot{queued, frozen} {
-		compare(t, s, "--url", w.Service.URL, "--as-of", fmt.Sprint("position:", s.position))
-	}
+		_, err = w.Service.StandingDesk.Freeze(t.Context(), "bob", "strange deletes")
+		sitetest.NoError(t, err)
+		task.Release()
+		await("bin", "nothing is destroyed unattended")
+		frozen := askService(t, w, shows[2:]...)
+		for _, s := range []snapshot{queued, frozen} {
+			compare(t, s, "--url", w.Service.URL, "--as-of", fmt.Sprint("position:", s.position))
+		}
+	})
 }
