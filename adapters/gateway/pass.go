@@ -98,7 +98,8 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		then = g.thenRecordMove(r, guest, c.Params.Get("storage"), then)
 	}
 	if guest, one := guestIn(c); one && strings.HasSuffix(v.Row.Path, "{vmid}/snapshot") {
-		then = g.thenRecordSnapshot(r, guest, c.Params.Get("snapname"), then) //nolint:contextcheck // r carries the context
+		g.forwardSnapshot(w, r, c, guest, then)
+		return
 	}
 	if v.Makes == nil && !changes {
 		g.pass(w, r, c, then)
@@ -221,18 +222,33 @@ func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, 
 	}
 }
 
-// thenRecordSnapshot wraps the callback then, so that the new snapshot is also recorded as its client's own.
-func (g *Gateway) thenRecordSnapshot(r *http.Request, at op.Target, name string, then func(HostAnswer)) func(HostAnswer) {
-	return func(a HostAnswer) {
+// forwardSnapshot forwards a call that makes a snapshot, and records what a rotation tool needs to delete its older ones.
+func (g *Gateway) forwardSnapshot(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target, then func(HostAnswer)) {
+	who, ok := g.identify(w, r, c)
+	if !ok {
+		return
+	}
+	ctx, name := r.Context(), c.Params.Get("snapname")
+	brief, cancel := context.WithTimeout(ctx, g.recordTime())
+	defer cancel()
+	began, why := g.cfg.Orders.BeforeSnapshot(brief, who.Client, at, name)
+	if why.Exists() {
+		g.refuse(w, r, c, call.Verdict{Why: why.String()})
+		return
+	}
+	g.pass(w, r, c, func(a HostAnswer) {
 		if upid := taskOf(a); upid != "" {
-			if who, err := g.cfg.Callers.Answered(r); err == nil {
-				g.cfg.TaskWatcher.WatchSnapshot(r.Context(), who.Client, at, name, upid)
+			brief, cancel := context.WithTimeout(ctx, g.recordTime())
+			defer cancel()
+			if began != nil {
+				began(brief)
 			}
+			g.cfg.TaskWatcher.WatchSnapshot(ctx, who.Client, at, name, upid)
 		}
 		if then != nil {
 			then(a)
 		}
-	}
+	})
 }
 
 // awaitNewGuest waits briefly for a new guest that may not be on record yet.

@@ -172,7 +172,7 @@ func New(cfg Config) (*API, error) {
 	a.recovery, a.lastRecovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
-		requests.Register(a.Routes, cfg.Requests, cfg.Engine)
+		requests.RegisterWithStanding(a.Routes, cfg.Requests, cfg.Engine, cfg.StandingOrders)
 	}
 	if cfg.Leftovers != nil {
 		requests.RegisterLeftovers(a.Routes, cfg.Leftovers)

@@ -163,7 +163,9 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
-var afterFourthRelease = []string{feature.AfterFourthRelease, feature.AfterFifthRelease, feature.AfterSixthRelease}
+var afterFourthRelease = []string{
+	feature.AfterFourthRelease, feature.AfterFifthRelease, feature.AfterSixthRelease, feature.AfterSeventhRelease,
+}
 
 // The third release reads all streams strictly, except those of guests that wait. testdata/released/3/members.txt has what it
 // added to the lists before.

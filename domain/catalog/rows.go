@@ -181,7 +181,13 @@ var rows = []Row{
 		return fmt.Sprintf("%s made snapshot %s of guest %d", e.Client, e.Name, e.Guest.VMID)
 	}),
 	row(client.TypeLostSnapshot, client.SnapshotPrefix, func(e *client.LostSnapshot) string {
+		if e.Deleting != nil {
+			return fmt.Sprintf("an op began to delete snapshot %s of guest %d, which belongs to %s", e.Name, e.VMID, e.Client)
+		}
 		return fmt.Sprintf("snapshot %s of guest %d no longer belongs to %s", e.Name, e.VMID, e.Client)
+	}),
+	row(client.TypeBeganSnapshot, client.RotationPrefix, func(e *client.BeganSnapshot) string {
+		return fmt.Sprintf("%s began a snapshot of guest %d", e.Client, e.Guest.VMID)
 	}),
 	row(client.TypeMoved, client.MovedPrefix, func(e *client.Moved) string {
 		return fmt.Sprintf("%s moved a disk of guest %d from %s to %s", e.Client, e.VMID, e.From, e.To)

@@ -119,5 +119,5 @@ func (*Refused) Type() string { return TypeRefused }
 // Decode parses an event strictly.
 func Decode(typ string, data []byte) (Event, error) {
 	return op.DecodeAs[Event](typ, data, new(MadeGuest), new(SawGuests), new(FoundTaken), new(Disguised), new(Owns), new(Protected),
-		new(Moved), new(MadeSnapshot), new(LostSnapshot), new(Ordered), new(Refused))
+		new(Moved), new(MadeSnapshot), new(LostSnapshot), new(BeganSnapshot), new(Ordered), new(Refused))
 }

@@ -42,6 +42,7 @@ func TestEventsAsStored(t *testing.T) {
 			},
 		},
 		&client.LostSnapshot{Header: h, VMID: 911, Name: "daily"},
+		&client.BeganSnapshot{Header: h, Guest: web},
 		&client.Moved{
 			Header: h, VMID: 911, Node: "pve1",
 			UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmmove:911:root@pam!terraform:",

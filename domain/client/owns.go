@@ -45,6 +45,8 @@ func StreamOf(e Event) string {
 		return snapshotStream(e.Guest.VMID, e.Name)
 	case *LostSnapshot:
 		return snapshotStream(e.VMID, e.Name)
+	case *BeganSnapshot:
+		return rotationStream(e.Guest.VMID, e.Client)
 	case *Moved:
 		return fmt.Sprint(MovedPrefix, e.VMID)
 	}
@@ -53,7 +55,7 @@ func StreamOf(e Event) string {
 
 // IsStream reports whether a stream holds events of this package.
 func IsStream(name string) bool {
-	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix, SnapshotPrefix},
+	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix, SnapshotPrefix, RotationPrefix},
 		func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

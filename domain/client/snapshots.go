@@ -47,6 +47,9 @@ type LostSnapshot struct {
 
 	VMID int    `json:"vmid"`
 	Name string `json:"name"`
+	// Nonce and Deleting are the op and its snapshot, if there is an op. If it fails without effect, the snapshot is still the client's.
+	Nonce    op.Nonce  `json:"nonce,omitzero"`
+	Deleting *Snapshot `json:"deleting,omitzero"`
 }
 
 // Type implements Event.
@@ -80,19 +83,19 @@ func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Ta
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.book.Patience, recordTimeout))
 	defer cancel()
 	wanted, err := m.Snapshots.Wanted(ctx, client)
-	earlier, _ := SnapshotOnRecord(ctx, m.book.store, m.clock, at.Guest.VMID, name) // a stale record can't match: it has another time
-	if err != nil || (!wanted && earlier == nil) {
+	earlier, _ := snapshotJournal(m.book.store, m.clock, at.Guest.VMID, name).Read(ctx) // a stale record can't match: it has another time
+	if err != nil || (!wanted && earlier.made == nil) {
 		return
 	}
 	record := func(ctx context.Context, seen op.Observed, err error) error {
-		if err = errors.Join(err, m.book.endSnapshot(ctx, at.Guest.VMID, name)); err != nil || !wanted {
+		if err = errors.Join(err, m.book.endSnapshot(ctx, at.Guest.VMID, name, "")); err != nil || !wanted {
 			return err
 		}
 		made, err := m.confirmSnapshot(ctx, at, seen, name, upid)
 		if err != nil {
 			return fmt.Errorf("snapshot %s: %w", name, err)
 		}
-		_, err = snapshotJournal(m.book.store, m.clock, seen.VMID, name).Update(ctx, func(*MadeSnapshot) (journal.Event, error) {
+		_, err = snapshotJournal(m.book.store, m.clock, seen.VMID, name).Update(ctx, func(snapshotRecord) (journal.Event, error) {
 			return &MadeSnapshot{Header: m.book.header(client, m.book.clock.Now()), Snapshot: made, UPID: upid}, nil
 		})
 		return err
@@ -118,38 +121,72 @@ func (m *TaskWatcher) confirmSnapshot(ctx context.Context, at op.Target, guest o
 	return Snapshot{Guest: id, Name: name, Time: seen.Time}, m.Snapshots.Host.CheckNotRemade(ctx, upid, seen.Time)
 }
 
-// NoteLaunch ends the record of a snapshot that an op deletes, whoever ordered it. Otherwise a later snapshot could match the
+// NoteLaunch is NoteOp for an unknown op, so the record ends for good.
+func (b *Book) NoteLaunch(ctx context.Context, in op.Intent) error { return b.NoteOp(ctx, "", in) }
+
+// NoteOp ends the record of a snapshot that a launched op deletes, whoever ordered it. Otherwise a later snapshot could match the
 // record after a node's clock was set back.
-func (b *Book) NoteLaunch(ctx context.Context, in op.Intent) error {
+func (b *Book) NoteOp(ctx context.Context, n op.Nonce, in op.Intent) error {
 	if in.Class != op.SnapshotDelete {
 		return nil
 	}
-	return b.endSnapshot(ctx, in.Target.Guest.VMID, in.Params.Snapshot)
+	return b.endSnapshot(ctx, in.Target.Guest.VMID, in.Params.Snapshot, n)
 }
 
-func (b *Book) endSnapshot(ctx context.Context, vmid int, name string) error {
-	_, err := snapshotJournal(b.store, b.clock, vmid, name).Update(ctx, func(made *MadeSnapshot) (journal.Event, error) {
-		if made == nil {
+// endSnapshot ends a record: for good, or unless the given deletion fails without effect.
+func (b *Book) endSnapshot(ctx context.Context, vmid int, name string, deletion op.Nonce) error {
+	_, err := snapshotJournal(b.store, b.clock, vmid, name).Update(ctx, func(r snapshotRecord) (journal.Event, error) {
+		isRetry := deletion != "" && r.deletion == deletion
+		if r.made == nil || isRetry {
 			return nil, nil
 		}
-		return &LostSnapshot{Header: b.header(made.Client, b.clock.Now()), VMID: vmid, Name: name}, nil
+		lost := &LostSnapshot{Header: b.header(r.made.Client, b.clock.Now()), VMID: vmid, Name: name}
+		if made, err := r.current(ctx, b.store); deletion != "" && made != nil && err == nil {
+			lost.Nonce, lost.Deleting = deletion, &made.Snapshot
+		}
+		return lost, nil
 	})
 	return err
 }
 
 // SnapshotOnRecord returns the record of the snapshot with a name; nil if it is no client's.
 func SnapshotOnRecord(ctx context.Context, store eventstore.Store, clock journal.Clock, vmid int, name string) (*MadeSnapshot, error) {
-	return snapshotJournal(store, clock, vmid, name).Read(ctx)
+	r, err := snapshotJournal(store, clock, vmid, name).Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.current(ctx, store)
 }
 
-func snapshotJournal(store eventstore.Store, clock journal.Clock, vmid int, name string) *journal.Journal[*MadeSnapshot] {
+// A snapshotRecord is what the newest event of a snapshot's stream says.
+type snapshotRecord struct {
+	made     *MadeSnapshot // nil if the snapshot is no client's
+	deletion op.Nonce      // the op that began to delete it; empty if none did
+}
+
+// current returns nil if the snapshot may be gone. The deletion's own stream decides that, so a crash loses no record.
+func (r snapshotRecord) current(ctx context.Context, store eventstore.Store) (*MadeSnapshot, error) {
+	if r.deletion == "" {
+		return r.made, nil
+	}
+	o, err := journal.LoadOp(ctx, store, store.LedgerID(), r.deletion)
+	if err != nil || o.Failed == nil || o.Failed.Effect != op.EffectNone {
+		return nil, err
+	}
+	return r.made, nil
+}
+
+func snapshotJournal(store eventstore.Store, clock journal.Clock, vmid int, name string) *journal.Journal[snapshotRecord] {
 	stream := snapshotStream(vmid, name)
-	return journal.New(store, clock, journal.Stream[*MadeSnapshot]{
+	return journal.New(store, clock, journal.Stream[snapshotRecord]{
 		Name: stream, Correlation: stream, Newest: 1,
-		Fold: func(_ *MadeSnapshot, rec op.Record) (*MadeSnapshot, error) {
+		Fold: func(_ snapshotRecord, rec op.Record) (snapshotRecord, error) {
 			e, err := Decode(rec.Type, rec.Data)
+			if lost, ok := e.(*LostSnapshot); ok && lost.Deleting != nil && lost.Nonce != "" {
+				return snapshotRecord{made: &MadeSnapshot{Header: lost.Header, Snapshot: *lost.Deleting}, deletion: lost.Nonce}, nil
+			}
 			made, _ := e.(*MadeSnapshot)
-			return made, err
+			return snapshotRecord{made: made}, err
 		},
 	})
 }

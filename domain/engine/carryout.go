@@ -210,12 +210,21 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if host.IsOtherCopy(err) {
 		e.elector.ReportOtherCopy(c.Epoch, err)
 	}
-	if e.cfg.Launched != nil {
-		ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
-		defer cancel()
-		if err := e.cfg.Launched(ctx, c.Attempt.Intent); err != nil {
-			e.cfg.Log.Warn("can't update the clients' records after a launch", "class", c.Announced.Class, "err", err)
-		}
-	}
+	e.reportLaunch(c.Attempt)
 	return job.LaunchDone{UPID: upid, Err: err}
+}
+
+func (e *Engine) reportLaunch(a host.Attempt) {
+	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
+	defer cancel()
+	var err error
+	if e.cfg.Launched != nil {
+		err = e.cfg.Launched(ctx, a.Intent)
+	}
+	if e.cfg.OpLaunched != nil {
+		err = errors.Join(err, e.cfg.OpLaunched(ctx, a.Nonce, a.Intent))
+	}
+	if err != nil {
+		e.cfg.Log.Warn("can't update the clients' records after a launch", "class", a.Intent.Class, "err", err)
+	}
 }

@@ -48,6 +48,8 @@ type Config struct {
 	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
 	// Launched is called once an op's request may have reached the host. Its error is only logged. Optional.
 	Launched func(ctx context.Context, in op.Intent) error
+	// OpLaunched is like Launched, but also gets the op's nonce. Optional.
+	OpLaunched func(ctx context.Context, n op.Nonce, in op.Intent) error
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
 	Clock      journal.Clock

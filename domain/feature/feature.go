@@ -34,6 +34,9 @@ const AfterFifthRelease = "0.1.0, after commit bae2c91f"
 // AfterSixthRelease is the Since of the features that commit e2610198 lacks, although it calls itself 0.1.0.
 const AfterSixthRelease = "0.1.0, after commit e2610198"
 
+// AfterSeventhRelease is the Since of the features that commit 06f65b9e lacks, although it calls itself 0.1.0.
+const AfterSeventhRelease = "0.1.0, after commit 06f65b9e"
+
 var features = append([]Feature{
 	{"fence", "0.1.0", "a fence against a request that was lost in a crash", []mark{
 		{typ: op.TypeFenced}, {typ: op.TypeFenceReleased},
@@ -108,6 +111,9 @@ var features = append([]Feature{
 	)},
 	{"own-snapshots", AfterSixthRelease, "a standing order for a client's own snapshots", []mark{
 		inStandingOrder("only.own_snapshots"), member(standing.TypeUsed, "snapshot"),
+	}},
+	{"snapshot-rotation", AfterSeventhRelease, "a standing order for snapshots by name, or the deletion of a client's own snapshot", []mark{
+		inStandingOrder("only.snapshots"), member(client.TypeLostSnapshot, "nonce"), member(client.TypeLostSnapshot, "deleting"),
 	}},
 	{"node-clock", AfterFourthRelease, "a guest that waits on a node whose clock is some seconds off the service's", []mark{
 		member(request.TypeDrafted, "node_ahead_seconds"),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -64,7 +65,17 @@ func (t targets) region(c op.Class) region.Set {
 	if t.order != nil && t.order.Terms.Only.OwnSnapshots {
 		all = append(all, region.Flag("own snapshot"))
 	}
+	if t.order != nil && len(t.order.Terms.Only.Snapshots) > 0 {
+		all = append(all, region.Any(t.order.Terms.Only.Snapshots, regionOfSnapshots))
+	}
 	return region.And(all...)
+}
+
+func regionOfSnapshots(pattern string) region.Set {
+	if prefix, open := strings.CutSuffix(pattern, "*"); open {
+		return region.HasPrefix("snapshot", prefix)
+	}
+	return region.Is("snapshot", pattern)
 }
 
 // equal reports whether two rules name their targets in the same way. It is false for different orders.

@@ -142,8 +142,9 @@ func (p power) verb() string {
 	switch {
 	case p.undo > 0:
 		return "remove"
-	case p.order != nil && p.order.Only.OwnSnapshots:
-		return "delete its own snapshots of"
+	case p.order != nil && p.order.IsRotation():
+		whose := map[bool]string{true: "its own", false: "anyone's"}[p.order.Only.OwnSnapshots]
+		return "delete " + whose + " snapshots" + strings.Join(prefixed(" named ", orList(p.order.Only.Snapshots)), "") + " of"
 	case about.Part != "":
 		return strings.ToLower(about.Order) + " " + about.Part + "s of"
 	}

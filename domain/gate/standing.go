@@ -168,6 +168,9 @@ func (p *Policy) checkUse(
 		return NotCovered, fmt.Sprintf("client: the standing order is for %s, not for %s", quote(order.Client), quote(doc.RequestedBy))
 	case !slices.Contains(order.Classes, doc.Class):
 		return NotCovered, fmt.Sprintf("classes: the standing order is for %v, not for %s", order.Classes, doc.Class)
+	case !order.Only.AllowsSnapshotName(doc.Params.Snapshot):
+		return NotCovered, fmt.Sprintf("only.snapshots: the standing order is for %s, not for %s",
+			orList(order.Only.Snapshots), quote(doc.Params.Snapshot))
 	case doc.Role != order.Role || doc.Audience != site.Audience():
 		return NotCovered, "the op's document has another role or audience than its standing order"
 	case doc.SetAside != "" && order.Undo == "":

@@ -33,7 +33,7 @@ type StandingOrder struct {
 	// Client is the service's name for the program.
 	Client  string     `json:"client"`
 	Classes []op.Class `json:"classes"`
-	// On grants targets like a policy rule, within the limits of the role. It is optional with Only.Own or Only.OwnSnapshots.
+	// On grants targets like a policy rule, within the limits of the role. It is optional with Only.Own, and in a rotation.
 	On   On   `json:"on,omitzero"`
 	Only Only `json:"only,omitzero"`
 	// Guests count as the client's own, although it didn't create them through the service.
@@ -72,6 +72,8 @@ type Only struct {
 	Nodes []string `json:"nodes,omitzero"`
 	// OwnSnapshots restricts deletions to the snapshots that the client made through the gateway.
 	OwnSnapshots bool `json:"own_snapshots,omitzero"`
+	// Snapshots restricts deletions to the snapshots with these names, whoever made them. A final * matches any ending.
+	Snapshots []string `json:"snapshots,omitzero"`
 }
 
 // A Limit limits the number of operations, in total or within any period.
@@ -149,7 +151,7 @@ func (s StandingOrder) Check() error {
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is listed twice", c)
 		}
 	}
-	return cmp.Or(s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
+	return cmp.Or(s.checkRotation(), s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
 }
 
 func (s StandingOrder) checkTargets() error {
@@ -163,6 +165,7 @@ func (s StandingOrder) checkTargets() error {
 		{"only.names", s.Only.Names},
 		{"only.tags", s.Only.Tags},
 		{"only.nodes", s.Only.Nodes},
+		{"only.snapshots", s.Only.Snapshots},
 	} {
 		if l.items != nil && len(l.items) == 0 {
 			return malformed(l.field, "given but empty: list something, or leave it out")
@@ -172,9 +175,7 @@ func (s StandingOrder) checkTargets() error {
 		}
 	}
 	switch none := s.On.VMIDs == nil && s.On.Pools == nil && s.On.Storages == nil; {
-	case s.Only.OwnSnapshots && !slices.Equal(s.Classes, []op.Class{op.SnapshotDelete}):
-		return malformed("only.own_snapshots", "it only limits %s: allow other classes in another standing order", op.SnapshotDelete)
-	case none && !s.Only.Own && !s.Only.OwnSnapshots:
+	case none && !s.Only.Own && !s.IsRotation():
 		return malformed("on", "missing: say on which targets, or that only the client's own guests are meant")
 	case s.Guests != nil && !s.Only.Own:
 		return malformed("guests", "these count as the client's own, which has a meaning only with only.own")

@@ -32,7 +32,7 @@ func (s StandingOrder) LastDestroy() time.Time {
 }
 
 // IsRenewable reports whether a newer order for the same targets replaces this one. Other orders add up.
-func (s StandingOrder) IsRenewable() bool { return s.Undo != "" || s.Only.OwnSnapshots }
+func (s StandingOrder) IsRenewable() bool { return s.Undo != "" || s.IsRotation() }
 
 // Renews reports whether the order replaces one that was added earlier: both are renewable, and name the same client and targets.
 func (s StandingOrder) Renews(earlier StandingOrder) bool {
@@ -47,7 +47,8 @@ func (s StandingOrder) HasTargetsOf(earlier StandingOrder) bool {
 	on, only := earlier.On, earlier.Only
 	sameOn := same(s.On.VMIDs, on.VMIDs) && same(s.On.Pools, on.Pools) && same(s.On.Storages, on.Storages)
 	sameOnly := s.Only.Own == only.Own && same(s.Only.Names, only.Names) && same(s.Only.Tags, only.Tags) && same(s.Only.Nodes, only.Nodes)
-	return s.Client == earlier.Client && sameOn && sameOnly && s.Only.OwnSnapshots == only.OwnSnapshots
+	sameSnapshots := s.Only.OwnSnapshots == only.OwnSnapshots && same(s.Only.Snapshots, only.Snapshots)
+	return s.Client == earlier.Client && sameOn && sameOnly && sameSnapshots
 }
 
 // Renewal returns the same terms for another period. It leaves out Kept, so it lifts no keep.

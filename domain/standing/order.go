@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +46,9 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 		case use > 0:
 			return d.submitCounted(ctx, a.Client, h.Made.Order, use, a.Nonce)
 		}
+	}
+	if a.OnlyRotation {
+		orders = slices.DeleteFunc(orders, func(h History) bool { return !h.isRotation() })
 	}
 	deciders, waits, err := d.decidersOf(ctx, a, orders)
 	switch {

@@ -181,6 +181,8 @@ func (d draft) order(i int) signedop.StandingOrder {
 		s.Undo = pick(d, name+" undo", "", "", "1h", "2h", "3h", "3h")
 	} else if s.Only.OwnSnapshots = pick(d, name+" own_snapshots", true, false); s.Only.OwnSnapshots {
 		s.Classes = s.Classes[2:]
+	} else if names := pick(d, name+" snapshots", "", "n*", "night*", "nightly weekly"); names != "" {
+		s.Classes, s.Only.Snapshots = s.Classes[2:], list(names)
 	}
 	name = pick(d, name+" renews", name, "order0")
 	on, only := d.targets(name, false)

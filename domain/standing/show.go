@@ -44,6 +44,9 @@ type Shown struct {
 	// Lapse says when the policy stops accepting the order. It is nil if no such time is known, or the order is void or expired.
 	Lapse *gate.Lapse
 
+	// Lifts lists the guests in the order's Kept that people haven't kept again since. Only Get sets it.
+	Lifts []signedop.GuestIdentity
+
 	Used int // ops that were counted
 	// Limits are the order's, with what is left of each.
 	Limits   []LimitLeft
@@ -80,6 +83,7 @@ func (d *Desk) Get(ctx context.Context, order op.Nonce) (Shown, error) {
 	if err == nil && s.State != StateVoid && s.State != StateExpired {
 		s.Overruled = d.overrulingOf(ctx, s, p)
 	}
+	s.Lifts = d.stillLifted(ctx, s.Order)
 	return s, err
 }
 

@@ -59,6 +59,8 @@ type ClientOp struct {
 	Click bool
 	// OnlyUndo means that only an order with undo may cover the op.
 	OnlyUndo bool
+	// OnlyRotation means that only an order for rotating snapshots may cover the op.
+	OnlyRotation bool
 }
 
 // A Kept is a keep, and the guest that it covers.

@@ -14,16 +14,19 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-func TestAuditChecksThatASnapshotWasTheClients(t *testing.T) {
+func TestAuditChecksThatASnapshotWasCovered(t *testing.T) {
 	const madeAt = 1_700_000_000
 	for name, c := range map[string]struct {
 		maker   string
 		deleted int64 // the time of the snapshot that the op expects
 		found   bool
+		names   []string // in the order; without any, it is for the client's own
 	}{
-		"its own":          {standingtest.Client, madeAt, false},
-		"another client's": {"ansible", madeAt, true},
-		"a later one":      {standingtest.Client, madeAt + 1, true},
+		"its own":          {standingtest.Client, madeAt, false, nil},
+		"another client's": {"ansible", madeAt, true, nil},
+		"a later one":      {standingtest.Client, madeAt + 1, true, nil},
+		"a signed name":    {standingtest.Client, madeAt + 1, false, []string{"auto*", "dai*"}},
+		"another name":     {standingtest.Client, madeAt, true, []string{"dai", "Daily*"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var w *standingtest.World
@@ -34,7 +37,7 @@ func TestAuditChecksThatASnapshotWasTheClients(t *testing.T) {
 				f := newIntruder(t, w)
 				defer f.s.Stop()
 				f.order = f.Order(func(s *signedop.StandingOrder) {
-					s.Classes, s.Only = []op.Class{op.SnapshotDelete}, signedop.Only{OwnSnapshots: true}
+					s.Classes, s.Only = []op.Class{op.SnapshotDelete}, signedop.Only{OwnSnapshots: c.names == nil, Snapshots: c.names}
 				})
 				if _, err := f.s.Desk.Add(t.Context(), "laptop", standingtest.Sign(t, f.order)); err != nil {
 					t.Fatal(err)

@@ -3,7 +3,9 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -354,6 +356,13 @@ func (a *auditor) standingUsed(
 	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.VMIDCooldown {
 		found := fmt.Sprintf("one %s after the first, according to the service", ev.At.Sub(*before))
 		exceeds(secondGuest(terms.Client, use.Destroys.VMID), found)
+	}
+	matchesName := func(pattern string) bool {
+		matches, _ := path.Match(pattern, doc.Params.Snapshot) // a malformed pattern matches nothing
+		return matches
+	}
+	if names := terms.Only.Snapshots; len(names) > 0 && !slices.ContainsFunc(names, matchesName) {
+		exceeds("a snapshot named "+strings.Join(names, " or "), "snapshot "+doc.Params.Snapshot)
 	}
 	if terms.Only.OwnSnapshots && !use.OwnSnapshot {
 		exceeds("a snapshot that the client has made", "another one")

@@ -93,8 +93,9 @@ type (
 type api struct {
 	*route.Routes
 
-	desk   Desk
-	engine Engine
+	desk      Desk
+	engine    Engine
+	rotations rotationDesk // optional
 }
 
 // An Engine returns the state of a request's op.
@@ -112,7 +113,13 @@ func (a *api) isIndeterminate(n op.Nonce) bool {
 
 // Register adds the routes.
 func Register(routes *route.Routes, desk Desk, engine Engine) {
+	RegisterWithStanding(routes, desk, engine, nil)
+}
+
+// RegisterWithStanding is like Register, but the response to a keep names the tools that it stops.
+func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders StandingDesk) {
 	a := &api{Routes: routes, desk: desk, engine: engine}
+	a.rotations, _ = orders.(rotationDesk)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "make-request", Path: "/v1/requests", Summary: "Request an operation", DefaultStatus: http.StatusCreated,
 		Description: "The service reads the target, writes the order, and submits it once enough people have signed it. " +
@@ -299,7 +306,11 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 	if err != nil {
 		return OpRequest{}, a.requestProblem(ctx, err)
 	}
-	return a.showRequest(ctx, &r), nil
+	shown := a.showRequest(ctx, &r)
+	if guest := shown.Target.Guest; guest != nil && r.Status.GuestKept() {
+		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
+	}
+	return shown, nil
 }
 
 func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsListOutput, error) {

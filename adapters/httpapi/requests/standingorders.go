@@ -55,6 +55,9 @@ type StandingOrder struct {
 	Overruled       string `json:"overruled,omitempty" doc:"Says which of its removals other standing orders decide. An order with undo does so even after its end."`
 	CoversNoRemoval bool   `json:"covers_no_removal,omitzero" doc:"Other standing orders decide about all guests that this one names."`
 
+	Snapshots  []string `json:"snapshots,omitempty" nullable:"false" doc:"The names of the snapshots that the program may delete, whoever made them. A final * matches any ending."`
+	LiftsKeeps []int    `json:"lifts_keeps,omitempty" nullable:"false" doc:"The VMIDs that it lists under kept, unless people have kept them again since. Lists omit it."`
+
 	Envelope       []byte `json:"envelope,omitempty" doc:"The signed document with its signatures, in base64. Lists only have it with envelopes=true."`
 	DocumentSHA256 string `json:"document_sha256,omitempty"`
 }
@@ -180,6 +183,10 @@ func standingView(s *standing.Shown) StandingOrder {
 	o := s.Order
 	v.Client = o.Client
 	v.Undo = o.Undo
+	v.Snapshots = o.Only.Snapshots
+	for _, g := range s.Lifts {
+		v.LiftsKeeps = append(v.LiftsKeeps, g.VMID)
+	}
 	v.RenewedBy = string(s.RenewedBy)
 	v.Role = o.Role
 	v.RequestedBy = o.RequestedBy

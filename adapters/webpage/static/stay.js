@@ -26,6 +26,14 @@ export function keptText(g, { state, why = '', protected_until: fenced }, reason
   return `${targetText(g)} ${done}. ${more}`.trim();
 }
 
+// rotationWarning names the tools that some keeps stop, and the command that lets them go on. It is empty if there are none.
+export function rotationWarning(keeps) {
+  const stopped = keeps.flatMap(r => r?.stopped_rotations?.map(s => ({ ...s, vmid: r.target.guest.vmid })) ?? []);
+  const all = (member, separator) => [...new Set(stopped.map(s => s[member]))].join(separator);
+  return stopped.length === 0 ? '' : `A keep also protects snapshots, so ${all('client', ' and ')} can’t delete old ones, and they pile up. ` +
+    `To let the rotation go on: writ standing renew ${all('standing_order', ' ')} --kept ${all('vmid', ',')}`;
+}
+
 // mayWithdraw reports whether the reader may end a request, and with that keep its guest.
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
   (session.scopes.includes('request') && [request.asked_by, request.requested_by, removerOf(request)].includes(session.name));
@@ -62,8 +70,8 @@ export function keeper({ post, session, signal }, draw, look) {
   async function keepOne(g) {
     try {
       const { type, vmid } = g.target.guest, outlivesView = { signal: undefined };
-      const { wait } = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView);
-      return { text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
+      const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView), { wait } = kept;
+      return { kept, text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
     } catch (problem) {
       const again = problem.status === 0 || problem.status >= 500 ? ' Keep it again to be certain.' : '';
       return { text: `${targetText(g)}: ${textOf(problem)}${again}` };
@@ -81,7 +89,7 @@ export function keeper({ post, session, signal }, draw, look) {
     if (signal.aborted) return;
     const plain = results.filter(r => r.plain), notable = results.filter(r => !r.plain);
     const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-    said = [...notable, ...summary].map(r => r.text).join(' ');
+    said = `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(results.map(r => r.kept))}`.trim();
     for (const g of guests) keeping.delete(g.nonce);
     await look().catch(draw);
   }

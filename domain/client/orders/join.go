@@ -18,10 +18,17 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.M
 	var meaning client.Meaning
 	var earlier precedent
 	var decided decision
+	snapshotAt, err := d.lastSnapshot(ctx, *w)
+	if err != nil {
+		return Task{}, meaning, err
+	}
 	// Record calls this again if another event was appended first. Only the last result counts.
-	err := d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
+	err = d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
 		now := d.cfg.Clock.Now()
 		meaning = w.meaningIn(h, now)
+		if meaning.Verdict == client.Wrong && !snapshotAt.IsZero() {
+			meaning.Verdict = client.Unproven // that is enough for its rotation, but for no other standing order
+		}
 		earlier = d.findPrecedent(ctx, *w, h, meaning, now)
 		decided = d.decide(*w, h, meaning, earlier.open, now)
 		return decided.event, nil

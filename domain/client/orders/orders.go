@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -92,6 +93,8 @@ type Config struct {
 	Requests Requests
 	Standing standing.Orderer // nil: people are asked for everything
 	Clock    journal.Clock
+	// Rotations is standing.Desk.RotationsOf. Optional.
+	Rotations func(ctx context.Context, client string) ([]signedop.StandingOrder, error)
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
 	// PeekGuest reads only the configuration of a guest at the target's node. It is required with WithoutApproval.

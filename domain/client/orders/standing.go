@@ -75,6 +75,15 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 			}
 		}
 	}
+	if inDoubt {
+		snapshotAt, err := d.lastSnapshot(ctx, w)
+		if err != nil {
+			return verdict{}, err
+		}
+		// A rotation tool means the guest of its last snapshot, unless the number has changed hands since.
+		a.OnlyRotation = !snapshotAt.IsZero() && (a.DestroyedHere == nil || snapshotAt.After(*a.DestroyedHere))
+		inDoubt = !a.OnlyRotation
+	}
 	a.OnlyUndo = inDoubt
 	if d.cfg.Standing == nil || (inDoubt && !a.Click) {
 		return verdict{why: whyAsked(standing.ErrNone, keeps, warning)}, nil
@@ -100,6 +109,8 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 			}
 			return c, err
 		}}, nil
+	case errors.Is(err, standing.ErrKept):
+		return verdict{why: cmp.Or(d.whyRotationStops(ctx, w, keeps), whyAsked(err, keeps, warning))}, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:

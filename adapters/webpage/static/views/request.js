@@ -13,7 +13,7 @@ import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
-import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, fateText, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
@@ -205,8 +205,11 @@ export async function show(place, [nonce], context) {
   }
 
   async function decline(reason) {
-    await act('Declining…', async () => { request = asSigned(await post(`${path}/withdraw`, { reason }), order); },
-      () => request.state === 'withdrawn' ? 'It is declined.' : '');
+    await act('Declining…', async () => {
+      const declined = await post(`${path}/withdraw`, { reason });
+      request = asSigned(declined, order);
+      state.said = rotationWarning([declined]);
+    }, () => request.state === 'withdrawn' ? 'It is declined.' : '');
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`

@@ -288,6 +288,8 @@ func mayDo(s signedop.StandingOrder) string {
 	}
 	if s.Only.OwnSnapshots {
 		verbs[op.SnapshotDelete] = "delete only the snapshots that it made through the gateway, of"
+	} else if s.IsRotation() {
+		verbs[op.SnapshotDelete] = "delete anyone's snapshots named " + orList(s.Only.Snapshots) + ", of"
 	}
 	var guests, others []string
 	for _, c := range s.Classes {
@@ -336,6 +338,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	describeTerm(w, "Only names", strings.Join(s.Only.Names, ", "))
 	describeTerm(w, "Only tags", strings.Join(s.Only.Tags, ", "))
 	describeTerm(w, "Only nodes", strings.Join(s.Only.Nodes, ", "))
+	describeTerm(w, "Snapshots", strings.Join(s.Only.Snapshots, ", "))
 	for _, g := range s.Guests {
 		describeTerm(w, "Also its own", listedGuest(g))
 	}

@@ -83,7 +83,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Random:            newClaim,
 		Log:               s.opts.Log,
 		Pending:           recoveryqueue.InFlight(s.Store, s.views.inFlight),
-		Launched:          client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteLaunch,
+		OpLaunched:        client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteOp,
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
 		DelayedPlan:       request.DelayedPlansIn(store),

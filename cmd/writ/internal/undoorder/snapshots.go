@@ -21,12 +21,16 @@ func CanRotate(doc gate.PolicyDocument) bool {
 	return slices.ContainsFunc(doc.Roles[everyday.Role].Allow, deletesSnapshots)
 }
 
-// AllowRotation returns the order that lets a client delete its own snapshots, and changes the policy so that it permits the order.
-func AllowRotation(c *policychange.Change, client string, perDay int) (signedop.StandingOrder, error) {
+// AllowRotation returns the order that lets a client delete the snapshots with some names, or without names its own. It changes the
+// policy so that it permits the order.
+func AllowRotation(c *policychange.Change, client string, perDay int, names []string) (signedop.StandingOrder, error) {
 	s := signedop.StandingOrder{
 		Version: signedop.StandingOrderVersion, Client: client, Classes: []op.Class{op.SnapshotDelete}, Role: everyday.Role,
 		Only: signedop.Only{OwnSnapshots: true}, Limits: []signedop.Limit{{Ops: perDay, Per: "1d"}},
 		Reason: client + " rotates its own snapshots",
+	}
+	if len(names) > 0 {
+		s.Only, s.Reason = signedop.Only{Snapshots: names}, client+" rotates snapshots"
 	}
 	rules := c.Document().Roles[everyday.Role].Allow
 	i := slices.IndexFunc(rules, deletesSnapshots)

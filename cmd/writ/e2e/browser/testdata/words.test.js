@@ -9,7 +9,7 @@ import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
-import { burstsOf, earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
+import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, rotationWarning } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
 import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, fateText, whyText } from '../static/words.js';
@@ -288,4 +288,10 @@ test('recorded times read as people write them, except in names', () => {
 test('a guest that waits for a backup is not shown as safe', () => {
   assert.match(fateText({ will_run: false, waits_for: 'backup' }), /has a backup, it is destroyed/);
   assert.ok(!fateText({ will_run: false, waits_for: 'backup', blocked: true }));
+});
+
+test('keeps name the tools that they stop, and one command', () => {
+  const kept = vmid => ({ target: { guest: { vmid } }, stopped_rotations: [{ client: 'autosnap', standing_order: '5c0e71d4' }] });
+  assert.match(rotationWarning([kept(105), undefined, {}, kept(106)]), /so autosnap can’t .* writ standing renew 5c0e71d4 --kept 105,106$/);
+  assert.equal(rotationWarning([{}, undefined]), '');
 });

@@ -64,9 +64,11 @@ recreate the token first: pveum user token remove, then add.
 
 On a terminal, it offers a standing order with undo. Guests that the client has made and removes then
 go into the recycle bin, and are destroyed on their day without an approval. Scripts ask for that
-with --undo. For a tool that rotates snapshots, it offers --own-snapshots instead. To add either
-later, run the command again with the same credential.`,
+with --undo. For a tool that rotates snapshots, give their names with --snapshots instead, or use
+--own-snapshots if the names have nothing in common. To add an order later, run the command again
+with the same credential.`,
 		Example: `  writ gateway client add terraform --credential terraform@pve!ci --undo 14d
+  writ gateway client add autosnap --credential snap@pve!cron --snapshots 'auto*'
   writ gateway client add terraform --credential terraform@pve!ci \
       --secret-file ci.secret --out terraform.token`,
 		Args: console.OneArg("the client's name"),
@@ -126,8 +128,10 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 		v.Effect = plan.effect
 		if v.Result, err = a.allowCleanup(ctx, plan); err != nil {
 			flag := "--undo " + plan.signing.Order.Undo
-			if plan.signing.Order.Only.OwnSnapshots {
+			if only := plan.signing.Order.Only; only.OwnSnapshots {
 				flag = "--own-snapshots"
+			} else if len(only.Snapshots) > 0 {
+				flag = "--snapshots '" + strings.Join(only.Snapshots, ",") + "'"
 			}
 			err = fmt.Errorf("the client has its name, but no standing order: %w\n"+
 				"To try again: writ gateway client add %s --credential '%s' %s", err, name, f.credential, flag)

@@ -23,12 +23,13 @@ import (
 
 // cleanupFlags say whether a new client may clean up its own guests or snapshots, under a standing order.
 type cleanupFlags struct {
-	undo, person   string
-	perDay         int
-	yes, snapshots bool
-	perDayFlag     *pflag.Flag
-	key            order.KeyFlags
-	policy         policychange.Options
+	undo, person      string
+	perDay            int
+	yes, ownSnapshots bool
+	snapshots         []string
+	perDayFlag        *pflag.Flag
+	key               order.KeyFlags
+	policy            policychange.Options
 }
 
 func (f *cleanupFlags) register(cmd *cobra.Command) {
@@ -37,12 +38,25 @@ func (f *cleanupFlags) register(cmd *cobra.Command) {
 		"in the recycle bin, such as 14d; or none")
 	fl.IntVar(&f.perDay, "per-day", undoorder.PerDay, "limit of that standing order; further removals need approval")
 	f.perDayFlag = fl.Lookup("per-day")
-	fl.BoolVar(&f.snapshots, "own-snapshots", false, fmt.Sprintf("sign a standing order: the client may delete only the snapshots "+
+	fl.StringArrayVar(&f.snapshots, "snapshots", nil, fmt.Sprintf("sign a standing order: the client may delete anyone's snapshots "+
+		"with these `names`, such as 'auto*', by default %d a day", undoorder.SnapshotsPerDay))
+	fl.BoolVar(&f.ownSnapshots, "own-snapshots", false, fmt.Sprintf("sign a standing order: the client may delete only the snapshots "+
 		"that it makes through the gateway, by default %d a day", undoorder.SnapshotsPerDay))
 	fl.StringVar(&f.person, "as", "", "your name in the policy (default: $SUDO_USER, or the owner of the key)")
 	fl.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	f.key.Register(cmd)
 	f.policy.Register(fl)
+}
+
+// rotationFlag returns the flag that asks for an order for rotating snapshots; "" if none does.
+func (f *cleanupFlags) rotationFlag() string {
+	switch {
+	case len(f.snapshots) > 0:
+		return "--snapshots"
+	case f.ownSnapshots:
+		return "--own-snapshots"
+	}
+	return ""
 }
 
 // A cleanupPlan is a change of the policy and a standing order, to which the user has agreed.
@@ -57,16 +71,23 @@ type cleanupPlan struct {
 //nolint:nilnil // no order is no error
 func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags, client string) (*cleanupPlan, error) {
 	asks := a.CanAsk() && !f.yes
-	offers, withUndo := f.undo == "" && !f.snapshots, f.undo != "" && !strings.EqualFold(f.undo, "none")
+	rotates := f.rotationFlag() != ""
+	offers, withUndo := f.undo == "" && !rotates, f.undo != "" && !strings.EqualFold(f.undo, "none")
 	switch {
-	case withUndo && f.snapshots:
-		return nil, console.Usagef("--undo and --own-snapshots make different standing orders: run the command once for each")
-	case !withUndo && !f.snapshots && (!offers || !asks):
+	case withUndo && rotates:
+		return nil, console.Usagef("--undo and %s make different standing orders: run the command once for each", f.rotationFlag())
+	case f.ownSnapshots && len(f.snapshots) > 0:
+		return nil, console.Usagef("--snapshots and --own-snapshots exclude each other: use --snapshots if the tool's names have a prefix")
+	case !withUndo && !rotates && (!offers || !asks):
 		return nil, nil
 	}
 	terms := undoorder.Terms{Client: client, PerDay: f.perDay}
 	if f.perDay < 1 || f.perDay > signedop.MaxLimitOps {
 		return nil, console.Usagef("--per-day: %d is not from 1 to %d", f.perDay, signedop.MaxLimitOps)
+	}
+	names, err := parseSnapshotNames(f.snapshots)
+	if err != nil {
+		return nil, err
 	}
 	change, err := policychange.Open(ctx, c, f.policy)
 	if err == nil && change.Service() == nil {
@@ -79,15 +100,15 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 		withUndo, err = a.offerCleanup(ctx, &f, client, change.Document())
 	}
 	switch {
-	case err != nil, !withUndo && !f.snapshots:
+	case err != nil, !withUndo && f.rotationFlag() == "":
 		return nil, err
-	case f.snapshots:
+	case !withUndo:
 		if !f.perDayFlag.Changed {
 			f.perDay = undoorder.SnapshotsPerDay
 		}
-		rotation, err := undoorder.AllowRotation(change, client, f.perDay)
+		rotation, err := undoorder.AllowRotation(change, client, f.perDay, names)
 		if err != nil {
-			return nil, console.Usagef("--own-snapshots: %v", err)
+			return nil, console.Usagef("%s: %v", f.rotationFlag(), err)
 		}
 		return a.agreeToCleanup(ctx, c, f, rotation, change)
 	}
@@ -110,7 +131,8 @@ func (a *app) offerCleanup(ctx context.Context, f *cleanupFlags, client string, 
 		withUndo, err = a.YesOrNo(ctx, true, "undo", "", question, true) // as in setup; the user still confirms the signature
 	}
 	if err == nil && !withUndo && undoorder.CanRotate(doc) {
-		f.snapshots, err = a.Confirm(ctx, "Let "+client+" delete the snapshots that it makes itself, without asking again?")
+		fmt.Fprintln(a.Err, "For a tool that rotates snapshots, --snapshots 'auto*' works best, because it also covers its older ones.")
+		f.ownSnapshots, err = a.Confirm(ctx, "Let "+client+" delete the snapshots that it makes itself, without asking again?")
 	}
 	return withUndo, err
 }
@@ -134,6 +156,9 @@ func (a *app) agreeToCleanup(
 	fmt.Fprintln(a.Err)
 	order.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
 	orderchange.Plan{Sign: &p.signing.Order, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
+	if len(terms.Only.Snapshots) > 0 {
+		showMatchingSnapshots(ctx, console.SafeWriter{W: a.Err}, c, terms.Only, f.perDay)
+	}
 	fmt.Fprintln(a.Err)
 	if change.Changed() {
 		if err := change.AgreeToDraft(ctx, a.Console, !f.yes); err != nil {

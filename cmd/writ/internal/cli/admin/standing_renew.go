@@ -2,13 +2,18 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
@@ -17,51 +22,100 @@ import (
 	"github.com/writ-pve/writ/domain/standing"
 )
 
+type renewFlags struct {
+	key  order.KeyFlags
+	kept []int
+	yes  bool
+}
+
 func newStandingRenewCmd(a *app) *cobra.Command {
-	var f apiclient.Flags
-	var key order.KeyFlags
-	var yes bool
+	var service apiclient.Flags
+	var f renewFlags
 	cmd := &cobra.Command{
-		Use: "renew ID", Short: "Sign a standing order with undo for another period",
+		Use: "renew ID...", Short: "Sign a standing order with undo, or for snapshots, for another period",
 		Long: `Signs the same terms again, for as long as before, from now on. It replaces the old standing order.
 Guests in the recycle bin keep their day, kept guests stay kept, and recent removals still count
 against the limit.
 
+With --kept, the new order also covers guests that people have kept. An order for snapshots goes on
+covering them after later renewals, unless people keep them again.
+
 It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file to sign.`,
-		Example: "  sudo writ standing renew a6beea26",
-		Args:    console.OneArg("the standing order's id"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.NamingSudoer().Open()
-			if err != nil {
-				return err
+		Example: "  sudo writ standing renew a6beea26\n  sudo writ standing renew 5c0e71d4 --kept 105",
+		Args: func(cmd *cobra.Command, ids []string) error {
+			return console.OneArg("the standing order's id")(cmd, ids[:min(1, len(ids))])
+		},
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			c, err := service.NamingSudoer().Open()
+			for i := 0; i < len(ids) && err == nil; i++ {
+				err = a.renew(cmd.Context(), c, f, ids[i])
 			}
-			old, err := readRenewable(cmd.Context(), c, args[0])
-			if err != nil {
-				return err
-			}
-			signing, err := undoorder.Prepare(cmd.Context(), c, old, key, a.Now(), old.ExpiresAt.Sub(old.NotBefore))
-			if err != nil {
-				return err
-			}
-			order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
-			orderchange.Plan{Sign: &signing.Order}.Show(cmd.Context(), a.Err, c, a.Now())
-			if err := a.Agree(cmd.Context(), yes, "\nRenew it?"); err != nil {
-				return err
-			}
-			result, err := signing.Put(cmd.Context(), a.Console)
-			if err != nil {
-				return err
-			}
-			return a.Show(result, result.Text)
+			return err
 		},
 	}
-	f.Register(cmd)
-	key.Register(cmd)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	service.Register(cmd)
+	f.key.Register(cmd)
+	cmd.Flags().IntSliceVar(&f.kept, "kept", nil, "also cover the kept guests with these `VMIDs`")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	return cmd
 }
 
-// readRenewable returns the terms of an order that a renewal would replace.
+func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id string) error {
+	// An order only lifts the keeps from before the second in which it is signed.
+	if len(f.kept) > 0 {
+		if err := (clock.System{}).Wait(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+	now := a.Now() // before the old order is read, so that a keep in between isn't lifted
+	old, err := readRenewable(ctx, c, id)
+	if err != nil {
+		return err
+	}
+	kept := old.Kept
+	for _, vmid := range f.kept {
+		guest, err := readIdentity(ctx, c, vmid)
+		if err != nil {
+			return fmt.Errorf("--kept %d: %w", vmid, err)
+		}
+		kept = append(slices.DeleteFunc(kept, func(g signedop.GuestIdentity) bool { return g.VMID == vmid }), guest)
+	}
+	signing, err := undoorder.Prepare(ctx, c, old, f.key, now, old.ExpiresAt.Sub(old.NotBefore))
+	if err != nil {
+		return err
+	}
+	if len(kept) > 0 {
+		signing.Order.Kept, signing.Order.SignedAt = kept, signing.Order.NotBefore
+	}
+	order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
+	orderchange.Plan{Sign: &signing.Order}.Show(ctx, a.Err, c, a.Now())
+	if err := a.Agree(ctx, f.yes, "\nRenew it?"); err != nil {
+		return err
+	}
+	result, err := signing.Put(ctx, a.Console)
+	if err != nil {
+		return err
+	}
+	return a.Show(result, result.Text)
+}
+
+// readIdentity asks the service for the identity of the guest that has a VMID.
+func readIdentity(ctx context.Context, c *apiclient.Client, vmid int) (none signedop.GuestIdentity, _ error) {
+	var guest ops.GuestDetail
+	if err := c.Get(ctx, fmt.Sprint("/v1/guests/", vmid), &guest); err != nil {
+		return none, err
+	}
+	var plan ops.Plan
+	if err := c.Get(ctx, fmt.Sprintf("/v1/plan?class=%s&type=%s&vmid=%d", op.GuestDestroy, guest.Type, vmid), &plan); err != nil {
+		return none, err
+	}
+	if plan.Expect == nil {
+		return none, errors.New("the service can't identify this guest: list it under kept, and sign with writ sign --standing")
+	}
+	return signedop.Document{Target: plan.Op().Target, Expect: *plan.Expect}.IdentityExpected()
+}
+
+// readRenewable returns the terms of an order that a renewal would replace. Kept has the guests that the renewal goes on covering.
 func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none signedop.StandingOrder, _ error) {
 	n, err := findStanding(ctx, c, id)
 	if err != nil {
@@ -85,5 +139,9 @@ func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none si
 		return none, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
 			"Sign its terms again with writ sign --standing, and then void it", n.Short())
 	}
-	return signed.Unverified(), nil
+	terms := signed.Unverified()
+	terms.Kept = slices.DeleteFunc(terms.Kept, func(g signedop.GuestIdentity) bool {
+		return !terms.IsRotation() || !slices.Contains(s.LiftsKeeps, g.VMID)
+	})
+	return terms, nil
 }

@@ -85,4 +85,5 @@ func declinedText(w io.Writer, r *requests.OpRequest) {
 	w = console.SafeWriter{W: w}
 	fmt.Fprintf(w, "Declined: %s\n", cmp.Or(console.OneLine(r.Title), r.Class+" of "+apiclient.TargetText(r.Target, r.Name)))
 	guestText(w, r)
+	warnOfRotations(w, r)
 }

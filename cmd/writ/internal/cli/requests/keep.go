@@ -77,7 +77,16 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 	if err != nil {
 		return err
 	}
-	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) })
+	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) {
+		keptText(w, r, reason)
+		warnOfRotations(w, r)
+	})
+}
+
+func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
+	if warning := requests.RotationWarning(keeps...); warning != "" {
+		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
+	}
 }
 
 func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) (requestOutcome, error) {

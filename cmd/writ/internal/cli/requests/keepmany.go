@@ -200,6 +200,7 @@ func (t keepTarget) keep(ctx context.Context, c *apiclient.Client, reason string
 func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTarget, reason string) error {
 	var all outcomes
 	var failed []string
+	var kept []*requests.OpRequest
 	for _, g := range guests {
 		if ctx.Err() != nil {
 			return console.ErrInterrupted
@@ -207,6 +208,9 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		o := g.keep(ctx, c, reason)
 		if o.Code != console.ExitOK {
 			failed = append(failed, cmp.Or(g.name, strconv.Itoa(g.VMID)))
+		}
+		if o.Request != nil {
+			kept = append(kept, o.Request)
 		}
 		if o.Request == nil && g.err == nil && !a.JSON {
 			fmt.Fprintf(a.Out, "%s %d: ", g.Type, g.VMID)
@@ -217,6 +221,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 	}
 	if !a.JSON {
 		fmt.Fprintln(a.Out, keptSummary(len(guests), failed))
+		warnOfRotations(a.Out, kept...)
 	}
 	return a.showOutcomes(all)
 }

@@ -43,7 +43,8 @@ type standingOnly struct {
 	Tags  []string `yaml:"tags,omitempty"`
 	Nodes []string `yaml:"nodes,omitempty"`
 
-	OwnSnapshots bool `yaml:"own_snapshots,omitempty"`
+	OwnSnapshots bool     `yaml:"own_snapshots,omitempty"`
+	Snapshots    []string `yaml:"snapshots,omitempty"`
 }
 
 type standingLimit struct {

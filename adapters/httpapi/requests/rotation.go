@@ -1,0 +1,62 @@
+package requests
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// A StoppedRotation is a standing order under which a tool can't delete a kept guest's snapshots.
+type StoppedRotation struct {
+	Client        string `json:"client" doc:"The tool."`
+	StandingOrder string `json:"standing_order" doc:"The id of its standing order. To let the tool go on, run: writ standing renew ID --kept VMID"`
+}
+
+// A rotationDesk is a StandingDesk that knows which rotations a keep stops.
+type rotationDesk interface {
+	StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error)
+}
+
+var _ rotationDesk = (*standing.Desk)(nil)
+
+// stoppedRotations returns nothing after an error, because the keep itself has succeeded.
+func (a *api) stoppedRotations(ctx context.Context, vmid int) (all []StoppedRotation) {
+	if a.rotations == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	orders, err := a.rotations.StoppedByKeep(ctx, vmid)
+	if err != nil {
+		a.Log.Warn("can't list the tools that a keep stops", "vmid", vmid, "err", err)
+	}
+	for _, s := range orders {
+		all = append(all, StoppedRotation{Client: s.Client, StandingOrder: fmt.Sprintf("%.8s", string(s.Nonce))})
+	}
+	return all
+}
+
+// RotationWarning names the tools that some keeps stop, and the command that lets them go on; "" if there are none.
+func RotationWarning(keeps ...*OpRequest) string {
+	var tools []string
+	var orders []op.Nonce
+	var vmids []int
+	for _, r := range keeps {
+		for _, s := range r.StoppedRotations {
+			tools, orders, vmids = append(tools, s.Client), append(orders, op.Nonce(s.StandingOrder)), append(vmids, r.Target.Guest.VMID)
+		}
+	}
+	if len(tools) == 0 {
+		return ""
+	}
+	slices.Sort(tools)
+	slices.Sort(orders)
+	return fmt.Sprintf("A keep also protects snapshots, so %s can't delete old ones, and they pile up. To let the rotation go on: %s",
+		strings.Join(slices.Compact(tools), " and "), standing.CommandToLift(slices.Compact(orders), slices.Compact(vmids)...))
+}

@@ -1,0 +1,77 @@
+package standing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+func (h History) isRotation() bool { return h.Made != nil && h.Order.Unverified().IsRotation() }
+
+// RotationsOf returns a client's orders for rotating snapshots that have neither ended nor been replaced, newest first.
+func (d *Desk) RotationsOf(ctx context.Context, client string) (rotations []signedop.StandingOrder, _ error) {
+	orders, err := d.histories(ctx, client)
+	now := d.cfg.Clock.Now()
+	orders = slices.DeleteFunc(orders, func(h History) bool { return !h.isRotation() || !h.hasBegun(now) })
+	for i, h := range orders {
+		terms := h.Order.Unverified()
+		replaces := func(newer History) bool { return newer.Order.Unverified().Renews(terms) }
+		if h.Voided == nil && now.Before(terms.ExpiresAt) && !slices.ContainsFunc(orders[:i], replaces) {
+			rotations = append(rotations, terms)
+		}
+	}
+	return rotations, err
+}
+
+// StoppedByKeep returns the orders for rotating snapshots that would cover a guest if people hadn't kept it. It doesn't ask the
+// host, so it includes orders that select guests by pools, names or tags.
+func (d *Desk) StoppedByKeep(ctx context.Context, vmid int) (stopped []signedop.StandingOrder, _ error) {
+	policy, err := d.policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := d.Situation(ctx, policy)
+	s.Orders = slices.DeleteFunc(s.Orders, func(o gate.RecordedOrder) bool { return !o.Terms.IsRotation() })
+	if err != nil || len(s.Orders) == 0 {
+		return nil, err
+	}
+	powers := gate.PowersOf(s).OfOrders().OnGuest(s.Site, vmid, op.Facts{}).Statements(s.Now)
+	for _, o := range s.Orders {
+		covers := slices.ContainsFunc(powers, func(p gate.Statement) bool { return p.StandingOrder == o.Terms.Nonce })
+		if covers && !slices.ContainsFunc(d.stillLifted(ctx, o.Terms), func(g signedop.GuestIdentity) bool { return g.VMID == vmid }) {
+			stopped = append(stopped, o.Terms)
+		}
+	}
+	return stopped, nil
+}
+
+// stillLifted returns the guests in an order's Kept whose keeps it provably lifts.
+func (d *Desk) stillLifted(ctx context.Context, order signedop.StandingOrder) []signedop.GuestIdentity {
+	return slices.DeleteFunc(slices.Clone(order.Kept), func(guest signedop.GuestIdentity) bool {
+		g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(guest.VMID))
+		if err != nil {
+			return true
+		}
+		left, err := bin.NotLifted(ctx, d.cfg.Store, g.Keeps, order, guest)
+		return err != nil || len(left) > 0
+	})
+}
+
+// CommandToLift returns the command that lets renewable orders cover kept guests again.
+func CommandToLift(orders []op.Nonce, vmids ...int) string {
+	var ids, guests []string
+	for _, n := range orders {
+		ids = append(ids, fmt.Sprintf("%.8s", string(n)))
+	}
+	for _, vmid := range vmids {
+		guests = append(guests, strconv.Itoa(vmid))
+	}
+	return "writ standing renew " + strings.Join(ids, " ") + " --kept " + strings.Join(guests, ",")
+}
