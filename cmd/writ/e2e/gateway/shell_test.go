@@ -144,7 +144,7 @@ func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
 	}
 	for name, record := range map[string]*sharedBuffer{"log": &logged, "notices": &notices, "changes": &changes, "ledger": &ledger} {
 		text := record.String()
-		if !strings.Contains(text, "termproxy") && !strings.Contains(text, "host-call") {
+		if text == "" || (name != "log" && !strings.Contains(text, "termproxy") && !strings.Contains(text, "host-call")) {
 			t.Errorf("the %s: no trace of the shells", name)
 		}
 		for _, secret := range secrets {

@@ -375,7 +375,7 @@ var mistakes = []mistake{
 	{
 		is:   "takeover loads a file that brings a person back",
 		cost: "a removed person destroys guests",
-		in:   "service.readForTakeover", change: ignoredError("CheckFile"),
+		in:   "service.readForTakeover", change: ignoredError("CheckLoad"),
 		test: "TestLawsHoldInKnownHistories",
 	},
 	{
