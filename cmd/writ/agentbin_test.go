@@ -36,8 +36,8 @@ type agentsRequest struct {
 
 func newAgentWithBin(t *testing.T, guests ...pvesim.Guest) *agentWithBin {
 	t.Helper()
-	a := &agentWithBin{agentSite: &agentSite{t: t}, key: filepath.Join(t.TempDir(), "bob.key")}
-	a.writ("keygen", "--out", a.key, "--person", "bob", "--no-passphrase")
+	a := &agentWithBin{key: filepath.Join(t.TempDir(), "bob.key")}
+	mustRun(t, "keygen", "--out", a.key, "--person", "bob", "--no-passphrase")
 	policy := fmt.Sprintf(`version: 1
 people: {bob: {keys: [{key: %q, format: ssh}]}}
 roles: {operator: {holders: [bob], quorum: 1, max_lifetime: 7d, allow: [{classes: [guest-destroy, guest-shutdown], on: {vmids: [100-199]}, undo: 14d}]}}
@@ -52,38 +52,30 @@ roles: {operator: {holders: [bob], quorum: 1, max_lifetime: 7d, allow: [{classes
 	return a
 }
 
-func (a *agentWithBin) writ(args ...string) {
-	a.t.Helper()
-	var said strings.Builder
-	if code := run(a.t.Context(), args, strings.NewReader(""), &said, &said); code != 0 {
-		a.t.Fatalf("writ %s: exit code %d: %s", args[0], code, said.String())
-	}
-}
-
 // requests requests the destruction of a guest, and of its shutdown if it is running.
 func (a *agentWithBin) requests(vmid int) agentsRequest {
-	a.t.Helper()
-	r, said := callTool[agentsRequest](a.t, a.session, "request_operation", object{
+	a.T.Helper()
+	r, said := callTool[agentsRequest](a.T, a.session, "request_operation", object{
 		"operation": object{"class": "guest-destroy", "type": "qemu", "vmid": vmid},
 		"reason":    "unused", "key": fmt.Sprint(vmid), "shut_down": true,
 	})
 	if r.State != "open" {
-		a.t.Fatalf("guest %d: %s", vmid, said)
+		a.T.Fatalf("guest %d: %s", vmid, said)
 	}
 	return r
 }
 
 // approved approves a request, and returns it once its guest waits in the recycle bin.
 func (a *agentWithBin) approved(id string) agentsRequest {
-	a.t.Helper()
-	a.writ("approve", id, "--key", a.key, "--yes", "--url", a.url, "--token-file", writtest.File(a.t, "token", "of an approver\n"))
+	a.T.Helper()
+	mustRun(a.T, "approve", id, "--key", a.key, "--yes", "--url", a.url, "--token-file", writtest.File(a.T, "token", "of an approver\n"))
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
-		got, said := callTool[struct{ Requests []agentsRequest }](a.t, a.session, "follow_request", object{"request": id})
+		got, said := callTool[struct{ Requests []agentsRequest }](a.T, a.session, "follow_request", object{"request": id})
 		if len(got.Requests) == 1 && got.Requests[0].Wait.State == "waiting" {
 			return got.Requests[0]
 		}
 		if time.Now().After(deadline) {
-			a.t.Fatalf("the guest doesn't wait: %s", said)
+			a.T.Fatalf("the guest doesn't wait: %s", said)
 		}
 	}
 }

@@ -4,14 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,18 +20,20 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An agentSite is a service on a simulated cluster, behind a proxy that records which routes are called.
 type agentSite struct {
-	t   *testing.T
+	*servicetest.World
+
 	url string // of the proxy
 
 	mu     sync.Mutex
@@ -57,57 +56,29 @@ func newAgentSite(t *testing.T, more ...pvesim.Guest) *agentSite {
 // newAgentSiteWith takes a policy, and a function that prepares the cluster and returns more settings.
 func newAgentSiteWith(t *testing.T, policy string, prepare func(*pvesim.Sim) []string, more ...pvesim.Guest) *agentSite {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
-	must(err)
-	t.Cleanup(sim.Close)
-	sim.AddUser("writ@pve", "")
-	sim.Grant("/", "writ@pve", "Administrator", true)
-	_, err = sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"})
-	must(err)
-	_, err = sim.AddGuest(pvesim.Guest{
+	s := &agentSite{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true}), routes: make(map[string]bool)}
+	_, err := s.Sim.AddGuest(pvesim.Guest{
 		Kind: pvesim.QEMU, VMID: 105, Name: "web-3", Disks: []string{"local-lvm:1"},
 		MACs: []string{""}, Config: map[string]string{"description": agentNotes},
 	})
-	must(err)
+	must(t, err)
 	for _, g := range more {
-		_, err = sim.AddGuest(g)
-		must(err)
+		_, err = s.Sim.AddGuest(g)
+		must(t, err)
 	}
-	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	must(err)
-	t.Cleanup(func() { _ = host.Close() })
-	c, err := config.Load(sitetest.New(t, filepath.Join(t.TempDir(), "w")), append(prepare(sim),
-		"WRIT_HOST_PROXMOX_URL="+host.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="+
-			writtest.File(t, "secret", "secret\n"), "WRIT_LISTEN=127.0.0.1:0",
-	))
-	must(err)
-	must(os.WriteFile(c.Policy.Path, []byte(policy), 0o600))
-	c.Tokens = []config.Token{
+	s.Load(sitetest.New(t, s.Path("")), append(s.AddServiceToken(), prepare(s.Sim)...)...)
+	must(t, os.WriteFile(s.Conf.Policy.Path, []byte(policy), 0o600))
+	s.Conf.Tokens = []config.Token{
 		{Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte("of an agent")), Scopes: []route.Scope{route.ScopeAgent}},
 		{Name: "desk", SHA256: op.DigestOf([]byte("of an approver")), Scopes: []route.Scope{route.ScopeSubmit, route.ScopeRead}},
 		{Name: "script", SHA256: op.DigestOf([]byte("of a script")), Scopes: []route.Scope{route.ScopeRequest, route.ScopeRead}},
 	}
-	running, err := service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: "test"})
-	must(err)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := running.Stop(ctx); err != nil {
-			t.Errorf("stop: %v", err)
-		}
-	})
-	<-running.Ready()
-	behind, err := url.Parse(running.URL)
-	must(err)
-	s := &agentSite{t: t, routes: make(map[string]bool)}
+	s.Start()
+	t.Cleanup(s.Stop) // before its secrets are removed
+	behind, err := url.Parse(s.Service.URL)
+	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(behind)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		s.routes[r.Method+" "+routeParts.ReplaceAllStringFunc(r.URL.Path, func(part string) string {
 			if len(part) == 4 {
@@ -118,7 +89,6 @@ func newAgentSiteWith(t *testing.T, policy string, prepare func(*pvesim.Sim) []s
 		s.mu.Unlock()
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(front.Close)
 	s.url = front.URL
 	return s
 }
@@ -136,23 +106,23 @@ func (s *agentSite) called() []string {
 
 // connect starts writ mcp with a token, and the SDK's client in front of it.
 func (s *agentSite) connect(token string, version string, o *mcp.ClientOptions) *mcp.ClientSession {
-	s.t.Helper()
+	s.T.Helper()
 	in, toServer := io.Pipe()
 	fromServer, out := io.Pipe()
 	c := &console.Console{In: in, Out: out, Err: io.Discard, Now: time.Now}
 	cmd := newRootCmd(c)
-	cmd.SetArgs([]string{"mcp", "--url", s.url, "--token-file", writtest.File(s.t, "token", token+"\n")})
+	cmd.SetArgs([]string{"mcp", "--url", s.url, "--token-file", writtest.File(s.T, "token", token+"\n")})
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.ExecuteContext(s.t.Context()) }()
+	go func() { ended <- cmd.ExecuteContext(s.T.Context()) }()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, o).
-		Connect(s.t.Context(), &mcp.IOTransport{Reader: fromServer, Writer: toServer}, &mcp.ClientSessionOptions{ProtocolVersion: version})
+		Connect(s.T.Context(), &mcp.IOTransport{Reader: fromServer, Writer: toServer}, &mcp.ClientSessionOptions{ProtocolVersion: version})
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
-	s.t.Cleanup(func() {
+	s.T.Cleanup(func() {
 		_ = session.Close()
 		if err := <-ended; err != nil {
-			s.t.Errorf("writ mcp: %v", err)
+			s.T.Errorf("writ mcp: %v", err)
 		}
 	})
 	return session
@@ -162,6 +132,7 @@ func (s *agentSite) connect(token string, version string, o *mcp.ClientOptions) 
 func callTool[Out any](t *testing.T, c *mcp.ClientSession, tool string, args any) (out Out, text string) {
 	t.Helper()
 	r, err := c.CallTool(t.Context(), &mcp.CallToolParams{Name: tool, Arguments: args})
+	bubbletest.Tick()
 	if err != nil {
 		t.Fatalf("%s: %v", tool, err)
 	}

@@ -30,29 +30,26 @@ func guideCommands(t *testing.T) (lines []string) {
 
 // guidedSite returns a running installation whose first policy was the package's template, as if setup had waited for
 // a passkey. Two commands have changed the policy since, and alice has destroyed a guest.
-func guidedSite(t *testing.T) stockSite {
+func guidedSite(t *testing.T) *team {
 	t.Helper()
 	s := newStockSite(t)
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0") // so all commands use this service's socket
 	setup := s.setup("--recycle-bin", "none")
 	mustRun(t, setup...)
 	template := read(t, filepath.Join(repository, "cmd/writ/internal/config/shipped_policy.yaml"))
-	must(t, os.WriteFile(s.at("site/policy.yaml"), []byte(template), 0o600))
-	must(t, os.RemoveAll(s.at("site/policy-versions")))
-	running := s.serve()
-	<-running.Ready()
-	stop(t, running)
+	must(t, os.WriteFile(s.Path("site/policy.yaml"), []byte(template), 0o600))
+	must(t, os.RemoveAll(s.Path("site/policy-versions")))
+	s.serve()
+	s.Stop()
 
 	mustRun(t, setup...)
-	running = s.serve()
-	t.Cleanup(func() { stop(t, running) })
-	<-running.Ready()
-	t.Setenv("WRIT_CONFIG", s.at("site/writ.yaml"))
+	running := s.serve()
+	t.Setenv("WRIT_CONFIG", s.Path("site/writ.yaml"))
 	t.Setenv("SUDO_USER", "alice")
 	key, _ := newKeyPair(t)
 	mustRun(t, "people", "add-key", "ben", key+".pub", "--yes")
 	mustRun(t, "people", "remove", "ben", "--yes")
-	mustRun(t, "approve", s.request(running, "--qemu", "100"), "--key", s.at("key"), "--yes")
+	mustRun(t, "approve", s.request(running, "--qemu", "100"), "--key", s.Path("key"), "--yes")
 	return s
 }
 
@@ -65,7 +62,7 @@ func TestAuditorsGuide(t *testing.T) {
 	must(t, os.WriteFile("compliance.mbox", []byte("From writ\nSubject: Seal\n\n"+seal), 0o600))
 
 	// Only the folder, the period and the operation differ from the guide's.
-	here := strings.NewReplacer("/etc/writ", s.at("site"), "2026-10-01", "2000-01-01", "2027-01-01", "2999-01-01")
+	here := strings.NewReplacer("/etc/writ", s.Path("site"), "2026-10-01", "2000-01-01", "2027-01-01", "2999-01-01")
 	var screen string
 	var checks [][]string
 	for _, line := range commands {

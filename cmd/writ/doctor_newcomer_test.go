@@ -28,9 +28,9 @@ func newNewcomer(t *testing.T) *doctorWorld {
 
 // another creates a second ledger for the same cluster, like a second writ init.
 func (w *doctorWorld) another(flags ...string) *doctorWorld {
-	w.t.Helper()
+	w.T.Helper()
 	o := *w
-	o.dir = filepath.Join(w.t.TempDir(), "o")
+	o.dir = filepath.Join(w.T.TempDir(), "o")
 	o.run(console.ExitOK, append([]string{"init", o.dir}, flags...)...)
 	policy, err := os.ReadFile(w.file("policy.yaml"))
 	w.must(err)
@@ -41,9 +41,9 @@ func (w *doctorWorld) another(flags ...string) *doctorWorld {
 // obey does what doctor says: the commands, and what they show or ask for goes into the
 // files that the configuration names.
 func (w *doctorWorld) obey(d doctor.Diagnosis) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, line := range d.Commands {
-		secret, err := pveumtest.Run(w.sim, line, doctorPassword)
+		secret, err := pveumtest.Run(w.Sim, line, doctorPassword)
 		if d.FromNothing && err != nil && strings.Contains(err.Error(), "already exists") {
 			continue // as is said there
 		}
@@ -72,9 +72,9 @@ func TestDoctorGuidesSetup(t *testing.T) {
 	allows, err := os.ReadFile(w.file("policy.yaml"))
 	w.must(err)
 	w.write("policy.yaml", "version: 1\npeople: {}\nroles: {}\n")
-	before := len(w.sim.Requests())
+	before := len(w.Sim.Requests())
 	first := w.examine(console.ExitFailed)
-	if sent := w.sim.Requests()[before:]; len(sent) > 0 {
+	if sent := w.Sim.Requests()[before:]; len(sent) > 0 {
 		t.Errorf("without secrets: got %+v sent, want nothing", sent)
 	}
 	if !has(first, "secrets", doctor.Fail, pvehost.TokenFileKey, "no such file", "pveum user token remove writ@pve look-") ||
@@ -133,13 +133,13 @@ func TestDoctorWithoutHost(t *testing.T) {
 			false,
 		},
 		"no password of root@pam": {
-			func(w *doctorWorld) { w.t.Setenv("WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE", w.file("nowhere")) },
+			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE", w.file("nowhere")) },
 			"secrets",
 			[]string{pvehost.WipeFileKey, "no such file", "to go without"},
 			false,
 		},
 		"no authority": {
-			func(w *doctorWorld) { w.t.Setenv("WRIT_HOST_PROXMOX_CA_FILE", w.file("nowhere")) },
+			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_CA_FILE", w.file("nowhere")) },
 			"secrets",
 			[]string{pvehost.CAFileKey, "no such file", "/etc/pve/pve-root-ca.pem"},
 			false,
@@ -153,14 +153,14 @@ func TestDoctorWithoutHost(t *testing.T) {
 		"another fingerprint": {
 			func(w *doctorWorld) {
 				w.must(os.Unsetenv("WRIT_HOST_PROXMOX_CA_FILE"))
-				w.t.Setenv("WRIT_HOST_PROXMOX_FINGERPRINTS", `["`+strings.Repeat("00:", 31)+`00"]`)
+				w.T.Setenv("WRIT_HOST_PROXMOX_FINGERPRINTS", `["`+strings.Repeat("00:", 31)+`00"]`)
 			},
 			"api",
 			[]string{"has the fingerprint", "pvenode cert info"},
 			false,
 		},
 		"no host at the address": {
-			func(w *doctorWorld) { w.t.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
+			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
 			"api",
 			[]string{"connection refused", "correct host.proxmox.url"},
 			false,

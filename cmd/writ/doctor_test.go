@@ -16,7 +16,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -29,23 +31,15 @@ const doctorPassword = "correct horse"
 // A doctorWorld is a cluster that knows nothing of writ, and a ledger with a
 // policy that allows some classes.
 type doctorWorld struct {
-	t   *testing.T
-	sim *pvesim.Sim
+	*servicetest.World
+
 	dir string
 }
 
 func newDoctorWorld(t *testing.T) *doctorWorld {
 	t.Helper()
-	w := &doctorWorld{t: t, dir: filepath.Join(t.TempDir(), "w")}
-	var err error
-	w.sim, err = pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}, AuthDelay: -1})
-	w.must(err)
-	server, err := w.sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", EachNode: true})
-	w.must(err)
-	t.Cleanup(func() {
-		_ = server.Close()
-		w.sim.Close()
-	})
+	site := servicetest.NewStockSite(t, pvesim.Options{Nodes: []string{"pve1", "pve2"}}, pvesim.Listen{EachNode: true})
+	w, server := &doctorWorld{site, site.Path("w")}, site.Cluster
 	w.task("pve1")
 	w.task("pve2")
 	w.run(console.ExitOK, "init", "--agent", "lab", w.dir)
@@ -85,51 +79,51 @@ roles:
 }
 
 func (w *doctorWorld) must(err error) {
-	w.t.Helper()
+	w.T.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 }
 
 func (w *doctorWorld) file(name string) string { return filepath.Join(w.dir, name) }
 
 func (w *doctorWorld) write(name, text string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.must(os.WriteFile(w.file(name), []byte(text), 0o600))
 }
 
 // edit replaces what matches in a file, which must hold it.
 func (w *doctorWorld) edit(name, what, by string) {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := os.ReadFile(w.file(name))
 	w.must(err)
 	re := regexp.MustCompile(what)
 	if !re.Match(text) {
-		w.t.Fatalf("%s has nothing like %s:\n%s", name, what, text)
+		w.T.Fatalf("%s has nothing like %s:\n%s", name, what, text)
 	}
 	w.write(name, re.ReplaceAllString(string(text), by))
 }
 
 // task lets a node have a history.
 func (w *doctorWorld) task(node string) {
-	w.t.Helper()
-	vmid, err := w.sim.AddGuest(pvesim.Guest{Node: node})
+	w.T.Helper()
+	vmid, err := w.Sim.AddGuest(pvesim.Guest{Node: node})
 	w.must(err)
-	secret, err := w.sim.AddToken("root@pam!past", pvesim.Token{})
+	secret, err := w.Sim.AddToken("root@pam!past", pvesim.Token{})
 	w.must(err)
-	got := w.sim.Do(w.t.Context(), pvesim.Request{
+	got := w.Sim.Do(w.T.Context(), pvesim.Request{
 		Node: node, Method: "POST", Path: fmt.Sprintf("/api2/json/nodes/%s/qemu/%d/status/start", node, vmid.VMID),
 		Header: map[string][]string{"Authorization": {"PVEAPIToken=root@pam!past=" + secret}},
 	})
 	if got.Status != http.StatusOK {
-		w.t.Fatalf("make a past task: got %d %s", got.Status, got.Reason)
+		w.T.Fatalf("make a past task: got %d %s", got.Status, got.Reason)
 	}
 }
 
 // run runs the program, and returns what it prints.
 func (w *doctorWorld) run(code int, args ...string) string {
-	w.t.Helper()
-	out, _ := w.tell(w.t, code, args...)
+	w.T.Helper()
+	out, _ := w.tell(w.T, code, args...)
 	return out
 }
 
@@ -140,35 +134,36 @@ func (w *doctorWorld) tell(t *testing.T, code int, args ...string) (out, errs st
 	if got := run(t.Context(), args, strings.NewReader(""), &outw, &errw); got != code {
 		t.Fatalf("writ %s: got exit code %d, want %d\n%s%s", strings.Join(args, " "), got, code, outw.String(), errw.String())
 	}
+	bubbletest.Tick()
 	return outw.String(), errw.String()
 }
 
 // examine runs doctor for programs.
 func (w *doctorWorld) examine(code int, args ...string) doctor.Diagnosis {
-	w.t.Helper()
+	w.T.Helper()
 	var d doctor.Diagnosis
-	before := len(w.sim.Requests())
+	before := len(w.Sim.Requests())
 	defer func() {
-		w.t.Helper()
-		for _, q := range w.sim.Requests()[before:] {
+		w.T.Helper()
+		for _, q := range w.Sim.Requests()[before:] {
 			if q.Method != http.MethodGet && !strings.HasSuffix(q.Path, "/access/ticket") {
-				w.t.Errorf("got %s %s sent, want nothing but questions and a login", q.Method, q.Path)
+				w.T.Errorf("got %s %s sent, want nothing but questions and a login", q.Method, q.Path)
 			}
 		}
 	}()
 	text := w.run(code, append([]string{"--json", "doctor", "--config", w.file(config.FileName)}, args...)...)
 	w.must(json.Unmarshal([]byte(text), &d))
 	if d.OK != (code == console.ExitOK) {
-		w.t.Errorf("got ok %t with exit code %d", d.OK, code)
+		w.T.Errorf("got ok %t with exit code %d", d.OK, code)
 	}
 	return d
 }
 
 // setUp does what doctor says.
 func (w *doctorWorld) setUp() {
-	w.t.Helper()
+	w.T.Helper()
 	for _, line := range w.examine(console.ExitFailed).Commands {
-		secret, err := pveumtest.Run(w.sim, line, doctorPassword)
+		secret, err := pveumtest.Run(w.Sim, line, doctorPassword)
 		w.must(err)
 		if secret != "" {
 			w.write("secret", secret)
@@ -229,47 +224,47 @@ func TestDoctorFindings(t *testing.T) {
 	}{
 		"a privilege too little": {
 			func(w *doctorWorld) {
-				w.sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Config.Options", "VM.Backup")
+				w.Sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Config.Options", "VM.Backup")
 			},
 			console.ExitFailed, "privileges fail",
 			[]string{"VM.PowerMgmt on /vms for writ-launch@pve: it is missing", "guest-stop"},
 		},
 		"a guest that is kept from it": {
-			func(w *doctorWorld) { w.sim.Grant("/vms/100", "writ-launch@pve", "NoAccess", false) },
+			func(w *doctorWorld) { w.Sim.Grant("/vms/100", "writ-launch@pve", "NoAccess", false) },
 			console.ExitOK, "privileges warn",
 			[]string{"VM.Allocate on /vms/100 for writ-launch@pve: another entry overrides it there"},
 		},
 		"a privilege that is wanted": {
-			func(w *doctorWorld) { w.sim.AddRole("WritServiceHere") },
+			func(w *doctorWorld) { w.Sim.AddRole("WritServiceHere") },
 			console.ExitOK, "privileges warn",
 			[]string{"Sys.Syslog on / for writ-launch@pve", "every class"},
 		},
 		"blind to what others destroy": {
 			func(w *doctorWorld) {
 				w.write("policy.yaml", "version: 1\npeople: {}\nroles: {}\n")
-				w.sim.Grant("/", "writ@pve!writ", "WritLook", false)
+				w.Sim.Grant("/", "writ@pve!writ", "WritLook", false)
 			},
 			console.ExitFailed, "privileges fail",
 			[]string{"Sys.Audit on / for writ@pve!writ", "all tasks"},
 		},
 		"a privilege too much": {
-			func(w *doctorWorld) { w.sim.AddRole("WritLookPools", "Pool.Audit", "Pool.Allocate") },
+			func(w *doctorWorld) { w.Sim.AddRole("WritLookPools", "Pool.Audit", "Pool.Allocate") },
 			console.ExitOK, "least privilege warn",
 			[]string{"writ@pve!writ may do more than it needs", "on /pool: Pool.Allocate"},
 		},
 		"an attempt's role with more": {
-			func(w *doctorWorld) { w.sim.AddRole("WritAttempt", "VM.Allocate", "VM.Audit") },
+			func(w *doctorWorld) { w.Sim.AddRole("WritAttempt", "VM.Allocate", "VM.Audit") },
 			console.ExitFailed, "attempt roles fail",
 			[]string{`role WritAttempt holds ["VM.Allocate" "VM.Audit"], and must hold VM.Allocate alone`},
 		},
 		"another password": {
-			func(w *doctorWorld) { w.sim.SetPassword("writ-launch@pve", "battery") },
+			func(w *doctorWorld) { w.Sim.SetPassword("writ-launch@pve", "battery") },
 			console.ExitFailed, "service user fail",
 			[]string{"log in as writ-launch@pve", "pveum passwd writ-launch@pve"},
 		},
 		"a foreign token of the service user": {
 			func(w *doctorWorld) {
-				_, err := w.sim.AddToken("writ-launch@pve!ansible", pvesim.Token{})
+				_, err := w.Sim.AddToken("writ-launch@pve!ansible", pvesim.Token{})
 				w.must(err)
 			},
 			console.ExitOK, "service user warn",
@@ -278,7 +273,7 @@ func TestDoctorFindings(t *testing.T) {
 		"no quorum": {
 			func(w *doctorWorld) {
 				no := false
-				w.must(w.sim.Node("pve1", pvesim.NodeControl{Quorate: &no}))
+				w.must(w.Sim.Node("pve1", pvesim.NodeControl{Quorate: &no}))
 			},
 			console.ExitFailed, "quorum fail",
 			[]string{"node pve1 has no quorum"},
@@ -329,22 +324,22 @@ func TestDoctorFindings(t *testing.T) {
 		"a collector that refuses": {
 			func(w *doctorWorld) {
 				collector := httptest.NewServer(http.NotFoundHandler())
-				w.t.Cleanup(collector.Close)
-				w.t.Setenv("WRIT_TRACING_ENDPOINT", collector.URL)
+				w.T.Cleanup(collector.Close)
+				w.T.Setenv("WRIT_TRACING_ENDPOINT", collector.URL)
 			},
 			console.ExitOK, "traces warn",
 			[]string{"/v1/traces: 404 Not Found"},
 		},
 		"no headers for the collector": {
 			func(w *doctorWorld) {
-				w.t.Setenv("WRIT_TRACING_ENDPOINT", "http://127.0.0.1:1")
-				w.t.Setenv("WRIT_TRACING_HEADERS_FILE", w.file("none"))
+				w.T.Setenv("WRIT_TRACING_ENDPOINT", "http://127.0.0.1:1")
+				w.T.Setenv("WRIT_TRACING_HEADERS_FILE", w.file("none"))
 			},
 			console.ExitFailed, "traces fail",
 			[]string{"tracing.headers_file"},
 		},
 		"a node without a URL": {
-			func(w *doctorWorld) { w.t.Setenv("WRIT_HOST_PROXMOX_NODES", "{}") },
+			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_NODES", "{}") },
 			console.ExitOK, "node pve2 warn",
 			[]string{"a lost request there is harmless"},
 		},
@@ -374,9 +369,9 @@ func TestDoctorFindings(t *testing.T) {
 func TestDoctorCommandsRepairHost(t *testing.T) {
 	w := newDoctorWorld(t)
 	w.setUp()
-	w.sim.AddRole("WritAttempt-VM.PowerMgmt", "VM.PowerMgmt", "VM.Allocate")
-	w.sim.Grant("/", "writ-launch@pve", "Administrator", true)
-	w.sim.Revoke("/storage", "writ@pve!writ")
+	w.Sim.AddRole("WritAttempt-VM.PowerMgmt", "VM.PowerMgmt", "VM.Allocate")
+	w.Sim.Grant("/", "writ-launch@pve", "Administrator", true)
+	w.Sim.Revoke("/storage", "writ@pve!writ")
 	w.edit("policy.yaml", `on: {vmids: `, "undo: 14d\n        on: {vmids: ")
 	w.edit("policy.yaml", "    quorum: ", "    unfreeze: true\n    quorum: ")
 	d := w.examine(console.ExitFailed)
@@ -455,30 +450,30 @@ func TestDoctorWithRunningService(t *testing.T) {
 func TestDoctorBypass(t *testing.T) {
 	w := newDoctorWorld(t)
 	w.setUp()
-	w.sim.AddUser("alice@pam", "", "admins")
-	w.sim.Grant("/", "@admins", "PVEAdmin", true)
-	w.sim.AddUser("bob@pve", "")
-	w.sim.DisableUser("bob@pve", true)
-	w.sim.Grant("/vms", "bob@pve", "PVEVMAdmin", true)
-	w.sim.Grant("/vms/100", "bob@pve", "NoAccess", false)
-	_, err := w.sim.AddToken("alice@pam!ci", pvesim.Token{Expire: time.Date(2099, 1, 2, 3, 4, 5, 0, time.UTC).Unix()})
+	w.Sim.AddUser("alice@pam", "", "admins")
+	w.Sim.Grant("/", "@admins", "PVEAdmin", true)
+	w.Sim.AddUser("bob@pve", "")
+	w.Sim.DisableUser("bob@pve", true)
+	w.Sim.Grant("/vms", "bob@pve", "PVEVMAdmin", true)
+	w.Sim.Grant("/vms/100", "bob@pve", "NoAccess", false)
+	_, err := w.Sim.AddToken("alice@pam!ci", pvesim.Token{Expire: time.Date(2099, 1, 2, 3, 4, 5, 0, time.UTC).Unix()})
 	w.must(err)
 	// The rules of a node come before the cluster's.
-	w.sim.AddUser("net@pve", "")
-	w.sim.AddRole("Network", "Sys.Modify")
-	w.sim.Grant("/nodes/pve1", "net@pve", "Network", true)
-	_, err = w.sim.AddToken("net@pve!powerless", pvesim.Token{Privsep: true})
+	w.Sim.AddUser("net@pve", "")
+	w.Sim.AddRole("Network", "Sys.Modify")
+	w.Sim.Grant("/nodes/pve1", "net@pve", "Network", true)
+	_, err = w.Sim.AddToken("net@pve!powerless", pvesim.Token{Privsep: true})
 	w.must(err)
 	got := w.run(console.ExitOK, "doctor", "--bypass", "--emergency", "192.0.2.10", "--config", w.file(config.FileName))
 	golden.Compare(t, "testdata/doctor-bypass.txt", got)
 
 	// A token of which writ alone has the secret is no way around it, unless its holder can
 	// make another one.
-	w.sim.AddUser("tf@pve", "")
-	w.sim.AddRole("Destroy", "VM.Allocate")
-	w.sim.Grant("/vms", "tf@pve", "Destroy", true)
+	w.Sim.AddUser("tf@pve", "")
+	w.Sim.AddRole("Destroy", "VM.Allocate")
+	w.Sim.Grant("/vms", "tf@pve", "Destroy", true)
 	for name, id := range map[string]string{"terraform": "tf@pve!ci", "admin": "alice@pam!ci"} {
-		secret, err := w.sim.AddToken(id, pvesim.Token{})
+		secret, err := w.Sim.AddToken(id, pvesim.Token{})
 		w.must(err)
 		w.must(os.WriteFile(w.file("ci.secret"), []byte(secret), 0o600))
 		w.run(console.ExitOK, "gateway", "client", "add", name, "--credential", id,
@@ -495,7 +490,7 @@ func TestDoctorBypass(t *testing.T) {
 	}
 
 	// A token that sees less says so, and the exit code does.
-	w.sim.Revoke("/", "writ@pve!writ")
+	w.Sim.Revoke("/", "writ@pve!writ")
 	got = w.run(console.ExitFailed, "doctor", "--bypass", "--config", w.file(config.FileName))
 	if !strings.Contains(got,
 		"not complete: the access control list: token writ@pve!writ sees only its own entries, give it Sys.Audit on /access\n") {
@@ -515,7 +510,7 @@ func TestDoctorChecksUserConfig(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newDoctorWorld(t)
 			w.setUp()
-			w.sim.FillUserConfig(c.free)
+			w.Sim.FillUserConfig(c.free)
 			rest := rest(w.examine(c.code))
 			if len(rest) != 1 || rest[0].Check != "user.cfg" || rest[0].State != c.state ||
 				!strings.Contains(rest[0].Found, c.says) || !strings.Contains(rest[0].Remedy, "pveum") {

@@ -15,44 +15,45 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
 
 // pastes runs a snippet in a shell at a terminal, and agrees to its changes. Like systemd, it then restarts the service after a
 // setup. Exported variables last.
-func (s lonelySite) pastes(snippet string) string {
-	s.t.Helper()
+func (m *team) pastes(snippet string) string {
+	m.T.Helper()
 	const sudo = `sudo() { env -u WRIT_URL -u WRIT_TOKEN "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
-	cmd := exec.CommandContext(s.t.Context(), "bash", "-ec", sudo+snippet)
+	cmd := exec.CommandContext(m.T.Context(), "bash", "-ec", sudo+snippet)
 	questions := []question{reply("Change it?", "y"), reply("Add your signature?", "y"), reply("User name at", "")}
-	screen, code := runAtTerminal(s.t, cmd, questions)
+	screen, code := runAtTerminal(m.T, cmd, questions)
 	if code != 0 {
-		s.t.Fatalf("%s\nexit code %d:\n%s", snippet, code, screen)
+		m.T.Fatalf("%s\nexit code %d:\n%s", snippet, code, screen)
 	}
 	if strings.Contains(snippet, "writ setup") {
-		s.restarts()
+		m.restarts()
 	}
 	return screen
 }
 
-func (s lonelySite) restarts() {
-	s.t.Helper()
-	s.stop()
+func (m *team) restarts() {
+	m.T.Helper()
+	m.Stop()
 	var err error
-	s.conf, err = config.Load(s.stock.at("site/writ.yaml"), os.Environ())
-	must(s.t, err)
-	s.start()
+	m.Conf, err = config.Load(m.Path("site/writ.yaml"), os.Environ())
+	must(m.T, err)
+	m.Start()
 }
 
 // subscribes runs a command until it has caught up, and returns its output.
-func (s lonelySite) subscribes(command string) (said string) {
-	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), "bash", "-c", ". ./exported; exec timeout 60 "+command)
+func (m *team) subscribes(command string) (said string) {
+	m.T.Helper()
+	cmd := exec.CommandContext(m.T.Context(), "bash", "-c", ". ./exported; exec timeout 60 "+command)
 	out, err := cmd.StdoutPipe()
-	must(s.t, err)
+	must(m.T, err)
 	cmd.Stderr = cmd.Stdout
-	must(s.t, cmd.Start())
+	must(m.T, cmd.Start())
 	for lines := bufio.NewScanner(out); !strings.Contains(said, "caught up") && lines.Scan(); {
 		said += lines.Text() + "\n"
 	}
@@ -62,6 +63,7 @@ func (s lonelySite) subscribes(command string) (said string) {
 }
 
 func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "timeout", "openssl", "node")
 	t.Run("go", func(t *testing.T) {
 		program := filepath.Join(t.TempDir(), "order-go")
@@ -82,10 +84,10 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 	inNode, subscriber := read(t, filepath.Join(repository, "docs/examples/order-node/order.mjs")), strings.Join(subscribe, " ")
 	s := newLonelySite(t, "--no-guest=false", "--recycle-bin", "1s")
 	mailServer, mail := writtest.MailServer(t)
-	guests := s.stock.sim.Guests()
+	guests := s.Sim.Guests()
 	guest := guests[slices.IndexFunc(guests, func(g pvesim.Guest) bool { return g.Name == "writ-first-order" })]
 	here := strings.NewReplacer(
-		"https://writ.example.org:7420", s.conf.Serve.URL, "mail.example.org:587", mailServer, " 9000 ", fmt.Sprintf(" %d ", guest.VMID),
+		"https://writ.example.org:7420", s.Conf.Serve.URL, "mail.example.org:587", mailServer, " 9000 ", fmt.Sprintf(" %d ", guest.VMID),
 	)
 	var said string
 	for _, snippet := range snippetForm.FindAllStringSubmatch(here.Replace(guide), -1) {
@@ -120,18 +122,19 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 }
 
 func TestServiceRunsAfterPastingSubscribersPage(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	needTools(t, "bash")
 	snippets := snippetForm.FindAllStringSubmatch(read(t, filepath.Join(repository, "docs/subscribers.md")), -1)
 	s := newLonelySite(t)
 	for _, snippet := range snippets {
 		if snippet[1] == "yaml" {
-			must(t, os.WriteFile(s.conf.Source, []byte(read(t, s.conf.Source)+snippet[2]), 0o600))
+			must(t, os.WriteFile(s.Conf.Source, []byte(read(t, s.Conf.Source)+snippet[2]), 0o600))
 			s.restarts()
 		} else if strings.HasPrefix(snippet[2], "sudo writ setup") {
 			s.pastes(snippet[2])
 		}
 	}
-	if s.conf.Serve.EventsListen == "" {
+	if s.Conf.Serve.EventsListen == "" {
 		t.Error("the page doesn't turn the event stream on")
 	}
 }

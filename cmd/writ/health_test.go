@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
@@ -23,8 +24,8 @@ import (
 
 // A setUpSite is a simulated host on which writ setup has run.
 type setUpSite struct {
-	sim    *pvesim.Sim
-	at     func(name string) string
+	*servicetest.World
+
 	ready  simcluster.Ready
 	setup  []string
 	before *cluster.UserConfig // the host's users without those of writ
@@ -32,18 +33,11 @@ type setUpSite struct {
 
 func newSetUpSite(t *testing.T, flags ...string) setUpSite {
 	t.Helper()
-	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
-	must(t, err)
-	t.Cleanup(sim.Close)
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0"})
-	must(t, err)
-	t.Cleanup(func() { _ = server.Close() })
-	s := setUpSite{sim: sim, at: setupFolder(t)}
-	sim.SetPassword("root@pam", "root's password")
-	must(t, os.WriteFile(s.at("root"), []byte("root's password\n"), 0o600))
+	s := setUpSite{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{})}
+	addAlicesKey(s.World)
 	s.before = s.users()
-	s.ready = simcluster.Ready{URL: server.URL, Fingerprints: server.Fingerprints, RootFile: s.at("root")}
-	s.setup = setupArgs(s.at, s.ready, flags...)
+	s.ready = simcluster.Ready{URL: s.Host, Fingerprints: s.Cluster.Fingerprints, RootFile: s.Path(servicetest.RootPasswordFile)}
+	s.setup = setupArgs(s.Path, s.ready, flags...)
 	mustRun(t, s.setup...)
 	return s
 }
@@ -54,20 +48,17 @@ func (s setUpSite) users() (copied *cluster.UserConfig) {
 }
 
 func (s setUpSite) edit(change func(*cluster.UserConfig)) {
-	s.sim.EditUserConfig(func(users *cluster.UserConfig, _ func() string) { change(users); users.Changed() })
+	s.Sim.EditUserConfig(func(users *cluster.UserConfig, _ func() string) { change(users); users.Changed() })
 }
 
 // serve runs the service while a function does.
-func (s setUpSite) serve(t *testing.T, during func(*service.Service)) {
-	t.Helper()
-	c, err := config.Load(s.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0"})
-	must(t, err)
-	c.Serve.ProxmoxListen = ""
-	running, err := start(t, c, nil)
-	must(t, err)
-	defer stop(t, running)
-	<-running.Ready()
-	during(running)
+func (s setUpSite) serve(during func(*service.Service)) {
+	s.T.Helper()
+	s.Load(s.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
+	s.Conf.Serve.ProxmoxListen = ""
+	s.Start()
+	defer s.Stop()
+	during(s.Service)
 }
 
 // breakages returns a way to break each user, token, role, right and secret that setup has made.
@@ -102,15 +93,15 @@ func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
 			})
 		}
 	}
-	c, err := config.Load(s.at("site/writ.yaml"), nil)
+	c, err := config.Load(s.Path("site/writ.yaml"), nil)
 	must(t, err)
 	for name, path := range map[string]string{
 		"token's secret": c.Host.Proxmox.TokenSecretFile, "password": c.Host.Proxmox.PasswordFile,
 		"policy": c.Policy.Path, "trust file": c.Host.Proxmox.TrustFile,
 	} {
 		all["remove the "+name] = func() func() {
-			must(t, os.Rename(path, s.at("away")))
-			return func() { must(t, os.Rename(s.at("away"), path)) }
+			must(t, os.Rename(path, s.Path("away")))
+			return func() { must(t, os.Rename(s.Path("away"), path)) }
 		}
 	}
 	return all
@@ -119,17 +110,17 @@ func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
 // removeGuest takes a new guest through the recycle bin to its end.
 func (s setUpSite) removeGuest(t *testing.T, url string, vmid int) {
 	t.Helper()
-	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"local-lvm:1"}})
+	_, err := s.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"local-lvm:1"}})
 	must(t, err)
 	mustRun(t, "request", "--qemu", strconv.Itoa(vmid), "--reason", "test", "--url", url)
 	request := mustRun(t, "bin", "destroy", "--qemu", strconv.Itoa(vmid), "--reason", "test", "--url", url, "--json")
 	nonce := regexp.MustCompile(`[0-9a-f]{32,}`).FindString(request)
-	mustRun(t, "approve", nonce, "--key", s.at("key"), "--yes", "--url", url)
+	mustRun(t, "approve", nonce, "--key", s.Path("key"), "--yes", "--url", url)
 	said := ""
 	for !regexp.MustCompile(`"state":"(succeeded|failed)"`).MatchString(said) {
 		said = mustRun(t, "ops", "show", nonce, "--json", "--url", url)
 	}
-	if _, there := s.sim.Guest(vmid); there {
+	if _, there := s.Sim.Guest(vmid); there {
 		t.Errorf("all is well, but the guest is still there:\n%s", said)
 	}
 }
@@ -144,10 +135,10 @@ func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
 	listed := 0
 	for i, name := range slices.Sorted(maps.Keys(breakages)) {
 		t.Run(name, func(t *testing.T) {
-			s.serve(t, func(running *service.Service) {
+			s.serve(func(running *service.Service) {
 				defer breakages[name]()()
 				status, code := runs(t, "status", "--url", running.URL)
-				diagnosis, doctorsCode := runs(t, "doctor", "--config", s.at("site/writ.yaml"), "--url", running.URL)
+				diagnosis, doctorsCode := runs(t, "doctor", "--config", s.Path("site/writ.yaml"), "--url", running.URL)
 				if code != doctorsCode || (name == "nothing" && code != 0) {
 					t.Errorf("exit codes %d and %d:\n%s\n%s", code, doctorsCode, status, diagnosis)
 				}
@@ -177,17 +168,17 @@ func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
 			}
 		}
 	}
-	s.serve(t, func(running *service.Service) { await(running, `"nodes"`) })
+	s.serve(func(running *service.Service) { await(running, `"nodes"`) })
 	mustRun(t, append(s.setup, "--undo")...)
 	mustRun(t, s.setup...)
 	// The service reports this guest after it has judged the task of setup.
-	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 777})
+	_, err := s.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 777})
 	must(t, err)
 	must(t, rootOf(t, s.ready).Do(t.Context(), http.MethodDelete, "/nodes/pve1/qemu/777", nil, nil))
-	for len(s.sim.Running()) > 0 {
+	for len(s.Sim.Running()) > 0 {
 		runtime.Gosched()
 	}
-	s.serve(t, func(running *service.Service) {
+	s.serve(func(running *service.Service) {
 		await(running, `"vmid":777`)
 		if said, _ := runs(t, "status", "--url", running.URL); !strings.Contains(said, "1 thing was destroyed without approval") {
 			t.Errorf("want only guest 777 reported:\n%s", said)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -19,7 +20,7 @@ func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
 	const secret = "6f1c9a0e-5d7b-4c2f-8a3e-1d0c9b8a7f6e"
 	s, gateway := newStockSite(t), porttest.Free(t)
 	mustRun(t, s.setup()...)
-	c, err := config.Load(s.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0", "WRIT_SERVE_PROXMOX_LISTEN=" + gateway})
+	c, err := config.Load(s.Path("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0", "WRIT_SERVE_PROXMOX_LISTEN=" + gateway})
 	must(t, err)
 	client, _ := config.NewGatewayToken("terraform", "tf@pve!ci", secret, time.Unix(1, 0))
 	must(t, c.ChangeGatewayClients(func(f *config.GatewayClients) error {
@@ -28,7 +29,7 @@ func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
 	}))
 	running, err := start(t, c, nil)
 	must(t, err)
-	root, err := access.AdministratorWithPassword(t.Context(), "http://"+gateway, nil, "root@pam", stockPassword)
+	root, err := access.AdministratorWithPassword(t.Context(), "http://"+gateway, nil, "root@pam", servicetest.RootPassword)
 	must(t, err)
 	must(t, root.Do(t.Context(), http.MethodPost, "/cluster/firewall/ipset", url.Values{"name": {"writ-direct"}}, nil))
 	for _, rule := range []string{"action=DROP", "action=ACCEPT&source=%2Bdc/writ-direct"} { // a new rule comes first

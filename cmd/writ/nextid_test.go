@@ -24,13 +24,13 @@ func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
 	if got := says(); got != "" {
 		t.Errorf("release 9.2 lacks the option, yet doctor says: %s", got)
 	}
-	w.must(w.sim.Upgrade("9.3"))
+	w.must(w.Sim.Upgrade("9.3"))
 	for rule, want := range map[string]string{
 		"":                   "--next-id lower=100,upper=1000000,enforce=1,unique=1",
 		"lower=200,unique=1": "--next-id lower=200,upper=1000000,enforce=1,unique=1",
 		"enforce=1,unique=1": "never reuses a VMID",
 	} {
-		w.sim.SetOption("next-id", rule)
+		w.Sim.SetOption("next-id", rule)
 		if got := says(); !strings.Contains(got, want) || !strings.Contains(got, "can't be restored under its old VMID") {
 			t.Errorf("next-id %q: got %q, want %q and the price", rule, got, want)
 		}

@@ -14,8 +14,8 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	phone, _ := m.invite("alice")
-	before := read(t, m.conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
-	must(t, os.WriteFile(m.conf.Policy.Path, []byte(before), 0o600))
+	before := read(t, m.Conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
+	must(t, os.WriteFile(m.Conf.Policy.Path, []byte(before), 0o600))
 	m.reload()
 	second := func(answer string) question { return question{"Must a second person", []string{answer}} }
 	shell := func(answers ...string) question { return question{"Does a shell on a node need approval", answers} }
@@ -41,8 +41,8 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 			t.Errorf("writ %s: exit code %d, want %d and %q:\n%s", c.line, code, c.code, c.says, screen)
 		}
 	}
-	if read(t, m.conf.Policy.Path) != before {
-		t.Errorf("the policy has changed:\n%s", read(t, m.conf.Policy.Path))
+	if read(t, m.Conf.Policy.Path) != before {
+		t.Errorf("the policy has changed:\n%s", read(t, m.Conf.Policy.Path))
 	}
 	phone.signsIn(http.StatusOK)
 }

@@ -5,16 +5,13 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hiddeco/sshsig"
 	"golang.org/x/crypto/ssh"
@@ -22,11 +19,10 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
-	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signedop/passkeytest"
@@ -57,59 +53,23 @@ roles:
     allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]
 `
 
-// A team is a running service, whose administrator uses the commands. At first it has alice, with an SSH key.
-type team struct {
-	t       *testing.T
-	conf    *config.Config
-	service *service.Service // nil while it is stopped
-}
-
+// newTeam returns a running service with teamPolicy.
 func newTeam(t *testing.T) *team {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "") //nolint:usetesting // the path of a socket must be short
-	must(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	path := sitetest.New(t, dir)
-	for _, v := range append(clusterWithServiceUser(t), "WRIT_TOKENS_FILE=tokens.yaml",
+	m := &team{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})}
+	path := sitetest.New(t, m.Path(""))
+	for _, v := range append(prepareRecycleBin(m.World), "WRIT_TOKENS_FILE=tokens.yaml",
 		"WRIT_SERVE_URL="+teamPage, "WRIT_CONFIG="+path, "SUDO_USER=alice") {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
 	}
-	key, _ := newKeyPair(t)
-	must(t, os.WriteFile(filepath.Join(dir, "policy.yaml"),
-		[]byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, key+".pub")), 1)), 0o600))
-	m := &team{t: t}
-	m.conf, err = config.Load(path, os.Environ())
-	must(t, err)
-	t.Cleanup(m.stop)
-	m.start()
+	addAlicesKey(m.World)
+	must(t, os.WriteFile(m.Path("policy.yaml"),
+		[]byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, m.Path("key.pub"))), 1)), 0o600))
+	m.Load(path, os.Environ()...)
+	t.Cleanup(m.Stop) // before its secrets are removed
+	m.Start()
 	return m
-}
-
-// clusterWithServiceUser starts a simulated cluster, and returns the variables that connect a service with a recycle bin to it.
-func clusterWithServiceUser(t *testing.T) []string {
-	t.Helper()
-	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
-	must(t, err)
-	t.Cleanup(sim.Close)
-	sim.AddUser("writ@pve", "")
-	sim.Grant("/", "writ@pve", "Administrator", true)
-	_, err = sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"})
-	must(t, err)
-	for _, vmid := range []int{105, 106} {
-		_, err = sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("app-", vmid), MACs: []string{""}})
-		must(t, err)
-	}
-	password := simcluster.AddServiceUser(sim)
-	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	must(t, err)
-	t.Cleanup(func() { _ = host.Close() })
-	return []string{
-		"WRIT_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_URL=" + host.URL,
-		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(t, "secret", "secret\n"),
-		"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
-		"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
-	}
 }
 
 // newKeyPair makes an SSH key. Its public half is in the file with .pub appended.
@@ -121,37 +81,18 @@ func newKeyPair(t *testing.T) (file, fingerprint string) {
 	return file, key.Fingerprint
 }
 
-func (m *team) start() {
-	m.t.Helper()
-	var err error
-	m.service, err = start(m.t, m.conf, nil)
-	must(m.t, err)
-	select {
-	case <-m.service.Ready():
-	case <-time.After(20 * time.Second):
-		m.t.Fatal("the service does not become ready")
-	}
-}
-
-func (m *team) stop() {
-	if m.service != nil {
-		stop(m.t, m.service)
-		m.service = nil
-	}
-}
-
 // do runs a command, and checks its exit code and output.
 func (m *team) do(line string, code int, texts ...string) string {
-	m.t.Helper()
-	said, got := runs(m.t, strings.Fields(line)...)
+	m.T.Helper()
+	said, got := runs(m.T, strings.Fields(line)...)
 	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(said, text) }) {
-		m.t.Fatalf("writ %s: exit code %d, want %d and %q:\n%s", line, got, code, texts, said)
+		m.T.Fatalf("writ %s: exit code %d, want %d and %q:\n%s", line, got, code, texts, said)
 	}
 	return said
 }
 
 func (m *team) policy() gate.PolicyDocument {
-	return config.PolicyOrNil(m.conf.Policy.Path).Document()
+	return config.PolicyOrNil(m.Conf.Policy.Path).Document()
 }
 
 // A device is a browser with a passkey.
@@ -164,31 +105,31 @@ type device struct {
 
 func (m *team) newDevice() *device {
 	key, err := passkeytest.New("writ.example.org", teamPage)
-	must(m.t, err)
+	must(m.T, err)
 	return &device{team: m, key: key}
 }
 
 func (d *device) keyName() string { return strings.TrimPrefix(d.key.Key().Fingerprint, "SHA256:")[:8] }
 
 func (d *device) call(method, path string, body any, status int) []byte {
-	d.t.Helper()
+	d.T.Helper()
 	var sent []byte
 	if body != nil {
 		sent, _ = json.Marshal(body)
 	}
-	r, err := http.NewRequestWithContext(d.t.Context(), method, d.service.URL+path, bytes.NewReader(sent))
-	must(d.t, err)
+	r, err := http.NewRequestWithContext(d.T.Context(), method, d.Service.URL+path, bytes.NewReader(sent))
+	must(d.T, err)
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Origin", teamPage)
 	if d.cookie != nil {
 		r.AddCookie(d.cookie)
 	}
 	resp, err := writtest.Client.Do(r)
-	must(d.t, err)
+	must(d.T, err)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
-	if must(d.t, err); resp.StatusCode != status {
-		d.t.Fatalf("%s %s: got %d %s, want %d", method, path, resp.StatusCode, answer, status)
+	if must(d.T, err); resp.StatusCode != status {
+		d.T.Fatalf("%s %s: got %d %s, want %d", method, path, resp.StatusCode, answer, status)
 	}
 	for _, c := range resp.Cookies() {
 		if c.Value != "" { // a thief would keep a cookie that the service deletes
@@ -199,41 +140,41 @@ func (d *device) call(method, path string, body any, status int) []byte {
 }
 
 func (d *device) wantSession(status int) {
-	d.t.Helper()
+	d.T.Helper()
 	d.call("GET", "/v1/session", nil, status)
 }
 
 func (d *device) usesLink(output string) {
-	d.t.Helper()
+	d.T.Helper()
 	d.call("POST", "/v1/session", map[string]string{"secret": regexp.MustCompile(`writ_[\w-]+`).FindString(output)}, http.StatusOK)
 }
 
 func (d *device) proof() map[string]any {
-	d.t.Helper()
+	d.T.Helper()
 	var made httpapi.SignInChallenge
-	must(d.t, json.Unmarshal(d.call("GET", "/v1/session/challenge", nil, http.StatusOK), &made))
+	must(d.T, json.Unmarshal(d.call("GET", "/v1/session/challenge", nil, http.StatusOK), &made))
 	blob, err := d.key.SignAs(signedop.SignInSSHNamespace, signedop.SignInMessage(made.Challenge))
-	must(d.t, err)
+	must(d.T, err)
 	sig, err := sshsig.ParseSignature(blob)
-	must(d.t, err)
+	must(d.T, err)
 	return map[string]any{"challenge": made.Challenge, "credential": "abc", "signature": ssh.Marshal(sig.Signature)}
 }
 
 func (d *device) signsIn(status int) []byte {
-	d.t.Helper()
+	d.T.Helper()
 	return d.call("POST", "/v1/session/passkey", d.proof(), status)
 }
 
 // invite takes both steps of an invitation, the second as the first prints it. It returns the device and the output.
 func (m *team) invite(personAndFlags string) (*device, string) {
-	m.t.Helper()
+	m.T.Helper()
 	first, d := m.do("invite "+personAndFlags, 0), m.newDevice()
 	d.usesLink(first)
 	test, err := d.key.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
-	must(m.t, err)
+	must(m.T, err)
 	var made requests.NewPasskey
 	body := map[string]any{"key": d.key.Line(), "credential": "abc", "origin": teamPage, "signature": test}
-	must(m.t, json.Unmarshal(d.call("POST", "/v1/passkeys", body, http.StatusOK), &made))
+	must(m.T, json.Unmarshal(d.call("POST", "/v1/passkeys", body, http.StatusOK), &made))
 	second := regexp.MustCompile(`invite \w+ --number NUMBER.*`).FindString(first)
 	return d, m.do(strings.Replace(second, "NUMBER", made.Number, 1), 0, "can now approve")
 }
@@ -287,12 +228,12 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 		}
 	}
 
-	before := read(t, m.conf.Policy.Path)
+	before := read(t, m.Conf.Policy.Path)
 	m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
 	m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
 	m.do("people revoke carol --yes", 2, "no person")
 	m.do("people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
-	if read(t, m.conf.Policy.Path) != before {
+	if read(t, m.Conf.Policy.Path) != before {
 		t.Fatal("the policy was changed without consent")
 	}
 	m.do("people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
@@ -301,7 +242,7 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 	ben.wantSession(http.StatusOK)
 	phone.signsIn(http.StatusUnauthorized)
 	tablet.signsIn(http.StatusOK)
-	if got := read(t, m.conf.Policy.Path); !strings.Contains(got, "# on her desk") {
+	if got := read(t, m.Conf.Policy.Path); !strings.Contains(got, "# on her desk") {
 		t.Errorf("a comment is lost:\n%s", got)
 	}
 
@@ -346,13 +287,13 @@ func TestPeopleChangesFailUnlessInForce(t *testing.T) {
 	other, _ := newKeyPair(t)
 	m.do("people add-key ben "+other+".pub --yes", 0, "ben holds no role")
 
-	m.stop()
-	path := m.conf.Policy.Path
-	m.conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
+	m.Stop()
+	path := m.Conf.Policy.Path
+	m.Conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
 	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
-	m.start()
+	m.Start()
 	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
-	must(t, os.WriteFile(m.conf.Policy.Path, []byte(read(t, path)), 0o600))
+	must(t, os.WriteFile(m.Conf.Policy.Path, []byte(read(t, path)), 0o600))
 	m.do("people revoke alice "+name+" --yes", 0, "needs no change")
 	m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
 }
@@ -395,7 +336,7 @@ func TestCommandsWorkWithExportedURLAndToken(t *testing.T) {
 	m := newTeam(t)
 	at := setupFolder(t)
 	m.do("token create reader --scope read --out "+at("reader"), 0)
-	t.Setenv(config.URLVariable, m.service.URL)
+	t.Setenv(config.URLVariable, m.Service.URL)
 	m.do("ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
 	t.Setenv(config.TokenVariable, read(t, at("reader")))
 	m.do("ops ls", 0)

@@ -20,31 +20,31 @@ import (
 
 // edit changes the policy file in an editor, and doesn't reload it.
 func (m *team) edit(old, replacement string) {
-	m.t.Helper()
-	text := read(m.t, m.conf.Policy.Path)
+	m.T.Helper()
+	text := read(m.T, m.Conf.Policy.Path)
 	if !strings.Contains(text, old) {
-		m.t.Fatalf("the policy lacks %q:\n%s", old, text)
+		m.T.Fatalf("the policy lacks %q:\n%s", old, text)
 	}
-	must(m.t, os.WriteFile(m.conf.Policy.Path, []byte(strings.Replace(text, old, replacement, 1)), 0o600))
+	must(m.T, os.WriteFile(m.Conf.Policy.Path, []byte(strings.Replace(text, old, replacement, 1)), 0o600))
 }
 
 func (m *team) reload() {
-	m.t.Helper()
-	_, err := m.service.ReloadPolicy(m.t.Context())
-	must(m.t, err)
+	m.T.Helper()
+	_, err := m.Service.ReloadPolicy(m.T.Context())
+	must(m.T, err)
 }
 
 func (m *team) inForce() gate.PolicyDocument {
-	m.t.Helper()
-	policy, err := policychange.InForce(m.t.Context(), m.conf)
-	must(m.t, err)
+	m.T.Helper()
+	policy, err := policychange.InForce(m.T.Context(), m.Conf)
+	must(m.T, err)
 	return policy.Document()
 }
 
 // addPerson adds a holder of the role operator, and returns the file of their SSH key.
 func (m *team) addPerson(name string) (key string) {
-	m.t.Helper()
-	key, _ = newKeyPair(m.t)
+	m.T.Helper()
+	key, _ = newKeyPair(m.T)
 	m.do("people add-key "+name+" "+key+".pub --yes", 0)
 	m.edit("holders: [alice", "holders: [alice, "+name)
 	m.reload()
@@ -59,9 +59,9 @@ func TestRetiringKeyMovesDraftAside(t *testing.T) {
 	} {
 		m.addPerson(c.person)
 		m.edit(c.old, c.replacement)
-		draft := read(t, m.conf.Policy.Path)
+		draft := read(t, m.Conf.Policy.Path)
 		m.do("people revoke "+c.person+" --yes", 0, c.aside, "still holds "+c.person+"'s key")
-		if got := read(t, filepath.Join(filepath.Dir(m.conf.Policy.Path), c.aside)); got != draft {
+		if got := read(t, filepath.Join(filepath.Dir(m.Conf.Policy.Path), c.aside)); got != draft {
 			t.Errorf("%s has\n%s", c.aside, got)
 		}
 		doc := m.inForce()
@@ -69,7 +69,7 @@ func TestRetiringKeyMovesDraftAside(t *testing.T) {
 			t.Errorf("after retiring the key of %s, this is in force: %+v", c.person, doc)
 		}
 	}
-	kept, err := config.KeptPolicies(m.conf.Policy.Path)
+	kept, err := config.KeptPolicies(m.Conf.Policy.Path)
 	must(t, err)
 	for _, version := range kept {
 		if !config.PolicyOrNil(version).Document().HasUndo() {
@@ -79,7 +79,7 @@ func TestRetiringKeyMovesDraftAside(t *testing.T) {
 	m.edit("roles:", "roles: [")
 	m.do("setup --recycle-bin 30d --yes", 1, "--load-draft no")
 	m.do("setup --load-draft no --yes", 0, "policy.yaml.draft-3")
-	must(t, os.Remove(m.conf.Policy.Path))
+	must(t, os.Remove(m.Conf.Policy.Path))
 	m.do("people remove ben --yes", 0)
 	if !m.inForce().SameAs(m.policy()) {
 		t.Error("a missing file wasn't replaced by the policy in force")
@@ -90,11 +90,11 @@ func TestYesLoadsNoDraft(t *testing.T) {
 	m := newTeam(t)
 	key, _ := newKeyPair(t)
 	m.edit(", undo: 14d", "")
-	draft, addKey := read(t, m.conf.Policy.Path), "people add-key alice "+key+".pub --yes"
+	draft, addKey := read(t, m.Conf.Policy.Path), "people add-key alice "+key+".pub --yes"
 	for _, line := range []string{addKey, "invite ben", "passkey confirm ben 1234-5678"} {
 		m.do(line, 1, "other edits that are not in force", "This makes the policy weaker", "--load-draft yes")
 	}
-	if !m.inForce().HasUndo() || read(t, m.conf.Policy.Path) != draft {
+	if !m.inForce().HasUndo() || read(t, m.Conf.Policy.Path) != draft {
 		t.Fatal("the draft was loaded or changed")
 	}
 	m.do(addKey+" --load-draft yes", 0)
@@ -107,13 +107,13 @@ func TestChangesWhileServiceIsDownAddUp(t *testing.T) {
 	m := newTeam(t)
 	m.addPerson("ben")
 	m.addPerson("carol")
-	m.stop()
+	m.Stop()
 	m.edit(", undo: 14d", "")
 	m.do("people revoke ben --yes", 1, "policy.yaml.draft", "NOT in force")
 	if said := m.do("people revoke carol --yes", 1, "ben's key", "carol's key"); strings.Contains(said, "draft") {
 		t.Errorf("the first change was taken for a draft:\n%s", said)
 	}
-	m.start()
+	m.Start()
 	if doc := m.inForce(); !doc.HasUndo() || doc.People["ben"].Keys[0].RevokedAt == "" || doc.People["carol"].Keys[0].RevokedAt == "" {
 		t.Errorf("got %+v", doc)
 	}
@@ -136,7 +136,7 @@ func TestRetiringKeyNamesStandingOrdersAndRequests(t *testing.T) {
 	m.reload()
 	terms := writtest.File(t, "terms.yaml", "client: nightly\nclasses: [snapshot-delete]\non: {vmids: [100-199]}\nlimits: [{ops: 5}]\n")
 	order := filepath.Join(t.TempDir(), "order")
-	m.do("sign --standing "+terms+" --audience "+m.service.Audience+" --role operator --requested-by ben --reason x --valid-for 1h "+
+	m.do("sign --standing "+terms+" --audience "+m.Service.Audience+" --role operator --requested-by ben --reason x --valid-for 1h "+
 		"--yes --key "+key+" --out "+order, 0)
 	m.do("standing add "+order, 0)
 	m.do("request --qemu 105 --reason x", 0)
@@ -175,11 +175,11 @@ func TestRemovingLastColleagueOffersWorkingAlone(t *testing.T) {
 }
 
 func (m *team) wantAlone() {
-	m.t.Helper()
+	m.T.Helper()
 	doc := m.inForce()
 	for name, role := range doc.Roles {
 		if !role.RequesterCounts || role.Quorum != 1 || len(doc.People) != 1 {
-			m.t.Fatalf("the role %s is %+v, with %d people", name, role, len(doc.People))
+			m.T.Fatalf("the role %s is %+v, with %d people", name, role, len(doc.People))
 		}
 	}
 }
@@ -197,14 +197,14 @@ func TestTokensOfRemovedPersonAreRefusedFromAnyFile(t *testing.T) {
 		tokens[owner] = filepath.Join(t.TempDir(), "token")
 		m.do("token create bot-of-"+owner+" --scope read --owner "+owner+" --out "+tokens[owner], 0)
 	}
-	copied := read(t, m.conf.TokensFile)
+	copied := read(t, m.Conf.TokensFile)
 	m.do("people remove ben --yes", 0, "revoked: ben, bot-of-Ben")
 	m.do("people remove carol --yes", 0, "keeps the name carol")
 	m.do("people revoke dave --yes", 0) // he has only lost his key
-	m.stop()
-	must(t, os.WriteFile(m.conf.TokensFile, []byte(copied), 0o600))
-	m.start()
-	list := "people --url " + m.service.URL + " --token-file "
+	m.Stop()
+	must(t, os.WriteFile(m.Conf.TokensFile, []byte(copied), 0o600))
+	m.Start()
+	list := "people --url " + m.Service.URL + " --token-file "
 	m.do(list+tokens["Ben"], 1, "Ben was removed from the policy")
 	m.do(list+tokens["carol"], 1, "carol was removed from the policy")
 	m.do(list+tokens["dave"], 0)

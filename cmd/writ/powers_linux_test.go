@@ -19,7 +19,7 @@ func TestSignersReadTheChangeInPowers(t *testing.T) {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "order")
 		terms = writtest.File(t, "terms.yaml", "client: tool\nlimits: [{ops: 5, per: 1d}]\n"+terms)
-		s.do("sign --config "+s.conf.Source+" --standing "+terms+" --requested-by alice --reason x --unsigned --out "+file, 0, want...)
+		s.do("sign --config "+s.Conf.Source+" --standing "+terms+" --requested-by alice --reason x --unsigned --out "+file, 0, want...)
 		s.do("cosign "+file+" --yes --key key", 0, want...)
 		return regexp.MustCompile(`(\w{8})…: active`).FindStringSubmatch(s.do("standing add "+file, 0, want...))[1]
 	}
@@ -55,16 +55,16 @@ func TestTokenLsShowsThatARemovalHasEndedAToken(t *testing.T) {
 	m := newTeam(t)
 	m.addPerson("ben")
 	m.do("token create ci --scope read --owner ben", 0)
-	backup := read(t, m.conf.TokensFile)
+	backup := read(t, m.Conf.TokensFile)
 	m.do("people remove ben --yes", 0)
-	if err := os.WriteFile(m.conf.TokensFile, []byte(backup), 0o600); err != nil {
+	if err := os.WriteFile(m.Conf.TokensFile, []byte(backup), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const ended = "no more: ben was removed"
 	if said := m.do("token ls", 0, ended); strings.Contains(said, "alice was removed") {
 		t.Errorf("got\n%s", said)
 	}
-	if err := os.Remove(m.conf.SocketPath()); err != nil { // as if the service were stopped
+	if err := os.Remove(m.Conf.SocketPath()); err != nil { // as if the service were stopped
 		t.Fatal(err)
 	}
 	m.do("token ls", 0, ended)

@@ -17,33 +17,33 @@ import (
 
 // guest adds a stopped guest with one disk, and changes its configuration.
 func (w *doctorWorld) guest(kind pvesim.Kind, vmid int, values map[string]string) {
-	w.t.Helper()
-	_, err := w.sim.AddGuest(pvesim.Guest{
+	w.T.Helper()
+	_, err := w.Sim.AddGuest(pvesim.Guest{
 		Kind: kind, VMID: vmid, Node: "pve1", Name: "web", Disks: []string{"local-lvm:1"}, MACs: []string{""},
 	})
 	w.must(err)
-	w.sim.EditGuest(vmid, values)
+	w.Sim.EditGuest(vmid, values)
 }
 
 func (w *doctorWorld) backup(vmid int) string {
-	w.t.Helper()
-	v, err := w.sim.AddBackup(vmid, "local")
+	w.T.Helper()
+	v, err := w.Sim.AddBackup(vmid, "local")
 	w.must(err)
 	return v.VolID
 }
 
 // serve starts the service. request makes a request there, and returns the command that approves it.
 func (w *doctorWorld) serve() (request func(flags ...string) (approve []string)) {
-	w.t.Helper()
-	w.t.Setenv("WRIT_LISTEN", "127.0.0.1:0")
+	w.T.Helper()
+	w.T.Setenv("WRIT_LISTEN", "127.0.0.1:0")
 	c, err := config.Load(w.file(config.FileName), os.Environ())
 	w.must(err)
-	s, err := start(w.t, c, nil)
+	s, err := start(w.T, c, nil)
 	w.must(err)
-	w.t.Cleanup(func() { stop(w.t, s) })
+	w.T.Cleanup(func() { stop(w.T, s) })
 	return func(flags ...string) []string {
-		w.t.Helper()
-		made := mustRun(w.t, append([]string{"request", "--reason", "test", "--url", s.URL, "--json"}, flags...)...)
+		w.T.Helper()
+		made := mustRun(w.T, append([]string{"request", "--reason", "test", "--url", s.URL, "--json"}, flags...)...)
 		return []string{
 			"approve", regexp.MustCompile(`[0-9a-f]{32,}`).FindString(made), "--key", w.file("alice.key"), "--yes", "--url", s.URL,
 		}
@@ -63,14 +63,14 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	w.setUp()
-	w.sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
-	w.sim.AddRole("WritLookStorages", "Datastore.AllocateSpace", "Datastore.Audit")
-	w.sim.AddRole("WritLookHere", "Sys.Syslog")
-	w.sim.Grant("/", "writ@pve", "WritLookHere", false)
-	w.sim.Grant("/", "writ@pve!writ", "WritLookHere", false)
-	w.sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Backup", "VM.Config.Options", "VM.PowerMgmt")
-	w.sim.Revoke("/storage", "writ-launch@pve")
-	w.sim.Revoke("/", "writ-launch@pve")
+	w.Sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
+	w.Sim.AddRole("WritLookStorages", "Datastore.AllocateSpace", "Datastore.Audit")
+	w.Sim.AddRole("WritLookHere", "Sys.Syslog")
+	w.Sim.Grant("/", "writ@pve", "WritLookHere", false)
+	w.Sim.Grant("/", "writ@pve!writ", "WritLookHere", false)
+	w.Sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Backup", "VM.Config.Options", "VM.PowerMgmt")
+	w.Sim.Revoke("/storage", "writ-launch@pve")
+	w.Sim.Revoke("/", "writ-launch@pve")
 	w.guest(pvesim.QEMU, 150, nil)
 	w.guest(pvesim.LXC, 471, map[string]string{"env": "A=1"})
 	w.backup(150)
@@ -83,14 +83,14 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 
 	t.Run("approvers see a warning", func(t *testing.T) {
 		w := *w
-		w.t = t
+		w.T = t
 		wantSaid(t, mustRun(t, w.serve()("--qemu", "150")...), "whether its disks are used by lxc/471 on node pve1")
 	})
 
 	w.guest(pvesim.QEMU, 151, nil)
 	backup := w.backup(151)
 	for _, line := range commands {
-		_, err := pveumtest.Run(w.sim, line, "")
+		_, err := pveumtest.Run(w.Sim, line, "")
 		w.must(err)
 	}
 	wantSaid(t, mustRun(t, doctor...), "nothing beyond that", "read the configuration of ",
@@ -107,9 +107,9 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	w.edit("policy.yaml", `guest-stop\]`, "restore-overwrite, snapshot-rollback]")
 	w.edit("policy.yaml", `\[backup-delete\]\n.*`, "[backup-delete, volume-delete]\n        on: {storages: [local, local-lvm]}")
 	w.setUp()
-	w.sim.AddUser("alice@pve", "")
-	w.sim.Grant("/", "alice@pve", "PVEAuditor", true)
-	secret, err := w.sim.AddToken("alice@pve!look", pvesim.Token{})
+	w.Sim.AddUser("alice@pve", "")
+	w.Sim.Grant("/", "alice@pve", "PVEAuditor", true)
+	secret, err := w.Sim.AddToken("alice@pve!look", pvesim.Token{})
 	w.must(err)
 	w.write("look", secret)
 	url, token := os.Getenv("WRIT_HOST_PROXMOX_URL"), []string{
@@ -117,7 +117,7 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	}
 	disk := func(vmid, n int) string {
 		volid := fmt.Sprintf("local-lvm:vm-%d-disk-%d", vmid, n)
-		w.must(w.sim.AddVolume(pvesim.Volume{VolID: volid, Node: "pve1", VMID: vmid, Size: 1 << 30, Content: "images", Format: "raw"}))
+		w.must(w.Sim.AddVolume(pvesim.Volume{VolID: volid, Node: "pve1", VMID: vmid, Size: 1 << 30, Content: "images", Format: "raw"}))
 		return volid
 	}
 	w.guest(pvesim.LXC, 471, map[string]string{"env": "A=1"})
@@ -128,7 +128,7 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 		w.guest(pvesim.QEMU, vmid, nil)
 	}
 	disk(153, 7)
-	w.sim.AddSnapshot(154, "before", "")
+	w.Sim.AddSnapshot(154, "before", "")
 	backup, archive, old := w.backup(150), w.backup(155), w.backup(156)
 	const disks, container = "whether the guest's disks are on its node", "lxc/471"
 
@@ -166,8 +166,8 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	w.guest(pvesim.QEMU, 160, nil)
 	archive = w.backup(160)
 	changed, gone := request("--qemu", "160"), request("--class", "backup-delete", "--node", "pve1", "--volume", archive)
-	w.sim.AddSnapshot(160, "new", "")
-	w.sim.DropVolume("pve1", archive)
+	w.Sim.AddSnapshot(160, "new", "")
+	w.Sim.DropVolume("pve1", archive)
 	for _, approve := range [][]string{changed, gone} {
 		said, _ := runs(t, slices.Concat(approve, []string{"--host-url", url}, token)...)
 		wantSaid(t, said, "nothing is signed")

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
@@ -23,6 +24,7 @@ func runs(t *testing.T, args ...string) (said string, code int) {
 	t.Helper()
 	var out strings.Builder
 	code = run(t.Context(), args, strings.NewReader(""), &out, &out)
+	bubbletest.Tick()
 	return out.String(), code
 }
 

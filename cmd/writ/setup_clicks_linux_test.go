@@ -14,18 +14,12 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
-
-// A lonelySite is a team of one, as setup makes it, with a gateway.
-type lonelySite struct {
-	*team
-
-	stock stockSite
-	said  string // by setup
-}
 
 func freePort(t *testing.T) string {
 	t.Helper()
@@ -34,90 +28,85 @@ func freePort(t *testing.T) string {
 	return port
 }
 
-// newLonelySite runs setup, and starts the service. Home and working folder are the same.
-func newLonelySite(t *testing.T, flags ...string) lonelySite {
+// newLonelySite runs setup for a team of one with a gateway, and starts the service. Home and working folder are the same.
+func newLonelySite(t *testing.T, flags ...string) *team {
 	t.Helper()
-	slowtest.OnlyInCI(t)
-	s := lonelySite{team: &team{t: t}, stock: newStockSite(t)}
-	t.Setenv("HOME", s.stock.at(""))
+	s := newStockSite(t)
+	t.Setenv("HOME", s.Path(""))
 	t.Setenv("SUDO_USER", "alice")
-	t.Setenv("WRIT_CONFIG", s.stock.at("site/writ.yaml"))
+	t.Setenv("WRIT_CONFIG", s.Path("site/writ.yaml"))
 	t.Setenv(config.ListenVariable, "")
 	must(t, os.Unsetenv(config.ListenVariable))
-	t.Chdir(s.stock.at(""))
+	t.Chdir(s.Path(""))
 	ports := []string{"--certificate", "none", "--page-port", freePort(t), "--gateway-port", freePort(t)}
-	s.said = mustRun(t, s.stock.setup(append(ports, flags...)...)...)
-	var err error
-	s.conf, err = config.Load(s.stock.at("site/writ.yaml"), os.Environ())
-	must(t, err)
-	t.Cleanup(s.stop)
-	s.start()
+	s.said = mustRun(t, s.setup(append(ports, flags...)...)...)
+	s.Load(s.Path("site/writ.yaml"), os.Environ()...)
+	s.Start()
 	return s
 }
 
 // keepsKeyAtHome puts alice's key where setup would have made it.
-func (s lonelySite) keepsKeyAtHome() {
-	must(s.t, os.MkdirAll(s.stock.at(".ssh"), 0o700))
-	must(s.t, os.WriteFile(s.stock.at(".ssh/writ_alice"), []byte(read(s.t, s.stock.at("key"))), 0o600))
+func (m *team) keepsKeyAtHome() {
+	must(m.T, os.MkdirAll(m.Path(".ssh"), 0o700))
+	must(m.T, os.WriteFile(m.Path(".ssh/writ_alice"), []byte(read(m.T, m.Path("key"))), 0o600))
 }
 
 // wantOrders checks the time in the recycle bin and the state of all standing orders.
-func (s lonelySite) wantOrders(want ...string) {
-	s.t.Helper()
+func (m *team) wantOrders(want ...string) {
+	m.T.Helper()
 	var list requests.StandingList
-	must(s.t, json.Unmarshal([]byte(s.do("standing ls --json", 0)), &list))
+	must(m.T, json.Unmarshal([]byte(m.do("standing ls --json", 0)), &list))
 	var got []string
 	for _, o := range list.StandingOrders {
 		got = append(got, o.Undo+" "+o.State)
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
-		s.t.Fatalf("got the orders %q, want %q", got, want)
+		m.T.Fatalf("got the orders %q, want %q", got, want)
 	}
 }
 
 // clicksRemove removes a guest as Proxmox VE's page does, at the gateway.
-func (s lonelySite) clicksRemove(vmid string) {
-	s.t.Helper()
+func (m *team) clicksRemove(vmid string) {
+	m.T.Helper()
 	var session struct {
 		Data struct{ Ticket, CSRFPreventionToken string }
 	}
-	api := s.conf.Host.Proxmox.WebURL + "/api2/json"
-	browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	login := url.Values{"username": {"root@pam"}, "password": {stockPassword}}
-	resp, err := browser.PostForm(api+"/access/ticket", login) //nolint:noctx // a test
-	must(s.t, err)
-	must(s.t, json.NewDecoder(resp.Body).Decode(&session))
-	must(s.t, resp.Body.Close())
-	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodDelete, api+"/nodes/pve1/qemu/"+vmid, nil)
-	must(s.t, err)
+	api := m.Conf.Host.Proxmox.WebURL + "/api2/json"
+	login := url.Values{"username": {"root@pam"}, "password": {servicetest.RootPassword}}
+	resp, err := writtest.Client.PostForm(api+"/access/ticket", login) //nolint:noctx // a test
+	must(m.T, err)
+	must(m.T, json.NewDecoder(resp.Body).Decode(&session))
+	must(m.T, resp.Body.Close())
+	req, err := http.NewRequestWithContext(m.T.Context(), http.MethodDelete, api+"/nodes/pve1/qemu/"+vmid, nil)
+	must(m.T, err)
 	req.Header.Set("X-Requested-With", "XMLHttpRequest")
 	req.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(session.Data.Ticket))
 	req.Header.Set("CSRFPreventionToken", session.Data.CSRFPreventionToken)
-	resp, err = browser.Do(req)
-	must(s.t, err)
-	if must(s.t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
-		s.t.Fatalf("Remove: %s", resp.Status)
+	resp, err = writtest.Client.Do(req)
+	must(m.T, err)
+	if must(m.T, resp.Body.Close()); resp.StatusCode != http.StatusOK {
+		m.T.Fatalf("Remove: %s", resp.Status)
 	}
-	s.awaits("bin", vmid+" ", true)
+	m.awaits("bin", vmid+" ", true)
 }
 
 // awaits repeats a command until its output has a text, or lacks it.
-func (s lonelySite) awaits(line, text string, has bool) {
-	s.t.Helper()
+func (m *team) awaits(line, text string, has bool) {
+	m.T.Helper()
 	pace := time.Tick(20 * time.Millisecond) // within the service's rate limit
-	for tries := 0; strings.Contains(s.do(line, 0), text) != has; tries++ {
+	for tries := 0; strings.Contains(m.do(line, 0), text) != has; tries++ {
 		if <-pace; tries == 1500 {
-			s.t.Fatalf("writ %s: want %q to be there: %t\n%s", line, text, has, s.do(line, 0)+s.do("requests ls --all", 0))
+			m.T.Fatalf("writ %s: want %q to be there: %t\n%s", line, text, has, m.do(line, 0)+m.do("requests ls --all", 0))
 		}
 	}
 }
 
 // asks runs a command at a terminal, and checks that it asks all questions.
-func (s lonelySite) asks(line string, questions ...question) string {
-	s.t.Helper()
-	screen, code := runAtTerminal(s.t, writCommand(s.t, strings.Fields(line)...), questions)
+func (m *team) asks(line string, questions ...question) string {
+	m.T.Helper()
+	screen, code := runAtTerminal(m.T, writCommand(m.T, strings.Fields(line)...), questions)
 	if code != 0 || slices.ContainsFunc(questions, func(q question) bool { return len(q.answers) > 0 }) {
-		s.t.Fatalf("writ %s: exit code %d, and the open questions %q:\n%s", line, code, questions, screen)
+		m.T.Fatalf("writ %s: exit code %d, and the open questions %q:\n%s", line, code, questions, screen)
 	}
 	return screen
 }
@@ -125,6 +114,7 @@ func (s lonelySite) asks(line string, questions ...question) string {
 func reply(begins string, answers ...string) question { return question{begins, answers} }
 
 func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes", "--no-guest=false")
 	keep := regexp.MustCompile(`To undo that: writ (keep (\d+))`).FindStringSubmatch(s.said)
 	if keep == nil || !strings.Contains(s.said, "for root@pam is in force until") {
@@ -139,6 +129,7 @@ func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
 }
 
 func TestApproveFindsOnlyCallersKey(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t)
 	s.do("request web-1 --reason retired", 0)
 	s.do("approve web-1 --yes", 2, "with which key?")
@@ -146,16 +137,17 @@ func TestApproveFindsOnlyCallersKey(t *testing.T) {
 	bens, _ := newKeyPair(t)
 	s.do("people add-key ben "+bens+".pub --yes", 0)
 	s.do("approve web-1 --yes --as ben", 2, "with which key?")
-	must(t, os.Rename(bens, s.stock.at(".ssh/writ_aaa")))
+	must(t, os.Rename(bens, s.Path(".ssh/writ_aaa")))
 	s.do("approve web-1 --yes", 0)
 }
 
 func TestScriptsSignNoOrderForClicksWithoutFlag(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t)
 	s.keepsKeyAtHome()
 	s.do("setup --yes --recycle-bin 30d", 0)
-	if s.wantOrders(); strings.Contains(read(t, s.conf.Policy.Path), "standing") {
-		t.Errorf("the policy allows standing orders:\n%s", read(t, s.conf.Policy.Path))
+	if s.wantOrders(); strings.Contains(read(t, s.Conf.Policy.Path), "standing") {
+		t.Errorf("the policy allows standing orders:\n%s", read(t, s.Conf.Policy.Path))
 	}
 	s.do("setup --yes --empty-bin yes --recycle-bin none", 2, "there is no recycle bin")
 	key, _ := newKeyPair(t)
@@ -166,6 +158,7 @@ func TestScriptsSignNoOrderForClicksWithoutFlag(t *testing.T) {
 }
 
 func TestSetupPrintsSigningCommandsIfKeyIsElsewhere(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t)
 	commands := regexp.MustCompile(`writ (cosign \S+) --key KEY\n +writ (standing add \S+)`).
 		FindStringSubmatch(s.do("setup --yes --empty-bin yes", 0, "isn't in force yet"))
@@ -176,10 +169,11 @@ func TestSetupPrintsSigningCommandsIfKeyIsElsewhere(t *testing.T) {
 }
 
 func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	s.keepsKeyAtHome()
 	s.clicksRemove("100")
-	s.asks("setup", reply("Password", stockPassword), reply("How long", ""), reply("Does stopping", ""), reply("Certificate", ""),
+	s.asks("setup", reply("Password", servicetest.RootPassword), reply("How long", ""), reply("Does stopping", ""), reply("Certificate", ""),
 		reply("Notices", ""), reply("Destroy removed guests after 14 days without asking again [yes]", ""), reply("Change it?", "y"))
 	s.wantOrders("14d active", "14d expired")
 	s.do("standing ls", 0, "19 of 20 per day")
@@ -188,6 +182,7 @@ func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
 }
 
 func TestChangingRecycleBinSaysWhatBecomesOfOrderForClicks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	s.keepsKeyAtHome()
 	s.do("setup --yes --recycle-bin 7d", 0, "is for 14 days", "writ setup --empty-bin yes")
@@ -196,9 +191,9 @@ func TestChangingRecycleBinSaysWhatBecomesOfOrderForClicks(t *testing.T) {
 	s.wantOrders("14d refused")
 	s.asks("setup --recycle-bin 30d", reply("Destroy removed guests after 30 days", ""), reply("Change it?", "y"))
 	s.wantOrders("14d expired", "30d active")
-	s.stop()
+	s.Stop()
 	s.do("setup --recycle-bin 40d", 2, "A standing order for clicks ends if")
-	s.start()
+	s.Start()
 	s.do("setup --yes --recycle-bin none", 0, "will be voided", "The policy is in force")
 	s.wantOrders("14d void", "30d void")
 }
@@ -206,7 +201,7 @@ func TestChangingRecycleBinSaysWhatBecomesOfOrderForClicks(t *testing.T) {
 func TestSetupOffersSSHKeyToOwnerWithOnlyPasskey(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Setenv("WRIT_SERVE_PROXMOX_LISTEN", "127.0.0.1:0")
-	s := lonelySite{team: newTeam(t)}
+	s := newTeam(t)
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	old := s.policy().People["alice"].Keys[0].Fingerprint()
@@ -225,7 +220,7 @@ func TestSetupOffersSSHKeyToOwnerWithOnlyPasskey(t *testing.T) {
 func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Setenv("WRIT_SERVE_PROXMOX_LISTEN", "127.0.0.1:0")
-	s := lonelySite{team: newTeam(t)}
+	s := newTeam(t)
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	must(t, os.Mkdir(filepath.Join(home, ".ssh"), 0o700))
@@ -250,6 +245,7 @@ func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 }
 
 func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	s.clicksRemove("100")
 	t.Setenv("WRIT_SERVE_URL", teamPage)
@@ -264,6 +260,7 @@ func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 }
 
 func TestSubmitShowsPeopleOneID(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--recycle-bin", "none")
 	s.do("sign --qemu 100 --reason test --requested-by alice --yes --key key --out stop.writ", 0)
 	if screen := s.asks("submit stop.writ"); !strings.Contains(screen, "  nonce ") || strings.Contains(screen, "  op ") {

@@ -329,9 +329,9 @@ func TestDescribeEveryClass(t *testing.T) {
 func TestSignExplainsMissingIdentity(t *testing.T) {
 	w := newDoctorWorld(t)
 	w.setUp()
-	g, err := w.sim.AddGuest(pvesim.Guest{Node: "pve2", Config: map[string]string{"smbios1": "", "vmgenid": "0"}})
+	g, err := w.Sim.AddGuest(pvesim.Guest{Node: "pve2", Config: map[string]string{"smbios1": "", "vmgenid": "0"}})
 	w.must(err)
-	w.sim.EditGuest(g.VMID, map[string]string{"meta": ""})
+	w.Sim.EditGuest(g.VMID, map[string]string{"meta": ""})
 	want := fmt.Sprintf("qm set %d --vmgenid 1", g.VMID)
 	order := []string{
 		"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--qemu", fmt.Sprint(g.VMID), "--requested-by",

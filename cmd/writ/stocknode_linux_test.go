@@ -3,39 +3,39 @@ package main
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // withTOTP returns the address of a front that demands the code 271828 of root@pam, in Proxmox VE's two steps.
-func (s stockSite) withTOTP() string {
+func (m *team) withTOTP() string {
 	const challenge = `PVE:!tfa!{"totp"%3Atrue}:6B2FE59A::c2lnbmVk`
-	host, err := url.Parse(s.url)
-	must(s.t, err)
+	host, err := url.Parse(m.Host)
+	must(m.T, err)
 	proxy := httputil.NewSingleHostReverseProxy(host)
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	front := bubbletest.Serve(m.T, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/access/ticket") {
 			_ = r.ParseForm()
 			form := r.PostForm
-			if form.Get("password") == stockPassword {
+			if form.Get("password") == servicetest.RootPassword {
 				ticket := strings.ReplaceAll(challenge, `"`, `\"`)
 				_, _ = io.WriteString(w, `{"data": {"NeedTFA": 1, "CSRFPreventionToken": "6B2FE59A:x", "ticket": "`+ticket+`"}}`)
 				return
 			}
 			if form.Get("tfa-challenge") == challenge && form.Get("password") == "totp:271828" {
-				form.Set("password", stockPassword)
+				form.Set("password", servicetest.RootPassword)
 			}
 			form.Del("tfa-challenge")
 			r.Body, r.ContentLength = io.NopCloser(strings.NewReader(form.Encode())), int64(len(form.Encode()))
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	s.t.Cleanup(front.Close)
 	return front.URL
 }
 
@@ -48,7 +48,7 @@ func TestSetupAsksForCodeOfSecondFactor(t *testing.T) {
 		t.Errorf("without a terminal: exit code %d:\n%s", code, said)
 	}
 	questions := []question{{"Code of the second factor", []string{"000000", "271 828"}}}
-	if screen, code := atTerminal(t, s.at(""), questions, setup...); code != 0 || !strings.Contains(screen, "refuses this code") {
+	if screen, code := atTerminal(t, s.Path(""), questions, setup...); code != 0 || !strings.Contains(screen, "refuses this code") {
 		t.Errorf("exit code %d:\n%s", code, screen)
 	}
 }

@@ -1,66 +1,75 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A stockSite is a simulated host with the guest web-1, and a folder for writ.
-type stockSite struct {
-	t   *testing.T
-	sim *pvesim.Sim
-	url string
-	at  func(name string) string
+// A team is a world whose people use the commands. At first it has alice, whose SSH key is in the file "key".
+type team struct {
+	*servicetest.World
+
+	said string // by setup
 }
 
-const stockPassword = "root-password"
-
-func newStockSite(t *testing.T) stockSite {
+// newStockSite returns a host with the guest web-1, before writ setup.
+func newStockSite(t *testing.T) *team {
 	t.Helper()
-	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	m := &team{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})}
+	_, err := m.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 100, Name: "web-1", Disks: []string{"local-lvm:1"}})
 	must(t, err)
-	t.Cleanup(sim.Close)
-	sim.SetPassword("root@pam", stockPassword)
-	_, err = sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 100, Name: "web-1", Disks: []string{"local-lvm:1"}})
-	must(t, err)
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	must(t, err)
-	t.Cleanup(func() { _ = server.Close() })
-	return stockSite{t, sim, server.URL, setupFolder(t)}
+	addAlicesKey(m.World)
+	return m
+}
+
+func addAlicesKey(w *servicetest.World) {
+	w.T.Helper()
+	mustRun(w.T, "keygen", "--out", w.Path("key"), "--person", "alice", "--no-passphrase")
+}
+
+// prepareRecycleBin adds two guests, and returns the variables that connect a service with a recycle bin to the cluster.
+func prepareRecycleBin(w *servicetest.World) (environ []string) {
+	w.T.Helper()
+	for _, vmid := range []int{105, 106} {
+		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("app-", vmid), MACs: []string{""}})
+		must(w.T, err)
+	}
+	return append(w.AddServiceToken(), "WRIT_HOST_PROXMOX_USER="+simcluster.ServiceUser,
+		"WRIT_HOST_PROXMOX_PASSWORD_FILE="+writtest.File(w.T, "password", simcluster.AddServiceUser(w.Sim)+"\n"))
 }
 
 // setup returns the command, for a policy with a recycle bin. Later flags replace earlier ones.
-func (s stockSite) setup(more ...string) []string {
+func (m *team) setup(more ...string) []string {
 	return append([]string{
-		"setup", "--config", s.at("site/writ.yaml"), "--url", s.url, "--key", s.at("key.pub"), "--person", "alice", "--no-guest",
-		"--admin-password-file", writtest.File(s.t, "password", stockPassword+"\n"), "--recycle-bin", "14d", "--yes",
+		"setup", "--config", m.Path("site/writ.yaml"), "--url", m.Host, "--key", m.Path("key.pub"), "--person", "alice", "--no-guest",
+		"--admin-password-file", m.Path(servicetest.RootPasswordFile), "--recycle-bin", "14d", "--yes",
 	}, more...)
 }
 
-func (s stockSite) serve() *service.Service {
-	s.t.Helper()
-	c, err := config.Load(s.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0"})
-	must(s.t, err)
-	running, err := start(s.t, c, nil)
-	must(s.t, err)
-	return running
+func (m *team) serve() *service.Service {
+	m.T.Helper()
+	m.Load(m.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
+	m.Start()
+	return m.Service
 }
 
 // request makes a request as alice, and returns its nonce.
-func (s stockSite) request(running *service.Service, what ...string) string {
-	s.t.Helper()
+func (m *team) request(running *service.Service, what ...string) string {
+	m.T.Helper()
 	args := append([]string{"request", "--reason", "no longer needed", "--url", running.URL, "--json"}, what...)
-	return regexp.MustCompile(`[0-9a-f]{32,}`).FindString(mustRun(s.t, args...))
+	return regexp.MustCompile(`[0-9a-f]{32,}`).FindString(mustRun(m.T, args...))
 }
 
 func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
@@ -68,9 +77,9 @@ func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 	t.Parallel()
 	s := newStockSite(t)
 	for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
-		mustRun(t, s.setup("--url", s.url+end)...)
+		mustRun(t, s.setup("--url", s.Host+end)...)
 	}
-	if text := read(t, s.at("site/writ.yaml")); !strings.Contains(text, "url: "+s.url+"\n") {
+	if text := read(t, s.Path("site/writ.yaml")); !strings.Contains(text, "url: "+s.Host+"\n") {
 		t.Errorf("want the address alone in\n%s", text)
 	}
 }
@@ -78,8 +87,7 @@ func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	s, other := newStockSite(t), httptest.NewServer(http.NotFoundHandler())
-	defer other.Close()
+	s, other := newStockSite(t), bubbletest.Serve(t, http.NotFoundHandler())
 	if said, code := runs(t, s.setup("--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
 		t.Errorf("exit code %d:\n%s", code, said)
 	}
@@ -92,12 +100,11 @@ func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {
 	s := newStockSite(t)
 	mustRun(t, s.setup()...)
 	running := s.serve()
-	defer stop(t, running)
-	s.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
-	backup, err := s.sim.AddBackup(100, "nas")
+	s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
+	backup, err := s.Sim.AddBackup(100, "nas")
 	must(t, err)
 	nonce := s.request(running, "--class", "backup-delete", "--node", "pve1", "--volume", backup.VolID)
-	mustRun(t, "approve", nonce, "--key", s.at("key"), "--yes", "--url", running.URL)
+	mustRun(t, "approve", nonce, "--key", s.Path("key"), "--yes", "--url", running.URL)
 	for said := ""; !strings.Contains(said, "succeeded"); {
 		if said, _ = runs(t, "ops", "show", nonce, "--url", running.URL); strings.Contains(said, "failed") {
 			t.Fatal(said)
@@ -118,7 +125,7 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 		}
 	}
 	isProtected := func() bool {
-		g, there := s.sim.Guest(100)
+		g, there := s.Sim.Guest(100)
 		if !there {
 			t.Fatal("the guest is gone")
 		}
@@ -126,7 +133,7 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 	}
 	running := s.serve()
 	s.request(running, "--qemu", "100")
-	stop(t, running)
+	s.Stop()
 	refuses("start the service", s.setup("--undo"))
 
 	running = s.serve()
@@ -135,7 +142,7 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 		t.Fatal("the guest was kept without consent")
 	}
 	refuses("Now stop the service", s.setup("--undo"))
-	stop(t, running)
+	s.Stop()
 	if said := mustRun(t, s.setup("--undo")...); !strings.Contains(said, "pveum user delete") || isProtected() {
 		t.Errorf("the guest is protected: %t\n%s", isProtected(), said)
 	}
@@ -149,15 +156,14 @@ func TestSetupAfterPurgeKeepsLedger(t *testing.T) {
 	mustRun(t, s.setup()...)
 	before := s.serve()
 	s.request(before, "--qemu", "100")
-	stop(t, before)
-	must(t, os.Remove(s.at("site/writ.yaml")))
-	must(t, os.Remove(s.at("site/policy.yaml")))
+	s.Stop()
+	must(t, os.Remove(s.Path("site/writ.yaml")))
+	must(t, os.Remove(s.Path("site/policy.yaml")))
 
 	if said := mustRun(t, s.setup()...); !strings.Contains(said, "ledger of an earlier installation") || strings.Contains(said, "pveum") {
 		t.Errorf("want the same ledger, and the same users on the host:\n%s", said)
 	}
 	after := s.serve()
-	defer stop(t, after)
 	if after.Audience != before.Audience {
 		t.Errorf("the audience is %s, and was %s", after.Audience, before.Audience)
 	}

@@ -23,6 +23,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -303,7 +305,8 @@ func TestNewTokenWorksAtOnce(t *testing.T) {
 	t.Parallel()
 	site := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
 	must(t, os.WriteFile(site, []byte(read(t, site)+"tokens_file: tokens.yaml\n"), 0o600))
-	c, err := config.Load(site, append(clusterWithServiceUser(t), "WRIT_LISTEN=127.0.0.1:0", "WRIT_TOKEN=from-the-manual"))
+	host := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
+	c, err := config.Load(site, append(prepareRecycleBin(host), "WRIT_TOKEN=from-the-manual"))
 	must(t, err)
 	s, err := start(t, c, nil)
 	must(t, err)

@@ -8,6 +8,7 @@ import (
 )
 
 func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	s.do("setup --yes --recycle-bin 20d", 0, "standing orders will end")
 	s.do("status", 1, "The standing order for root@pam has ended")
@@ -15,11 +16,12 @@ func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
 }
 
 func TestSignersOfAnUnfreezeSeeItsGuests(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	s.clicksRemove("100")
 	s.do("freeze --reason strange", 0)
 	const guest = "(web-1) on pve1, removed by root@pam"
-	s.do("sign --config "+s.conf.Source+" --unfreeze 1 --role owner --requested-by alice --reason over --unsigned --out end", 0, guest)
+	s.do("sign --config "+s.Conf.Source+" --unfreeze 1 --role owner --requested-by alice --reason over --unsigned --out end", 0, guest)
 	s.do("cosign end --yes --key key", 0, guest)
 }
 
@@ -36,6 +38,7 @@ func TestPolicyChangeNamesTheGuestsThatItReleases(t *testing.T) {
 }
 
 func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t)
 	s.keepsKeyAtHome()
 	const add = "gateway client add autosnap --credential root@pam"
@@ -44,13 +47,14 @@ func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
 	s.do("standing ls", 0, "snapshot-delete", "1000 of 1000 per day")
 	s.do(add+" --own-snapshots --per-day 5 --yes", 0, "only the snapshots that it made", "at most 5 per day")
 	s.wantOrders(" active", " expired")
-	if policy := read(t, s.conf.Policy.Path); strings.Count(policy, "standing: true") != 1 || s.policy().Roles["operator"].Allow[0].Standing {
+	if policy := read(t, s.Conf.Policy.Path); strings.Count(policy, "standing: true") != 1 || s.policy().Roles["operator"].Allow[0].Standing {
 		t.Errorf("want one rule of its own:\n%s", policy)
 	}
 	s.do("audit verify", 0, "SOUND")
 }
 
 func TestClientRemoveAsksBeforeItRevivesAnOrder(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	const add, remove = "gateway client add clicks --credential root@pam", "gateway client remove clicks"
 	s.do(add, 0)

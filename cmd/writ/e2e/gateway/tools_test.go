@@ -293,101 +293,99 @@ func newCapmox(w *gatewayWorld) (c *proxmox.Client, made func() int) {
 // The provider deletes a machine's cloud-init image before the machine. If the machine never became ready,
 // the image is still in its drive.
 func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
-	bubbletest.Run(t, func(t *testing.T) {
-		w := newToolWorld(t)
-		w.AllowOwn(5, op.GuestDestroy)
-		c, made := newCapmox(w)
-		vmid := made()
-		node, err := c.Node(t.Context(), "pve1")
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	w := newToolWorld(t)
+	w.AllowOwn(5, op.GuestDestroy)
+	c, made := newCapmox(w)
+	vmid := made()
+	node, err := c.Node(t.Context(), "pve1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	vm, err := node.VirtualMachine(t.Context(), vmid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := vm.CloudInit(t.Context(), "ide0", "#cloud-config", "instance-id: 1", "", ""); err != nil {
+		t.Fatal(err)
+	}
+	image := fmt.Sprintf("local:iso/user-data-%d.iso", vmid)
+	if drive := w.value(vmid, "ide0"); !strings.HasPrefix(drive, image) {
+		t.Fatalf("the drive holds %q", drive)
+	}
+	there := func() bool {
+		return slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == image })
+	}
+	w.Sim.EditGuest(911, map[string]string{"ide2": image + ",media=cdrom"})
+	if _, err := capmoxRound(t.Context(), c, vmid); err == nil || !there() {
+		t.Errorf("an image that another guest also uses: %v; it exists: %t", err, there())
+	}
+	w.Sim.EditGuest(911, map[string]string{"ide2": ""})
+	if _, err := capmoxRound(t.Context(), c, vmid); err != nil {
+		t.Fatal(err)
+	}
+	for done := false; !done; {
+		if done, err = capmoxRound(t.Context(), c, vmid); err != nil {
+			t.Logf("retried: %v", err)
 		}
-		vm, err := node.VirtualMachine(t.Context(), vmid)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := vm.CloudInit(t.Context(), "ide0", "#cloud-config", "instance-id: 1", "", ""); err != nil {
-			t.Fatal(err)
-		}
-		image := fmt.Sprintf("local:iso/user-data-%d.iso", vmid)
-		if drive := w.value(vmid, "ide0"); !strings.HasPrefix(drive, image) {
-			t.Fatalf("the drive holds %q", drive)
-		}
-		there := func() bool {
-			return slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == image })
-		}
-		w.Sim.EditGuest(911, map[string]string{"ide2": image + ",media=cdrom"})
-		if _, err := capmoxRound(t.Context(), c, vmid); err == nil || !there() {
-			t.Errorf("an image that another guest also uses: %v; it exists: %t", err, there())
-		}
-		w.Sim.EditGuest(911, map[string]string{"ide2": ""})
-		if _, err := capmoxRound(t.Context(), c, vmid); err != nil {
-			t.Fatal(err)
-		}
-		for done := false; !done; {
-			if done, err = capmoxRound(t.Context(), c, vmid); err != nil {
-				t.Logf("retried: %v", err)
-			}
-		}
-		if len(w.Requests()) != 0 || w.destroyed() != 1 {
-			t.Errorf("%d requests, %d guests destroyed", len(w.Requests()), w.destroyed())
-		}
-		if there() {
-			t.Error("the image is still there")
-		}
-	})
+	}
+	if len(w.Requests()) != 0 || w.destroyed() != 1 {
+		t.Errorf("%d requests, %d guests destroyed", len(w.Requests()), w.destroyed())
+	}
+	if there() {
+		t.Error("the image is still there")
+	}
 }
 
 // The provider repeats its calls until the machine is gone. People approve one stop and one destroy, and the
 // next machine gets another VMID. The host's warnings make no difference.
 func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	bubbletest.Run(t, func(t *testing.T) {
-		w := newToolWorld(t)
-		c, made := newCapmox(w)
-		first := made()
-		w.stick(fmt.Sprintf("*vm-%d-*", first))
-		w.Sim.PowerGuest(first, true)
-		var asked []string
-		for round, done := 0, false; !done; round++ {
-			if round == 200 {
-				t.Fatalf("the machine is still there after %d rounds", round)
-			}
-			var err error
-			if done, err = capmoxRound(t.Context(), c, first); err != nil {
-				t.Logf("round %d: %v", round, err) // retried
-			}
-			for _, r := range w.Requests() {
-				if !slices.Contains(asked, string(r.Nonce)) {
-					asked = append(asked, string(r.Nonce))
-				}
-			}
-			if round == 3 {
-				if len(asked) != 2 || w.destroyed() != 0 {
-					t.Fatalf("after %d rounds: %d requests, %d guests destroyed", round, len(asked), w.destroyed())
-				}
-				w.approveAll()
-			}
-			if err := (clock.System{}).Wait(t.Context(), 50*time.Millisecond); err != nil {
-				t.Fatal(err)
+	t.Parallel()
+	w := newToolWorld(t)
+	c, made := newCapmox(w)
+	first := made()
+	w.stick(fmt.Sprintf("*vm-%d-*", first))
+	w.Sim.PowerGuest(first, true)
+	var asked []string
+	for round, done := 0, false; !done; round++ {
+		if round == 200 {
+			t.Fatalf("the machine is still there after %d rounds", round)
+		}
+		var err error
+		if done, err = capmoxRound(t.Context(), c, first); err != nil {
+			t.Logf("round %d: %v", round, err) // retried
+		}
+		for _, r := range w.Requests() {
+			if !slices.Contains(asked, string(r.Nonce)) {
+				asked = append(asked, string(r.Nonce))
 			}
 		}
-		if len(asked) != 2 || w.destroyed() != 1 {
-			t.Errorf("%d requests, and %d guests destroyed", len(asked), w.destroyed())
+		if round == 3 {
+			if len(asked) != 2 || w.destroyed() != 0 {
+				t.Fatalf("after %d rounds: %d requests, %d guests destroyed", round, len(asked), w.destroyed())
+			}
+			w.approveAll()
 		}
-		if list := string(w.Call(w.Host, "GET", "/cluster/tasks").Data); !strings.Contains(list, `"status":"WARNINGS: 1"`) {
-			t.Errorf("no task has ended with warnings: %s", list)
-		}
-		if second := made(); second == first {
-			t.Errorf("the next machine has the same VMID %d", second)
-		}
-		if _, err := capmoxRound(t.Context(), c, 911); err != nil {
+		if err := (clock.System{}).Wait(t.Context(), 50*time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
-		w.replace911("911 a stranger's machine")
-		if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "knows this number as target") ||
-			errors.Is(err, proxmox.ErrNotFound) {
-			t.Errorf("a late round with another guest at the VMID: %v", err)
-		}
-	})
+	}
+	if len(asked) != 2 || w.destroyed() != 1 {
+		t.Errorf("%d requests, and %d guests destroyed", len(asked), w.destroyed())
+	}
+	if list := string(w.Call(w.Host, "GET", "/cluster/tasks").Data); !strings.Contains(list, `"status":"WARNINGS: 1"`) {
+		t.Errorf("no task has ended with warnings: %s", list)
+	}
+	if second := made(); second == first {
+		t.Errorf("the next machine has the same VMID %d", second)
+	}
+	if _, err := capmoxRound(t.Context(), c, 911); err != nil {
+		t.Fatal(err)
+	}
+	w.replace911("911 a stranger's machine")
+	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "knows this number as target") ||
+		errors.Is(err, proxmox.ErrNotFound) {
+		t.Errorf("a late round with another guest at the VMID: %v", err)
+	}
 }

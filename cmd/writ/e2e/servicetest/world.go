@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,6 +35,7 @@ type World struct {
 	T       *testing.T
 	Service *service.Service
 	Sim     *pvesim.Sim
+	Cluster *pvesim.Server // only on a stock site
 	Bob     signedop.Signer
 	Conf    *config.Config
 
@@ -45,6 +47,8 @@ type World struct {
 	// Patience is for the next start. Zero selects the gateway's real timeouts, for tests in which something hangs.
 	Patience time.Duration
 	Away     atomic.Bool // the collector of Collect refuses everything
+
+	dir string
 }
 
 func NewWorld(t *testing.T, nodes ...string) *World {
@@ -92,11 +96,8 @@ func NewSite(t *testing.T, nodes ...string) *World {
 	}
 	behind.Store(0)
 	w := &World{T: t, Sim: sim, Bob: bob, Conf: c, Host: c.Host.Proxmox.URL, Behind: behind, Calls: calls, Patience: time.Minute}
-	t.Cleanup(func() {
-		if w.Service != nil {
-			sitetest.Stop(t, w.Service)
-		}
-	})
+	w.dir = filepath.Dir(c.Policy.Path)
+	t.Cleanup(w.Stop)
 	return w
 }
 
@@ -109,8 +110,21 @@ func (w *World) Start() {
 		w.T.Fatal(err)
 	}
 	w.Service, w.Gateway = s, s.GatewayURL
-	<-s.Ready()
+	select {
+	case <-s.Ready():
+	case <-time.After(2 * time.Minute):
+		w.T.Fatal("the service does not become ready")
+	}
 	bubbletest.Tick()
+}
+
+// Stop stops the service if it is running.
+func (w *World) Stop() {
+	w.T.Helper()
+	if w.Service != nil {
+		sitetest.Stop(w.T, w.Service)
+		w.Service = nil
+	}
 }
 
 // Call sends a request as terraform, with the parameters in a form.

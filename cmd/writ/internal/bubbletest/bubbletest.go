@@ -6,7 +6,8 @@
 //		...
 //	})
 //
-// Outside [Run], the servers of this package use real sockets. Browsers and other processes need those.
+// Outside [Run], the servers of this package use real sockets. Browsers and other processes need those. So does TLS: its
+// connections wait while they hold a mutex, and a goroutine that waits for a mutex stops the bubble's clock.
 package bubbletest
 
 import (

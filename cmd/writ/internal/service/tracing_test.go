@@ -246,60 +246,59 @@ func submit(t *testing.T, s *Service, token string, writ []byte) string {
 }
 
 func TestTraceOfOp(t *testing.T) {
-	bubbletest.Run(t, func(t *testing.T) {
-		c := newCollector(t)
-		strayAuthority, _ := writtest.Certificate(t)
-		// The configuration overrides these.
-		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1/elsewhere")
-		t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
-		t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
-		t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
-		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
-			"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
-		token := "let-me-in-let-me-in-let-me-in-let-me-in"
-		site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
-		s, err := startTest(t, site.conf)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer sitetest.Stop(t, s)
-		doc, writ := site.order(t, s)
-		if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
-			t.Fatalf("got %s", a)
-		}
+	t.Parallel()
+	c := newCollector(t)
+	strayAuthority, _ := writtest.Certificate(t)
+	// The configuration overrides these.
+	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://127.0.0.1:1/elsewhere")
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
+	t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
+	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
+	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
+		"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
+	token := "let-me-in-let-me-in-let-me-in-let-me-in"
+	site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
+	s, err := startTest(t, site.conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sitetest.Stop(t, s)
+	doc, writ := site.order(t, s)
+	if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
+		t.Fatalf("got %s", a)
+	}
 
-		all, root := c.trace("op")
-		if hex.EncodeToString(root.TraceId) != callersTrace || hex.EncodeToString(root.ParentSpanId) != callersSpan {
-			t.Errorf("the op is in trace %x below %x, want it in the caller's", root.TraceId, root.ParentSpanId)
-		}
-		text := tree(all, root)
-		text = strings.NewReplacer(doc.Nonce.Short(), "NONCE", attributesOf(root)["writ.op_id"], "OP").Replace(text)
-		text = regexp.MustCompile(`UPID:[^/\s]*`).ReplaceAllString(text, "UPID")
-		text = regexp.MustCompile(`w-[0-9a-f]{40}-`).ReplaceAllString(text, "w-HASH-")
-		golden.Compare(t, "testdata/trace.txt", text)
+	all, root := c.trace("op")
+	if hex.EncodeToString(root.TraceId) != callersTrace || hex.EncodeToString(root.ParentSpanId) != callersSpan {
+		t.Errorf("the op is in trace %x below %x, want it in the caller's", root.TraceId, root.ParentSpanId)
+	}
+	text := tree(all, root)
+	text = strings.NewReplacer(doc.Nonce.Short(), "NONCE", attributesOf(root)["writ.op_id"], "OP").Replace(text)
+	text = regexp.MustCompile(`UPID:[^/\s]*`).ReplaceAllString(text, "UPID")
+	text = regexp.MustCompile(`w-[0-9a-f]{40}-`).ReplaceAllString(text, "w-HASH-")
+	golden.Compare(t, "testdata/trace.txt", text)
 
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		site.mu.Lock()
-		defer site.mu.Unlock()
-		if !bytes.Contains(c.raw, []byte("X-Scope-Orgid:[lab]")) {
-			t.Error("the collector did not receive the configured header")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	site.mu.Lock()
+	defer site.mu.Unlock()
+	if !bytes.Contains(c.raw, []byte("X-Scope-Orgid:[lab]")) {
+		t.Error("the collector did not receive the configured header")
+	}
+	if len(site.secrets) < 2 {
+		t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
+	}
+	for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
+		doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
+		if bytes.Contains(c.raw, []byte(secret)) {
+			t.Errorf("the collector was sent %q", secret)
 		}
-		if len(site.secrets) < 2 {
-			t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
+	}
+	for _, h := range site.headers {
+		if h.Get("traceparent") != "" || h.Get("tracestate") != "" || h.Get("baggage") != "" {
+			t.Errorf("the host was sent %v", h)
 		}
-		for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
-			doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
-			if bytes.Contains(c.raw, []byte(secret)) {
-				t.Errorf("the collector was sent %q", secret)
-			}
-		}
-		for _, h := range site.headers {
-			if h.Get("traceparent") != "" || h.Get("tracestate") != "" || h.Get("baggage") != "" {
-				t.Errorf("the host was sent %v", h)
-			}
-		}
-	})
+	}
 }
 
 // Variables of other programs in the environment don't turn on tracing.

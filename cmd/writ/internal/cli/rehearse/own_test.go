@@ -16,8 +16,8 @@ import (
 // interruptAt runs a rehearsal that ends when the host gets its nth change of a guest, from the command or the service. The
 // change still happens. That is as good as a kill, because the command does nothing to guests or its record on its way out.
 func (w *world) interruptAt(n int) {
-	w.t.Helper()
-	ctx, kill := context.WithCancel(w.t.Context())
+	w.T.Helper()
+	ctx, kill := context.WithCancel(w.T.Context())
 	defer kill()
 	w.intercept(func(r *http.Request) {
 		if !changesGuest(r) {
@@ -27,14 +27,14 @@ func (w *world) interruptAt(n int) {
 			kill()
 		}
 	})
-	w.rehearse(ctx, oneMachine...).want(w.t, console.ExitInFlight)
+	w.rehearse(ctx, oneMachine...).want(w.T, console.ExitInFlight)
 	w.intercept(nil)
 }
 
 // interruptAtApproval runs a rehearsal that ends when it asks for its nth approval.
 func (w *world) interruptAtApproval(n int, args ...string) {
-	w.t.Helper()
-	ctx, kill := context.WithCancel(w.t.Context())
+	w.T.Helper()
+	ctx, kill := context.WithCancel(w.T.Context())
 	defer kill()
 	usual := w.decide
 	w.decide = func(ids []string) {
@@ -44,7 +44,7 @@ func (w *world) interruptAtApproval(n int, args ...string) {
 			usual(ids)
 		}
 	}
-	w.rehearse(ctx, args...).want(w.t, console.ExitInFlight)
+	w.rehearse(ctx, args...).want(w.T, console.ExitInFlight)
 	w.decide = usual
 }
 
@@ -68,10 +68,10 @@ func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 				t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
 			}
 			w.wantNothingLeft()
-			if said := w.writ("status", "--url", w.service.URL); !strings.Contains(said, "No request waits") {
+			if said := w.writ("status", "--url", w.Service.URL); !strings.Contains(said, "No request waits") {
 				t.Errorf("requests are left:\n%s", said)
 			}
-			for _, r := range w.sim.Requests() {
+			for _, r := range w.Sim.Requests() {
 				if r.Method == http.MethodDelete && strings.Contains(r.Path, "/nodes/") && strings.HasPrefix(r.Auth, "root@pam") {
 					t.Errorf("the administrator has sent %+v", r)
 				}
@@ -82,26 +82,26 @@ func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 
 // addCopy makes a guest that has all that a clone of a test guest has, and its name too.
 func (w *world) addCopy(of pvesim.Guest, vmid int) pvesim.Guest {
-	w.t.Helper()
-	g, err := w.sim.AddGuest(pvesim.Guest{
+	w.T.Helper()
+	g, err := w.Sim.AddGuest(pvesim.Guest{
 		Kind: of.Kind, VMID: vmid, Node: of.Node, Name: of.Name,
 		Description: guestNotes, Disks: []string{"local-lvm:1"}, MACs: []string{""},
 	})
 	if err != nil {
-		w.t.Errorf("add a copy of %d: %v", of.VMID, err)
+		w.T.Errorf("add a copy of %d: %v", of.VMID, err)
 	}
 	return g
 }
 
 func (w *world) wantUntouched(before pvesim.Guest) {
-	w.t.Helper()
-	now, _ := w.sim.Guest(before.VMID)
+	w.T.Helper()
+	now, _ := w.Sim.Guest(before.VMID)
 	if before.VMID == 0 || !reflect.DeepEqual(now, before) {
-		w.t.Errorf("another guest was changed\nfrom %+v\n  to %+v", before, now)
+		w.T.Errorf("another guest was changed\nfrom %+v\n  to %+v", before, now)
 	}
-	for _, e := range w.sim.Effects() {
+	for _, e := range w.Sim.Effects() {
 		if e.Instance == before.Instance && e.Auth != "" { // the test's own changes have no caller
-			w.t.Errorf("another guest was hit: %+v", e)
+			w.T.Errorf("another guest was hit: %+v", e)
 		}
 	}
 }
@@ -112,18 +112,18 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 	for name, prepare := range map[string]func(w *world, own pvesim.Guest) (other pvesim.Guest){
 		"a clone": func(w *world, own pvesim.Guest) pvesim.Guest { return w.addCopy(own, own.VMID+1) },
 		"a restored copy": func(w *world, own pvesim.Guest) pvesim.Guest {
-			g, err := w.sim.AddGuest(pvesim.Guest{
+			g, err := w.Sim.AddGuest(pvesim.Guest{
 				Kind: own.Kind, VMID: own.VMID + 1, Name: own.Name, MACs: own.MACs, UUID: own.UUID, Description: guestNotes,
 			})
-			must(w.t, err)
+			must(w.T, err)
 			return g
 		},
 		"a clone that has taken the number": func(w *world, own pvesim.Guest) pvesim.Guest {
-			w.sim.DestroyGuest(own.VMID)
+			w.Sim.DestroyGuest(own.VMID)
 			return w.addCopy(own, own.VMID)
 		},
 		"a test guest that people use": func(w *world, own pvesim.Guest) pvesim.Guest {
-			w.sim.PowerGuest(own.VMID, true)
+			w.Sim.PowerGuest(own.VMID, true)
 			return own
 		},
 	} {
@@ -132,7 +132,7 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 			w := newWorld(t, "9.2", nil)
 			w.interruptAt(1)
 			own, _ := w.testGuest()
-			other, _ := w.sim.Guest(prepare(w, own).VMID)
+			other, _ := w.Sim.Guest(prepare(w, own).VMID)
 			rows := []string{allPassed}
 			if other.VMID != own.VMID {
 				rows = append(rows, removed)
@@ -174,11 +174,11 @@ func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
 				if !made || other.VMID != 0 || !isMoment(r, own) {
 					return
 				}
-				w.sim.DestroyGuest(own.VMID)
+				w.Sim.DestroyGuest(own.VMID)
 				if w.addCopy(own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
-					w.sim.AddSnapshot(own.VMID, snapshotName, "")
+					w.Sim.AddSnapshot(own.VMID, snapshotName, "")
 				}
-				other, _ = w.sim.Guest(own.VMID)
+				other, _ = w.Sim.Guest(own.VMID)
 			})
 			o := w.rehearse(t.Context(), oneMachine...)
 			w.intercept(nil)
@@ -201,14 +201,14 @@ func TestGuestThatTakesTheNumberSurvivesAnApproval(t *testing.T) {
 			asked := 0
 			w.decide = func(ids []string) {
 				if asked++; asked == i+1 {
-					for _, own := range w.sim.Guests() {
-						w.sim.DestroyGuest(own.VMID)
+					for _, own := range w.Sim.Guests() {
+						w.Sim.DestroyGuest(own.VMID)
 						w.addCopy(own, own.VMID)
-						w.sim.AddSnapshot(own.VMID, snapshotName, "")
+						w.Sim.AddSnapshot(own.VMID, snapshotName, "")
 					}
-					others = w.sim.Guests()
+					others = w.Sim.Guests()
 				}
-				w.try(slices.Concat([]string{"approve", "--url", w.service.URL, "--key", w.at("alice"), "--yes"}, ids)...)
+				w.try(slices.Concat([]string{"approve", "--url", w.Service.URL, "--key", w.Path("alice"), "--yes"}, ids)...)
 			}
 			o := w.rehearse(t.Context(), "--storage", "local-lvm", "--json")
 			if o.code != console.ExitFailed || len(others) != 2 {

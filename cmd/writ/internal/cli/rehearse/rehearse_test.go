@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -35,7 +35,7 @@ func TestRehearsalPassesOnLVMThinAndZFS(t *testing.T) {
 			w := newWorld(t, release, nil)
 			var vmids []string
 			w.decide = func(ids []string) {
-				for _, g := range w.sim.Guests() {
+				for _, g := range w.Sim.Guests() {
 					vmids = append(vmids, strconv.Itoa(g.VMID))
 					if g.Kind == pvesim.LXC && !strings.Contains(g.Config["net0"], "bridge=vmbr0") {
 						t.Errorf("a real host refuses changes of a container with net0: %s", g.Config["net0"])
@@ -84,15 +84,15 @@ func wantNoNames(t *testing.T, report string, more ...string) {
 func wantLossesOnlyByService(t *testing.T, w *world, guests int) {
 	t.Helper()
 	counts := make(map[cluster.EffectKind]int)
-	for _, e := range w.sim.Effects() {
-		if strings.HasPrefix(e.Auth, w.conf.Host.Proxmox.User) {
+	for _, e := range w.Sim.Effects() {
+		if strings.HasPrefix(e.Auth, w.Conf.Host.Proxmox.User) {
 			counts[e.Kind]++
 		}
 	}
 	if counts[cluster.GuestRolledBack] != guests || counts[cluster.GuestDestroyed] != guests {
 		t.Errorf("the service has caused %v, want a rollback and a destroy of %d guests", counts, guests)
 	}
-	if r, err := audit.Verify(t.Context(), audit.NewStoreReader(w.service.Store), audit.Options{}); err != nil || !r.Sound {
+	if r, err := audit.Verify(t.Context(), audit.NewStoreReader(w.Service.Store), audit.Options{}); err != nil || !r.Sound {
 		t.Errorf("audit: %v, %+v", err, r.Findings)
 	}
 }
@@ -156,10 +156,10 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 				if g, found := w.testGuest(); found {
 					last = g
 				}
-				happened := slices.ContainsFunc(w.sim.Effects(), func(e cluster.Effect) bool { return e.Kind == c.after })
+				happened := slices.ContainsFunc(w.Sim.Effects(), func(e cluster.Effect) bool { return e.Kind == c.after })
 				due := last.VMID != 0 && (happened || c.after == "")
 				if due && !undone && byAdministrator(r) {
-					c.undo(w.sim, last)
+					c.undo(w.Sim, last)
 					undone = true
 				}
 			})
@@ -190,7 +190,7 @@ func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "9.2", nil)
 	const words = "storage local-lvm on pve1 is on fire"
-	_, err := w.sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: words})
+	_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: words})
 	must(t, err)
 	o := w.rehearse(t.Context(), oneMachine...)
 	o.want(t, console.ExitFailed, "passed passed passed failed skipped passed")
@@ -220,7 +220,7 @@ func TestRollbackNeedsAChangeToUndo(t *testing.T) {
 			w.intercept(func(r *http.Request) {
 				if byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPut {
 					c.answer.Kind, c.answer.Method = cluster.FaultAnswer, http.MethodPut
-					_, _ = w.sim.Inject(c.answer)
+					_, _ = w.Sim.Inject(c.answer)
 				}
 			})
 			w.rehearse(t.Context(), oneMachine...).want(t, c.code, c.row)
@@ -290,8 +290,8 @@ func TestStepsFollowThePolicy(t *testing.T) {
 			w.changePolicy(c.change)
 			o := w.rehearse(t.Context(), oneMachine...)
 			o.want(t, c.code, c.row)
-			if !strings.Contains(o.out, c.why) || o.report.Remaining != c.remaining || len(w.sim.Guests()) != c.remaining {
-				t.Errorf("got %d guests, want %d and %q:\n%s", len(w.sim.Guests()), c.remaining, c.why, o.out)
+			if !strings.Contains(o.out, c.why) || o.report.Remaining != c.remaining || len(w.Sim.Guests()) != c.remaining {
+				t.Errorf("got %d guests, want %d and %q:\n%s", len(w.Sim.Guests()), c.remaining, c.why, o.out)
 			}
 			wantNoNames(t, o.out)
 		})
@@ -302,7 +302,7 @@ func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newWorld(t, "9.2", nil)
-	w.sim.AddPool("test", "")
+	w.Sim.AddPool("test", "")
 	w.changePolicy(func(doc *gate.PolicyDocument) {
 		editRules(doc, func(r *gate.Rule) { r.On = gate.On{Pools: []string{"test"}} })
 	})
@@ -314,8 +314,8 @@ func TestRehearsalWithASecondPerson(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newWorld(t, "9.2", nil)
-	w.writ("keygen", "--out", w.at("ben"), "--person", "ben", "--no-passphrase")
-	key, err := os.ReadFile(w.at("ben.pub"))
+	w.writ("keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
+	key, err := os.ReadFile(w.Path("ben.pub"))
 	must(t, err)
 	w.changePolicy(func(doc *gate.PolicyDocument) {
 		doc.People["ben"] = gate.Person{Keys: []gate.Key{{Key: strings.TrimSpace(string(key)), Format: "ssh"}}}
@@ -349,7 +349,7 @@ func TestNothingIsLostWithoutApproval(t *testing.T) {
 			w := newWorld(t, "9.2", nil)
 			w.decide = func(ids []string) {
 				if c.decline {
-					w.writ("decline", "--url", w.service.URL, ids[0])
+					w.writ("decline", "--url", w.Service.URL, ids[0])
 				}
 			}
 			o := w.rehearse(t.Context(), append(oneMachine, "--wait", c.wait)...)
@@ -377,18 +377,18 @@ func TestRehearsalMakesNothingIfItCannotBegin(t *testing.T) {
 	refused(console.ExitUsage, "--wait", "--wait", "1h")
 	refused(console.ExitFailed, "not a person of the policy", "--as", "mallory")
 
-	other, err := openRecord(w.conf)
+	other, err := openRecord(w.Conf)
 	must(t, err)
 	refused(console.ExitFailed, "only one rehearsal")
 	other.close()
 	must(t, os.WriteFile(other.path, []byte("[{"), 0o600))
 	refused(console.ExitFailed, "is damaged")
 
-	policy, err := os.ReadFile(w.conf.Policy.Path)
+	policy, err := os.ReadFile(w.Conf.Policy.Path)
 	must(t, err)
-	must(t, os.WriteFile(w.conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d", "undo: 7d", 1)), 0o600))
+	must(t, os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d", "undo: 7d", 1)), 0o600))
 	refused(console.ExitFailed, "not the policy in force")
-	if guests := w.sim.Guests(); len(guests) > 0 {
+	if guests := w.Sim.Guests(); len(guests) > 0 {
 		t.Errorf("got %+v, want no guest", guests)
 	}
 }
@@ -398,33 +398,32 @@ func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "9.2", nil)
 	notices := make(chan string, 100)
-	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	hook := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		notices <- string(body)
 	}))
-	t.Cleanup(hook.Close)
-	w.conf.Notify = []config.Notify{{
+	w.Conf.Notify = []config.Notify{{
 		Name: "hook", Type: "webhook", URLFile: writtest.File(t, "url", hook.URL),
 		SecretFile: writtest.File(t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"),
 	}}
-	restart := func() { w.stop(); w.start() }
+	restart := func() { w.Stop(); w.Start() }
 	awaitEvent := func(stream string, revision eventstore.Revision) {
 		t.Helper()
-		for n, err := range w.service.Store.Subscribe(t.Context(),
+		for n, err := range w.Service.Store.Subscribe(t.Context(),
 			eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{stream}}) {
 			if must(t, err); n.Kind == eventstore.NewEvent && n.Event.Revision == revision {
 				return
 			}
 		}
 	}
-	suggests := func() bool { return strings.Contains(w.writ("status", "--url", w.service.URL), "writ rehearse") }
+	suggests := func() bool { return strings.Contains(w.writ("status", "--url", w.Service.URL), "writ rehearse") }
 	restart()
 	awaitEvent(notice.StreamPrefix+"hook", 0)
 	if suggests() {
 		t.Error("status suggests a rehearsal before any upgrade")
 	}
 
-	must(t, w.sim.Upgrade("9.3"))
+	must(t, w.Sim.Upgrade("9.3"))
 	restart()
 	awaitEvent(hostversion.Stream, 1) // without a call of status
 	if first := <-notices; !strings.Contains(first, "from 9.2 to 9.3") || !strings.Contains(first, "writ rehearse") {
@@ -435,7 +434,7 @@ func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 		t.Error("status suggests no rehearsal after the upgrade")
 	}
 
-	_, err := w.sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: "failed"})
+	_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: "failed"})
 	must(t, err)
 	if w.rehearse(t.Context(), oneMachine...); !suggests() {
 		t.Error("a failed rehearsal ends the suggestion")

@@ -4,14 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,30 +15,27 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // A world is a simulated host with LVM-thin, ZFS and a template, and a service with the policy that writ setup writes.
 type world struct {
-	t       *testing.T
-	dir     string
-	sim     *pvesim.Sim
-	conf    *config.Config
-	service *service.Service
+	*servicetest.World
 
 	// decide answers each call for an approval. By default, alice approves.
 	decide      func(ids []string)
 	stepTimeout time.Duration
 
-	mu     sync.Mutex            // is held while the host serves a request
+	busy   chan struct{}         // is full while the host serves a request; waiting for a mutex would stop the bubble's clock
 	before func(r *http.Request) // is called before the host gets a request
 }
 
@@ -64,102 +57,77 @@ func must(t *testing.T, err error) {
 
 func newWorld(t *testing.T, release string, options map[string]string) *world {
 	t.Helper()
-	sim, err := pvesim.New(pvesim.Options{Release: release, AuthDelay: -1})
-	must(t, err)
-	t.Cleanup(sim.Close)
-	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // the path of a socket must be short
-	must(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	w := &world{t: t, dir: dir, sim: sim, stepTimeout: time.Minute}
+	w := &world{World: servicetest.NewStockSite(t, pvesim.Options{Release: release}, pvesim.Listen{Plain: true})}
+	w.busy, w.stepTimeout = make(chan struct{}, 1), time.Minute
+	sim := w.Sim
 	w.decide = func(ids []string) { w.approve("alice", ids) }
 
 	sim.AddZFS()
-	sim.SetPassword("root@pam", "root-password")
-	must(t, os.WriteFile(w.at("password"), []byte("root-password\n"), 0o600))
 	must(t, sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/alpine.tar.xz", Node: "pve1", Size: 3 << 20, Content: "vztmpl"}))
 	for name, value := range options {
 		sim.SetOption(name, value)
 	}
 	api := sim.Handler()
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
+	server := bubbletest.Serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		w.busy <- struct{}{}
+		defer func() { <-w.busy }()
 		if w.before != nil {
 			w.before(r)
 		}
 		api.ServeHTTP(rw, r)
 	}))
-	t.Cleanup(server.Close)
 
-	w.writ("keygen", "--out", w.at("alice"), "--person", "alice", "--no-passphrase")
-	w.writ("setup", "--config", w.at("site/writ.yaml"), "--url", server.URL, "--person", "alice", "--key", w.at("alice.pub"),
-		"--admin-password-file", w.at("password"), "--yes", "--no-guest",
+	w.writ("keygen", "--out", w.Path("alice"), "--person", "alice", "--no-passphrase")
+	w.writ("setup", "--config", w.Path("site/writ.yaml"), "--url", server.URL, "--person", "alice", "--key", w.Path("alice.pub"),
+		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--yes", "--no-guest",
 		"--recycle-bin", "14d", "--approve-stop", "no", "--complete-policy", "yes")
-	w.conf, err = config.Load(w.at("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0"})
-	must(t, err)
-	w.start()
-	t.Cleanup(w.stop)
+	w.Load(w.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
+	w.Start()
+	t.Cleanup(w.Stop)
 	return w
 }
 
-func (w *world) at(name string) string { return filepath.Join(w.dir, name) }
-
-func (w *world) start() {
-	w.t.Helper()
-	var err error
-	w.service, err = service.Start(w.t.Context(), service.Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Version: "test"})
-	must(w.t, err)
-	<-w.service.Ready()
-}
-
-func (w *world) stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := w.service.Stop(ctx); err != nil {
-		w.t.Errorf("stop the service: %v", err)
-	}
-}
-
 func (w *world) intercept(before func(r *http.Request)) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.busy <- struct{}{}
+	defer func() { <-w.busy }()
 	w.before = before
 }
 
 // try runs another command.
 func (w *world) try(args ...string) (code int, said string) {
-	w.t.Helper()
-	return writtest.Run(w.t, func(c *console.Console) []*cobra.Command {
+	w.T.Helper()
+	defer bubbletest.Tick()
+	return writtest.Run(w.T, func(c *console.Console) []*cobra.Command {
 		return slices.Concat(setup.Commands(c), signing.Commands(c), requests.Commands(c, "test"))
 	}, args...)
 }
 
 // writ runs another command, which must succeed.
 func (w *world) writ(args ...string) string {
-	w.t.Helper()
+	w.T.Helper()
 	code, said := w.try(args...)
 	if code != console.ExitOK {
-		w.t.Fatalf("writ %s: exit code %d\n%s", strings.Join(args, " "), code, said)
+		w.T.Fatalf("writ %s: exit code %d\n%s", strings.Join(args, " "), code, said)
 	}
 	return said
 }
 
 func (w *world) approve(person string, ids []string) {
-	w.t.Helper()
-	w.writ(append([]string{"approve", "--url", w.service.URL, "--key", w.at(person), "--yes"}, ids...)...)
+	w.T.Helper()
+	w.writ(append([]string{"approve", "--url", w.Service.URL, "--key", w.Path(person), "--yes"}, ids...)...)
 }
 
 // changePolicy edits the policy, and puts it in force.
 func (w *world) changePolicy(change func(doc *gate.PolicyDocument)) {
-	w.t.Helper()
-	file, err := config.ReadPolicy(w.conf.Policy.Path)
-	must(w.t, err)
+	w.T.Helper()
+	file, err := config.ReadPolicy(w.Conf.Policy.Path)
+	must(w.T, err)
 	change(&file.Document)
 	text, err := op.Marshal(file.Document)
-	must(w.t, err)
-	must(w.t, os.WriteFile(w.conf.Policy.Path, text, 0o600))
-	_, err = w.service.ReloadPolicy(w.t.Context())
-	must(w.t, err)
+	must(w.T, err)
+	must(w.T, os.WriteFile(w.Conf.Policy.Path, text, 0o600))
+	_, err = w.Service.ReloadPolicy(w.T.Context())
+	must(w.T, err)
 }
 
 // An outcome is what a rehearsal has printed.
@@ -187,19 +155,19 @@ func (l listener) Write(text []byte) (int, error) {
 
 // rehearse runs the command as alice, unless the arguments name another person.
 func (w *world) rehearse(ctx context.Context, args ...string) *outcome {
-	w.t.Helper()
+	w.T.Helper()
 	o := new(outcome)
 	var out strings.Builder
 	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: listener{w, o}, Now: time.Now}
 	cmd := newCommand(c, "writ test", w.stepTimeout)
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.Flags().BoolVar(&c.JSON, "json", false, "")
-	cmd.SetArgs(append([]string{"--config", w.at("site/writ.yaml"), "--admin-password-file", w.at("password"), "--as", "alice"}, args...))
+	cmd.SetArgs(append([]string{"--config", w.Path("site/writ.yaml"), "--admin-password-file", w.Path(servicetest.RootPasswordFile), "--as", "alice"}, args...))
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		o.code = c.End(err)
 	}
 	if o.out = out.String(); c.JSON && o.out != "" {
-		must(w.t, json.Unmarshal([]byte(o.out), &o.report))
+		must(w.T, json.Unmarshal([]byte(o.out), &o.report))
 	}
 	return o
 }
@@ -230,7 +198,7 @@ const (
 
 // testGuest returns a guest that a rehearsal has made.
 func (w *world) testGuest() (pvesim.Guest, bool) {
-	for _, g := range w.sim.Guests() {
+	for _, g := range w.Sim.Guests() {
 		if strings.HasPrefix(g.Name, "writ-rehearsal-") {
 			return g, true
 		}
@@ -240,13 +208,13 @@ func (w *world) testGuest() (pvesim.Guest, bool) {
 
 // wantNothingLeft checks that the host has no test guest and no disk of one.
 func (w *world) wantNothingLeft() {
-	w.t.Helper()
+	w.T.Helper()
 	if g, found := w.testGuest(); found {
-		w.t.Errorf("%s is still on the host", g.Name)
+		w.T.Errorf("%s is still on the host", g.Name)
 	}
-	for _, v := range w.sim.Volumes() {
-		if _, owned := w.sim.Guest(v.VMID); v.VMID != 0 && !owned {
-			w.t.Errorf("%s is still on the host", v.VolID)
+	for _, v := range w.Sim.Volumes() {
+		if _, owned := w.Sim.Guest(v.VMID); v.VMID != 0 && !owned {
+			w.T.Errorf("%s is still on the host", v.VolID)
 		}
 	}
 }

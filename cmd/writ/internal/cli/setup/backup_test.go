@@ -22,9 +22,9 @@ func newSiteThatRan(t *testing.T) (s *movingSite, policy string) {
 	t.Helper()
 	s = newMovingSite(t, []string{"pve1"})
 	s.restart()
-	<-s.service.Ready()
-	s.stop()
-	s.service = nil
+	<-s.Service.Ready()
+	s.Stop()
+	s.Service = nil
 	must(t, os.Remove(s.backup))
 	return s, read(t, s.path("policy.yaml"))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -33,15 +34,10 @@ var nodeIPs = map[string]string{"pve1": "127.0.0.1", "pve2": "127.0.0.2"}
 func newMovingSite(t *testing.T, nodes []string, flags ...string) *movingSite {
 	t.Helper()
 	slowtest.OnlyInCI(t)
-	sim, err := pvesim.New(pvesim.Options{Nodes: nodes, AuthDelay: -1})
-	must(t, err)
-	t.Cleanup(sim.Close)
-	sim.SetPassword("root@pam", "secret")
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2"})
-	must(t, err)
-	t.Cleanup(func() { _ = server.Close() })
-	s := &movingSite{renewing: &renewing{site: site{t: t, dir: t.TempDir()}, sim: sim, server: server}}
-	_, s.port, _ = net.SplitHostPort(hosttrust.AddressOf(server.URL))
+	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2"})
+	s := &movingSite{renewing: &renewing{site: site{t: t, dir: t.TempDir()}, World: w}}
+	_, s.port, _ = net.SplitHostPort(hosttrust.AddressOf(w.Cluster.URL))
+	var err error
 	s.loopback, err = new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.9:"+s.port)
 	must(t, err)
 	t.Cleanup(func() { _ = s.loopback.Close() })
@@ -53,12 +49,12 @@ func newMovingSite(t *testing.T, nodes []string, flags ...string) *movingSite {
 	s.become("pve1")
 	s.flags = []string{
 		"setup", "--config", s.path("writ.yaml"), "--key", newAlice(t).line, "--person", "alice",
-		"--admin-password-file", writtest.File(t, "password", "secret\n"), "--no-guest", "--yes",
+		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest", "--yes",
 	}
 	s.setup(0, "This machine is a node", flags...)
 	s.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
 	s.command(0, "Wrote", "backup", s.backup)
-	t.Cleanup(s.stop)
+	t.Cleanup(s.Stop)
 	return s
 }
 
@@ -166,7 +162,7 @@ func TestRestoreOffASingleNodeNeedsItsAddress(t *testing.T) {
 	s.loseFiles()
 	s.leaveCluster()
 	s.restore(1, "add --url")
-	s.restore(0, "which is node pve1", "--url", s.server.URL) // the cluster's authority covers the certificate
+	s.restore(0, "which is node pve1", "--url", s.Cluster.URL) // the cluster's authority covers the certificate
 	s.wantEveryNodeAtItsAddress()
 }
 
@@ -175,8 +171,8 @@ func TestRestoreOnlyTrustsComparedCertificate(t *testing.T) {
 	s.loseFiles()
 	s.leaveCluster()
 	unknown := s.renew("pve1", stranger)
-	s.restore(2, "add --fingerprint "+unknown.Fingerprint, "--url", s.server.URL)
-	s.restore(0, "which is node pve1", "--url", s.server.URL, "--fingerprint", unknown.Fingerprint)
+	s.restore(2, "add --fingerprint "+unknown.Fingerprint, "--url", s.Cluster.URL)
+	s.restore(0, "which is node pve1", "--url", s.Cluster.URL, "--fingerprint", unknown.Fingerprint)
 	s.wantEveryNodeAtItsAddress()
 }
 

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
@@ -26,67 +26,52 @@ import (
 // A renewing is a site whose service and gateway run while the nodes get new certificates.
 type renewing struct {
 	site
-
-	sim     *pvesim.Sim
-	server  *pvesim.Server
-	service *service.Service
+	*servicetest.World
 }
 
 // newRenewing runs setup for a cluster. first, if set, replaces the first node's certificate before that.
 func newRenewing(t *testing.T, first *pvesim.Renewal, nodes ...string) *renewing {
 	t.Helper()
-	sim, err := pvesim.New(pvesim.Options{Nodes: nodes, AuthDelay: -1})
-	must(t, err)
-	t.Cleanup(sim.Close)
-	sim.SetPassword("root@pam", "secret")
-	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2,127.0.0.3"})
-	must(t, err)
-	t.Cleanup(func() { _ = server.Close() })
-	r := &renewing{site: site{t: t, dir: t.TempDir()}, sim: sim, server: server}
-	fingerprint := server.Fingerprints["pve1"]
+	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2,127.0.0.3"})
+	r := &renewing{site: site{t: t, dir: t.TempDir()}, World: w}
+	fingerprint := w.Cluster.Fingerprints["pve1"]
 	if first != nil {
 		fingerprint = r.renew("pve1", *first).Fingerprint
 	}
 	r.flags = []string{
-		"setup", "--config", r.path("writ.yaml"), "--url", server.URL, "--key", newAlice(t).line, "--person", "alice",
-		"--admin-password-file", writtest.File(t, "password", "secret\n"), "--no-guest", "--yes",
+		"setup", "--config", r.path("writ.yaml"), "--url", w.Cluster.URL, "--key", newAlice(t).line, "--person", "alice",
+		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest", "--yes",
 	}
 	r.setup(0, "All is set up.", "--fingerprint", fingerprint)
 	r.restart()
-	t.Cleanup(r.stop)
-	<-r.service.Ready()
+	t.Cleanup(r.Stop)
+	<-r.Service.Ready()
 	return r
-}
-
-func (r *renewing) stop() {
-	if r.service != nil {
-		must(r.t, r.service.Stop(context.Background()))
-	}
 }
 
 func (r *renewing) restart() {
 	r.t.Helper()
-	r.stop()
+	r.Stop()
 	c := r.config()
 	c.Listen, c.Serve.ProxmoxListen = "127.0.0.1:0", "127.0.0.1:0"
 	var err error
-	r.service, err = service.Start(r.t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler)})
+	r.Service, err = service.Start(r.t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler)})
 	must(r.t, err)
 }
 
 func (r *renewing) renew(node string, how pvesim.Renewal) pvesim.Renewed {
 	r.t.Helper()
-	made, err := r.sim.Renew(node, how)
+	made, err := r.Sim.Renew(node, how)
 	must(r.t, err)
 	// A reload leaves a busy connection open, and so the old certificate in use.
-	must(r.t, r.sim.Node(node, pvesim.NodeControl{KillProxy: true}))
+	must(r.t, r.Sim.Node(node, pvesim.NodeControl{KillProxy: true}))
 	return made
 }
 
 // call sends a request through the gateway, and returns the status line and the body.
 func (r *renewing) call(method, path, accept string) (status, body string) {
 	r.t.Helper()
-	req, err := http.NewRequestWithContext(r.t.Context(), method, r.service.GatewayURL+path, nil)
+	req, err := http.NewRequestWithContext(r.t.Context(), method, r.Service.GatewayURL+path, nil)
 	must(r.t, err)
 	p := r.config().Host.Proxmox
 	secret, err := p.TokenSecret()
@@ -104,7 +89,7 @@ func (r *renewing) call(method, path, accept string) (status, body string) {
 func (r *renewing) status() string {
 	r.t.Helper()
 	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
-	_, said := writtest.Run(r.t, commands, "status", "--url", r.service.URL)
+	_, said := writtest.Run(r.t, commands, "status", "--url", r.Service.URL)
 	return said
 }
 
@@ -113,7 +98,7 @@ func (r *renewing) wantTrusted(after string) {
 	if status, _ := r.call(http.MethodGet, "/api2/json/version", "*/*"); status != "200 OK" {
 		r.t.Fatalf("%s: the gateway answers %s", after, status)
 	}
-	<-r.service.Ready() // a service that started without a trusted node continues without a restart
+	<-r.Service.Ready() // a service that started without a trusted node continues without a restart
 	if said := r.status(); strings.Contains(said, "can't trust") || strings.Contains(said, "can't reach") {
 		r.t.Fatalf("%s: writ status says\n%s", after, said)
 	}
@@ -203,13 +188,13 @@ func TestTrustAcceptsOnlyComparedCertificate(t *testing.T) {
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
 	first := r.renew("pve1", selfSigned) // the node lists it, but only over the connection that is in doubt
-	sent, before := len(r.sim.Requests()), read(t, r.path(hosttrust.FileName))
+	sent, before := len(r.Sim.Requests()), read(t, r.path(hosttrust.FileName))
 	r.wantRefused("self-signed", "node pve1")
 	r.trust(1, "add --fingerprint "+first.Fingerprint, "--yes")
-	r.trust(1, "no node shows", "--fingerprint", r.server.Fingerprints["pve1"])
+	r.trust(1, "no node shows", "--fingerprint", r.Cluster.Fingerprints["pve1"])
 	r.trust(0, "", "--this-node")
 	r.setup(2, "can't be confirmed")
-	if got := r.sim.Requests()[sent:]; len(got) > 0 || read(t, r.path(hosttrust.FileName)) != before {
+	if got := r.Sim.Requests()[sent:]; len(got) > 0 || read(t, r.path(hosttrust.FileName)) != before {
 		t.Fatalf("the trust file has changed, or the untrusted server has got requests: %+v", got)
 	}
 	r.trust(0, "is trusted by its fingerprint", "--fingerprint", strings.ToLower(first.Fingerprint))
@@ -246,15 +231,15 @@ func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1", "pve2")
-	r.stop() // so that no node vouches between the two renewals
-	r.service = nil
+	r.Stop() // so that no node vouches between the two renewals
+	r.Service = nil
 	first := r.renew("pve1", selfSigned)
 	r.renew("pve2", selfSigned)
-	sent := len(r.sim.Requests())
+	sent := len(r.Sim.Requests())
 	r.restart()
 	r.wantRefused("both nodes are new", "node pve1")
 	r.trust(1, "node pve2", "--yes")
-	if got := r.sim.Requests()[sent:]; len(got) > 0 {
+	if got := r.Sim.Requests()[sent:]; len(got) > 0 {
 		t.Fatalf("untrusted servers have got requests: %+v", got)
 	}
 	r.trust(0, "node pve2", "--fingerprint", first.Fingerprint) // which then vouches for pve2
@@ -293,7 +278,7 @@ func TestFingerprintsKeepTheirMeaning(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
-	r.pin(r.server.Fingerprints["pve1"])
+	r.pin(r.Cluster.Fingerprints["pve1"])
 	r.restart()
 	r.wantTrusted("pinned")
 	if said := r.doctor(); !strings.Contains(said, "let writ follow renewals: writ trust") {
