@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -82,57 +83,59 @@ func (a *agentWithBin) approved(id string) agentsRequest {
 
 func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	a := newAgentWithBin(t, pvesim.Guest{
-		Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true,
-	})
-	made := a.requests(106)
-	left := time.Until(made.ExpiresAt)
-	if left < 23*time.Hour || left > 24*time.Hour || made.Link == "" || !strings.HasPrefix(made.Status, "Nothing happens until") {
-		t.Errorf("without an approval: got %+v, want it to end after a day", made)
-	}
-	waits := a.approved(made.Request)
-	if time.Until(waits.Wait.Day) < 14*24*time.Hour-time.Hour || !waits.ExpiresAt.After(waits.Wait.Day) || waits.Link != "" ||
-		!strings.HasPrefix(waits.Status, "The guest is in the recycle bin") || !strings.Contains(waits.Status, "People have approved") {
-		t.Errorf("approved: got %+v", waits)
-	}
-	type explained struct{ Next string }
-	if got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request}); got.Next != waits.Status {
-		t.Errorf("approved: got %s", said)
-	}
-	if got, said := callTool[agentsRequest](t, a.session, "withdraw_request",
-		object{"request": made.Request, "reason": "needed"}); got.Wait.State != "kept" || !got.Wait.Day.IsZero() {
-		t.Errorf("withdrawn: got %s", said)
-	}
-	got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request})
-	if !strings.Contains(got.Next, "The guest was shut down") || strings.Contains(said, "Nothing was done") {
-		t.Errorf("withdrawn after the shutdown: got %s", said)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		a := newAgentWithBin(t, pvesim.Guest{
+			Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true,
+		})
+		made := a.requests(106)
+		left := time.Until(made.ExpiresAt)
+		if left < 23*time.Hour || left > 24*time.Hour || made.Link == "" || !strings.HasPrefix(made.Status, "Nothing happens until") {
+			t.Errorf("without an approval: got %+v, want it to end after a day", made)
+		}
+		waits := a.approved(made.Request)
+		if time.Until(waits.Wait.Day) < 14*24*time.Hour-time.Hour || !waits.ExpiresAt.After(waits.Wait.Day) || waits.Link != "" ||
+			!strings.HasPrefix(waits.Status, "The guest is in the recycle bin") || !strings.Contains(waits.Status, "People have approved") {
+			t.Errorf("approved: got %+v", waits)
+		}
+		type explained struct{ Next string }
+		if got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request}); got.Next != waits.Status {
+			t.Errorf("approved: got %s", said)
+		}
+		if got, said := callTool[agentsRequest](t, a.session, "withdraw_request",
+			object{"request": made.Request, "reason": "needed"}); got.Wait.State != "kept" || !got.Wait.Day.IsZero() {
+			t.Errorf("withdrawn: got %s", said)
+		}
+		got, said := callTool[explained](t, a.session, "explain_refusal", object{"request": made.Request})
+		if !strings.Contains(got.Next, "The guest was shut down") || strings.Contains(said, "Nothing was done") {
+			t.Errorf("withdrawn after the shutdown: got %s", said)
+		}
 
-	untouched := a.requests(105)
-	callTool[object](t, a.session, "withdraw_request", object{"request": untouched.Request, "reason": "needed"})
-	if got, said := callTool[explained](t, a.session, "explain_refusal",
-		object{"request": untouched.Request}); !strings.HasPrefix(got.Next, "Nothing was done") {
-		t.Errorf("withdrawn before an approval: got %s", said)
-	}
+		untouched := a.requests(105)
+		callTool[object](t, a.session, "withdraw_request", object{"request": untouched.Request, "reason": "needed"})
+		if got, said := callTool[explained](t, a.session, "explain_refusal",
+			object{"request": untouched.Request}); !strings.HasPrefix(got.Next, "Nothing was done") {
+			t.Errorf("withdrawn before an approval: got %s", said)
+		}
+	})
 }
 
 func TestApprovedGuestsInBinDontCountAsOpenRequestsOfAgent(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	var guests []pvesim.Guest
-	for i := range request.MaxOpenOfAgent {
-		guests = append(guests, pvesim.Guest{Kind: pvesim.QEMU, VMID: 110 + i, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
-	}
-	a := newAgentWithBin(t, guests...)
-	var last agentsRequest
-	for _, g := range guests {
-		last = a.requests(g.VMID)
-	}
-	_, said := callTool[object](t, a.session, "request_operation", asking("sixth", "unused"))
-	if !strings.HasPrefix(said, "error: too-many-requests") {
-		t.Errorf("before an approval: got %s", said)
-	}
-	a.approved(last.Request)
-	a.requests(105)
+	bubbletest.Run(t, func(t *testing.T) {
+		var guests []pvesim.Guest
+		for i := range request.MaxOpenOfAgent {
+			guests = append(guests, pvesim.Guest{Kind: pvesim.QEMU, VMID: 110 + i, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		}
+		a := newAgentWithBin(t, guests...)
+		var last agentsRequest
+		for _, g := range guests {
+			last = a.requests(g.VMID)
+		}
+		_, said := callTool[object](t, a.session, "request_operation", asking("sixth", "unused"))
+		if !strings.HasPrefix(said, "error: too-many-requests") {
+			t.Errorf("before an approval: got %s", said)
+		}
+		a.approved(last.Request)
+		a.requests(105)
+	})
 }

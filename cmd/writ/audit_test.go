@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
@@ -152,48 +153,49 @@ func TestAuditOfAService(t *testing.T) {
 
 // An interrupted export resumes, and equals that of the ledger's folder.
 func TestExportFromRunningService(t *testing.T) {
-	t.Parallel()
-	c := newServiceConfig(t)
-	store, err := ledger.OpenEmbedded(c.Store.Embedded.Path, c.Limits.DiskReserve, slog.New(slog.DiscardHandler))
-	must(t, err)
-	for n := range uint64(20) {
-		viewtest.NewStory(t, store, viewtest.Nonce(n)).Started()
-	}
-	must(t, store.Close())
-	dir := t.TempDir()
-	export := func(name string, from ...string) []byte {
-		t.Helper()
-		var out, errs strings.Builder
-		file := filepath.Join(dir, name)
-		code := run(t.Context(), append([]string{"audit", "export", "--out", file}, from...), strings.NewReader(""), &out, &errs)
-		if code != console.ExitOK {
-			t.Fatalf("%s: exit code %d: %s", name, code, errs.String())
-		}
-		data, err := os.ReadFile(file)
+	bubbletest.Run(t, func(t *testing.T) {
+		c := newServiceConfig(t)
+		store, err := ledger.OpenEmbedded(c.Store.Embedded.Path, c.Limits.DiskReserve, slog.New(slog.DiscardHandler))
 		must(t, err)
-		return data
-	}
-	begun := func(name string, data []byte) {
-		t.Helper()
-		must(t, os.WriteFile(filepath.Join(dir, name+".part"), data, 0o600))
-	}
-	s, err := start(t, c, nil)
-	must(t, err)
-	inOne := export("in-one", "--url", s.URL)
-	begun("in-two", inOne[:len(inOne)/2])
-	inTwo := export("in-two", "--url", s.URL)
-	begun("grown", inTwo)
-	stop(t, s)
-	folder := export("folder", "--store", c.Store.Embedded.Path)
-	for name, got := range map[string][]byte{"in one go": inOne, "in two goes": inTwo} {
-		events := got[:bytes.LastIndex(got, []byte(`{"manifest"`))]
-		if !bytes.HasPrefix(folder, events) || bytes.Count(events, []byte("\n")) < 21 {
-			t.Errorf("%s: the service's export is not that of its folder", name)
+		for n := range uint64(20) {
+			viewtest.NewStory(t, store, viewtest.Nonce(n)).Started()
 		}
-	}
-	if got := export("grown", "--store", c.Store.Embedded.Path); !bytes.Equal(got, folder) {
-		t.Error("an export that is gone on with is not that of one run")
-	}
+		must(t, store.Close())
+		dir := t.TempDir()
+		export := func(name string, from ...string) []byte {
+			t.Helper()
+			var out, errs strings.Builder
+			file := filepath.Join(dir, name)
+			code := run(t.Context(), append([]string{"audit", "export", "--out", file}, from...), strings.NewReader(""), &out, &errs)
+			if code != console.ExitOK {
+				t.Fatalf("%s: exit code %d: %s", name, code, errs.String())
+			}
+			data, err := os.ReadFile(file)
+			must(t, err)
+			return data
+		}
+		begun := func(name string, data []byte) {
+			t.Helper()
+			must(t, os.WriteFile(filepath.Join(dir, name+".part"), data, 0o600))
+		}
+		s, err := start(t, c, nil)
+		must(t, err)
+		inOne := export("in-one", "--url", s.URL)
+		begun("in-two", inOne[:len(inOne)/2])
+		inTwo := export("in-two", "--url", s.URL)
+		begun("grown", inTwo)
+		stop(t, s)
+		folder := export("folder", "--store", c.Store.Embedded.Path)
+		for name, got := range map[string][]byte{"in one go": inOne, "in two goes": inTwo} {
+			events := got[:bytes.LastIndex(got, []byte(`{"manifest"`))]
+			if !bytes.HasPrefix(folder, events) || bytes.Count(events, []byte("\n")) < 21 {
+				t.Errorf("%s: the service's export is not that of its folder", name)
+			}
+		}
+		if got := export("grown", "--store", c.Store.Embedded.Path); !bytes.Equal(got, folder) {
+			t.Error("an export that is gone on with is not that of one run")
+		}
+	})
 }
 
 // Otherwise the next run would resume after them, and the manifest would cover them.

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/op"
@@ -245,30 +246,31 @@ func TestListRejectsEmptyFilters(t *testing.T) {
 }
 
 func TestServicePlan(t *testing.T) {
-	t.Parallel()
-	s, err := start(t, newServiceConfig(t), nil)
-	must(t, err)
-	defer stop(t, s)
-	get := func(query string) (int, []byte) {
-		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/v1/plan?"+query, nil)
+	bubbletest.Run(t, func(t *testing.T) {
+		s, err := start(t, newServiceConfig(t), nil)
 		must(t, err)
-		resp, err := writtest.Client.Do(req)
-		must(t, err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		must(t, err)
-		return resp.StatusCode, body
-	}
-	status, body := get("class=guest-destroy&type=qemu&vmid=105")
-	var p ops.Plan
-	if err := json.Unmarshal(body, &p); status != http.StatusOK || err != nil || len(p.Obstacles) != 1 || len(p.TakesAway) > 0 {
-		t.Errorf("of no guest: got %d %s (%v), want 200 and an obstacle", status, body, err)
-	}
-	status, body = get("class=volume-delete&node=pve1&volume=local-lvm:vm-105-disk-0")
-	if status != http.StatusOK || !strings.Contains(string(body), "there is no volume local-lvm:vm-105-disk-0") {
-		t.Errorf("of no volume: got %d %s, want 200 and an obstacle", status, body)
-	}
+		defer stop(t, s)
+		get := func(query string) (int, []byte) {
+			t.Helper()
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/v1/plan?"+query, nil)
+			must(t, err)
+			resp, err := writtest.Client.Do(req)
+			must(t, err)
+			defer resp.Body.Close()
+			body, err := io.ReadAll(resp.Body)
+			must(t, err)
+			return resp.StatusCode, body
+		}
+		status, body := get("class=guest-destroy&type=qemu&vmid=105")
+		var p ops.Plan
+		if err := json.Unmarshal(body, &p); status != http.StatusOK || err != nil || len(p.Obstacles) != 1 || len(p.TakesAway) > 0 {
+			t.Errorf("of no guest: got %d %s (%v), want 200 and an obstacle", status, body, err)
+		}
+		status, body = get("class=volume-delete&node=pve1&volume=local-lvm:vm-105-disk-0")
+		if status != http.StatusOK || !strings.Contains(string(body), "there is no volume local-lvm:vm-105-disk-0") {
+			t.Errorf("of no volume: got %d %s, want 200 and an obstacle", status, body)
+		}
+	})
 }
 
 func TestShowPlan(t *testing.T) {

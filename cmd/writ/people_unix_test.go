@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -180,155 +181,167 @@ func (m *team) invite(personAndFlags string) (*device, string) {
 }
 
 func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
-	m := newTeam(t)
-	m.do("token create alice --web --scope read,submit", 0)
-	phone, _ := m.invite("alice")
-	phone.cookie = nil
-	phone.wantSession(http.StatusUnauthorized)
-	m.newDevice().signsIn(http.StatusUnauthorized)
-	proof := phone.proof()
-	if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got,
-		[]byte(`"person":"alice","scopes":["read","submit"]`)) {
-		t.Errorf("got %s", got)
-	}
-	m.newDevice().call("POST", "/v1/session/passkey", proof, http.StatusGone)
-	phone.call("POST", "/v1/freeze", map[string]string{"reason": "a test"}, http.StatusForbidden)
-	phone.call("DELETE", "/v1/session", nil, http.StatusNoContent)
-	phone.wantSession(http.StatusUnauthorized)
-	phone.signsIn(http.StatusOK)
-	if got := phone.call("GET", "/v1/audit/report", nil, http.StatusOK); !bytes.Contains(got, []byte(`"findings":[]`)) {
-		t.Errorf("the audit: %s", got)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		m.do("token create alice --web --scope read,submit", 0)
+		phone, _ := m.invite("alice")
+		phone.cookie = nil
+		phone.wantSession(http.StatusUnauthorized)
+		m.newDevice().signsIn(http.StatusUnauthorized)
+		proof := phone.proof()
+		if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got,
+			[]byte(`"person":"alice","scopes":["read","submit"]`)) {
+			t.Errorf("got %s", got)
+		}
+		m.newDevice().call("POST", "/v1/session/passkey", proof, http.StatusGone)
+		phone.call("POST", "/v1/freeze", map[string]string{"reason": "a test"}, http.StatusForbidden)
+		phone.call("DELETE", "/v1/session", nil, http.StatusNoContent)
+		phone.wantSession(http.StatusUnauthorized)
+		phone.signsIn(http.StatusOK)
+		if got := phone.call("GET", "/v1/audit/report", nil, http.StatusOK); !bytes.Contains(got, []byte(`"findings":[]`)) {
+			t.Errorf("the audit: %s", got)
+		}
 
-	m.do("token revoke alice", 0)
-	phone.signsIn(http.StatusUnauthorized)
-	phone.wantSession(http.StatusUnauthorized)
-	m.newDevice().usesLink(m.do("token create alice --web", 0))
-	phone.signsIn(http.StatusUnauthorized)
-	phone.wantSession(http.StatusUnauthorized)
-	m.do("people", 0, "valid, can't sign in")
-	newer, _ := m.invite("alice")
-	newer.signsIn(http.StatusOK)
-	phone.signsIn(http.StatusUnauthorized)
+		m.do("token revoke alice", 0)
+		phone.signsIn(http.StatusUnauthorized)
+		phone.wantSession(http.StatusUnauthorized)
+		m.newDevice().usesLink(m.do("token create alice --web", 0))
+		phone.signsIn(http.StatusUnauthorized)
+		phone.wantSession(http.StatusUnauthorized)
+		m.do("people", 0, "valid, can't sign in")
+		newer, _ := m.invite("alice")
+		newer.signsIn(http.StatusOK)
+		phone.signsIn(http.StatusUnauthorized)
+	})
 }
 
 func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
-	m := newTeam(t)
-	phone, _ := m.invite("alice")
-	tablet, said := m.invite("alice")
-	if !strings.Contains(said, "writ people revoke alice "+phone.keyName()) {
-		t.Errorf("invite doesn't offer to retire the old passkey:\n%s", said)
-	}
-	ben, _ := m.invite("ben")
-	phone.signsIn(http.StatusOK)
-	list := m.do("people", 0, "operator, owner", "SSH key")
-	for key, use := range map[string]string{phone.keyName(): ".* UTC", tablet.keyName(): ".* never"} {
-		if !regexp.MustCompile(regexp.QuoteMeta(key) + use).MatchString(list) {
-			t.Errorf("%s lacks %q:\n%s", key, use, list)
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		phone, _ := m.invite("alice")
+		tablet, said := m.invite("alice")
+		if !strings.Contains(said, "writ people revoke alice "+phone.keyName()) {
+			t.Errorf("invite doesn't offer to retire the old passkey:\n%s", said)
 		}
-	}
+		ben, _ := m.invite("ben")
+		phone.signsIn(http.StatusOK)
+		list := m.do("people", 0, "operator, owner", "SSH key")
+		for key, use := range map[string]string{phone.keyName(): ".* UTC", tablet.keyName(): ".* never"} {
+			if !regexp.MustCompile(regexp.QuoteMeta(key) + use).MatchString(list) {
+				t.Errorf("%s lacks %q:\n%s", key, use, list)
+			}
+		}
 
-	before := read(t, m.Conf.Policy.Path)
-	m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
-	m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
-	m.do("people revoke carol --yes", 2, "no person")
-	m.do("people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
-	if read(t, m.Conf.Policy.Path) != before {
-		t.Fatal("the policy was changed without consent")
-	}
-	m.do("people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
-	phone.wantSession(http.StatusUnauthorized)
-	tablet.wantSession(http.StatusUnauthorized) // it used a link
-	ben.wantSession(http.StatusOK)
-	phone.signsIn(http.StatusUnauthorized)
-	tablet.signsIn(http.StatusOK)
-	if got := read(t, m.Conf.Policy.Path); !strings.Contains(got, "# on her desk") {
-		t.Errorf("a comment is lost:\n%s", got)
-	}
+		before := read(t, m.Conf.Policy.Path)
+		m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
+		m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
+		m.do("people revoke carol --yes", 2, "no person")
+		m.do("people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
+		if read(t, m.Conf.Policy.Path) != before {
+			t.Fatal("the policy was changed without consent")
+		}
+		m.do("people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
+		phone.wantSession(http.StatusUnauthorized)
+		tablet.wantSession(http.StatusUnauthorized) // it used a link
+		ben.wantSession(http.StatusOK)
+		phone.signsIn(http.StatusUnauthorized)
+		tablet.signsIn(http.StatusOK)
+		if got := read(t, m.Conf.Policy.Path); !strings.Contains(got, "# on her desk") {
+			t.Errorf("a comment is lost:\n%s", got)
+		}
 
-	newer, _ := m.invite("alice --retire-old yes")
-	tablet.wantSession(http.StatusUnauthorized)
-	tablet.signsIn(http.StatusUnauthorized)
-	newer.signsIn(http.StatusOK)
-	if m.policy().People["alice"].Keys[0].RevokedAt != "" {
-		t.Error("the SSH key was retired too")
-	}
+		newer, _ := m.invite("alice --retire-old yes")
+		tablet.wantSession(http.StatusUnauthorized)
+		tablet.signsIn(http.StatusUnauthorized)
+		newer.signsIn(http.StatusOK)
+		if m.policy().People["alice"].Keys[0].RevokedAt != "" {
+			t.Error("the SSH key was retired too")
+		}
+	})
 }
 
 func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
-	m := newTeam(t)
-	ben, _ := m.invite("ben --second-person yes")
-	m.do("token create bot --scope request --owner ben", 0)
-	m.do("token create prometheus --scope read", 0)
-	m.do("people remove ben --yes", 0, "tokens will be revoked: ben, bot", "role operator can no longer be met for requests of alice")
-	ben.wantSession(http.StatusUnauthorized)
-	ben.signsIn(http.StatusUnauthorized)
-	if said := m.do("people", 0) + m.do("token ls", 0, "prometheus"); strings.Contains(said, "ben") {
-		t.Errorf("got\n%s", said)
-	}
-	m.do("people remove ben --yes", 2, "no person")
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		ben, _ := m.invite("ben --second-person yes")
+		m.do("token create bot --scope request --owner ben", 0)
+		m.do("token create prometheus --scope read", 0)
+		m.do("people remove ben --yes", 0, "tokens will be revoked: ben, bot", "role operator can no longer be met for requests of alice")
+		ben.wantSession(http.StatusUnauthorized)
+		ben.signsIn(http.StatusUnauthorized)
+		if said := m.do("people", 0) + m.do("token ls", 0, "prometheus"); strings.Contains(said, "ben") {
+			t.Errorf("got\n%s", said)
+		}
+		m.do("people remove ben --yes", 2, "no person")
 
-	m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
-	m.do("people", 0, "revoked")
-	if role := m.policy().Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
-		t.Errorf("the role was loosened: %+v", role)
-	}
+		m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
+		m.do("people", 0, "revoked")
+		if role := m.policy().Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
+			t.Errorf("the role was loosened: %+v", role)
+		}
+	})
 }
 
 func TestPeopleChangesFailUnlessInForce(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	m := newTeam(t)
-	key, fingerprint := newKeyPair(t)
-	name := strings.TrimPrefix(fingerprint, "SHA256:")[:8]
-	m.do("people add-key alice "+key+" --yes", 2, "private key")
-	m.do("people add-key alice "+key+".pub --yes", 0, "This will be changed", "alice can now sign")
-	m.do("people", 0, name)
-	m.do("people add-key ben "+key+".pub --yes", 1, "a key belongs to one person")
-	other, _ := newKeyPair(t)
-	m.do("people add-key ben "+other+".pub --yes", 0, "ben holds no role")
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		key, fingerprint := newKeyPair(t)
+		name := strings.TrimPrefix(fingerprint, "SHA256:")[:8]
+		m.do("people add-key alice "+key+" --yes", 2, "private key")
+		m.do("people add-key alice "+key+".pub --yes", 0, "This will be changed", "alice can now sign")
+		m.do("people", 0, name)
+		m.do("people add-key ben "+key+".pub --yes", 1, "a key belongs to one person")
+		other, _ := newKeyPair(t)
+		m.do("people add-key ben "+other+".pub --yes", 0, "ben holds no role")
 
-	m.Stop()
-	path := m.Conf.Policy.Path
-	m.Conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
-	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
-	m.Start()
-	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
-	must(t, os.WriteFile(m.Conf.Policy.Path, []byte(read(t, path)), 0o600))
-	m.do("people revoke alice "+name+" --yes", 0, "needs no change")
-	m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
+		m.Stop()
+		path := m.Conf.Policy.Path
+		m.Conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
+		m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
+		m.Start()
+		m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
+		must(t, os.WriteFile(m.Conf.Policy.Path, []byte(read(t, path)), 0o600))
+		m.do("people revoke alice "+name+" --yes", 0, "needs no change")
+		m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
+	})
 }
 
 func TestInviteAddsPersonWithOnlySSHKey(t *testing.T) {
-	m := newTeam(t)
-	const invite = "invite ben --no-passkey --second-person yes"
-	m.do(invite, 2, "writ people add-key ben")
-	key, _ := newKeyPair(t)
-	m.do("people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
-	m.do(invite+" --retire-old yes", 2, "can't be combined")
-	m.do(invite, 0, "ben can now approve as operator")
-	if role := m.inForce().Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
-		t.Errorf("got %+v", role)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		const invite = "invite ben --no-passkey --second-person yes"
+		m.do(invite, 2, "writ people add-key ben")
+		key, _ := newKeyPair(t)
+		m.do("people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
+		m.do(invite+" --retire-old yes", 2, "can't be combined")
+		m.do(invite, 0, "ben can now approve as operator")
+		if role := m.inForce().Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
+			t.Errorf("got %+v", role)
+		}
+	})
 }
 
 func TestInviteLoosensNoRoleUnasked(t *testing.T) {
-	m := newTeam(t)
-	_, said := m.invite("ben --second-person yes")
-	owner := m.policy().Roles["owner"]
-	if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 ||
-		owner.RequesterCounts {
-		t.Errorf("the owner's role is %+v after\n%s", owner, said)
-	}
-	m.do("invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")
-	m.do("people --json", 0, `"name":"ben","roles":["operator","owner"]`)
-	if m.policy().Roles["owner"].RequesterCounts {
-		t.Error("owners can approve their own requests again")
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		_, said := m.invite("ben --second-person yes")
+		owner := m.policy().Roles["owner"]
+		if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 ||
+			owner.RequesterCounts {
+			t.Errorf("the owner's role is %+v after\n%s", owner, said)
+		}
+		m.do("invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")
+		m.do("people --json", 0, `"name":"ben","roles":["operator","owner"]`)
+		if m.policy().Roles["owner"].RequesterCounts {
+			t.Error("owners can approve their own requests again")
+		}
 
-	for _, flags := range []string{"carol --scope read,backup", "dave --scope request --owner dave"} {
-		m.do("token create "+flags, 0)
-		m.do("invite "+strings.Fields(flags)[0], 2, "a program's token")
-	}
+		for _, flags := range []string{"carol --scope read,backup", "dave --scope request --owner dave"} {
+			m.do("token create "+flags, 0)
+			m.do("invite "+strings.Fields(flags)[0], 2, "a program's token")
+		}
+	})
 }
 
 // The manual's examples for curl export both variables.

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -115,57 +116,65 @@ func reply(begins string, answers ...string) question { return question{begins, 
 
 func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t, "--empty-bin", "yes", "--no-guest=false")
-	keep := regexp.MustCompile(`To undo that: writ (keep (\d+))`).FindStringSubmatch(s.said)
-	if keep == nil || !strings.Contains(s.said, "for root@pam is in force until") {
-		t.Fatalf("got\n%s", s.said)
-	}
-	s.do("standing ls", 0, "20 of 20 per day")
-	s.clicksRemove(keep[2])
-	s.do("bin --json", 0, `"standing":{"order":`, `"signed_by":["alice"]`)
-	s.do(keep[1], 0)
-	s.awaits("bin", keep[2]+" ", false)
-	s.do("audit verify", 0, "SOUND")
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t, "--empty-bin", "yes", "--no-guest=false")
+		keep := regexp.MustCompile(`To undo that: writ (keep (\d+))`).FindStringSubmatch(s.said)
+		if keep == nil || !strings.Contains(s.said, "for root@pam is in force until") {
+			t.Fatalf("got\n%s", s.said)
+		}
+		s.do("standing ls", 0, "20 of 20 per day")
+		s.clicksRemove(keep[2])
+		s.do("bin --json", 0, `"standing":{"order":`, `"signed_by":["alice"]`)
+		s.do(keep[1], 0)
+		s.awaits("bin", keep[2]+" ", false)
+		s.do("audit verify", 0, "SOUND")
+	})
 }
 
 func TestApproveFindsOnlyCallersKey(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t)
-	s.do("request web-1 --reason retired", 0)
-	s.do("approve web-1 --yes", 2, "with which key?")
-	s.keepsKeyAtHome()
-	bens, _ := newKeyPair(t)
-	s.do("people add-key ben "+bens+".pub --yes", 0)
-	s.do("approve web-1 --yes --as ben", 2, "with which key?")
-	must(t, os.Rename(bens, s.Path(".ssh/writ_aaa")))
-	s.do("approve web-1 --yes", 0)
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t)
+		s.do("request web-1 --reason retired", 0)
+		s.do("approve web-1 --yes", 2, "with which key?")
+		s.keepsKeyAtHome()
+		bens, _ := newKeyPair(t)
+		s.do("people add-key ben "+bens+".pub --yes", 0)
+		s.do("approve web-1 --yes --as ben", 2, "with which key?")
+		must(t, os.Rename(bens, s.Path(".ssh/writ_aaa")))
+		s.do("approve web-1 --yes", 0)
+	})
 }
 
 func TestScriptsSignNoOrderForClicksWithoutFlag(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t)
-	s.keepsKeyAtHome()
-	s.do("setup --yes --recycle-bin 30d", 0)
-	if s.wantOrders(); strings.Contains(read(t, s.Conf.Policy.Path), "standing") {
-		t.Errorf("the policy allows standing orders:\n%s", read(t, s.Conf.Policy.Path))
-	}
-	s.do("setup --yes --empty-bin yes --recycle-bin none", 2, "there is no recycle bin")
-	key, _ := newKeyPair(t)
-	s.do("people add-key ben "+key+".pub --yes", 0)
-	s.edit("\n    holders: [alice", "\n    holders: [alice, ben")
-	s.reload()
-	s.do("setup --yes --empty-bin yes", 2, "a person who approves alone")
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t)
+		s.keepsKeyAtHome()
+		s.do("setup --yes --recycle-bin 30d", 0)
+		if s.wantOrders(); strings.Contains(read(t, s.Conf.Policy.Path), "standing") {
+			t.Errorf("the policy allows standing orders:\n%s", read(t, s.Conf.Policy.Path))
+		}
+		s.do("setup --yes --empty-bin yes --recycle-bin none", 2, "there is no recycle bin")
+		key, _ := newKeyPair(t)
+		s.do("people add-key ben "+key+".pub --yes", 0)
+		s.edit("\n    holders: [alice", "\n    holders: [alice, ben")
+		s.reload()
+		s.do("setup --yes --empty-bin yes", 2, "a person who approves alone")
+	})
 }
 
 func TestSetupPrintsSigningCommandsIfKeyIsElsewhere(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t)
-	commands := regexp.MustCompile(`writ (cosign \S+) --key KEY\n +writ (standing add \S+)`).
-		FindStringSubmatch(s.do("setup --yes --empty-bin yes", 0, "isn't in force yet"))
-	s.wantOrders()
-	s.do(commands[1]+" --yes --key key", 0)
-	s.do(commands[2], 0)
-	s.wantOrders("14d active")
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t)
+		commands := regexp.MustCompile(`writ (cosign \S+) --key KEY\n +writ (standing add \S+)`).
+			FindStringSubmatch(s.do("setup --yes --empty-bin yes", 0, "isn't in force yet"))
+		s.wantOrders()
+		s.do(commands[1]+" --yes --key key", 0)
+		s.do(commands[2], 0)
+		s.wantOrders("14d active")
+	})
 }
 
 func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
@@ -246,17 +255,19 @@ func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 
 func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t, "--empty-bin", "yes")
-	s.clicksRemove("100")
-	t.Setenv("WRIT_SERVE_URL", teamPage)
-	if said := s.do("invite ben --second-person no", 0); strings.Contains(said, "will end") || strings.Contains(said, "stranded") {
-		t.Errorf("one more person ends nothing:\n%s", said)
-	}
-	said := s.do("invite ben --second-person yes", 0, "These standing orders will end", "signed by alice",
-		"The guest will be stranded", "role owner can no longer be met")
-	if strings.Contains(said, "role operator can no longer be met") {
-		t.Errorf("ben will approve as operator:\n%s", said)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t, "--empty-bin", "yes")
+		s.clicksRemove("100")
+		t.Setenv("WRIT_SERVE_URL", teamPage)
+		if said := s.do("invite ben --second-person no", 0); strings.Contains(said, "will end") || strings.Contains(said, "stranded") {
+			t.Errorf("one more person ends nothing:\n%s", said)
+		}
+		said := s.do("invite ben --second-person yes", 0, "These standing orders will end", "signed by alice",
+			"The guest will be stranded", "role owner can no longer be met")
+		if strings.Contains(said, "role operator can no longer be met") {
+			t.Errorf("ben will approve as operator:\n%s", said)
+		}
+	})
 }
 
 func TestSubmitShowsPeopleOneID(t *testing.T) {

@@ -74,24 +74,26 @@ func (m *team) request(running *service.Service, what ...string) string {
 
 func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	s := newStockSite(t)
-	for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
-		mustRun(t, s.setup("--url", s.Host+end)...)
-	}
-	if text := read(t, s.Path("site/writ.yaml")); !strings.Contains(text, "url: "+s.Host+"\n") {
-		t.Errorf("want the address alone in\n%s", text)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newStockSite(t)
+		for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
+			mustRun(t, s.setup("--url", s.Host+end)...)
+		}
+		if text := read(t, s.Path("site/writ.yaml")); !strings.Contains(text, "url: "+s.Host+"\n") {
+			t.Errorf("want the address alone in\n%s", text)
+		}
+	})
 }
 
 func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	s, other := newStockSite(t), bubbletest.Serve(t, http.NotFoundHandler())
-	if said, code := runs(t, s.setup("--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
-		t.Errorf("exit code %d:\n%s", code, said)
-	}
-	mustRun(t, s.setup()...)
+	bubbletest.Run(t, func(t *testing.T) {
+		s, other := newStockSite(t), bubbletest.Serve(t, http.NotFoundHandler())
+		if said, code := runs(t, s.setup("--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
+			t.Errorf("exit code %d:\n%s", code, said)
+		}
+		mustRun(t, s.setup()...)
+	})
 }
 
 func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {

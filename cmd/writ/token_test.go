@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -302,18 +303,19 @@ func TestTokenCreateWeb(t *testing.T) {
 }
 
 func TestNewTokenWorksAtOnce(t *testing.T) {
-	t.Parallel()
-	site := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
-	must(t, os.WriteFile(site, []byte(read(t, site)+"tokens_file: tokens.yaml\n"), 0o600))
-	host := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
-	c, err := config.Load(site, append(prepareRecycleBin(host), "WRIT_TOKEN=from-the-manual"))
-	must(t, err)
-	s, err := start(t, c, nil)
-	must(t, err)
-	defer stop(t, s)
-	for _, name := range []string{"a", "b", "c"} { // the service's own check can't catch them all by chance
-		file := filepath.Join(t.TempDir(), "token")
-		mustRun(t, "token", "create", name, "--scope", "read", "--config", site, "--out", file)
-		mustRun(t, "ops", "ls", "--url", s.URL, "--token-file", file)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		site := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
+		must(t, os.WriteFile(site, []byte(read(t, site)+"tokens_file: tokens.yaml\n"), 0o600))
+		host := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
+		c, err := config.Load(site, append(prepareRecycleBin(host), "WRIT_TOKEN=from-the-manual"))
+		must(t, err)
+		s, err := start(t, c, nil)
+		must(t, err)
+		defer stop(t, s)
+		for _, name := range []string{"a", "b", "c"} { // the service's own check can't catch them all by chance
+			file := filepath.Join(t.TempDir(), "token")
+			mustRun(t, "token", "create", name, "--scope", "read", "--config", site, "--out", file)
+			mustRun(t, "ops", "ls", "--url", s.URL, "--token-file", file)
+		}
+	})
 }

@@ -4,37 +4,44 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t, "--empty-bin", "yes")
-	s.do("setup --yes --recycle-bin 20d", 0, "standing orders will end")
-	s.do("status", 1, "The standing order for root@pam has ended")
-	s.do("setup --yes --recycle-bin 14d", 0, "of root@pam allows more: it had ended", "writ standing void")
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t, "--empty-bin", "yes")
+		s.do("setup --yes --recycle-bin 20d", 0, "standing orders will end")
+		s.do("status", 1, "The standing order for root@pam has ended")
+		s.do("setup --yes --recycle-bin 14d", 0, "of root@pam allows more: it had ended", "writ standing void")
+	})
 }
 
 func TestSignersOfAnUnfreezeSeeItsGuests(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	s := newLonelySite(t, "--empty-bin", "yes")
-	s.clicksRemove("100")
-	s.do("freeze --reason strange", 0)
-	const guest = "(web-1) on pve1, removed by root@pam"
-	s.do("sign --config "+s.Conf.Source+" --unfreeze 1 --role owner --requested-by alice --reason over --unsigned --out end", 0, guest)
-	s.do("cosign end --yes --key key", 0, guest)
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t, "--empty-bin", "yes")
+		s.clicksRemove("100")
+		s.do("freeze --reason strange", 0)
+		const guest = "(web-1) on pve1, removed by root@pam"
+		s.do("sign --config "+s.Conf.Source+" --unfreeze 1 --role owner --requested-by alice --reason over --unsigned --out end", 0, guest)
+		s.do("cosign end --yes --key key", 0, guest)
+	})
 }
 
 func TestPolicyChangeNamesTheGuestsThatItReleases(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	m := newTeam(t)
-	key := m.addPerson("ben")
-	m.edit("quorum: 1", "quorum: 2")
-	m.do("setup --recycle-bin 14d --load-draft yes --yes", 0)
-	m.do("request 105 --reason retired", 0)
-	m.do("approve 105 --yes --key "+key, 0)
-	m.edit("quorum: 2", "quorum: 1")
-	m.do("setup --recycle-bin 14d --load-draft yes", 2, "qemu 105", "will run")
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		key := m.addPerson("ben")
+		m.edit("quorum: 1", "quorum: 2")
+		m.do("setup --recycle-bin 14d --load-draft yes --yes", 0)
+		m.do("request 105 --reason retired", 0)
+		m.do("approve 105 --yes --key "+key, 0)
+		m.edit("quorum: 2", "quorum: 1")
+		m.do("setup --recycle-bin 14d --load-draft yes", 2, "qemu 105", "will run")
+	})
 }
 
 func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {

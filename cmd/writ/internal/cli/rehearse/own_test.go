@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -50,7 +51,6 @@ func (w *world) interruptAtApproval(n int, args ...string) {
 
 func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	interruptions := map[string]func(*world){
 		"first approval":  func(w *world) { w.interruptAtApproval(1, "--storage", "local-zfs") },
 		"second approval": func(w *world) { w.interruptAtApproval(2, "--storage", "local-zfs") },
@@ -60,22 +60,23 @@ func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 	}
 	for name, interrupt := range interruptions {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.3", nil)
-			interrupt(w)
-			o := w.rehearse(t.Context(), oneMachine...)
-			if o.code != console.ExitOK || o.approvals != 2 {
-				t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
-			}
-			w.wantNothingLeft()
-			if said := w.writ("status", "--url", w.Service.URL); !strings.Contains(said, "No request waits") {
-				t.Errorf("requests are left:\n%s", said)
-			}
-			for _, r := range w.Sim.Requests() {
-				if r.Method == http.MethodDelete && strings.Contains(r.Path, "/nodes/") && strings.HasPrefix(r.Auth, "root@pam") {
-					t.Errorf("the administrator has sent %+v", r)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.3", nil)
+				interrupt(w)
+				o := w.rehearse(t.Context(), oneMachine...)
+				if o.code != console.ExitOK || o.approvals != 2 {
+					t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
 				}
-			}
+				w.wantNothingLeft()
+				if said := w.writ("status", "--url", w.Service.URL); !strings.Contains(said, "No request waits") {
+					t.Errorf("requests are left:\n%s", said)
+				}
+				for _, r := range w.Sim.Requests() {
+					if r.Method == http.MethodDelete && strings.Contains(r.Path, "/nodes/") && strings.HasPrefix(r.Auth, "root@pam") {
+						t.Errorf("the administrator has sent %+v", r)
+					}
+				}
+			})
 		})
 	}
 }
@@ -108,7 +109,6 @@ func (w *world) wantUntouched(before pvesim.Guest) {
 
 func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, prepare := range map[string]func(w *world, own pvesim.Guest) (other pvesim.Guest){
 		"a clone": func(w *world, own pvesim.Guest) pvesim.Guest { return w.addCopy(own, own.VMID+1) },
 		"a restored copy": func(w *world, own pvesim.Guest) pvesim.Guest {
@@ -128,17 +128,18 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			w.interruptAt(1)
-			own, _ := w.testGuest()
-			other, _ := w.Sim.Guest(prepare(w, own).VMID)
-			rows := []string{allPassed}
-			if other.VMID != own.VMID {
-				rows = append(rows, removed)
-			}
-			w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, rows...)
-			w.wantUntouched(other)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				w.interruptAt(1)
+				own, _ := w.testGuest()
+				other, _ := w.Sim.Guest(prepare(w, own).VMID)
+				rows := []string{allPassed}
+				if other.VMID != own.VMID {
+					rows = append(rows, removed)
+				}
+				w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, rows...)
+				w.wantUntouched(other)
+			})
 		})
 	}
 }
@@ -146,7 +147,6 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 // Each case replaces the test guest at the worst moment: after the command has checked it, and before the next call arrives.
 func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	serviceReadsGuest := func(r *http.Request, _ pvesim.Guest) bool {
 		return !byAdministrator(r) && strings.Contains(r.URL.Path, "/qemu/")
 	}
@@ -166,57 +166,58 @@ func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			var other pvesim.Guest
-			w.intercept(func(r *http.Request) {
-				own, made := w.testGuest()
-				if !made || other.VMID != 0 || !isMoment(r, own) {
-					return
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				var other pvesim.Guest
+				w.intercept(func(r *http.Request) {
+					own, made := w.testGuest()
+					if !made || other.VMID != 0 || !isMoment(r, own) {
+						return
+					}
+					w.Sim.DestroyGuest(own.VMID)
+					if w.addCopy(own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
+						w.Sim.AddSnapshot(own.VMID, snapshotName, "")
+					}
+					other, _ = w.Sim.Guest(own.VMID)
+				})
+				o := w.rehearse(t.Context(), oneMachine...)
+				w.intercept(nil)
+				if o.code != console.ExitFailed || o.approvals != 0 {
+					t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
 				}
-				w.Sim.DestroyGuest(own.VMID)
-				if w.addCopy(own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
-					w.Sim.AddSnapshot(own.VMID, snapshotName, "")
-				}
-				other, _ = w.Sim.Guest(own.VMID)
+				w.wantUntouched(other)
 			})
-			o := w.rehearse(t.Context(), oneMachine...)
-			w.intercept(nil)
-			if o.code != console.ExitFailed || o.approvals != 0 {
-				t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
-			}
-			w.wantUntouched(other)
 		})
 	}
 }
 
 func TestGuestThatTakesTheNumberSurvivesAnApproval(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for i, s := range []step{stepRollback, stepDestroy} {
 		t.Run(string(s), func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			var others []pvesim.Guest
-			asked := 0
-			w.decide = func(ids []string) {
-				if asked++; asked == i+1 {
-					for _, own := range w.Sim.Guests() {
-						w.Sim.DestroyGuest(own.VMID)
-						w.addCopy(own, own.VMID)
-						w.Sim.AddSnapshot(own.VMID, snapshotName, "")
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				var others []pvesim.Guest
+				asked := 0
+				w.decide = func(ids []string) {
+					if asked++; asked == i+1 {
+						for _, own := range w.Sim.Guests() {
+							w.Sim.DestroyGuest(own.VMID)
+							w.addCopy(own, own.VMID)
+							w.Sim.AddSnapshot(own.VMID, snapshotName, "")
+						}
+						others = w.Sim.Guests()
 					}
-					others = w.Sim.Guests()
+					w.try(slices.Concat([]string{"approve", "--url", w.Service.URL, "--key", w.Path("alice"), "--yes"}, ids)...)
 				}
-				w.try(slices.Concat([]string{"approve", "--url", w.Service.URL, "--key", w.Path("alice"), "--yes"}, ids)...)
-			}
-			o := w.rehearse(t.Context(), "--storage", "local-lvm", "--json")
-			if o.code != console.ExitFailed || len(others) != 2 {
-				t.Errorf("got exit code %d with %d other guests:\n%s%s", o.code, len(others), o.errs, o.out)
-			}
-			for _, other := range others {
-				w.wantUntouched(other)
-			}
+				o := w.rehearse(t.Context(), "--storage", "local-lvm", "--json")
+				if o.code != console.ExitFailed || len(others) != 2 {
+					t.Errorf("got exit code %d with %d other guests:\n%s%s", o.code, len(others), o.errs, o.out)
+				}
+				for _, other := range others {
+					w.wantUntouched(other)
+				}
+			})
 		})
 	}
 }

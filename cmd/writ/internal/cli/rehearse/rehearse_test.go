@@ -28,44 +28,44 @@ import (
 
 func TestRehearsalPassesOnLVMThinAndZFS(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for _, release := range []string{"9.2", "9.3"} {
 		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, release, nil)
-			var vmids []string
-			w.decide = func(ids []string) {
-				for _, g := range w.Sim.Guests() {
-					vmids = append(vmids, strconv.Itoa(g.VMID))
-					if g.Kind == pvesim.LXC && !strings.Contains(g.Config["net0"], "bridge=vmbr0") {
-						t.Errorf("a real host refuses changes of a container with net0: %s", g.Config["net0"])
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, release, nil)
+				var vmids []string
+				w.decide = func(ids []string) {
+					for _, g := range w.Sim.Guests() {
+						vmids = append(vmids, strconv.Itoa(g.VMID))
+						if g.Kind == pvesim.LXC && !strings.Contains(g.Config["net0"], "bridge=vmbr0") {
+							t.Errorf("a real host refuses changes of a container with net0: %s", g.Config["net0"])
+						}
 					}
+					w.approve("alice", ids)
 				}
-				w.approve("alice", ids)
-			}
-			o := w.rehearse(t.Context(), "--storage", "local-lvm, local-zfs", "--json")
-			o.want(t, console.ExitOK, allPassed, allPassed, allPassed)
-			var tried []string
-			for _, g := range o.report.Guests {
-				tried = append(tried, fmt.Sprint(g.Type, " ", g.StorageType))
-			}
-			if want := []string{"qemu lvmthin", "qemu zfspool", "lxc lvmthin"}; !slices.Equal(tried, want) {
-				t.Errorf("tried %q, want %q", tried, want)
-			}
-			if o.approvals != 2 || !strings.HasPrefix(o.report.Proxmox, release+".") {
-				t.Errorf("got %d approvals on %s, want 2", o.approvals, o.report.Proxmox)
-			}
-			wantNoNames(t, o.out, vmids...)
+				o := w.rehearse(t.Context(), "--storage", "local-lvm, local-zfs", "--json")
+				o.want(t, console.ExitOK, allPassed, allPassed, allPassed)
+				var tried []string
+				for _, g := range o.report.Guests {
+					tried = append(tried, fmt.Sprint(g.Type, " ", g.StorageType))
+				}
+				if want := []string{"qemu lvmthin", "qemu zfspool", "lxc lvmthin"}; !slices.Equal(tried, want) {
+					t.Errorf("tried %q, want %q", tried, want)
+				}
+				if o.approvals != 2 || !strings.HasPrefix(o.report.Proxmox, release+".") {
+					t.Errorf("got %d approvals on %s, want 2", o.approvals, o.report.Proxmox)
+				}
+				wantNoNames(t, o.out, vmids...)
 
-			// A container on ZFS, and the table for people.
-			o = w.rehearse(t.Context(), "--storage", "local-zfs")
-			const row = "2  CT     zfspool  passed  passed  passed  passed    passed    passed\n"
-			if o.code != console.ExitOK || !strings.Contains(o.out, row) || !strings.Contains(o.out, "Proxmox VE "+release) {
-				t.Errorf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
-			}
-			wantNoNames(t, o.out, vmids...)
-			w.wantNothingLeft()
-			wantLossesOnlyByService(t, w, 5)
+				// A container on ZFS, and the table for people.
+				o = w.rehearse(t.Context(), "--storage", "local-zfs")
+				const row = "2  CT     zfspool  passed  passed  passed  passed    passed    passed\n"
+				if o.code != console.ExitOK || !strings.Contains(o.out, row) || !strings.Contains(o.out, "Proxmox VE "+release) {
+					t.Errorf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
+				}
+				wantNoNames(t, o.out, vmids...)
+				w.wantNothingLeft()
+				wantLossesOnlyByService(t, w, 5)
+			})
 		})
 	}
 }
@@ -99,23 +99,23 @@ func wantLossesOnlyByService(t *testing.T, w *world, guests int) {
 
 func TestRehearsalObeysNextIDAndTokenPolicy(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newWorld(t, "9.3", map[string]string{
-		"next-id": "lower=500,upper=503,enforce=1,unique=1", "token-policy": "require-privilege-separation=1,max-lifetime=86400",
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.3", map[string]string{
+			"next-id": "lower=500,upper=503,enforce=1,unique=1", "token-policy": "require-privilege-separation=1,max-lifetime=86400",
+		})
+		for range 3 { // each run uses up a VMID
+			w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed)
+		}
+		if o := w.rehearse(t.Context(), oneMachine...); o.code != console.ExitFailed || !strings.Contains(o.errs, "too few VMIDs") {
+			t.Errorf("got exit code %d:\n%s", o.code, o.errs)
+		}
+		w.wantNothingLeft()
 	})
-	for range 3 { // each run uses up a VMID
-		w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed)
-	}
-	if o := w.rehearse(t.Context(), oneMachine...); o.code != console.ExitFailed || !strings.Contains(o.errs, "too few VMIDs") {
-		t.Errorf("got exit code %d:\n%s", o.code, o.errs)
-	}
-	w.wantNothingLeft()
 }
 
 // Each case undoes a step's effect on the host after the service has reported success, when the command looks at the host.
 func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	edit := func(key, value string) func(*pvesim.Sim, pvesim.Guest) {
 		return func(sim *pvesim.Sim, g pvesim.Guest) { sim.EditGuest(g.VMID, map[string]string{key: value}) }
 	}
@@ -147,63 +147,64 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 		}, "still lists its disk"},
 	} {
 		t.Run(fmt.Sprint(c.step, ": ", c.why), func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.3", nil)
-			w.stepTimeout = 30 * time.Second
-			var last pvesim.Guest
-			undone := false
-			w.intercept(func(r *http.Request) {
-				if g, found := w.testGuest(); found {
-					last = g
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.3", nil)
+				w.stepTimeout = 30 * time.Second
+				var last pvesim.Guest
+				undone := false
+				w.intercept(func(r *http.Request) {
+					if g, found := w.testGuest(); found {
+						last = g
+					}
+					happened := slices.ContainsFunc(w.Sim.Effects(), func(e cluster.Effect) bool { return e.Kind == c.after })
+					due := last.VMID != 0 && (happened || c.after == "")
+					if due && !undone && byAdministrator(r) {
+						c.undo(w.Sim, last)
+						undone = true
+					}
+				})
+				o := w.rehearse(t.Context(), oneMachine...)
+				if o.code != console.ExitFailed || len(o.report.Guests) != 1 || o.report.Passed {
+					t.Fatalf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
 				}
-				happened := slices.ContainsFunc(w.Sim.Effects(), func(e cluster.Effect) bool { return e.Kind == c.after })
-				due := last.VMID != 0 && (happened || c.after == "")
-				if due && !undone && byAdministrator(r) {
-					c.undo(w.Sim, last)
-					undone = true
+				results := o.report.Guests[0].Steps
+				for _, s := range steps[:slices.Index(steps, c.step)] {
+					if results[s].Result != passed {
+						t.Errorf("%s: got %+v, want that it has passed", s, results[s])
+					}
 				}
+				if got := results[c.step]; got.Result != failed || !strings.Contains(got.Why, c.why) {
+					t.Errorf("%s: got %+v\n%s", c.step, got, o.errs)
+				}
+				advice := strings.Join(strings.Fields(o.errs), " ")
+				if c.why == "still lists its disk" && !strings.Contains(advice, "pvesm free "+last.Disks[0]) {
+					t.Errorf("got no command that deletes the disk:\n%s", o.errs)
+				}
+				wantNoNames(t, o.out, strconv.Itoa(last.VMID))
 			})
-			o := w.rehearse(t.Context(), oneMachine...)
-			if o.code != console.ExitFailed || len(o.report.Guests) != 1 || o.report.Passed {
-				t.Fatalf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
-			}
-			results := o.report.Guests[0].Steps
-			for _, s := range steps[:slices.Index(steps, c.step)] {
-				if results[s].Result != passed {
-					t.Errorf("%s: got %+v, want that it has passed", s, results[s])
-				}
-			}
-			if got := results[c.step]; got.Result != failed || !strings.Contains(got.Why, c.why) {
-				t.Errorf("%s: got %+v\n%s", c.step, got, o.errs)
-			}
-			advice := strings.Join(strings.Fields(o.errs), " ")
-			if c.why == "still lists its disk" && !strings.Contains(advice, "pvesm free "+last.Disks[0]) {
-				t.Errorf("got no command that deletes the disk:\n%s", o.errs)
-			}
-			wantNoNames(t, o.out, strconv.Itoa(last.VMID))
 		})
 	}
 }
 
 func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newWorld(t, "9.2", nil)
-	const words = "storage local-lvm on pve1 is on fire"
-	_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: words})
-	must(t, err)
-	o := w.rehearse(t.Context(), oneMachine...)
-	o.want(t, console.ExitFailed, "passed passed passed failed skipped passed")
-	if !strings.Contains(o.errs, words) {
-		t.Errorf("the user isn't told why:\n%s", o.errs)
-	}
-	wantNoNames(t, o.out)
-	w.wantNothingLeft()
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.2", nil)
+		const words = "storage local-lvm on pve1 is on fire"
+		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: words})
+		must(t, err)
+		o := w.rehearse(t.Context(), oneMachine...)
+		o.want(t, console.ExitFailed, "passed passed passed failed skipped passed")
+		if !strings.Contains(o.errs, words) {
+			t.Errorf("the user isn't told why:\n%s", o.errs)
+		}
+		wantNoNames(t, o.out)
+		w.wantNothingLeft()
+	})
 }
 
 func TestRollbackNeedsAChangeToUndo(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, c := range map[string]struct {
 		answer cluster.Fault
 		code   int
@@ -215,15 +216,16 @@ func TestRollbackNeedsAChangeToUndo(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			w.intercept(func(r *http.Request) {
-				if byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPut {
-					c.answer.Kind, c.answer.Method = cluster.FaultAnswer, http.MethodPut
-					_, _ = w.Sim.Inject(c.answer)
-				}
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				w.intercept(func(r *http.Request) {
+					if byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPut {
+						c.answer.Kind, c.answer.Method = cluster.FaultAnswer, http.MethodPut
+						_, _ = w.Sim.Inject(c.answer)
+					}
+				})
+				w.rehearse(t.Context(), oneMachine...).want(t, c.code, c.row)
 			})
-			w.rehearse(t.Context(), oneMachine...).want(t, c.code, c.row)
 		})
 	}
 }
@@ -246,7 +248,6 @@ func editRules(doc *gate.PolicyDocument, change func(r *gate.Rule)) {
 
 func TestStepsFollowThePolicy(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for name, c := range map[string]struct {
 		change    func(doc *gate.PolicyDocument)
 		code      int
@@ -285,172 +286,177 @@ func TestStepsFollowThePolicy(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			w.changePolicy(c.change)
-			o := w.rehearse(t.Context(), oneMachine...)
-			o.want(t, c.code, c.row)
-			if !strings.Contains(o.out, c.why) || o.report.Remaining != c.remaining || len(w.Sim.Guests()) != c.remaining {
-				t.Errorf("got %d guests, want %d and %q:\n%s", len(w.Sim.Guests()), c.remaining, c.why, o.out)
-			}
-			wantNoNames(t, o.out)
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				w.changePolicy(c.change)
+				o := w.rehearse(t.Context(), oneMachine...)
+				o.want(t, c.code, c.row)
+				if !strings.Contains(o.out, c.why) || o.report.Remaining != c.remaining || len(w.Sim.Guests()) != c.remaining {
+					t.Errorf("got %d guests, want %d and %q:\n%s", len(w.Sim.Guests()), c.remaining, c.why, o.out)
+				}
+				wantNoNames(t, o.out)
+			})
 		})
 	}
 }
 
 func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newWorld(t, "9.2", nil)
-	w.Sim.AddPool("test", "")
-	w.changePolicy(func(doc *gate.PolicyDocument) {
-		editRules(doc, func(r *gate.Rule) { r.On = gate.On{Pools: []string{"test"}} })
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.2", nil)
+		w.Sim.AddPool("test", "")
+		w.changePolicy(func(doc *gate.PolicyDocument) {
+			editRules(doc, func(r *gate.Rule) { r.On = gate.On{Pools: []string{"test"}} })
+		})
+		w.rehearse(t.Context(), append(oneMachine, "--pool", "test")...).want(t, console.ExitOK, allPassed)
 	})
-	w.rehearse(t.Context(), append(oneMachine, "--pool", "test")...).want(t, console.ExitOK, allPassed)
 }
 
 // This is the policy after writ invite ben --second-person yes: only alice may approve emptying the recycle bin.
 func TestRehearsalWithASecondPerson(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newWorld(t, "9.2", nil)
-	w.writ("keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
-	key, err := os.ReadFile(w.Path("ben.pub"))
-	must(t, err)
-	w.changePolicy(func(doc *gate.PolicyDocument) {
-		doc.People["ben"] = gate.Person{Keys: []gate.Key{{Key: strings.TrimSpace(string(key)), Format: "ssh"}}}
-		editRole(doc, "operator", func(r *gate.Role) { r.Holders, r.RequesterCounts = []string{"alice", "ben"}, false })
-		editRole(doc, "owner", func(r *gate.Role) { r.RequesterCounts = false })
-	})
-	w.decide = func(ids []string) { w.approve("ben", ids) }
-	o := w.rehearse(t.Context(), oneMachine...)
-	o.want(t, console.ExitOK, "passed passed passed passed passed skipped")
-	if g, _ := w.testGuest(); !g.Protection || !strings.Contains(o.out, "let another person run") {
-		t.Errorf("want a guest in the recycle bin, and why:\n%s", o.out)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.2", nil)
+		w.writ("keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
+		key, err := os.ReadFile(w.Path("ben.pub"))
+		must(t, err)
+		w.changePolicy(func(doc *gate.PolicyDocument) {
+			doc.People["ben"] = gate.Person{Keys: []gate.Key{{Key: strings.TrimSpace(string(key)), Format: "ssh"}}}
+			editRole(doc, "operator", func(r *gate.Role) { r.Holders, r.RequesterCounts = []string{"alice", "ben"}, false })
+			editRole(doc, "owner", func(r *gate.Role) { r.RequesterCounts = false })
+		})
+		w.decide = func(ids []string) { w.approve("ben", ids) }
+		o := w.rehearse(t.Context(), oneMachine...)
+		o.want(t, console.ExitOK, "passed passed passed passed passed skipped")
+		if g, _ := w.testGuest(); !g.Protection || !strings.Contains(o.out, "let another person run") {
+			t.Errorf("want a guest in the recycle bin, and why:\n%s", o.out)
+		}
 
-	w.decide = func(ids []string) { w.approve("alice", ids) }
-	o = w.rehearse(t.Context(), append(oneMachine, "--as", "ben")...)
-	if o.want(t, console.ExitOK, allPassed, removed); o.approvals != 2 {
-		t.Errorf("got %d approvals, want 2", o.approvals)
-	}
-	w.wantNothingLeft()
+		w.decide = func(ids []string) { w.approve("alice", ids) }
+		o = w.rehearse(t.Context(), append(oneMachine, "--as", "ben")...)
+		if o.want(t, console.ExitOK, allPassed, removed); o.approvals != 2 {
+			t.Errorf("got %d approvals, want 2", o.approvals)
+		}
+		w.wantNothingLeft()
+	})
 }
 
 func TestNothingIsLostWithoutApproval(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
 	for why, c := range map[string]struct {
 		wait    string
 		decline bool
 	}{"declined": {"10m", true}, "wasn't approved in time": {"1s", false}} {
 		t.Run(why, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t, "9.2", nil)
-			w.decide = func(ids []string) {
-				if c.decline {
-					w.writ("decline", "--url", w.Service.URL, ids[0])
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t, "9.2", nil)
+				w.decide = func(ids []string) {
+					if c.decline {
+						w.writ("decline", "--url", w.Service.URL, ids[0])
+					}
 				}
-			}
-			o := w.rehearse(t.Context(), append(oneMachine, "--wait", c.wait)...)
-			o.want(t, console.ExitRefused, "passed passed passed passed skipped skipped")
-			g, _ := w.testGuest()
-			if g.Config["memory"] != memoryAfterwards || o.report.Remaining != 1 || strings.Count(o.out, why) != 2 {
-				t.Errorf("got %+v\n%s", g, o.out)
-			}
+				o := w.rehearse(t.Context(), append(oneMachine, "--wait", c.wait)...)
+				o.want(t, console.ExitRefused, "passed passed passed passed skipped skipped")
+				g, _ := w.testGuest()
+				if g.Config["memory"] != memoryAfterwards || o.report.Remaining != 1 || strings.Count(o.out, why) != 2 {
+					t.Errorf("got %+v\n%s", g, o.out)
+				}
+			})
 		})
 	}
 }
 
 func TestRehearsalMakesNothingIfItCannotBegin(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, "9.2", nil)
-	refused := func(code int, want string, args ...string) {
-		t.Helper()
-		if o := w.rehearse(t.Context(), args...); o.code != code || !strings.Contains(o.errs, want) {
-			t.Errorf("%q: got exit code %d, want %d and %q:\n%s", args, o.code, code, want, o.errs)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.2", nil)
+		refused := func(code int, want string, args ...string) {
+			t.Helper()
+			if o := w.rehearse(t.Context(), args...); o.code != code || !strings.Contains(o.errs, want) {
+				t.Errorf("%q: got exit code %d, want %d and %q:\n%s", args, o.code, code, want, o.errs)
+			}
 		}
-	}
-	refused(console.ExitUsage, "choose from local, local-lvm, local-zfs", "--storage", "ceph")
-	refused(console.ExitUsage, "no storage is named", "--storage", " ")
-	refused(console.ExitUsage, `"pve9" is not one of pve1`, "--node", "pve9")
-	refused(console.ExitUsage, "--wait", "--wait", "1h")
-	refused(console.ExitFailed, "not a person of the policy", "--as", "mallory")
+		refused(console.ExitUsage, "choose from local, local-lvm, local-zfs", "--storage", "ceph")
+		refused(console.ExitUsage, "no storage is named", "--storage", " ")
+		refused(console.ExitUsage, `"pve9" is not one of pve1`, "--node", "pve9")
+		refused(console.ExitUsage, "--wait", "--wait", "1h")
+		refused(console.ExitFailed, "not a person of the policy", "--as", "mallory")
 
-	other, err := openRecord(w.Conf)
-	must(t, err)
-	refused(console.ExitFailed, "only one rehearsal")
-	other.close()
-	must(t, os.WriteFile(other.path, []byte("[{"), 0o600))
-	refused(console.ExitFailed, "is damaged")
+		other, err := openRecord(w.Conf)
+		must(t, err)
+		refused(console.ExitFailed, "only one rehearsal")
+		other.close()
+		must(t, os.WriteFile(other.path, []byte("[{"), 0o600))
+		refused(console.ExitFailed, "is damaged")
 
-	policy, err := os.ReadFile(w.Conf.Policy.Path)
-	must(t, err)
-	must(t, os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d", "undo: 7d", 1)), 0o600))
-	refused(console.ExitFailed, "not the policy in force")
-	if guests := w.Sim.Guests(); len(guests) > 0 {
-		t.Errorf("got %+v, want no guest", guests)
-	}
+		policy, err := os.ReadFile(w.Conf.Policy.Path)
+		must(t, err)
+		must(t, os.WriteFile(w.Conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d", "undo: 7d", 1)), 0o600))
+		refused(console.ExitFailed, "not the policy in force")
+		if guests := w.Sim.Guests(); len(guests) > 0 {
+			t.Errorf("got %+v, want no guest", guests)
+		}
+	})
 }
 
 func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w := newWorld(t, "9.2", nil)
-	notices := make(chan string, 100)
-	hook := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		notices <- string(body)
-	}))
-	w.Conf.Notify = []config.Notify{{
-		Name: "hook", Type: "webhook", URLFile: writtest.File(t, "url", hook.URL),
-		SecretFile: writtest.File(t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"),
-	}}
-	restart := func() { w.Stop(); w.Start() }
-	awaitEvent := func(stream string, revision eventstore.Revision) {
-		t.Helper()
-		for n, err := range w.Service.Store.Subscribe(t.Context(),
-			eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{stream}}) {
-			if must(t, err); n.Kind == eventstore.NewEvent && n.Event.Revision == revision {
-				return
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.2", nil)
+		notices := make(chan string, 100)
+		hook := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			notices <- string(body)
+		}))
+		w.Conf.Notify = []config.Notify{{
+			Name: "hook", Type: "webhook", URLFile: writtest.File(t, "url", hook.URL),
+			SecretFile: writtest.File(t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"),
+		}}
+		restart := func() { w.Stop(); w.Start() }
+		awaitEvent := func(stream string, revision eventstore.Revision) {
+			t.Helper()
+			for n, err := range w.Service.Store.Subscribe(t.Context(),
+				eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{stream}}) {
+				if must(t, err); n.Kind == eventstore.NewEvent && n.Event.Revision == revision {
+					return
+				}
 			}
 		}
-	}
-	suggests := func() bool { return strings.Contains(w.writ("status", "--url", w.Service.URL), "writ rehearse") }
-	restart()
-	awaitEvent(notice.StreamPrefix+"hook", 0)
-	if suggests() {
-		t.Error("status suggests a rehearsal before any upgrade")
-	}
-
-	must(t, w.Sim.Upgrade("9.3"))
-	restart()
-	awaitEvent(hostversion.Stream, 1) // without a call of status
-	if first := <-notices; !strings.Contains(first, "from 9.2 to 9.3") || !strings.Contains(first, "writ rehearse") {
-		t.Errorf("got the notice %s", first)
-	}
-	awaitEvent(notice.StreamPrefix+"hook", 1)
-	if restart(); !suggests() {
-		t.Error("status suggests no rehearsal after the upgrade")
-	}
-
-	_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: "failed"})
-	must(t, err)
-	if w.rehearse(t.Context(), oneMachine...); !suggests() {
-		t.Error("a failed rehearsal ends the suggestion")
-	}
-	if w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed); suggests() {
-		t.Error("status still suggests a rehearsal after one has passed")
-	}
-
-	// Notices keep their order, so a second one about the release would come before this one.
-	w.changePolicy(func(doc *gate.PolicyDocument) { delete(doc.Roles, "owner") })
-	for body := range notices {
-		if strings.Contains(body, string(notice.HostChanged)) {
-			t.Errorf("got a second notice: %s", body)
+		suggests := func() bool { return strings.Contains(w.writ("status", "--url", w.Service.URL), "writ rehearse") }
+		restart()
+		awaitEvent(notice.StreamPrefix+"hook", 0)
+		if suggests() {
+			t.Error("status suggests a rehearsal before any upgrade")
 		}
-		if strings.Contains(body, string(notice.PolicyChanged)) {
-			break
+
+		must(t, w.Sim.Upgrade("9.3"))
+		restart()
+		awaitEvent(hostversion.Stream, 1) // without a call of status
+		if first := <-notices; !strings.Contains(first, "from 9.2 to 9.3") || !strings.Contains(first, "writ rehearse") {
+			t.Errorf("got the notice %s", first)
 		}
-	}
+		awaitEvent(notice.StreamPrefix+"hook", 1)
+		if restart(); !suggests() {
+			t.Error("status suggests no rehearsal after the upgrade")
+		}
+
+		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: "failed"})
+		must(t, err)
+		if w.rehearse(t.Context(), oneMachine...); !suggests() {
+			t.Error("a failed rehearsal ends the suggestion")
+		}
+		if w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed); suggests() {
+			t.Error("status still suggests a rehearsal after one has passed")
+		}
+
+		// Notices keep their order, so a second one about the release would come before this one.
+		w.changePolicy(func(doc *gate.PolicyDocument) { delete(doc.Roles, "owner") })
+		for body := range notices {
+			if strings.Contains(body, string(notice.HostChanged)) {
+				t.Errorf("got a second notice: %s", body)
+			}
+			if strings.Contains(body, string(notice.PolicyChanged)) {
+				break
+			}
+		}
+	})
 }

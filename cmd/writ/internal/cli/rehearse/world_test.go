@@ -69,6 +69,9 @@ func newWorld(t *testing.T, release string, options map[string]string) *world {
 	}
 	api := sim.Handler()
 	server := bubbletest.Serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if byAdministrator(r) {
+			bubbletest.Tick() // a keep also bars the requests of its own instant
+		}
 		w.busy <- struct{}{}
 		defer func() { <-w.busy }()
 		if w.before != nil {
