@@ -79,8 +79,8 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 		return why
 	}
 	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return !e.appliedTo(newest).gainsOver(newest, now) })
-	inForce, inFile := newest.powers(now), file.powers(now)
-	returns := func(old power) bool {
+	inForce, inFile, withItsPeople := newest.powers(now), file.powers(now), newest.withPeopleOf(file).powers(now)
+	returns := func(old power, inForce Powers) bool {
 		sameDemands := inFile.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
 		return len(sameDemands) > 0 && sameDemands.haveTargetsOf(old) && !inForce.include(old)
 	}
@@ -92,12 +92,30 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 			}
 		}
 		for _, old := range l.Policy.powers(now) {
-			if returns(old) { // as part of a wider rule
+			if returns(old, inForce) { // as part of a wider rule
+				return op.Becausef(bringsBack, old)
+			}
+		}
+		for _, old := range l.Policy.withPeopleOf(file).powers(now) {
+			if returns(old, withItsPeople) { // in an old file to which a person was added, for example
 				return op.Becausef(bringsBack, old)
 			}
 		}
 	}
 	return op.Obstacle{}
+}
+
+// withPeopleOf returns the policy with the people, keys and holders of another one.
+func (d PolicyDocument) withPeopleOf(other PolicyDocument) PolicyDocument {
+	d = d.withOwnMaps()
+	maps.Copy(d.People, other.People)
+	for name, role := range d.Roles {
+		if same, has := other.Roles[name]; has {
+			role.Holders = same.Holders
+			d.Roles[name] = role
+		}
+	}
+	return d
 }
 
 // LoadObstacle returns why a policy file would undo the change of another instance than the given one. The result completes "The file

@@ -102,3 +102,23 @@ func TestWhichPolicyFilesLoad(t *testing.T) {
 	}
 	golden.Compare(t, "testdata/load.txt", table.String())
 }
+
+func TestChangeOfPeopleDoesNotHideAWithdrawnRole(t *testing.T) {
+	withEmergency := func(changes string) gate.PolicyDocument {
+		doc := variant(changes)
+		doc.Roles["emergency"] = variant(changes + " quorum=1").Roles["operator"]
+		return doc
+	}
+	for _, people := range []string{"frank holders=alice,bob,carol,frank", "holders=alice,bob", "revoked=2020"} {
+		h := gate.History{{Policy: withEmergency("usual")}, {Policy: variant("usual")}}
+		if h.CheckFile(withEmergency(people), now) == nil {
+			t.Errorf("%s: the old file loads", people)
+		}
+		if err := h.CheckFile(variant(people), now); err != nil {
+			t.Errorf("%s, in the newest file: %v", people, err)
+		}
+		if err := h[1:].CheckFile(withEmergency(people), now); err != nil {
+			t.Errorf("%s, with a role that is new: %v", people, err)
+		}
+	}
+}
