@@ -142,6 +142,30 @@ type MarksFound struct {
 // Type implements journal.Event.
 func (*MarksFound) Type() string { return TypeMarksFound }
 
+// KeepIfUnchecked records the keep that a guest shows, if the service has yet to check that guest after a restore. The check can come
+// a minute after the guest's node is back, and no order may use that gap. It reports whether the keep is new.
+func KeepIfUnchecked(
+	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, seen op.Observed,
+) (kept bool, _ error) {
+	if seen.InBin == "" || seen.Protection {
+		return false, nil
+	}
+	rec, restored, err := journal.NewAppender(store, RestoreStream).Head(ctx)
+	if err != nil || !restored {
+		return false, err
+	}
+	unchecked, err := op.DecodeAs(rec.Type, rec.Data, new(MarksFound))
+	if err != nil || !slices.ContainsFunc(unchecked.Guests, func(t op.Target) bool { return t.Owner() == seen.VMID }) {
+		return false, err
+	}
+	err = CarryKeep(ctx, store, clock, who, GuestStream(seen.VMID), func(g Guest) *KeepCarried {
+		e := g.KeepAfterRestore(seen)
+		kept = e != nil && e.Keep == nil
+		return e
+	})
+	return kept, err
+}
+
 // AdoptsMarks reports whether the service is adopting a guest that entered the recycle bin after the restored backup was made.
 // writ has protected that guest itself, so the protection is no obstacle.
 func AdoptsMarks(askedBy string, seen op.Observed) bool {

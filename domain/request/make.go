@@ -278,6 +278,9 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		ctx = d.skipWaiting(ctx)
 	}
 	seen, err := ReadTarget(ctx, d.cfg.Host, in)
+	if err == nil {
+		_, err = bin.KeepIfUnchecked(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, seen)
+	}
 	if err != nil {
 		return none(refusedOrUnavailable(err))
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -184,6 +185,11 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	}
 	if err := needsPeople(seen); err != nil {
 		return err
+	}
+	if kept, err := bin.KeepIfUnchecked(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, seen); err != nil {
+		return unavailable("the guest's keep can't be recorded: %v; nothing was done", err)
+	} else if kept {
+		return ErrKept
 	}
 	if len(seen.NotSeen) > 0 { // a removal with undo doesn't get here: its guest enters the recycle bin, and is held on its day
 		return fmt.Errorf("%w: guests on a node that is off may use its disks. "+
