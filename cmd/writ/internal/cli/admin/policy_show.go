@@ -1,14 +1,17 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -36,12 +39,15 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 			}
 			query := url.Values{}
 			if apiclient.FilterByGuest(query, guest); query.Has("guest") {
-				found, err := c.FindGuests(cmd.Context(), guest)
-				if err != nil {
-					return fmt.Errorf("--guest: writ can't find exactly one guest named %q: give its VMID. "+
-						"Names need the host, so they don't work with --as-of or --export", guest)
+				find := vmidOnHost
+				if f.Replay != nil {
+					find = vmidOnRecord
 				}
-				query = url.Values{"vmid": {strconv.Itoa(found[0].VMID)}}
+				vmid, err := find(cmd.Context(), c, guest)
+				if err != nil {
+					return fmt.Errorf("--guest: %w", err)
+				}
+				query = url.Values{"vmid": {strconv.Itoa(vmid)}}
 			}
 			var list httpapi.PowerList
 			if err := c.Get(cmd.Context(), "/v1/policy/powers?"+query.Encode(), &list); err != nil {
@@ -53,6 +59,32 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 	cmd.Flags().StringVar(&guest, "guest", "", "only what can affect this guest, by VMID or name")
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
+}
+
+func vmidOnHost(ctx context.Context, c *apiclient.Client, name string) (int, error) {
+	found, err := c.FindGuests(ctx, name)
+	if err != nil { // its advice names flags that this command lacks
+		return 0, fmt.Errorf("writ can't find exactly one guest named %q on the host: give its VMID", name)
+	}
+	return found[0].VMID, nil
+}
+
+// vmidOnRecord finds the guest that had a name at the moment of a replay. A destroyed guest's VMID may belong to another one by then.
+func vmidOnRecord(ctx context.Context, c *apiclient.Client, name string) (int, error) {
+	var stories ops.Stories
+	if err := c.Get(ctx, "/v1/stories?limit=500&guest="+url.QueryEscape(name), &stories); err != nil {
+		return 0, err
+	}
+	var vmids []int
+	for _, s := range stories.Guests {
+		if !s.IsGone() && strings.EqualFold(s.Name, name) {
+			vmids = append(vmids, s.VMID)
+		}
+	}
+	if len(vmids) != 1 || stories.Count > len(stories.Guests) {
+		return 0, fmt.Errorf("the ledger doesn't show exactly one guest named %q at that moment: give its VMID", name)
+	}
+	return vmids[0], nil
 }
 
 func powersText(w io.Writer, list httpapi.PowerList) {
