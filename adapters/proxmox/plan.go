@@ -356,8 +356,7 @@ func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
 	var gaps []op.PlanGap
 	for _, guests := range all {
 		if !slices.Contains(unread, guests) {
-			why := api.ClipTo(host.GapOffline+guests, api.MaxReason)
-			gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: why})
+			gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: host.GapOffline + guests})
 		}
 	}
 	why := "the host refuses to show the configuration, and a guest that uses one would lose it. " +

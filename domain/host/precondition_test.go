@@ -136,8 +136,8 @@ func TestApprovalOnlyCoversUnreadGuestsInItsPlan(t *testing.T) {
 		{What: "whether its disks are used by lxc/501 on node a"},
 	}})
 	for unread, held := range map[string]bool{
-		"lxc/301, qemu/302 on node b": false, "qemu/302 on node b": false, "lxc/501 on node a": false, "qemu/401 and 3 more on node c": false,
-		"lxc/301, qemu/303 on node b": true, "lxc/3010 on node b": true, "qemu/401 and 4 more on node c": true,
+		"lxc/301, qemu/302 on node b": false, "qemu/302 on node b": false, "lxc/501 on node a": false, "qemu/401 on node c": false,
+		"lxc/301, qemu/303 on node b": true, "lxc/3010 on node b": true, "qemu/401 and 3 more on node c": true,
 	} {
 		seen := op.Observed{NotSeen: []string{unread}}
 		if why := host.UnshownUnread(signedop.Document{}, seen, shown); (len(why) > 0) != held {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -39,23 +40,46 @@ func HasOfflineGuests(plan op.Plan) bool {
 	return slices.ContainsFunc(plan.Unknown, func(gap op.PlanGap) bool { return strings.HasPrefix(gap.Why, GapOffline) })
 }
 
-// guestsIn splits entries such as "lxc/101, qemu/102 on node pve2". A long entry ends in a guest "and 3 more", which stays one item.
-func guestsIn(entries ...string) (guests []string) {
+// splitEntry splits an entry such as "lxc/101, qemu/102 on node pve2". In a shortened one, the last guest ends in "and 3 more".
+func splitEntry(entry string) (guests []string, onNode string) {
+	names, _, _ := strings.Cut(entry, " on node ")
+	return strings.Split(names, ", "), entry[len(names):]
+}
+
+// ShortenUnread returns entries of op.Observed.NotSeen that name the first few guests of each node, and count the rest.
+func ShortenUnread(entries []string) (short []string) {
+	const named = 5
 	for _, entry := range entries {
-		names, _, _ := strings.Cut(entry, " on node ")
-		guests = append(guests, strings.Split(names, ", ")...)
+		if guests, onNode := splitEntry(entry); len(guests) > named {
+			entry = fmt.Sprintf("%s and %d more%s", strings.Join(guests[:named], ", "), len(guests)-named, onNode)
+		}
+		short = append(short, entry)
 	}
-	return guests
+	return short
 }
 
 // UnshownUnread returns an obstacle if people's op has waited, and a guest that they weren't shown can't be read. [Unmet] covers
 // standing orders.
 func UnshownUnread(doc signedop.Document, seen op.Observed, shown []string) op.Obstacles {
-	known := guestsIn(shown...)
-	isNew := func(guest string) bool { return !slices.Contains(known, guest) }
-	if doc.StandingOrder != "" || doc.AtOnce || !slices.ContainsFunc(guestsIn(seen.NotSeen...), isNew) {
+	known := make(map[string]bool)
+	for _, entry := range shown {
+		guests, _ := splitEntry(entry)
+		for _, guest := range guests {
+			name, _, _ := strings.Cut(guest, " ") // the same count can stand for other guests
+			known[name] = true
+		}
+	}
+	var unshown []string
+	for _, entry := range seen.NotSeen {
+		guests, onNode := splitEntry(entry)
+		if guests = slices.DeleteFunc(guests, func(guest string) bool { return known[guest] }); len(guests) > 0 {
+			unshown = append(unshown, strings.Join(guests, ", ")+onNode)
+		}
+	}
+	if doc.StandingOrder != "" || doc.AtOnce || len(unshown) == 0 {
 		return nil
 	}
+	seen.NotSeen = unshown
 	return unreadObstacle(FieldUnread, seen)
 }
 
@@ -76,5 +100,5 @@ func unreadObstacle(field string, seen op.Observed) op.Obstacles {
 		remedy = "run writ doctor"
 	}
 	return op.Obstacles{op.Obstaclef(field,
-		"%s can't be read, and may use its disks; %s, or request this again and approve it", list(seen.NotSeen), remedy)}
+		"%s can't be read, and may use its disks; %s, or request this again and approve it", list(ShortenUnread(seen.NotSeen)), remedy)}
 }

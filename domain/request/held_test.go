@@ -323,3 +323,19 @@ func TestNodeThatFailsAfterTheReleaseHoldsTheGuest(t *testing.T) {
 		w.wantState(bin.StateGone, "")
 	})
 }
+
+func TestUnreadGuestHoldsPostDatedFile(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		file := w.signFile(destroy(105).Intent, time.Hour)
+		w.host.Change(105, func(g *op.Observed) { g.NotSeen = []string{"qemu/300 on node pve2"} })
+		clocktest.Pass(2 * time.Hour)
+		if a := w.run(file); !strings.Contains(a.Detail, "qemu/300") || !w.host.See(105).Found {
+			t.Fatalf("got %s: %s, want the writ held", a.Outcome, a.Detail)
+		}
+		w.host.Change(105, func(g *op.Observed) { g.NotSeen = nil })
+		if a := w.run(file); w.host.See(105).Found {
+			t.Errorf("with the node back: got %s: %s", a.Outcome, a.Detail)
+		}
+	})
+}

@@ -153,7 +153,7 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	if len(away) > 0 && !s.skipUnreadable {
 		return nil, SkippedGuests{},
 			fmt.Errorf("can't check whether a guest uses it: %s can't be read, as their nodes are off: turn them on",
-				strings.Join(offlineTexts(away), "; "))
+				strings.Join(host.ShortenUnread(offlineTexts(away)), "; "))
 	}
 	l.away, l.found = away, found
 	h.sortByLastRead(guests)
@@ -267,9 +267,11 @@ func (l *runningSearch) isOff(ctx context.Context, node string) bool {
 	return err == nil && !state.Online[node]
 }
 
-// offlineTexts names the first few guests of each node.
+// maxNamedUnread is how many unread guests fit into the plan of a request.
+const maxNamedUnread = 2000
+
+// offlineTexts names the guests of each node. An approval only covers those that it names.
 func offlineTexts(away []Placement) []string {
-	const shown = 5
 	byNode := make(map[string][]string)
 	var nodes []string
 	for _, g := range away {
@@ -283,11 +285,10 @@ func offlineTexts(away []Placement) []string {
 	for _, node := range nodes {
 		names := byNode[node]
 		slices.Sort(names)
-		text := strings.Join(names[:min(shown, len(names))], ", ")
-		if len(names) > shown {
-			text += fmt.Sprintf(" and %d more", len(names)-shown)
-		}
-		parts = append(parts, text+" on node "+node)
+		parts = append(parts, strings.Join(names, ", ")+" on node "+node)
+	}
+	if len(away) > maxNamedUnread {
+		return host.ShortenUnread(parts)
 	}
 	return parts
 }

@@ -8,7 +8,9 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 func TestDisksInUseByOthersBlockDestroyAndRestore(t *testing.T) {
@@ -185,5 +187,30 @@ func TestSeveralFailingNodesCauseTheSameError(t *testing.T) {
 		if _, why := r.Look(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)); !strings.Contains(why, "/nodes/pve1/storage") {
 			t.Fatalf("got %q, want the error of the first node", why)
 		}
+	}
+}
+
+func TestApprovalCoversExactlyTheUnreadGuestsOfALargeNode(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.NAS()
+	r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{"nas:1"} })
+	for vmid := 300; vmid < 360; vmid++ {
+		r.Neighbour(vmid, "pve2", pvesim.QEMU, nil)
+	}
+	r.Node("pve2", pvesim.NodeControl{Up: new(false)})
+	r.Node("pve1", pvesim.NodeControl{Quorate: new(true)})
+	in := proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)
+	shown := host.UnreadIn(r.Plan(in))
+	held := func() string {
+		seen, _ := r.Look(in)
+		return host.UnshownUnread(signedop.Document{}, seen, shown).String()
+	}
+	r.Sim.DestroyGuest(359)
+	if why := held(); why != "" {
+		t.Errorf("one guest fewer: got %q, want no obstacle", why)
+	}
+	r.Neighbour(360, "pve2", pvesim.QEMU, nil)
+	if why := held(); !strings.Contains(why, "qemu/360 on node pve2") || strings.Contains(why, "qemu/300") {
+		t.Errorf("another guest in its place: got %q, want only that guest named", why)
 	}
 }

@@ -159,6 +159,7 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 	}
 	j.run.survey = nil
 	j.run.nodeTime = in.Seen.NodeTime
+	in.Seen.NotSeen = host.ShortenUnread(in.Seen.NotSeen) // for the record
 	if in.Seen.Disks != nil {
 		j.pending.volumes = &op.VolumesSeen{Header: j.header(now), Node: in.Seen.Node, DisksSeen: *in.Seen.Disks}
 	}

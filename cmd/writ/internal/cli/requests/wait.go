@@ -117,7 +117,7 @@ func planWarnings(r *requests.OpRequest) []string {
 		return nil
 	}
 	warnings := append(r.Plan.Op().AddressWarnings(), pruneWarnings(r)...)
-	for _, guests := range host.UnreadIn(r.Plan.Op()) {
+	for _, guests := range host.ShortenUnread(host.UnreadIn(r.Plan.Op())) {
 		warnings = append(warnings, guests+" couldn't be read, and may use its disks. An approval accepts that")
 	}
 	return warnings

@@ -71,7 +71,11 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		order.PlanGaps(console.SafeWriter{W: a.Err},
 			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
-	return withBinAdvice(host.Unmet(d.Intent(), *d, seen), d.Intent(), seen).Strings(), err
+	obstacles := host.Unmet(d.Intent(), *d, seen)
+	if postDated := !d.SignedAt.IsZero(); postDated { // a file can't prove which unread guests its signers were shown
+		obstacles = append(obstacles, host.UnshownUnread(*d, seen, nil)...)
+	}
+	return withBinAdvice(obstacles, d.Intent(), seen).Strings(), err
 }
 
 // withBinAdvice replaces the advice to remove a protection that belongs to the recycle bin.
