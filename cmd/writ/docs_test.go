@@ -172,7 +172,7 @@ func TestReadmeCommands(t *testing.T) {
 		t.Fatalf("a command has failed:\n%s", said.String())
 	}
 	rest := said.String()
-	for _, promised := range []string{"succeeded", "already-applied", "SOUND"} {
+	for _, promised := range []string{"succeeded", "already-applied", "requested", "kept", "SOUND"} {
 		_, after, found := strings.Cut(rest, "\n"+promised+": ")
 		if !found {
 			t.Fatalf("got\n%s\nwant %q next", said.String(), promised)
@@ -181,6 +181,9 @@ func TestReadmeCommands(t *testing.T) {
 	}
 	if got, want := eventsIn(said.String()), eventsIn(text); len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("the walk prints the events %q, and the README shows %q", got, want)
+	}
+	if !regexp.MustCompile(`qemu 101.* waiting `).MatchString(said.String()) {
+		t.Errorf("got\n%s\nwant the guest listed in the recycle bin", said.String())
 	}
 	checkDestroyedOnce(t, filepath.Join(dir, "sim"))
 

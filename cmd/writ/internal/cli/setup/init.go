@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -51,6 +52,7 @@ type initFlags struct {
 	within      string // the guest that the service runs in, as qemu/100
 	pvesim      string // folder of a simulated cluster, which is the host
 	person, key string // the first person and the file of their public key
+	recycleBin  string // how long that person's removals wait
 	keepsLedger bool   // an existing ledger gets new files, as after a purge of the package
 
 	host config.Proxmox // how to reach the simulated cluster
@@ -85,7 +87,7 @@ services can share it: one leads, the others stand by.`,
 			default:
 				return console.Usagef("init takes one folder at most, got %d", len(args))
 			}
-			if err := console.NotEmpty(cmd, "pvesim", "key"); err != nil {
+			if err := console.NotEmpty(cmd, "pvesim", "key", "recycle-bin"); err != nil {
 				return err
 			}
 			m, err := a.initialize(cmd.Context(), dir, f)
@@ -106,6 +108,8 @@ services can share it: one leads, the others stand by.`,
 		"configure no service user: every request is sent with one API token, and more ops wait for people after a crash")
 	cmd.Flags().StringVar(&f.key, "key", "", "public key of a person who may order alone")
 	cmd.Flags().StringVar(&f.person, "person", "", "with --key: their name in the policy (default: your login name)")
+	cmd.Flags().StringVar(&f.recycleBin, "recycle-bin", "",
+		"with --key: how long removed guests can be kept, such as 14d; as after setup, the role owner can skip that")
 	cmd.Flags().StringVar(&f.pvesim, "pvesim", "",
 		"act on the simulated cluster of this folder, and wait for it if it is just starting")
 	return cmd
@@ -123,6 +127,12 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 		}
 	} else if f.person != "" {
 		return m, console.Usagef("--person: whose key? Add --key FILE.pub; writ keygen makes one")
+	}
+	switch first.stay, err = parseStay(cmp.Or(f.recycleBin, none)); {
+	case err != nil:
+		return m, console.Usagef("--recycle-bin: %v", err)
+	case first.stay > 0 && (f.key == "" || f.sharedToken):
+		return m, console.Usagef("--recycle-bin needs --key, and can't be combined with --shared-token")
 	}
 	m = initResult{Config: filepath.Join(dir, config.FileName), Policy: filepath.Join(dir, policyName)}
 	write := files.WriteNew

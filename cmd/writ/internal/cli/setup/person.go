@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -22,8 +23,9 @@ const allGuests = everyday.AllGuests
 type firstPerson struct {
 	name  string
 	key   signedop.Key
-	line  string // the public key in its file
-	vmids string // of the guests that they may order operations on
+	line  string        // the public key in its file
+	vmids string        // of the guests that they may order operations on
+	stay  time.Duration // of those guests in the recycle bin; 0 without one
 }
 
 // readFirstPerson reads a public key. The name defaults to the current user's.
@@ -94,11 +96,17 @@ func (p firstPerson) enrol(policyPath string) error {
 
 func (p firstPerson) enrolIn(change *policychange.Change) error {
 	roles := strings.NewReplacer("@person@", p.name, "@vmids@", p.vmids).Replace(firstRoles)
+	if p.stay > 0 {
+		roles = strings.Replace(roles, "#        undo: 14d\n", "", 1)
+	}
 	change.Text = noPeople.ReplaceAllLiteralString(change.Text, config.Enrolment(p.name, p.line, signedop.SSH))
 	change.Text = noRoles.ReplaceAllLiteralString(change.Text, roles)
 	if doc := change.Document(); change.Err == nil && (len(doc.People) == 0 || len(doc.Roles) == 0) {
 		return fmt.Errorf("%s: people and roles are written in a way that can't be filled in: "+
 			"enrol yourself as its comments say", change.Path)
+	}
+	if p.stay > 0 {
+		policyDraft{Change: change}.setRecycleBin(p.stay)
 	}
 	return change.Write()
 }
