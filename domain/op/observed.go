@@ -295,3 +295,6 @@ func (f Facts) ForRecord() Facts {
 	}
 	return f
 }
+
+// DriveVolumes is a DriveSizes that also knows which volumes are attached.
+type DriveVolumes interface{ Attaches(volid string) bool }

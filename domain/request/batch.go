@@ -38,8 +38,8 @@ func (d *Desk) skipWaiting(ctx context.Context) context.Context {
 	})
 }
 
-// An aheadReader is a Host that can begin a request's look with several reads at once.
-type aheadReader interface {
+// An AheadReader is a Host that can begin a request's look with several reads at once.
+type AheadReader interface {
 	ReadAhead(ctx context.Context, in op.Intent)
 }
 

@@ -250,7 +250,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		}
 	}
 	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
-	if h, ok := d.cfg.Host.(aheadReader); ok {
+	if h, ok := d.cfg.Host.(AheadReader); ok {
 		h.ReadAhead(ctx, in)
 	}
 	if g := in.Target.Guest; g != nil {

@@ -193,3 +193,5 @@ func (h History) actsFor(person string) bool {
 	user, _, _ := strings.Cut(h.Made.AskedBy, "!")
 	return h.isStanding() && isHostUser(user) && IsHostUserOf(user, person)
 }
+
+var _ keeper.StandingRequest = standingGuestOrder{}

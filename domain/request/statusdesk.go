@@ -50,7 +50,7 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 
 // withFindings adds what this service has found on the host. It doesn't ask the host.
 func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
-	if recovery, ok := d.cfg.Engine.(interface{ Unresolved() []job.Answer }); ok && in.Op.State.InFlight() {
+	if recovery, ok := d.cfg.Engine.(Recovery); ok && in.Op.State.InFlight() {
 		in.Undecided = slices.ContainsFunc(recovery.Unresolved(), func(a job.Answer) bool {
 			return a.Nonce == in.Op.Nonce && a.Outcome == job.Indeterminate
 		})
@@ -114,3 +114,6 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 	}
 	return all, nil
 }
+
+// Recovery is an Engine that lists the ops whose outcome its recovery has not found yet.
+type Recovery interface{ Unresolved() []job.Answer }

@@ -77,7 +77,7 @@ type auditor struct {
 
 // dispatch reads the source to its end.
 func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progress func(Progress)) error {
-	if m, ok := src.(interface{ Measure() }); ok && progress != nil {
+	if m, ok := src.(measurer); ok && progress != nil {
 		m.Measure()
 	}
 	report := func(done, total uint64) {

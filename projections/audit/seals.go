@@ -239,7 +239,7 @@ func describeSeals(s *Seals) string {
 
 // SealOf returns the seal of all events of a source. It fails if any is missing or unreadable, and checks nothing else.
 func SealOf(ctx context.Context, src Reader, progress func(Progress)) (seal.Seal, error) {
-	if m, ok := src.(interface{ Measure() }); ok {
+	if m, ok := src.(measurer); ok {
 		m.Measure()
 	}
 	s := seal.Seal{Ledger: SafeLine(string(src.LedgerID()))}

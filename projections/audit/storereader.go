@@ -72,6 +72,14 @@ func (s *StoreReader) Ledger() Ledger { return s.ledger }
 // Measure lets Progress return the total, at the cost of a read.
 func (s *StoreReader) Measure() { s.measured = true }
 
+// A measurer is a source that can report its size, for a progress bar.
+type measurer interface{ Measure() }
+
+var (
+	_ measurer     = (*StoreReader)(nil)
+	_ streamReader = eventstore.Store(nil)
+)
+
 // Name implements Reader.
 func (s *StoreReader) Name() string { return "store" }
 

@@ -105,7 +105,7 @@ type Engine interface {
 
 // isIndeterminate reports whether recovery can't tell how an op has ended, if the engine knows that.
 func (a *api) isIndeterminate(n op.Nonce) bool {
-	recovery, ok := a.engine.(interface{ Unresolved() []job.Answer })
+	recovery, ok := a.engine.(request.Recovery)
 	return ok && slices.ContainsFunc(recovery.Unresolved(), func(o job.Answer) bool {
 		return o.Nonce == n && o.Outcome == job.Indeterminate
 	})

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Sizes returns the size of each volume for which the configuration states one.
@@ -93,3 +95,5 @@ func ParseSize(text string) (int64, bool) {
 	}
 	return int64(f * float64(int64(1)<<shift)), true
 }
+
+var _ op.DriveVolumes = (*driveSizes)(nil)

@@ -36,6 +36,6 @@ func (d *Desk) BorrowedDisks(
 }
 
 func attaches(seen op.Observed, volid string) bool {
-	drives, known := seen.Config.Drives.(interface{ Attaches(volid string) bool })
+	drives, known := seen.Config.Drives.(op.DriveVolumes)
 	return known && drives.Attaches(volid)
 }

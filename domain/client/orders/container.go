@@ -18,6 +18,8 @@ type recycler interface {
 	WouldRecycle(ctx context.Context, by request.Caller, spec request.Spec) (bool, error)
 }
 
+var _ recycler = (*request.Desk)(nil)
+
 // removeContainer is askPeople for the destroy of a container. Only a stopped guest can wait in the recycle bin, so force becomes a
 // stop, and then a removal without force.
 func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
