@@ -1,6 +1,7 @@
 package standing
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -141,7 +142,8 @@ type Registry struct {
 	Frozen   *Frozen   // the newest freeze; nil if there never was one
 	Unfrozen *Unfrozen // its end; nil while it lasts
 
-	at time.Time // of the newest event
+	earlier *Freeze   // the freeze before Frozen
+	at      time.Time // of the newest event
 }
 
 func registerStream() journal.Stream[Registry] {
@@ -179,6 +181,10 @@ func (r Registry) next(e Event) (Registry, error) {
 	case *Frozen:
 		if number := r.lastFreezeNumber() + 1; e.Freeze != number {
 			return r, fmt.Errorf("it is freeze %d, the next is %d", e.Freeze, number)
+		}
+		if r.Frozen != nil {
+			r.earlier = new(freezeOf(r))
+			r.earlier.Frozen, r.earlier.Until = false, cmp.Or(r.earlier.Until, e.At)
 		}
 		r.Frozen, r.Unfrozen = e, nil
 	case *Unfrozen:

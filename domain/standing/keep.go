@@ -185,16 +185,22 @@ func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze
 
 // A Freeze says whether standing orders are frozen, and by whom.
 type Freeze struct {
-	Frozen bool
-	Number uint64 // of the newest freeze; 0 if there never was one
-	By     string
-	Reason string
-	At     time.Time
+	Frozen  bool
+	Number  uint64 // of the newest freeze; 0 if there never was one
+	By      string
+	Reason  string
+	At      time.Time
+	Until   time.Time // when it ended, or the next one replaced it; zero while it lasts
+	Earlier *Freeze   // nil if this is the first
 }
 
 func freezeOf(r Registry) Freeze {
 	if r.Frozen == nil {
 		return Freeze{}
 	}
-	return Freeze{Frozen: r.IsFrozen(), Number: r.Frozen.Freeze, By: r.Frozen.By, Reason: r.Frozen.Reason, At: r.Frozen.At}
+	f := Freeze{Frozen: r.IsFrozen(), Number: r.Frozen.Freeze, By: r.Frozen.By, Reason: r.Frozen.Reason, At: r.Frozen.At, Earlier: r.earlier}
+	if r.Unfrozen != nil {
+		f.Until = r.Unfrozen.At
+	}
+	return f
 }

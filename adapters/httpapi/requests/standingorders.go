@@ -89,12 +89,14 @@ type StandingFreeze struct {
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at,omitzero"`
+	Until  time.Time `json:"until,omitzero" doc:"Only in past_freezes: when the freeze ended, or the next one replaced it."`
 }
 
 // A StandingList is every standing order.
 type StandingList struct {
-	Freeze         StandingFreeze  `json:"freeze"`
-	StandingOrders []StandingOrder `json:"standing_orders" nullable:"false" doc:"Newest first."`
+	Freeze         StandingFreeze   `json:"freeze"`
+	StandingOrders []StandingOrder  `json:"standing_orders" nullable:"false" doc:"Newest first."`
+	PastFreezes    []StandingFreeze `json:"past_freezes,omitempty" nullable:"false" doc:"The freezes that have ended, newest first."`
 }
 
 type (
@@ -282,6 +284,11 @@ func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (
 		return nil, a.standingProblem(ctx, err)
 	}
 	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all))}}
+	for f := &freeze; f != nil; f = f.Earlier {
+		if past := (StandingFreeze{Freeze: f.Number, By: f.By, Reason: f.Reason, At: f.At, Until: f.Until}); !past.Until.IsZero() {
+			out.Body.PastFreezes = append(out.Body.PastFreezes, past)
+		}
+	}
 	for i := range all {
 		if v := standingView(&all[i]); in.State == "" || in.State == v.State {
 			if in.Envelopes {

@@ -46,6 +46,7 @@ func (w *world) auditedQuarter() (moment time.Time, carols string) {
 	pass()
 	w.must(w.callAt("http://"+w.host, clicker, http.MethodDelete, "/nodes/pve1/qemu/302", "", nil))
 	carols = order("request --qemu 303", "carol")
+	w.mustRun("freeze --reason drill")
 	w.mustRun("freeze --reason incident")
 	w.mustRun("people remove carol --yes")
 	w.wantAnswer("audit export --out ledger.ndjson", "ledger.ndjson-changes", "")
@@ -72,7 +73,7 @@ func TestExportAnswersTheAuditorsQuestions(t *testing.T) {
 		{`^web-11 \(qemu 302\) was destroyed outside writ, without approval, by root@pam(?s:.*)kept by alice`},
 		{`^1 destroy without approval, 1 skipped wait, 1 alarm`},
 		{`carol approved .*web-1\b(?s:.*)carol approved .*db-2`, "alice approved"},
-		{`(?is)frozen.*terraform|terraform.*frozen`},
+		{`(?is)frozen.*incident.*terraform.* to .*alice.*drill`},
 		{`not recorded .*carol was added`},
 		{`terraform .*301/config.*db-2`, "carol"},
 	}

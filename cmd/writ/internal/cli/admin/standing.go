@@ -306,8 +306,18 @@ func leftText(limits []requests.StandingLimit) string {
 	return strings.Join(all, ", ")
 }
 
+func pastFreezesText(w io.Writer, freezes []requests.StandingFreeze) {
+	if len(freezes) > 0 {
+		fmt.Fprintln(w, "\nPast freezes:")
+	}
+	for _, f := range freezes {
+		fmt.Fprintf(w, "  %s to %s, by %s: %s\n", console.Time(f.At), console.Time(f.Until), f.By, console.OneLine(f.Reason))
+	}
+}
+
 func standingListText(w io.Writer, list requests.StandingList) {
 	w = console.SafeWriter{W: w}
+	defer pastFreezesText(w, list.PastFreezes)
 	if list.Freeze.Frozen {
 		freezeText(w, list.Freeze)
 		fmt.Fprintln(w)

@@ -82,6 +82,7 @@ const firstRoles = `roles:
 
 var (
 	noPeople = regexp.MustCompile(`(?m)^people: \{\} *(#.*)?(\n|\z)`)
+	undoHint = regexp.MustCompile(`.*\n# +undo: .*\n`)
 	noRoles  = regexp.MustCompile(`(?m)^roles: \{\} *(#.*)?(\n|\z)`)
 )
 
@@ -97,7 +98,7 @@ func (p firstPerson) enrol(policyPath string) error {
 func (p firstPerson) enrolIn(change *policychange.Change) error {
 	roles := strings.NewReplacer("@person@", p.name, "@vmids@", p.vmids).Replace(firstRoles)
 	if p.stay > 0 {
-		roles = strings.Replace(roles, "#        undo: 14d\n", "", 1)
+		roles = undoHint.ReplaceAllString(roles, "")
 	}
 	change.Text = noPeople.ReplaceAllLiteralString(change.Text, config.Enrolment(p.name, p.line, signedop.SSH))
 	change.Text = noRoles.ReplaceAllLiteralString(change.Text, roles)
