@@ -1,14 +1,13 @@
 package request
 
 import (
-	"bytes"
 	"context"
-	"maps"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request/internal/batch"
 )
 
 // A survey reads every guest that may use a target's disks. Without sharing, the host's load would grow with targets times guests.
@@ -82,61 +81,22 @@ func (d *Desk) joinReview(ctx context.Context, r Request) (_ context.Context, do
 	return look, func() { stop(); cancel() }
 }
 
-// A batch is a set of ops that are submitted together, and share a survey: those that one signature approves, or those that one
-// call of Reconcile finds ready.
-type batch struct {
-	began     time.Time
-	signature []byte // nil for Reconcile
-}
-
-type batchKey struct{}
-
-// batchCacheTime is how long a signature's first arrival is remembered.
-const batchCacheTime = 10 * time.Minute
-
-// signedBatch returns a context for submitting the op that a valid signature has approved. Clients send a batch's signature once
-// for each request, so the batch began when the signature first arrived.
+// signedBatch returns a context for submitting the op that a valid signature has approved.
 func (d *Desk) signedBatch(ctx context.Context, s Signature) context.Context {
-	if s.Batch == nil {
-		return ctx
-	}
-	now, id := d.cfg.Clock.Now(), op.DigestOf(s.Signature)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, known := d.batches[id]; !known {
-		maps.DeleteFunc(d.batches, func(_ op.Digest, began time.Time) bool { return now.Sub(began).Abs() > batchCacheTime })
-		d.batches[id] = now
-	}
-	return context.WithValue(ctx, batchKey{}, batch{d.batches[id], s.Signature})
+	return d.batches.Join(ctx, batch.Approval{Signature: s.Signature, OfSeveral: s.Batch != nil}, d.cfg.Clock.Now())
 }
 
-// batchSince returns a context for ops that Reconcile has found ready since a time.
-func batchSince(ctx context.Context, began time.Time) context.Context {
-	return context.WithValue(ctx, batchKey{}, batch{began: began})
-}
-
-// approvedBatch keeps an op in the batch of the signature that has just approved it. Reconcile can overtake Approve, and the op would
-// then read all guests again.
+// approvedBatch keeps an op in the batch of the signature that has just approved it.
 func (d *Desk) approvedBatch(ctx context.Context, h History) context.Context {
-	if len(h.Approvals) == 0 {
-		return ctx
-	}
-	last := h.Approvals[len(h.Approvals)-1]
-	if d.cfg.Clock.Now().Sub(last.At).Abs() > ReconcileEvery {
-		return ctx
-	}
-	return d.signedBatch(ctx, Signature{Signature: last.Signature, Batch: last.Batch})
+	return d.batches.Rejoin(ctx, batchApprovals(h), d.cfg.Clock.Now(), ReconcileEvery)
 }
 
 // batchBegan returns when the batch of a request's op began; zero if the op isn't part of one.
-//
-// An op must see every disk that was attached before its last approval arrived. So it isn't part of a batch that began earlier.
-func batchBegan(ctx context.Context, h History) time.Time {
-	b, _ := ctx.Value(batchKey{}).(batch)
+func batchBegan(ctx context.Context, h History) time.Time { return batch.Began(ctx, batchApprovals(h)) }
+
+func batchApprovals(h History) (all []batch.Approval) {
 	for _, a := range h.Approvals {
-		if a.At.After(b.began) && !bytes.Equal(a.Signature, b.signature) {
-			return time.Time{}
-		}
+		all = append(all, batch.Approval{At: a.At, Signature: a.Signature, OfSeveral: a.Batch != nil})
 	}
-	return b.began
+	return all
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request/internal/batch"
 )
 
 // An Engine runs and voids ops.
@@ -114,7 +115,7 @@ type Desk struct {
 	// obstacleCache holds the obstacles that were found for readers.
 	obstacleCache map[op.Nonce]cachedObstacles
 	review        review
-	batches       map[op.Digest]time.Time // when each signature of a batch first arrived
+	batches       batch.Arrivals
 }
 
 // How many requests are made at a time, and how long the host may take.
@@ -153,7 +154,6 @@ func NewDesk(cfg Config) (*Desk, error) {
 		initLock:      make(chan struct{}, 1),
 		callerSlots:   make(map[string]chan struct{}),
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
-		batches:       make(map[op.Digest]time.Time),
 	}
 	d.restore.lock = make(chan struct{}, 1)
 	d.keeper = d.newKeeper()

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request/internal/batch"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -20,7 +21,7 @@ func (d *Desk) newKeeper() *keeper.Keeper {
 		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
 		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
 		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause, Detacher: c.Detacher,
-		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batchSince,
+		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since,
 	})
 }
 

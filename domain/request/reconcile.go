@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request/internal/batch"
 )
 
 // ReconcileEvery is how often [Desk.Reconcile] should be called.
@@ -22,7 +23,7 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	if err != nil {
 		return nil //nolint:nilerr // another instance does it
 	}
-	ctx = batchSince(ctx, d.cfg.Clock.Now())
+	ctx = batch.Since(ctx, d.cfg.Clock.Now())
 	p, unread := d.policy(ctx) // which reads the ledger
 	if unread != nil {
 		d.keeper.MarkDown()

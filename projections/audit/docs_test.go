@@ -1,4 +1,4 @@
-package audit
+package audit_test
 
 import (
 	"fmt"
@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestFindingsAreDocumented(t *testing.T) {
 	var table strings.Builder
 	table.WriteString("| kind | means |\n| --- | --- |\n")
-	for _, k := range Kinds() {
+	for _, k := range audit.Kinds() {
 		fmt.Fprintf(&table, "| `%s` | %s |\n", k, k.Meaning())
 	}
 	golden.CompareSection(t, "../../docs/audit.md", "findings", table.String())

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/adapters/proxmox/internal/rawhost"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // client uses a server with scripted answers.
-func client(t *testing.T, r *proxmoxtest.RawHost) *api.Client {
+func client(t *testing.T, r *rawhost.Server) *api.Client {
 	t.Helper()
 	c, err := api.NewClient(api.Options{
 		BaseURL: r.URL(), TokenID: "svc@pve!writ", Secret: "3b1f6c0a", TLS: new(tls.Config), PollTimeout: time.Minute,
@@ -29,7 +29,7 @@ func client(t *testing.T, r *proxmoxtest.RawHost) *api.Client {
 func TestGuardLetsThroughOneAnnouncedRequest(t *testing.T) {
 	announced := op.Request{Method: "DELETE", Path: "/nodes/pve1/qemu/105", Query: "purge=1"}
 	const right = "/nodes/pve1/qemu/105?purge=1"
-	elsewhere := proxmoxtest.NewRawHost(t) // answers nothing: a request that comes here fails the test
+	elsewhere := rawhost.New(t) // answers nothing: a request that comes here fails the test
 	cases := []struct {
 		name string
 		send func(h *api.Client) error
@@ -59,8 +59,8 @@ func TestGuardLetsThroughOneAnnouncedRequest(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On("DELETE "+right,
-				proxmoxtest.Data(`"UPID:pve1:0002B2D6:0019B5E0:6A1C3F00:qmdestroy:105:svc@pve!writ:"`))
+			r := rawhost.New(t).On("DELETE "+right,
+				rawhost.Data(`"UPID:pve1:0002B2D6:0019B5E0:6A1C3F00:qmdestroy:105:svc@pve!writ:"`))
 			err := c.send(client(t, r))
 			re, ok := errors.AsType[*api.RequestError](err)
 			if !ok || !strings.Contains(err.Error(), "refused") {
@@ -91,8 +91,8 @@ func TestGuardKeepsRootsTicketForOneRequest(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On("PUT /nodes/pve1/disks/wipedisk?disk=%2Fdev%2Fsdb",
-				proxmoxtest.Data(`""`)).On("DELETE /nodes/pve1/qemu/105", proxmoxtest.Data(`""`))
+			r := rawhost.New(t).On("PUT /nodes/pve1/disks/wipedisk?disk=%2Fdev%2Fsdb",
+				rawhost.Data(`""`)).On("DELETE /nodes/pve1/qemu/105", rawhost.Data(`""`))
 			err := c.send(client(t, r))
 			switch {
 			case c.let && (err != nil || len(r.Requests()) != 1):
@@ -108,17 +108,17 @@ func TestGuardKeepsRootsTicketForOneRequest(t *testing.T) {
 // The library can log in again after 401 and 403, retry, and fail over. net/http can follow redirects.
 func TestMutationsAreSentOnceWhateverTheAnswer(t *testing.T) {
 	const password = "correct-horse"
-	elsewhere := proxmoxtest.NewRawHost(t) // answers nothing: a request that comes here fails the test
-	answers := map[int]proxmoxtest.Answer{0: hangUp}
+	elsewhere := rawhost.New(t) // answers nothing: a request that comes here fails the test
+	answers := map[int]rawhost.Answer{0: hangUp}
 	for _, status := range []int{301, 302, 303, 307, 308} {
 		answers[status] = redirect(status, elsewhere.URL()+"/api2/json/access/ticket")
 	}
 	for _, status := range []int{204, 401, 403, 429, 500, 502, 503, 504, 595} {
-		answers[status] = proxmoxtest.Bare(status, "No")
+		answers[status] = rawhost.Bare(status, "No")
 	}
 	destroy := op.Request{Method: "DELETE", Path: "/nodes/pve1/qemu/105"}
 	for status, answer := range answers {
-		r := proxmoxtest.NewRawHost(t).On("DELETE "+destroy.Path, answer).On("POST /access/ticket", answer)
+		r := rawhost.New(t).On("DELETE "+destroy.Path, answer).On("POST /access/ticket", answer)
 		c := client(t, r)
 		scope := api.Scope{Form: &api.Form{Method: destroy.Method, Path: destroy.Path}}
 		_, sendErr := c.Send(t.Context(), c.Front,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,20 +14,20 @@ import (
 	pve "github.com/luthermonson/go-proxmox"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/adapters/proxmox/internal/rawhost"
 )
 
 // A typedCall is a typed read with the host's answer, and the fields that writ uses, as text.
 type typedCall struct {
 	request string
-	answer  proxmoxtest.Answer
+	answer  rawhost.Answer
 	read    func(context.Context, api.Typed) (string, error)
 	want    string
 }
 
 func typedCalls(t *testing.T) []typedCall {
 	t.Helper()
-	recorded := func(name string) proxmoxtest.Answer { return proxmoxtest.Recorded(t, name) }
+	recorded := func(name string) rawhost.Answer { return recordedAnswer(t, name) }
 	groups := func(ctx context.Context, h api.Typed) (string, error) {
 		rows, err := h.Groups(ctx)
 		return show(rows, func(g *pve.Group) []any { return []any{g.GroupID, g.Users, g.Comment} }), err
@@ -36,7 +37,7 @@ func typedCalls(t *testing.T) []typedCall {
 		return fmt.Sprint(vmid), err
 	}
 	// The scripted answers have no recording. They follow the host's source.
-	rights := proxmoxtest.Data(`{"/vms":{"VM.Audit":1,"VM.Backup":0}}`)
+	rights := rawhost.Data(`{"/vms":{"VM.Audit":1,"VM.Backup":0}}`)
 	return []typedCall{
 		{"GET /version", recorded("version"), func(ctx context.Context, h api.Typed) (string, error) {
 			v, err := h.Version(ctx)
@@ -51,7 +52,7 @@ func typedCalls(t *testing.T) []typedCall {
 			return show(rows, func(n *api.NodeStatus) []any { return []any{n.Name, n.IP, n.Local} }), err
 		}, "[pve2 10.99.0.2 0][pve1 10.99.0.1 1]"},
 		{"GET /cluster/nextid", recorded("nextid"), nextID, "101"},
-		{"GET /cluster/nextid", proxmoxtest.Data(`101`), nextID, "101"}, // as the API's schema describes it
+		{"GET /cluster/nextid", rawhost.Data(`101`), nextID, "101"}, // as the API's schema describes it
 		{"GET /storage", recorded("storages"), func(ctx context.Context, h api.Typed) (string, error) {
 			rows, err := h.Storages(ctx)
 			return show(rows, func(s *pve.ClusterStorage) []any { return []any{s.Storage} }), err
@@ -66,9 +67,9 @@ func typedCalls(t *testing.T) []typedCall {
 			return show(rows, func(r *pve.Role) []any { return []any{r.RoleID, r.Privs, r.Special} }), err
 		}, "[PVETemplateUser VM.Audit,VM.Clone true][Writ-2e1bd0e1-LookGuests VM.Audit,VM.Config.Disk false]"},
 		{"GET /access/groups", recorded("groups"), groups, ""},
-		{"GET /access/groups", proxmoxtest.Data(`[{"groupid":"ops","users":"a@pve,b@pve","comment":"c"}]`), groups, "[ops a@pve,b@pve c]"},
+		{"GET /access/groups", rawhost.Data(`[{"groupid":"ops","users":"a@pve,b@pve","comment":"c"}]`), groups, "[ops a@pve,b@pve c]"},
 		{
-			"GET /nodes/a%2Fb/time", proxmoxtest.Data(`{"time":1798278000,"localtime":1798281600,"timezone":"Europe/Vienna"}`),
+			"GET /nodes/a%2Fb/time", rawhost.Data(`{"time":1798278000,"localtime":1798281600,"timezone":"Europe/Vienna"}`),
 			func(ctx context.Context, h api.Typed) (string, error) {
 				now, err := h.Time(ctx, "a/b")
 				return fmt.Sprint(now), err
@@ -102,7 +103,7 @@ func show[Row any](rows []Row, fields func(Row) []any) string {
 func TestTypedCallsDecodeAnswersWithOneRequest(t *testing.T) {
 	for _, c := range typedCalls(t) {
 		t.Run(c.request, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On(c.request, c.answer)
+			r := rawhost.New(t).On(c.request, c.answer)
 			h := client(t, r)
 			ctx := h.ReadOnce(t.Context())
 			for range 2 {
@@ -123,25 +124,25 @@ func TestTypedCallsDecodeAnswersWithOneRequest(t *testing.T) {
 // Left alone, the library takes some of these answers for empty lists, and panics on others.
 func TestTypedCallsKeepErrors(t *testing.T) {
 	answers := map[string]struct {
-		answer     proxmoxtest.Answer
+		answer     rawhost.Answer
 		status     int
 		unanswered bool
 	}{
-		"403":        {proxmoxtest.Refusal(403, "Permission check failed (/, Sys.Audit)"), 403, false},
-		"401":        {proxmoxtest.Bare(401, "Authentication failed!"), 401, true},
-		"595":        {proxmoxtest.Bare(595, "No route to host"), 595, true},
+		"403":        {rawhost.Refusal(403, "Permission check failed (/, Sys.Audit)"), 403, false},
+		"401":        {rawhost.Bare(401, "Authentication failed!"), 401, true},
+		"595":        {rawhost.Bare(595, "No route to host"), 595, true},
 		"redirect":   {redirect(307, "/api2/json/elsewhere"), 307, true},
 		"lost reply": {hangUp, 0, true},
-		"page":       {proxmoxtest.Body(200, "OK", "text/html", "<html></html>"), 0, false},
-		"no data":    {proxmoxtest.Body(200, "OK", "application/json", "{}"), 0, false},
-		"null":       {proxmoxtest.Data("null"), 0, false},
-		"null row":   {proxmoxtest.Data("[null]"), 0, false},
-		"wrong type": {proxmoxtest.Data(`[{"type":1,"roleid":1,"groupid":1,"poolid":1}]`), 0, false},
+		"page":       {rawhost.Body(200, "OK", "text/html", "<html></html>"), 0, false},
+		"no data":    {rawhost.Body(200, "OK", "application/json", "{}"), 0, false},
+		"null":       {rawhost.Data("null"), 0, false},
+		"null row":   {rawhost.Data("[null]"), 0, false},
+		"wrong type": {rawhost.Data(`[{"type":1,"roleid":1,"groupid":1,"poolid":1}]`), 0, false},
 	}
 	for name, a := range answers {
 		t.Run(name, func(t *testing.T) {
 			for _, c := range typedCalls(t) {
-				r := proxmoxtest.NewRawHost(t).On(c.request, a.answer)
+				r := rawhost.New(t).On(c.request, a.answer)
 				_, err := c.read(t.Context(), client(t, r).Typed())
 				status := 0
 				if e := api.AsStatus(err); e != nil {
@@ -169,7 +170,7 @@ func TestTypedCallSendsOnlyOneGET(t *testing.T) {
 			return nil
 		},
 	} {
-		r := proxmoxtest.NewRawHost(t).On("GET /pools", proxmoxtest.Recorded(t, "pools"))
+		r := rawhost.New(t).On("GET /pools", recordedAnswer(t, "pools"))
 		err := client(t, r).SmuggleTyped(call)
 		if _, refused := errors.AsType[*api.RequestError](err); !refused || len(r.Requests()) != want {
 			t.Errorf("got %v and the requests %q, want a refusal after %d", err, r.Requests(), want)
@@ -179,6 +180,15 @@ func TestTypedCallSendsOnlyOneGET(t *testing.T) {
 
 func hangUp(net.Conn, *http.Request) bool { return false }
 
-func redirect(status int, to string) proxmoxtest.Answer {
-	return proxmoxtest.Raw(fmt.Sprintf("HTTP/1.1 %d Moved\r\nLocation: %s\r\nContent-Length: 0\r\n\r\n", status, to))
+func redirect(status int, to string) rawhost.Answer {
+	return rawhost.Raw(fmt.Sprintf("HTTP/1.1 %d Moved\r\nLocation: %s\r\nContent-Length: 0\r\n\r\n", status, to))
+}
+
+func recordedAnswer(t *testing.T, name string) rawhost.Answer {
+	t.Helper()
+	answer, err := os.ReadFile("../proxmoxtest/testdata/recorded/" + name + ".http")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rawhost.Raw(string(answer))
 }

@@ -1,18 +1,16 @@
 package proxmoxtest
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/internal/rawhost"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -26,11 +24,20 @@ const (
 type Answer func(conn net.Conn, req *http.Request) (keep bool)
 
 // Raw answers with exactly these bytes.
-func Raw(bytes string) Answer {
-	return func(conn net.Conn, _ *http.Request) bool {
-		_, _ = io.WriteString(conn, bytes)
-		return !strings.Contains(strings.ToLower(bytes), "connection: close") && strings.Contains(bytes, "Content-Length:")
-	}
+func Raw(bytes string) Answer { return rawhost.Raw(bytes) }
+
+// Data answers 200 with a value.
+func Data(json string) Answer { return rawhost.Data(json) }
+
+// Refusal answers like the API's own errors: the text is the reason phrase and, with a line feed, in the body.
+func Refusal(status int, text string) Answer { return rawhost.Refusal(status, text) }
+
+// Bare answers with a status and no body, like Proxmox VE's proxy.
+func Bare(status int, reason string) Answer { return rawhost.Bare(status, reason) }
+
+// Body answers with a status and a body.
+func Body(status int, reason, mime, text string) Answer {
+	return rawhost.Body(status, reason, mime, text)
 }
 
 // Recorded answers with a recorded answer of Proxmox VE.
@@ -41,30 +48,6 @@ func Recorded(t *testing.T, name string) Answer {
 		t.Fatal(err)
 	}
 	return Raw(string(b))
-}
-
-// Data answers 200 with a value.
-func Data(json string) Answer {
-	return Body(200, "OK", "application/json;charset=UTF-8", `{"data":`+json+`}`)
-}
-
-// Refusal answers like the API's own errors: the text is the reason phrase and, with a line feed, in the body.
-func Refusal(status int, text string) Answer {
-	return Body(status, text, "application/json;charset=UTF-8", fmt.Sprintf(`{"data":null,"message":%q}`, text+"\n"))
-}
-
-// Bare answers with a status and no body, like Proxmox VE's proxy.
-func Bare(status int, reason string) Answer {
-	return Raw(fmt.Sprintf("HTTP/1.1 %d %s\r\nServer: pve-api-daemon/3.0\r\nConnection: close\r\n\r\n", status, reason))
-}
-
-func Body(status int, reason, mime, text string) Answer {
-	conn := "Keep-Alive"
-	if status >= 400 {
-		conn = "close"
-	}
-	return Raw(fmt.Sprintf("HTTP/1.1 %d %s\r\nContent-Type: %s\r\nConnection: %s\r\nContent-Length: %d\r\n\r\n%s",
-		status, reason, mime, conn, len(text), text))
 }
 
 // InTurn sends one answer after the other and then repeats the last.
@@ -83,44 +66,19 @@ func InTurn(answers ...Answer) Answer {
 
 // RawHost is a TCP server with scripted answers. An unknown request fails the test.
 type RawHost struct {
-	t  *testing.T
-	ln net.Listener
-	wg sync.WaitGroup
+	*rawhost.Server
 
-	mu      sync.Mutex
-	answers map[string]Answer
-	seen    []string
-	Headers []http.Header
-	conns   []net.Conn
+	t *testing.T
 }
 
 func NewRawHost(t *testing.T) *RawHost {
 	t.Helper()
-	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &RawHost{t: t, ln: ln, answers: make(map[string]Answer)}
-	r.wg.Go(r.Accept)
-	t.Cleanup(func() {
-		_ = ln.Close()
-		r.mu.Lock()
-		for _, c := range r.conns {
-			_ = c.Close()
-		}
-		r.mu.Unlock()
-		r.wg.Wait()
-	})
-	return r
+	return &RawHost{rawhost.New(t), t}
 }
-
-func (r *RawHost) URL() string { return "http://" + r.ln.Addr().String() }
 
 // On sets the answer to a request such as "GET /version".
 func (r *RawHost) On(request string, a Answer) *RawHost {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.answers[request] = a
+	r.Server.On(request, a)
 	return r
 }
 
@@ -147,59 +105,6 @@ func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 				`{"storage":"nfs.1","node":"`+node+`","status":"available","maxdisk":2}]`)).
 		On("GET /storage", Data("["+strings.Join(defined, ",")+"]")).
 		On(Resources, Data("["+Row(string(g.Type), g.VMID, node)+"]"))
-}
-
-// Mutations returns the requests that weren't reads.
-func (r *RawHost) Mutations() []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.seen), func(s string) bool { return strings.HasPrefix(s, "GET ") })
-}
-
-func (r *RawHost) Requests() []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.seen)
-}
-
-func (r *RawHost) Accept() {
-	for {
-		conn, err := r.ln.Accept()
-		if err != nil {
-			return
-		}
-		r.mu.Lock()
-		r.conns = append(r.conns, conn)
-		r.mu.Unlock()
-		r.wg.Go(func() { r.Serve(conn) })
-	}
-}
-
-func (r *RawHost) Serve(conn net.Conn) {
-	defer func() { _ = conn.Close() }()
-	in := bufio.NewReader(conn)
-	for {
-		req, err := http.ReadRequest(in)
-		if err != nil {
-			return
-		}
-		name := req.Method + " " + strings.TrimPrefix(req.RequestURI, "/api2/json")
-		r.mu.Lock()
-		r.seen = append(r.seen, name)
-		r.Headers = append(r.Headers, req.Header)
-		a := r.answers[name]
-		r.mu.Unlock()
-		if a == nil && name == "GET /cluster/ha/status/current" { // it is asked after every NotQuorate
-			a = Data(`[{"id":"quorum","type":"quorum","node":"pve1","quorate":0}]`)
-		}
-		if a == nil {
-			r.t.Errorf("the host was asked for %q, which the script does not know", name)
-			return
-		}
-		if !a(conn, req) {
-			return
-		}
-	}
 }
 
 // Host makes a Host that uses this server for all nodes.

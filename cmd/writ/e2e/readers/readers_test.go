@@ -1,4 +1,5 @@
-// Package readers_test checks that the HTTP API, the terminal and webhooks report the same status for an order.
+// Package readers_test checks that the HTTP API, the terminal and webhooks report the same status for an order, and that
+// --as-of later repeats what they said.
 package readers_test
 
 import (

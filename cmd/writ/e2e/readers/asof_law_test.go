@@ -1,4 +1,4 @@
-package asof_test
+package readers_test
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package asof_test
+package readers_test
 
 import (
 	"bytes"
@@ -17,7 +17,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
@@ -28,11 +27,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
 )
-
-func TestMain(m *testing.M) {
-	machinetest.Isolate()
-	m.Run()
-}
 
 func commands(c *console.Console) []*cobra.Command {
 	return slices.Concat(ops.Commands(c), requests.Commands(c, "test"), people.Commands(c), admin.Commands(c))
@@ -47,7 +41,7 @@ func want(t *testing.T, code int, text string, args ...string) string {
 	return said
 }
 
-const sample = "../../../../../projections/audit/testdata/export.ndjson"
+const sample = "../../../../projections/audit/testdata/export.ndjson"
 
 const ledgerID = "3f9c2ab41d6e4a70"
 
