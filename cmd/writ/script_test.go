@@ -253,7 +253,7 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"bin_requests_short", "recovery_short", "life", "standing", "refuses", "tokens", "bad_config", "eventstore"}
+	scripts := []string{"bin_requests_short", "recovery_short", "killed", "life", "standing", "refuses", "tokens", "bad_config", "eventstore"}
 	if slowtest.Wanted() {
 		scripts = []string{"*"}
 	}

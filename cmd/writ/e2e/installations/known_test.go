@@ -7,6 +7,14 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
+// The quick run has this one history: a guest is kept, the machine is restored from an older backup, and another guest goes.
+func TestLawsHoldInOneHistory(t *testing.T) {
+	r := check(t, parseHistory(t, "1 sign:0 back-up:0 remove:0 keep:0 restore:0 request:2 approve:2 wait-out:0"), false)
+	if len(r.Skipped) > 0 || r.Destroys != 1 {
+		t.Errorf("got %d destroys, want 1, and skipped the steps %v:\n%s", r.Destroys, r.Skipped, strings.Join(r.Story, "\n"))
+	}
+}
+
 // Each of these histories breaks a law if a known mistake is made. A random history only has it now and then.
 func TestLawsHoldInKnownHistories(t *testing.T) {
 	slowtest.OnlyInCI(t)
