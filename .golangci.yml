@@ -5,6 +5,7 @@ version: "2"
 run:
   timeout: 30m
   tests: true
+  build-tags: [browser]
 
 issues:
   max-issues-per-linter: 0

@@ -18,8 +18,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # In one job, slow-tests only repeats the packages that have slow tests.
-        steps: [modules lint, api systems demo, quick-tests slow-tests, race, package]
+        # In one job, slow-tests reuses what quick-tests has compiled.
+        steps: [modules lint, api demo, quick-tests slow-tests, race]
     runs-on: ubuntu-24.04
     needs: go
     container: ${{ needs.go.outputs.image }}

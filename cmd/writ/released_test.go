@@ -421,7 +421,7 @@ func buildRelease(t *testing.T, commit string) string {
 	output(output(".", "git", "rev-parse", "--show-toplevel"), "git", "archive", "--format=tar.gz", "--output="+archive, commit)
 	must(t, errors.Join(os.Mkdir(source, 0o700), unpack(archive, source)))
 	program := filepath.Join(dir, "writ")
-	output(source, "go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/writ")
+	output(source, "go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/writ")
 	text := fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", program)
 	if commit == firstRelease { // it refuses variables that it does not know
 		text = strings.Replace(text, "exec", "unset WRIT_HOST_PROXMOX_ROLE_PREFIX\nexec", 1)

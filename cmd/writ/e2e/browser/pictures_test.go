@@ -1,3 +1,5 @@
+//go:build browser
+
 package browser
 
 import (
@@ -23,7 +25,9 @@ import (
 
 var picturesDir = flag.String("pictures", "", "make the pictures of the README again, in this folder")
 
-// TestReadmePictures makes them: WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
+// TestReadmePictures makes them:
+//
+//	WRIT_TEST_LEVEL=slow go test -tags browser ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
 func TestReadmePictures(t *testing.T) {
 	if *picturesDir == "" {
 		t.Skip("pictures: -pictures DIR")

@@ -37,7 +37,8 @@ func build(t *testing.T) string {
 	built.once.Do(func() {
 		built.dir, built.err = os.MkdirTemp("", "writ-kills-") //nolint:usetesting // it outlives the test that makes it
 		if built.err == nil {
-			built.out, built.err = exec.Command("go", "build", "-o", built.dir, "github.com/writ-pve/writ/cmd/writ").CombinedOutput()
+			cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", built.dir, "github.com/writ-pve/writ/cmd/writ")
+			built.out, built.err = cmd.CombinedOutput()
 		}
 	})
 	if built.err != nil {
