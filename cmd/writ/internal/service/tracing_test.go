@@ -246,7 +246,6 @@ func submit(t *testing.T, s *Service, token string, writ []byte) string {
 }
 
 func TestTraceOfOp(t *testing.T) {
-	t.Parallel()
 	c := newCollector(t)
 	strayAuthority, _ := writtest.Certificate(t)
 	// The configuration overrides these.
