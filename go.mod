@@ -1,5 +1,6 @@
 module github.com/writ-pve/writ
 
+// writ builds with every Go 1.26. huma 2.41 and go-mail 0.8.2 require Go 1.26.10, so update both when you raise this line.
 go 1.26.0
 
 require (

@@ -96,7 +96,7 @@ func kindsOf(d *class.Description) string {
 }
 
 func TestEveryClassIsDocumented(t *testing.T) {
-	golden.CompareSection(t, "../../docs/classes.md", "classes", classTable())
+	golden.CompareSection(t, "../../docs/classes.md", "classes", overview())
 	page, err := os.ReadFile("../../docs/classes.md")
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +108,36 @@ func TestEveryClassIsDocumented(t *testing.T) {
 	}
 }
 
-// classTable returns the tables in docs/classes.md. Kinds of target that take the same request
+// overview returns the table in docs/classes.md.
+func overview() string {
+	var out strings.Builder
+	out.WriteString("| class | signature | parameters |\n| --- | --- | --- |\n")
+	var listed []string
+	for _, d := range class.All() {
+		var params []string
+		for _, p := range d.Params {
+			param := "`" + p.Name + "`"
+			if len(p.On) == 1 {
+				param += map[class.Kind]string{class.VM: " (qemu)", class.Container: " (lxc)"}[p.On[0]]
+			}
+			params = append(params, param)
+		}
+		signature := map[bool]string{false: "signed", true: "benign"}[d.Benign]
+		// A class can have a second description, for another kind of target.
+		if !slices.Contains(listed, d.Name) {
+			listed = append(listed, d.Name)
+			fmt.Fprintf(&out, "| `%s` | %s | %s |\n", d.Name, signature, strings.Join(params, ", "))
+		}
+	}
+	return out.String()
+}
+
+// The golden file shows reviewers every change of what a class sends to the host, and of the rights that it needs.
+func TestEveryClassHasItsCallsAndRights(t *testing.T) {
+	golden.Compare(t, "testdata/calls.txt", classTable())
+}
+
+// classTable returns each class's calls and rights. Kinds of target that take the same request
 // share a row.
 func classTable() string {
 	var out strings.Builder

@@ -23,6 +23,7 @@ var releasedLinks = []string{
 	"installing.md#in-an-lxc-container",
 	"operating.md#back-up",
 	"operations.md#alarms",
+	"operations.md#back-up",
 	"operations.md#an-old-copy-of-the-ledger",
 	"policy.md",
 	"security.md",

@@ -19,8 +19,10 @@ func pagesIn(t *testing.T, dir string) []string {
 	return pages
 }
 
-// manualPages returns the guides, the reference and the design.
+// manualPages returns the guides, the reference and the design. It leaves out operating.md, which only redirects the readers of
+// a released message.
 func manualPages(t *testing.T) []string {
 	t.Helper()
-	return slices.Concat(pagesIn(t, "."), pagesIn(t, "guides"))
+	pages := slices.Concat(pagesIn(t, "."), pagesIn(t, "guides"))
+	return slices.DeleteFunc(pages, func(page string) bool { return page == "operating.md" })
 }

@@ -16,6 +16,9 @@
 //     undo, and people renew and void it (cleaner_test.go). In some histories, the ledger is
 //     replaced by a backup, or by one of an older version (restored_test.go).
 //
+// Played histories can't use domain/hosttest, because they pause the host between any two calls to inject a fault there. Their
+// host is also much faster than the real adapter. The model checker has a third host, whose whole state it can copy and compare.
+//
 // # Reproducible histories
 //
 // A seed always leads to the same history, which runs in a synctest bubble. Each call of a process to the

@@ -27,7 +27,7 @@ type documented struct {
 
 var (
 	quoted    = regexp.MustCompile("`([^`]+)`")
-	keysTable = "| key | default | is | if it is wrong or lost |\n| --- | --- | --- | --- |\n"
+	keysTable = "| key | default | is |\n| --- | --- | --- |\n"
 	example   = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 )
 
@@ -40,8 +40,8 @@ func referencePage(t *testing.T) (text string, keys []documented) {
 		table, _, _ = strings.Cut(table, "\n\n")
 		for row := range strings.Lines(table) {
 			cells := strings.Split(strings.ReplaceAll(row, `\|`, "/"), "|")
-			if len(cells) != 6 {
-				t.Errorf("got %d cells, want 4: %s", len(cells)-2, row)
+			if len(cells) != 5 {
+				t.Errorf("got %d cells, want 3: %s", len(cells)-2, row)
 				continue
 			}
 			names, defaults := quoted.FindAllStringSubmatch(cells[1], -1), quoted.FindAllStringSubmatch(cells[2], -1)
