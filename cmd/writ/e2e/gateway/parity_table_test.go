@@ -32,8 +32,27 @@ type refusal struct {
 
 const atTheHost = "Do it at the host"
 
-var refusals = []refusal{
-	// Calls that become ops.
+// refusalTopics are the tables of the manual.
+var refusalTopics = []struct {
+	title string
+	rows  []refusal
+}{
+	{"Guests", guestRefusals},
+	{"Stops and HA", stopRefusals},
+	{"Disks and storages", diskRefusals},
+	{"Backups and replication", backupRefusals},
+	{"Nodes", nodeRefusals},
+	{"Any target", generalRefusals},
+}
+
+var refusals = func() (all []refusal) {
+	for _, topic := range refusalTopics {
+		all = append(all, topic.rows...)
+	}
+	return all
+}()
+
+var guestRefusals = []refusal{
 	{
 		call: "Destroying, restoring, rolling back or reassigning what another guest uses, too",
 		why:  "The other guest would lose data", instead: "Detach the disk from one of the guests first",
@@ -41,9 +60,79 @@ var refusals = []refusal{
 		states: []string{"with another guest's disk", "whose disks another guest has"},
 	},
 	{
-		call: "Deleting an attached disk, also with `force`; wiping a pool that is in use or has a storage",
-		why:  "A guest or storage would break", instead: "Detach the disk, and then remove it. Remove the storage first, or with the pool",
-		says: `it is in use by \w+/300 scsi|storages are defined on it|force: it destroys the disk`,
+		call: "Calls for a locked guest or its disks, even with `skiplock`", why: "A task is working on it",
+		instead: "Wait for the task. If it has died, unlock the guest on its node",
+		says:    `locked \(backup\)|skiplock: a locked guest`, states: []string{"locked"},
+	},
+	{
+		call: "Deleting a template's snapshot", why: "The host fails, and leaves the template locked", instead: "Make a full clone",
+		says: `the guest is a template; its snapshots`, states: []string{"template"},
+	},
+	{
+		call: "A restore over a guest that overrides disks, makes a container privileged, is live, adds it to HA, or has " +
+			"[other settings](classes.md#restore-overwrite) than the page offers",
+		why: "Approvers couldn't see what happens", instead: "Restore to a free VMID, or change the setting afterwards",
+		says: `leave it out, or restore to a free VMID`,
+	},
+	{
+		call: "Creating a guest with `force` and no archive, or on an existing `rootfs`", why: "It overwrites a guest or volume",
+		instead: "Use a free VMID and a new volume", says: `force: without an archive|would be overwritten`,
+	},
+	{
+		call: "Deleting `vmstate`", why: "The guest's memory would be lost", instead: "Resume the guest",
+		says: `memory would be lost`,
+	},
+	{
+		call: "`remote_migrate` with `delete` or `restart`", why: "It destroys or stops the source",
+		instead: "Leave the option out, and remove the source afterwards",
+		says:    `The source then stays|restart: it stops the guest`,
+	},
+	{
+		call: "Cloning a guest in the recycle bin, or taking its disks or backups",
+		why:  "The guest must stay as it is", instead: "Keep the guest first",
+		says: `recycle bin.*keep it first`, example: "POST /nodes/pve1/qemu/105/clone newid=400",
+	},
+}
+
+var stopRefusals = []refusal{
+	{
+		call: "A rollback or restore while HA's state is `started`, or a rollback to saved memory under HA",
+		why:  "HA may start the guest half-way, or stop it afterwards", instead: "Set HA's state to `ignored` first",
+		says: `managed by HA, which may start it|HA would shut the resumed machine down`, states: []string{"started by HA"},
+	},
+	{
+		call:    "A stop, shutdown or reboot under HA that needs approval",
+		why:     "HA acts later and as root, so `writ` can't prove the result",
+		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first",
+		says:    `managed by HA; take it out|stops the guest: take it out of HA`, states: []string{"started by HA"},
+	},
+	{
+		call: "HA's `relocate`, if stops need approval", why: "It stops the guest", instead: "Use Migrate",
+		says: `stops the guest: migrate it`, states: []string{"started by HA"},
+	},
+	{
+		call: "Letting HA move a container whose restart needs approval",
+		why:  "HA's `migrate`, rules, groups and rebalancing restart it", instead: "Use the container's Migrate",
+		says: `use the container's Migrate button`,
+	},
+	{
+		call: "Bulk Suspend, if stops need approval", why: "It stops guests", instead: "Use each guest's Hibernate",
+		says: `use its own Pause or Hibernate`,
+	},
+	{
+		call: "A shutdown through QEMU's guest agent", why: "It bypasses the approval", instead: "Use Shutdown",
+		says: `use the guest's Shutdown button`,
+	},
+	{
+		call: "Stopping with `keepActive` or `timeout=0`", why: "The op has no such option", instead: "Leave it out, or use Stop",
+		says: `keepActive: writ doesn't support|timeout: got 0 seconds`,
+	},
+}
+
+var diskRefusals = []refusal{
+	{
+		call: "Deleting an attached disk, even with `force`", why: "The guest would break", instead: "Detach the disk first",
+		says: `it is in use by \w+/300 scsi|force: it destroys the disk`,
 	},
 	{
 		call: "Deleting a protected guest's unused disk through its storage",
@@ -56,60 +145,44 @@ var refusals = []refusal{
 		differs: `^left guest 300 unused0=`,
 	},
 	{
-		call: "Calls for a locked guest or its disks; `skiplock`", why: "A task is working on it",
-		instead: "Wait for the task. If it has died, unlock the guest on its node",
-		says:    `locked \(backup\)|skiplock: a locked guest`, states: []string{"locked"},
-	},
-	{
-		call: "Deleting a template's snapshot", why: "The host fails, and leaves the template locked", instead: "Make a full clone",
-		says: `the guest is a template; its snapshots`, states: []string{"template"},
-	},
-	{
-		call: "A rollback or restore while HA's state is `started`; a rollback to saved memory under HA",
-		why:  "HA may start the guest half-way, or stop it afterwards", instead: "Set HA's state to `ignored` first",
-		says: `managed by HA, which may start it|HA would shut the resumed machine down`, states: []string{"started by HA"},
-	},
-	{
-		call: "A stop, shutdown or reboot that needs approval, of a guest that HA manages; " +
-			"HA's `relocate`, and states that stop such a guest",
-		why: "HA acts later and as root, so `writ` can't prove the result",
-		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first. " +
-			"Use Migrate instead of `relocate`, and stop a container instead of removing it with `force`",
-		says: `managed by HA; take it out|stops the guest: (take it out of HA|migrate it)`, states: []string{"started by HA"},
-	},
-	{
 		call: "Destroying unreferenced disks on a storage that the guest doesn't use", why: "They may be an earlier guest's",
 		instead: "Delete them separately, or untick the option",
 		says:    `are on storages where it has no others`, states: []string{"with a stray disk elsewhere"},
 	},
 	{
-		call: "A restore over a guest that overrides disks, makes a container privileged, is live, adds it to HA, or has " +
-			"[other settings](classes.md#restore-overwrite) than the page offers",
-		why: "Approvers couldn't see what happens", instead: "Restore to a free VMID, or change the setting afterwards",
-		says: `leave it out, or restore to a free VMID`,
+		call: "Moving another guest's disk with \"Delete source\"", why: "It destroys that disk", instead: "Leave the option out",
+		says: `leave it out, and the source stays`,
 	},
 	{
-		call: "`keepActive`; a shutdown or reboot with `timeout=0`", why: "The op has no such option", instead: "Leave it out, or use Stop",
-		says: `keepActive: writ doesn't support|timeout: got 0 seconds`,
+		call: "Copying a volume, or making a storage on a `base` volume", why: "It can overwrite a volume", instead: atTheHost,
+		says: `(could|would) overwrite`,
 	},
 	{
-		call: "Removing a protection or an unused disk, or reassigning a disk, together with another change; `unlink` of an unused disk",
-		why:  "People approve one change at a time", instead: "Send that change alone, to the guest's configuration",
-		says: `in a call that changes nothing else|send only delete=unused0|can't approve it together with this change`,
+		call: "Wiping a pool that is in use or has a storage", why: "A guest or storage would break",
+		instead: "Remove the storage first, or with the pool", says: `storages are defined on it`,
 	},
 	{
-		call: "A call that needs approval and has a value that may be secret, such as a storage's password",
-		why:  "Signers and the ledger would see it", instead: "Send the secret in a call of its own", says: `its value may be secret`,
+		call: "Wiping a LUN of a SAN, by a name under `/dev/disk` or `/dev/mapper`", why: "`writ` can't see whether other hosts use it",
+		instead: atTheHost, says: `whether other hosts use this LUN`, example: "PUT /nodes/pve1/disks/wipedisk disk=/dev/mapper/lun",
 	},
+	{
+		call: "Formatting disks", why: "Their data is lost", instead: atTheHost, says: `it formats disks`,
+	},
+}
+
+var backupRefusals = []refusal{
 	{
 		call: "A backup in stop mode of a running guest",
 		why:  "Its op always compresses with zstd, prunes nothing, and has no other options", instead: "Shut the guest down first",
 		says: `can only have the default options`, differs: `^(also made|lacks) .*backup/vzdump-\w+-300-\(\)|^left .*backup/vzdump-`,
 	},
 	{
-		call: "A backup with `stop=1`; creating a job in stop mode, switching a job to it, or adding guests to such a job",
-		why:  "It cancels other backups, or stops guests", instead: "Use the mode `snapshot`, or do it at the host",
-		says: `it cancels running backups|mode=stop stops the guest`,
+		call: "A backup with `stop=1`", why: "It cancels other backups", instead: "Leave the option out",
+		says: `it cancels running backups`,
+	},
+	{
+		call: "Setting up a job in stop mode, or adding guests to one", why: "It stops guests",
+		instead: "Use the mode `snapshot`, or do it at the host", says: `mode=stop stops the guest`,
 	},
 	{
 		call: "A backup that needs pruning to fit, in stop mode or of several guests",
@@ -117,55 +190,48 @@ var refusals = []refusal{
 		says: `--remove 0 .*There is a max backup limit`,
 	},
 	{
-		call:    "`cmd-opts` for a shell on a node; the size of an approved shell; the page's SPICE `proxy`",
-		why:     "Arguments may be secret, the size may change before the approval, and only nodes serve SPICE",
-		instead: "Type the command in the shell, which opens at the default size and through a node",
-		says:    `doesn't record a command's arguments`, differs: `^left command 0 (width|height|proxy)=`,
-	},
-
-	// Calls that no op can replace.
-	{
-		call: "Unknown, incomplete or ambiguous calls; a job for a missing storage; `execute`", why: "`writ` can't tell what they do",
-		instead: "Send each call separately, or do it at the host",
-		says:    `doesn't know this call|it runs other calls|\w: missing|it has to be|exclude: if it is empty|storage '\w+' is missing`,
-	},
-	{
-		call: "A tool's [shell on a node](#shells-on-nodes); QEMU monitor commands except `info` and `help`; `mtunnel`",
-		why:  "They can do anything", instead: atTheHost, says: `only info and help|goes through a tunnel`,
-	},
-	{
-		call: "`remote_migrate` with `delete` or `restart`; moving another guest's disk with \"Delete source\"",
-		why:  "It destroys or stops the source", instead: "Leave the option out, and remove the source afterwards",
-		says: `The source then stays|leave it out, and the source stays|restart: it stops the guest`,
-	},
-	{
-		call: "Bulk Suspend of machines whose stop needs approval; a shutdown through the guest agent; " +
-			"HA's `migrate`, rules, groups and rebalancing for a container whose restart needs approval",
-		why: "It stops guests without approval", instead: "Use the guest's own Hibernate, Shutdown or Migrate",
-		says: `use the guest's Shutdown button|use its own Pause or Hibernate|use the container's Migrate button`,
-	},
-	{
-		call: "`force` on a creation without an archive; deleting `vmstate`; a `rootfs` that exists; " +
-			"copying a volume; `base` for a new storage",
-		why: "It overwrites a guest or volume, or loses a guest's memory", instead: "Use a free VMID or a new volume, or resume the guest",
-		says: `force: without an archive|memory would be lost|would be overwritten|(could|would) overwrite`,
+		call: "A job for a missing storage", why: "Its retention is unknown", instead: "Add the storage first",
+		says: `storage '\w+' is missing`,
 	},
 	{
 		call: "Replacing a storage's `encryption-key`", why: "Older backups become unreadable", instead: atTheHost,
 		says: `without the present key`,
 	},
 	{
-		call: "Formatting disks; removing or stopping parts of Ceph; stopping a node's services; joining a cluster or removing a node",
-		why:  "Data or guests are lost, or become unavailable", instead: atTheHost,
-		says: `it formats disks|data could be lost|may depend on the service|configurations could be lost`,
-	},
-	{
-		call: "Wiping a LUN of a SAN, by a name under `/dev/disk` or `/dev/mapper`", why: "`writ` can't see whether other hosts use it",
-		instead: atTheHost, says: `whether other hosts use this LUN`, example: "PUT /nodes/pve1/disks/wipedisk disk=/dev/mapper/lun",
-	},
-	{
 		call: "Setting `remove_job=full` on a replication job", why: "It deletes the copies on the other node",
 		instead: "Remove the job, which people can approve", says: `remove_job: it deletes the copies`,
+	},
+}
+
+var nodeRefusals = []refusal{
+	{
+		call: "Removing or stopping parts of Ceph or a node's services", why: "Guests and their data depend on them",
+		instead: atTheHost, says: `data could be lost|may depend on the service`,
+	},
+	{
+		call: "Joining a cluster, or removing a node", why: "Guests' configurations could be lost", instead: atTheHost,
+		says: `configurations could be lost`,
+	},
+	{
+		call: "`cmd-opts` for a shell", why: "Arguments may be secret", instead: "Type the command in the shell",
+		says: `doesn't record a command's arguments`,
+	},
+	{
+		call: "A shell's size or SPICE `proxy`", why: "The size may change before the approval, and only nodes serve SPICE",
+		instead: "The shell opens with the defaults", differs: `^left command 0 (width|height|proxy)=`,
+	},
+}
+
+var generalRefusals = []refusal{
+	{
+		call:    "Removing a protection or an unused disk, or reassigning a disk, together with another change",
+		why:     "People approve one change at a time",
+		instead: "Send that change alone. For a disk, use `delete` instead of `unlink`",
+		says:    `in a call that changes nothing else|send only delete=unused0|can't approve it together with this change`,
+	},
+	{
+		call: "A call that needs approval and has a value that may be secret, such as a storage's password",
+		why:  "Signers and the ledger would see it", instead: "Send the secret in a call of its own", says: `its value may be secret`,
 	},
 	{
 		call: "Stopping a task that destroys something, or a live restore", why: "It would be left half done",
@@ -173,9 +239,12 @@ var refusals = []refusal{
 		says:    `would be left half done`,
 	},
 	{
-		call: "Cloning a guest in the recycle bin, or taking its disks or backups; a Bulk Start of only such guests",
-		why:  "The guest must stay as it is", instead: "Keep the guest first",
-		says: `recycle bin.*keep it first`, example: "POST /nodes/pve1/qemu/105/clone newid=400",
+		call: "`execute`, `mtunnel`, and QEMU monitor commands except `info` and `help`", why: "They can do anything",
+		instead: atTheHost, says: `it runs other calls|only info and help|goes through a tunnel`,
+	},
+	{
+		call: "Unknown, incomplete or ambiguous calls", why: "`writ` can't tell what they do", instead: atTheHost,
+		says: `doesn't know this call|\w: missing|it has to be|exclude: if it is empty`,
 	},
 }
 
@@ -222,9 +291,13 @@ func TestManualListsEveryRefusal(t *testing.T) {
 		w.Remove(105)
 		alice := w.page("alice")
 		var table strings.Builder
-		table.WriteString("| call | why | what works |\n| --- | --- | --- |\n")
+		for _, topic := range refusalTopics {
+			fmt.Fprintf(&table, "\n| %s | why | what works |\n| --- | --- | --- |\n", topic.title)
+			for _, r := range topic.rows {
+				fmt.Fprintf(&table, "| %s | %s | %s |\n", r.call, r.why, r.instead)
+			}
+		}
 		for _, r := range refusals {
-			fmt.Fprintf(&table, "| %s | %s | %s |\n", r.call, r.why, r.instead)
 			if call := strings.Fields(r.example); len(call) > 0 {
 				if a := alice.call(call[0], call[1], call[2]); a.Success != 0 || !r.matches(a.Message) {
 					t.Errorf("%s: got %s", r.example, a.Body)
