@@ -19,7 +19,7 @@ var setupPages = []struct{ page, from, to string }{
 	{"README.md", "## Install it", "## Walk through it"},           // TestReadmeCommands runs the walk
 	{"docs/installing.md", "# Installing", "## Several instances"}, // those need a database
 	{"docs/gateway.md", "## Set it up", "## What a tool sees"},
-	{"docs/requests.md", "## The web page", "### Approve"},
+	{"docs/requests.md", "## The web page", "## The recycle bin"},
 }
 
 // elsewhere has stubs for the commands that the snippets run outside of writ and its machine.

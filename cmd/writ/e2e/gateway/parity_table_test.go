@@ -101,13 +101,13 @@ var stopRefusals = []refusal{
 		says: `managed by HA, which may start it|HA would shut the resumed machine down`, states: []string{"started by HA"},
 	},
 	{
-		call:    "A stop, shutdown or reboot under HA that needs approval",
+		call:    "A stop, shutdown or reboot under HA that needs approval, also through HA's state",
 		why:     "HA acts later and as root, so `writ` can't prove the result",
 		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first",
 		says:    `managed by HA; take it out|stops the guest: take it out of HA`, states: []string{"started by HA"},
 	},
 	{
-		call: "HA's `relocate`, if stops need approval", why: "It stops the guest", instead: "Use Migrate",
+		call: "HA's `relocate`", why: "It stops the guest", instead: "Use Migrate",
 		says: `stops the guest: migrate it`, states: []string{"started by HA"},
 	},
 	{
