@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -26,7 +27,7 @@ type refusal struct {
 	// states are the only states of the guest in which this may happen; nil for all.
 	states []string
 	// example is a refused call as "METHOD path form", if neither a play nor the table of verdicts has one. Guest 105 is in the
-	// recycle bin.
+	// recycle bin, and machine 401 and container 402 are running.
 	example string
 }
 
@@ -80,7 +81,7 @@ var guestRefusals = []refusal{
 	},
 	{
 		call: "Deleting `vmstate`", why: "The guest's memory would be lost", instead: "Resume the guest",
-		says: `memory would be lost`,
+		says: `memory would be lost`, example: "PUT /nodes/pve1/qemu/401/config delete=vmstate",
 	},
 	{
 		call: "`remote_migrate` with `delete` or `restart`", why: "It destroys or stops the source",
@@ -113,11 +114,11 @@ var stopRefusals = []refusal{
 	{
 		call: "Letting HA move a container whose restart needs approval",
 		why:  "HA's `migrate`, rules, groups and rebalancing restart it", instead: "Use the container's Migrate",
-		says: `use the container's Migrate button`,
+		says: `use the container's Migrate button`, example: "POST /cluster/ha/resources/ct:402/migrate node=pve2",
 	},
 	{
 		call: "Bulk Suspend, if stops need approval", why: "It stops guests", instead: "Use each guest's Hibernate",
-		says: `use its own Pause or Hibernate`,
+		says: `use its own Pause or Hibernate`, example: "POST /nodes/pve1/suspendall vms=401",
 	},
 	{
 		call: "A shutdown through QEMU's guest agent", why: "It bypasses the approval", instead: "Use Shutdown",
@@ -191,7 +192,7 @@ var backupRefusals = []refusal{
 	},
 	{
 		call: "A job for a missing storage", why: "Its retention is unknown", instead: "Add the storage first",
-		says: `storage '\w+' is missing`,
+		says: `storage '\w+' is missing`, example: "POST /cluster/backup storage=nowhere&vmid=401&schedule=daily",
 	},
 	{
 		call: "Replacing a storage's `encryption-key`", why: "Older backups become unreadable", instead: atTheHost,
@@ -289,6 +290,8 @@ func TestManualListsEveryRefusal(t *testing.T) {
 		}
 		w := newRecyclingWorld(t)
 		w.Remove(105)
+		w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Running: true})
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 402, Running: true})
 		alice := w.page("alice")
 		var table strings.Builder
 		for _, topic := range refusalTopics {
