@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/feature"
@@ -33,8 +34,7 @@ type rotation struct {
 }
 
 func newRotation(t *testing.T, kind pvesim.Kind) rotation {
-	slowtest.OnlyInCI(t) // each snapshot takes a second to confirm
-	t.Parallel()
+	t.Helper()
 	w := servicetest.NewWorld(t)
 	_, err := w.Sim.AddGuest(pvesim.Guest{Kind: kind, VMID: 300, Name: "shop", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 	sitetest.NoError(t, err)
@@ -80,33 +80,37 @@ func (r rotation) wantAsked(name string) {
 
 // The calls are those of cv4pve-autosnap's command snap, with --keep 2.
 func TestToolRotatesOnlyItsOwnSnapshots(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for kind, rounds := range map[pvesim.Kind]int{pvesim.QEMU: 30, pvesim.LXC: 3} {
 		t.Run(fmt.Sprint(kind), func(t *testing.T) {
-			r := newRotation(t, kind)
-			r.does(snapAdmin, r.Gateway, "POST", "", "snapname=before-upgrade")
-			for round := range rounds + 2 {
-				for _, path := range []string{"/version", "/cluster/resources?type=vm", "/cluster/resources?type=storage", r.guest + "/config"} {
-					r.Call(r.Gateway, "GET", path)
+			bubbletest.Run(t, func(t *testing.T) {
+				r := newRotation(t, kind)
+				r.does(snapAdmin, r.Gateway, "POST", "", "snapname=before-upgrade")
+				for round := range rounds + 2 {
+					for _, path := range []string{"/version", "/cluster/resources?type=vm", "/cluster/resources?type=storage", r.guest + "/config"} {
+						r.Call(r.Gateway, "GET", path)
+					}
+					r.does(rotator, r.Gateway, "POST", "", fmt.Sprintf("snapname=autohourly26010100%02d00", round), "description=cv4pve-autosnap")
+					own := slices.DeleteFunc(slices.Sorted(maps.Keys(r.times())), func(name string) bool { return !strings.HasPrefix(name, "auto") })
+					if len(own) > 2 {
+						r.does(rotator, r.Gateway, "DELETE", "/"+own[0]+"?force=1")
+					}
 				}
-				r.does(rotator, r.Gateway, "POST", "", fmt.Sprintf("snapname=autohourly26010100%02d00", round), "description=cv4pve-autosnap")
-				own := slices.DeleteFunc(slices.Sorted(maps.Keys(r.times())), func(name string) bool { return !strings.HasPrefix(name, "auto") })
-				if len(own) > 2 {
-					r.does(rotator, r.Gateway, "DELETE", "/"+own[0]+"?force=1")
+				if left := r.times(); len(left) != 4 { // with "current"
+					t.Errorf("got %v, want two of the tool's snapshots, and the person's", left)
 				}
-			}
-			if left := r.times(); len(left) != 4 { // with "current"
-				t.Errorf("got %v, want two of the tool's snapshots, and the person's", left)
-			}
-			r.wantAsked("before-upgrade")
-			used, err := feature.On(t.Context(), r.Service.Store)
-			if !slices.ContainsFunc(used, func(u feature.Used) bool { return u.Feature == "own-snapshots" }) {
-				t.Errorf("got the features %+v, %v", used, err)
-			}
+				r.wantAsked("before-upgrade")
+				used, err := feature.On(t.Context(), r.Service.Store)
+				if !slices.ContainsFunc(used, func(u feature.Used) bool { return u.Feature == "own-snapshots" }) {
+					t.Errorf("got the features %+v, %v", used, err)
+				}
+			})
 		})
 	}
 }
 
 func TestSnapshotThatWasMadeAgainIsNotTheTools(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	// during runs a step at the start of a second of the host's clock.
 	during := func(r rotation, second int64, step func()) {
 		r.Behind.Store(int64(time.Since(time.Unix(second, 0))))
@@ -144,9 +148,11 @@ func TestSnapshotThatWasMadeAgainIsNotTheTools(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRotation(t, pvesim.QEMU)
-			remake(r)
-			r.wantAsked("daily")
+			bubbletest.Run(t, func(t *testing.T) {
+				r := newRotation(t, pvesim.QEMU)
+				remake(r)
+				r.wantAsked("daily")
+			})
 		})
 	}
 }

@@ -153,108 +153,109 @@ const storyTries = 200
 
 func TestStandbyAnswersEveryGETAsTheLeader(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	w, standby := newLeaderAndStandby(t)
-	nonces := w.FillLedger()
-	routes := w.Service.API().API.OpenAPI().Paths
-	for _, route := range slices.Sorted(maps.Keys(routes)) {
-		if routes[route].Get == nil {
-			continue
-		}
-		answered := route == "/v1/passkeys/{person}/{number}" // only the instance that got a new passkey knows it
-		for _, path := range pathsOf(t, route, nonces) {
-			var want, got string
-			tries := 0
-			w.Until("equal answers to "+path, func() bool {
-				var ok bool
-				want, ok = storyOf(t, w.Service, route, path)
-				got, _ = storyOf(t, standby, route, path)
-				answered = answered || ok
-				tries++
-				return got == want || tries == storyTries
-			})
-			if got != want {
-				t.Errorf("GET %s differs:\n%s", path, firstDifference(want, got))
+	bubbletest.Run(t, func(t *testing.T) {
+		w, standby := newLeaderAndStandby(t)
+		nonces := w.FillLedger()
+		routes := w.Service.API().API.OpenAPI().Paths
+		for _, route := range slices.Sorted(maps.Keys(routes)) {
+			if routes[route].Get == nil {
+				continue
+			}
+			answered := route == "/v1/passkeys/{person}/{number}" // only the instance that got a new passkey knows it
+			for _, path := range pathsOf(t, route, nonces) {
+				var want, got string
+				tries := 0
+				w.Until("equal answers to "+path, func() bool {
+					var ok bool
+					want, ok = storyOf(t, w.Service, route, path)
+					got, _ = storyOf(t, standby, route, path)
+					answered = answered || ok
+					tries++
+					return got == want || tries == storyTries
+				})
+				if got != want {
+					t.Errorf("GET %s differs:\n%s", path, firstDifference(want, got))
+				}
+			}
+			if !answered {
+				t.Errorf("%s: no call has succeeded, so the comparison proves nothing; extend pathsOf or fillLedger", route)
 			}
 		}
-		if !answered {
-			t.Errorf("%s: no call has succeeded, so the comparison proves nothing; extend pathsOf or fillLedger", route)
-		}
-	}
+	})
 }
 
 func TestStandbyRefusalsNameTheLeader(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-	w, standby := newLeaderAndStandby(t)
-	r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "local"}, sitetest.Destroy105())
-	sitetest.NoError(t, err)
-	const reason, envelope = `{"reason": "a test"}`, `{"envelope": "e30="}`
-	stop := `{"intent": {"class": "guest-stop", "target": {"guest": {"type": "qemu", "vmid": 911}}}, "reason": "a test"}`
-	ofRequest := "/v1/requests/" + string(r.Nonce)
-	for path, body := range map[string]string{
-		"/v1/requests":                         stop,
-		ofRequest + "/signatures":              `{"key": "SHA256:x", "signature": "AAAA"}`,
-		ofRequest + "/withdraw":                reason,
-		"/v1/bin/qemu/105/keep":                reason,
-		"/v1/ops/" + string(r.Nonce) + "/void": reason,
-		"/v1/standing":                         envelope,
-		"/v1/freeze/end":                       envelope,
-	} {
-		if got := service.AnswerOf(t, standby, http.MethodPost, path, body); !strings.Contains(got, "the leader is first") {
-			t.Errorf("POST %s: got %s", path, got)
+		w, standby := newLeaderAndStandby(t)
+		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "local"}, sitetest.Destroy105())
+		sitetest.NoError(t, err)
+		const reason, envelope = `{"reason": "a test"}`, `{"envelope": "e30="}`
+		stop := `{"intent": {"class": "guest-stop", "target": {"guest": {"type": "qemu", "vmid": 911}}}, "reason": "a test"}`
+		ofRequest := "/v1/requests/" + string(r.Nonce)
+		for path, body := range map[string]string{
+			"/v1/requests":                         stop,
+			ofRequest + "/signatures":              `{"key": "SHA256:x", "signature": "AAAA"}`,
+			ofRequest + "/withdraw":                reason,
+			"/v1/bin/qemu/105/keep":                reason,
+			"/v1/ops/" + string(r.Nonce) + "/void": reason,
+			"/v1/standing":                         envelope,
+			"/v1/freeze/end":                       envelope,
+		} {
+			if got := service.AnswerOf(t, standby, http.MethodPost, path, body); !strings.Contains(got, "the leader is first") {
+				t.Errorf("POST %s: got %s", path, got)
+			}
 		}
-	}
-	if _, err := standby.ReloadPolicy(t.Context()); err == nil || !strings.Contains(err.Error(), "the leader is first") {
-		t.Errorf("a reload of the policy: got %v", err)
-	}
-	if got := standby.Engine.Resolve(t.Context(), nil, "bob").Detail; !strings.Contains(got, "the leader is first") {
-		t.Errorf("a resolution: got %s", got)
-	}
-	if got := w.Call(standby.GatewayURL, http.MethodDelete, "/nodes/pve1/qemu/911"); !strings.Contains(got.Status, "the leader is first") {
-		t.Errorf("the gateway: got %+v", got)
-	}
+		if _, err := standby.ReloadPolicy(t.Context()); err == nil || !strings.Contains(err.Error(), "the leader is first") {
+			t.Errorf("a reload of the policy: got %v", err)
+		}
+		if got := standby.Engine.Resolve(t.Context(), nil, "bob").Detail; !strings.Contains(got, "the leader is first") {
+			t.Errorf("a resolution: got %s", got)
+		}
+		if got := w.Call(standby.GatewayURL, http.MethodDelete, "/nodes/pve1/qemu/911"); !strings.Contains(got.Status, "the leader is first") {
+			t.Errorf("the gateway: got %+v", got)
+		}
 	})
 }
 
 func TestStandbyIsWellUnlessItsPolicyFileDiffers(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-	w, standby := newLeaderAndStandby(t)
-	w.Until("a standby that is well", func() bool {
-		var status struct{ OK bool }
-		sitetest.NoError(t, json.Unmarshal([]byte(service.AnswerOf(t, standby, http.MethodGet, "/v1/status", "")), &status))
-		return status.OK
-	})
-	service.WantEntries(t, service.EntriesOf(t, standby, attention.Standby), "the leader is first")
+		w, standby := newLeaderAndStandby(t)
+		w.Until("a standby that is well", func() bool {
+			var status struct{ OK bool }
+			sitetest.NoError(t, json.Unmarshal([]byte(service.AnswerOf(t, standby, http.MethodGet, "/v1/status", "")), &status))
+			return status.OK
+		})
+		service.WantEntries(t, service.EntriesOf(t, standby, attention.Standby), "the leader is first")
 
-	policy, err := os.ReadFile(w.Conf.Policy.Path)
-	sitetest.NoError(t, err)
-	sitetest.NoError(t, os.WriteFile(w.Conf.Policy.Path, bytes.Replace(policy, []byte("14d"), []byte("15d"), 1), 0o600))
-	_, err = w.Service.ReloadPolicy(t.Context())
-	sitetest.NoError(t, err)
-	service.WantEntries(t, service.EntriesOf(t, standby, attention.Policy),
-		"is a version that was replaced. At a takeover, the ledger's policy stays")
-	if got := service.AnswerOf(t, standby, http.MethodGet, "/v1/policy", ""); !strings.Contains(got, `"serial":2`) {
-		t.Errorf("the standby doesn't show the new policy: %s", got)
-	}
+		policy, err := os.ReadFile(w.Conf.Policy.Path)
+		sitetest.NoError(t, err)
+		sitetest.NoError(t, os.WriteFile(w.Conf.Policy.Path, bytes.Replace(policy, []byte("14d"), []byte("15d"), 1), 0o600))
+		_, err = w.Service.ReloadPolicy(t.Context())
+		sitetest.NoError(t, err)
+		service.WantEntries(t, service.EntriesOf(t, standby, attention.Policy),
+			"is a version that was replaced. At a takeover, the ledger's policy stays")
+		if got := service.AnswerOf(t, standby, http.MethodGet, "/v1/policy", ""); !strings.Contains(got, `"serial":2`) {
+			t.Errorf("the standby doesn't show the new policy: %s", got)
+		}
 	})
 }
 
 func TestStandbyListsUnknownOutcomeAsNeedingAttention(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-	w, _, second := servicetest.NewReplicas(t)
-	store, err := ledger.Open(t.Context(), &second, slog.New(slog.DiscardHandler))
-	sitetest.NoError(t, err)
-	who := journal.Identity{Site: gate.Site{Agent: second.Agent}, Instance: "first"}
-	_, err = leader.TakeOver(t.Context(), store, who, clock.System{})
-	sitetest.NoError(t, err)
-	lost := viewtest.NewStory(t, store, viewtest.Nonce(1)).At(clock.System{}.Now().Add(-time.Hour))
-	lost.Started()
-	lost.Launching()
-	sitetest.NoError(t, store.Close())
-	second.Store.EventStoreDB.Lease = config.Duration(time.Hour)
-	w.Conf = &second
-	w.Service, err = servicetest.Start(t, &second)
-	sitetest.NoError(t, err)
-	w.Until("the unknown outcome", func() bool { return len(service.EntriesOf(t, w.Service, attention.Outcome)) == 1 })
+		w, _, second := servicetest.NewReplicas(t)
+		store, err := ledger.Open(t.Context(), &second, slog.New(slog.DiscardHandler))
+		sitetest.NoError(t, err)
+		who := journal.Identity{Site: gate.Site{Agent: second.Agent}, Instance: "first"}
+		_, err = leader.TakeOver(t.Context(), store, who, clock.System{})
+		sitetest.NoError(t, err)
+		lost := viewtest.NewStory(t, store, viewtest.Nonce(1)).At(clock.System{}.Now().Add(-time.Hour))
+		lost.Started()
+		lost.Launching()
+		sitetest.NoError(t, store.Close())
+		second.Store.EventStoreDB.Lease = config.Duration(time.Hour)
+		w.Conf = &second
+		w.Service, err = servicetest.Start(t, &second)
+		sitetest.NoError(t, err)
+		w.Until("the unknown outcome", func() bool { return len(service.EntriesOf(t, w.Service, attention.Outcome)) == 1 })
 	})
 }
