@@ -56,23 +56,22 @@ func TestSetupShowsTheChangeInPowers(t *testing.T) {
 	})
 }
 
+// The command reads the policy file's time, so this test uses the real clock.
 func TestTokenLsShowsThatARemovalHasEndedAToken(t *testing.T) {
-	bubbletest.Run(t, func(t *testing.T) {
-		m := newTeam(t)
-		m.addPerson("ben")
-		m.do("token create ci --scope read --owner ben", 0)
-		backup := read(t, m.Conf.TokensFile)
-		m.do("people remove ben --yes", 0)
-		if err := os.WriteFile(m.Conf.TokensFile, []byte(backup), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		const ended = "no more: ben was removed"
-		if said := m.do("token ls", 0, ended); strings.Contains(said, "alice was removed") {
-			t.Errorf("got\n%s", said)
-		}
-		if err := os.Remove(m.Conf.SocketPath()); err != nil { // as if the service were stopped
-			t.Fatal(err)
-		}
-		m.do("token ls", 0, ended)
-	})
+	m := newTeam(t)
+	m.addPerson("ben")
+	m.do("token create ci --scope read --owner ben", 0)
+	backup := read(t, m.Conf.TokensFile)
+	m.do("people remove ben --yes", 0)
+	if err := os.WriteFile(m.Conf.TokensFile, []byte(backup), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const ended = "no more: ben was removed"
+	if said := m.do("token ls", 0, ended); strings.Contains(said, "alice was removed") {
+		t.Errorf("got\n%s", said)
+	}
+	if err := os.Remove(m.Conf.SocketPath()); err != nil { // as if the service were stopped
+		t.Fatal(err)
+	}
+	m.do("token ls", 0, ended)
 }

@@ -98,76 +98,79 @@ func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
 
 func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	s := newStockSite(t)
-	mustRun(t, s.setup()...)
-	running := s.serve()
-	s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
-	backup, err := s.Sim.AddBackup(100, "nas")
-	must(t, err)
-	nonce := s.request(running, "--class", "backup-delete", "--node", "pve1", "--volume", backup.VolID)
-	mustRun(t, "approve", nonce, "--key", s.Path("key"), "--yes", "--url", running.URL)
-	for said := ""; !strings.Contains(said, "succeeded"); {
-		if said, _ = runs(t, "ops", "show", nonce, "--url", running.URL); strings.Contains(said, "failed") {
-			t.Fatal(said)
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newStockSite(t)
+		mustRun(t, s.setup()...)
+		running := s.serve()
+		s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
+		backup, err := s.Sim.AddBackup(100, "nas")
+		must(t, err)
+		nonce := s.request(running, "--class", "backup-delete", "--node", "pve1", "--volume", backup.VolID)
+		mustRun(t, "approve", nonce, "--key", s.Path("key"), "--yes", "--url", running.URL)
+		for said := ""; !strings.Contains(said, "succeeded"); {
+			if said, _ = runs(t, "ops", "show", nonce, "--url", running.URL); strings.Contains(said, "failed") {
+				t.Fatal(said)
+			}
 		}
-	}
-	mustRun(t, "audit", "verify", "--url", running.URL)
+		mustRun(t, "audit", "verify", "--url", running.URL)
+	})
 }
 
 func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	s := newStockSite(t)
-	mustRun(t, s.setup()...)
-	refuses := func(want string, args []string) {
-		t.Helper()
-		if said, code := runs(t, args...); code == 0 || !strings.Contains(said, want) || !strings.Contains(said, "web-1") {
-			t.Fatalf("exit code %d, want %q and the guest's name:\n%s", code, want, said)
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newStockSite(t)
+		mustRun(t, s.setup()...)
+		refuses := func(want string, args []string) {
+			t.Helper()
+			if said, code := runs(t, args...); code == 0 || !strings.Contains(said, want) || !strings.Contains(said, "web-1") {
+				t.Fatalf("exit code %d, want %q and the guest's name:\n%s", code, want, said)
+			}
 		}
-	}
-	isProtected := func() bool {
-		g, there := s.Sim.Guest(100)
-		if !there {
-			t.Fatal("the guest is gone")
+		isProtected := func() bool {
+			g, there := s.Sim.Guest(100)
+			if !there {
+				t.Fatal("the guest is gone")
+			}
+			return g.Protection
 		}
-		return g.Protection
-	}
-	running := s.serve()
-	s.request(running, "--qemu", "100")
-	s.Stop()
-	refuses("start the service", s.setup("--undo"))
+		running := s.serve()
+		s.request(running, "--qemu", "100")
+		s.Stop()
+		refuses("start the service", s.setup("--undo"))
 
-	running = s.serve()
-	refuses("Keep them all?", s.setup("--undo", "--yes=false"))
-	if !isProtected() {
-		t.Fatal("the guest was kept without consent")
-	}
-	refuses("Now stop the service", s.setup("--undo"))
-	s.Stop()
-	if said := mustRun(t, s.setup("--undo")...); !strings.Contains(said, "pveum user delete") || isProtected() {
-		t.Errorf("the guest is protected: %t\n%s", isProtected(), said)
-	}
+		s.serve()
+		refuses("Keep them all?", s.setup("--undo", "--yes=false"))
+		if !isProtected() {
+			t.Fatal("the guest was kept without consent")
+		}
+		refuses("Now stop the service", s.setup("--undo"))
+		s.Stop()
+		if said := mustRun(t, s.setup("--undo")...); !strings.Contains(said, "pveum user delete") || isProtected() {
+			t.Errorf("the guest is protected: %t\n%s", isProtected(), said)
+		}
+	})
 }
 
 // A purge of the package removes configuration and policy. The ledger and the secrets stay.
 func TestSetupAfterPurgeKeepsLedger(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	s := newStockSite(t)
-	mustRun(t, s.setup()...)
-	before := s.serve()
-	s.request(before, "--qemu", "100")
-	s.Stop()
-	must(t, os.Remove(s.Path("site/writ.yaml")))
-	must(t, os.Remove(s.Path("site/policy.yaml")))
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newStockSite(t)
+		mustRun(t, s.setup()...)
+		before := s.serve()
+		s.request(before, "--qemu", "100")
+		s.Stop()
+		must(t, os.Remove(s.Path("site/writ.yaml")))
+		must(t, os.Remove(s.Path("site/policy.yaml")))
 
-	if said := mustRun(t, s.setup()...); !strings.Contains(said, "ledger of an earlier installation") || strings.Contains(said, "pveum") {
-		t.Errorf("want the same ledger, and the same users on the host:\n%s", said)
-	}
-	after := s.serve()
-	if after.Audience != before.Audience {
-		t.Errorf("the audience is %s, and was %s", after.Audience, before.Audience)
-	}
-	mustRun(t, "keep", "--qemu", "100", "--url", after.URL)
+		if said := mustRun(t, s.setup()...); !strings.Contains(said, "ledger of an earlier installation") || strings.Contains(said, "pveum") {
+			t.Errorf("want the same ledger, and the same users on the host:\n%s", said)
+		}
+		after := s.serve()
+		if after.Audience != before.Audience {
+			t.Errorf("the audience is %s, and was %s", after.Audience, before.Audience)
+		}
+		mustRun(t, "keep", "--qemu", "100", "--url", after.URL)
+	})
 }
