@@ -104,6 +104,8 @@ func TestTypedCallsDecodeAnswersWithOneRequest(t *testing.T) {
 	for _, c := range typedCalls(t) {
 		t.Run(c.request, func(t *testing.T) {
 			r := rawhost.New(t).On(c.request, c.answer)
+			var headers []http.Header
+			r.RecordHeaders(&headers)
 			h := client(t, r)
 			ctx := h.ReadOnce(t.Context())
 			for range 2 {
@@ -114,7 +116,7 @@ func TestTypedCallsDecodeAnswersWithOneRequest(t *testing.T) {
 			if got := r.Requests(); len(got) != 1 {
 				t.Fatalf("got the requests %q, want one", got)
 			}
-			if got := r.Headers[0].Get("Authorization"); got != "PVEAPIToken=svc@pve!writ=3b1f6c0a" {
+			if got := headers[0].Get("Authorization"); got != "PVEAPIToken=svc@pve!writ=3b1f6c0a" {
 				t.Errorf("got the credential %q", got)
 			}
 		})

@@ -68,12 +68,15 @@ func InTurn(answers ...Answer) Answer {
 type RawHost struct {
 	*rawhost.Server
 
-	t *testing.T
+	t       *testing.T
+	Headers []http.Header
 }
 
 func NewRawHost(t *testing.T) *RawHost {
 	t.Helper()
-	return &RawHost{rawhost.New(t), t}
+	r := &RawHost{Server: rawhost.New(t), t: t}
+	r.RecordHeaders(&r.Headers)
+	return r
 }
 
 // On sets the answer to a request such as "GET /version".

@@ -59,7 +59,7 @@ type Server struct {
 	mu      sync.Mutex
 	answers map[string]Answer
 	seen    []string
-	Headers []http.Header
+	headers *[]http.Header // optional
 	conns   []net.Conn
 }
 
@@ -93,6 +93,13 @@ func (r *Server) On(request string, a Answer) *Server {
 	defer r.mu.Unlock()
 	r.answers[request] = a
 	return r
+}
+
+// RecordHeaders appends the header of each further request to a list.
+func (r *Server) RecordHeaders(list *[]http.Header) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.headers = list
 }
 
 // Mutations returns the requests that weren't reads.
@@ -135,7 +142,9 @@ func (r *Server) Serve(conn net.Conn) {
 		name := req.Method + " " + strings.TrimPrefix(req.RequestURI, "/api2/json")
 		r.mu.Lock()
 		r.seen = append(r.seen, name)
-		r.Headers = append(r.Headers, req.Header)
+		if r.headers != nil {
+			*r.headers = append(*r.headers, req.Header)
+		}
 		a := r.answers[name]
 		r.mu.Unlock()
 		if a == nil && name == "GET /cluster/ha/status/current" { // it is asked after every NotQuorate
