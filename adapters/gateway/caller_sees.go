@@ -45,9 +45,9 @@ func (g *Gateway) visibleTask(r *http.Request, t orders.Task) orders.Task {
 	return t
 }
 
-// readerOf returns what the sender of a request may see in a task's log. Tools poll running tasks, which costs no read.
+// readerOf returns what the sender of a request may see in a task's log. Polling a new task costs no read.
 func (g *Gateway) readerOf(r *http.Request, t orders.Task) orders.Reader {
-	if t.Phase != orders.Ended {
+	if t.Phase != orders.Ended && !t.IsSlow(g.cfg.Now()) {
 		return orders.Reader{}
 	}
 	return orders.Reader{SeesGuests: g.seesAllGuests(r), SeesJobs: t.Recycled() && g.seesJobs(r)}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -79,7 +80,8 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	}
 	if err != nil {
 		g.cfg.Log.Warn("can't read the state of a client's task", "task", asked.upid.String(), "err", err)
-		log = []string{"writ can't read the state of this task at the moment: try again"}
+		log = []string{"writ can't read the state of this task at the moment, because its ledger or Proxmox VE doesn't answer. " +
+			"The task goes on when they do: see writ status"}
 	}
 	switch asked.part {
 	case "status":
@@ -117,7 +119,7 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 	if err != nil {
 		return nil, err
 	}
-	return s.log(func(t orders.Task) string { return g.cfg.Orders.WaitsFor(t.Order.Nonce) }), nil
+	return s.log(func(t orders.Task) string { return cmp.Or(t.Waits, g.cfg.Orders.WaitsFor(t.Order.Nonce)) }), nil
 }
 
 // findTask looks for a task among the caller's own, then among those of the user in the task's id. The error is a
@@ -133,8 +135,7 @@ func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, er
 	by := orders.Caller{Client: who.Client, AuthID: u.AuthID}
 	t, err := g.cfg.Orders.Follow(r.Context(), by, u.String())
 	if other := g.cfg.Callers.NameOf(u.AuthID); errors.Is(err, orders.ErrNoTask) && other != who.Client {
-		by.Client = other
-		if t, err = g.cfg.Orders.Follow(r.Context(), by, u.String()); err == nil {
+		if t, err = g.cfg.Orders.Task(r.Context(), other, u.String()); err == nil { // a colleague's look continues nothing
 			err = g.maySee(r, who, u, t.Order.Intent.Target)
 		}
 	}

@@ -31,7 +31,7 @@ const (
 	Token       Kind = "token"       // expires
 	Protected   Kind = "protected"   // a guest, after a lost request
 	Stuck       Kind = "stuck"       // a guest in the recycle bin is stranded
-	Overdue     Kind = "overdue"     // a guest is in the recycle bin after its day
+	Overdue     Kind = "overdue"     // an order has waited for longer than it should
 	Leftover    Kind = "leftover"    // a destroy has left a disk behind
 	Unknown     Kind = "unknown"     // a source can't be read
 	Quorum      Kind = "quorum"      // the cluster has none
@@ -58,7 +58,7 @@ var problems = map[Kind]string{
 	NotReady: "the service's readiness", Access: "writ's access to Proxmox VE", Outcome: "an operation's outcome",
 	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
 	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
-	Tool: "a tool", Leftover: "a disk that was left behind",
+	Tool: "a tool", Leftover: "a disk that was left behind", Overdue: "an overdue order",
 }
 
 // Problem names what entries of a kind are about, such as "the problem with the ledger".
@@ -104,6 +104,8 @@ const (
 	IfLasting
 	// Elsewhere is for entries whose cause has a notice of its own kind.
 	Elsewhere
+	// OnceIfLasting is IfLasting without another notice after a restart.
+	OnceIfLasting
 )
 
 // An Entry is one thing that needs attention.

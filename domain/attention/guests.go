@@ -15,13 +15,14 @@ const runAudit = "Run writ audit verify, which names the cause"
 // triesOfGuest is how often a guest's step must fail to be listed. The pauses between those tries add up to over half a minute.
 const triesOfGuest = 4
 
-// OfBin lists the guests in the recycle bin that are unprotected, stranded, overdue or can't move on, and counts damaged records.
+// OfBin lists the guests in the recycle bin that are unprotected or stranded, can't be checked, or can't leave. It also counts
+// damaged records. [OfOverdue] lists the orders that wait for too long.
 func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entry) {
 	for i := range guests {
 		g := &guests[i]
 		name := GuestName(g.Name, g.Guest.VMID)
 		e := Entry{
-			Kind: Overdue, Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
+			Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
 			Requesters: []string{g.AskedBy, g.RequestedBy},
 		}
 		switch state := g.Wait.State; {
@@ -37,27 +38,15 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 				e.Text += ". Its destroy has failed, and it may have lost disks or snapshots"
 				e.Remedy = "See writ bin for the details. Then keep it, or request it again"
 			}
-		case state == bin.StateDue && g.Why != "":
-			e.Text, e.Remedy = name+" is overdue: "+g.Why, "Remove the cause, or keep the guest"
-		case state == bin.StateWaiting && g.Missing != "" && now.After(g.Wait.Day):
-			e.Text, e.Remedy = name+" is overdue: "+g.Missing, "Approve its request, or keep the guest"
-			e.View = "request/" + string(g.Nonce)
-		case state == bin.StateWaiting && g.Wait.Remark != "" && now.After(g.Wait.Day):
-			e.Text, e.Remedy = name+" is overdue: "+g.Wait.Remark, "Remove the cause, or keep the guest"
-		case state == bin.StateWaiting && g.Wait.Failures >= triesOfGuest:
+		case state == bin.StateWaiting && g.Wait.Failures >= triesOfGuest && (g.Status == nil || !g.Status.IsOverdue(now)):
 			e.Kind, e.NeedsHost = Background, true // without a notice, because some nodes are off every night
 			e.Text, e.Remedy = name+" can't be checked in the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
-		case (state == bin.StateEntering || state == bin.StateLeaving) && g.Wait.Failures >= triesOfGuest:
+		case state == bin.StateLeaving && g.Wait.Failures >= triesOfGuest:
 			e.Kind, e.Notify, e.NeedsHost = Background, IfLasting, true
-			e.Text, e.Remedy = name+" can't enter the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
-			if state == bin.StateLeaving {
-				e.Text = name + " was kept, but still has the marks of the recycle bin: " + g.Wait.Remark
-			}
+			e.Text = name + " was kept, but still has the marks of the recycle bin: " + g.Wait.Remark
+			e.Remedy = "Remove the cause. writ keeps trying"
 		default:
 			continue
-		}
-		if e.Kind == Overdue && g.Wait.RetryAt.After(now) { // until then, the entry stays even if its cause is gone
-			e.Remedy += ". writ checks again by " + g.Wait.RetryAt.UTC().Format(time.RFC3339)
 		}
 		all = append(all, e)
 	}

@@ -86,21 +86,16 @@ func TestRequestsThatCantProceedNeedAttention(t *testing.T) {
 		{Needed: 2, Missing: "1 more", MaySign: []string{"ben"}, Approvals: approved(day)},
 		{Needed: 2, Missing: "2 more", MaySign: []string{"ben"}, RequestedBy: "alice"},
 		{Needed: 1, Missing: "1 more"},
-		{Needed: 1, Missing: "1 more", Wait: &request.Wait{State: bin.StateStranded}},
-		{Why: "the queue is full", Approvals: approved(time.Second)},
-		{Why: "it waits for the shutdown", Approvals: approved(day), After: "other"},
-		{Why: "it waits for its caller", Approvals: approved(day), Plan: op.Plan{Class: op.HostCall}},
-		{Why: "it runs tomorrow", Approvals: approved(day), NotBefore: now.Add(day)},
-		{Why: "the queue stays full", Approvals: approved(time.Minute)},
-	}, now), "doesn't run: the queue stays full", "the request of alice, and 1 other request")
+		{Needed: 1, Missing: "1 more", Status: &request.Status{Phase: request.PhaseStranded}},
+	}, now), "the request of alice, and 1 other request")
 }
 
-func TestGuestThatCantEnterOrLeaveNeedsAttention(t *testing.T) {
+func TestGuestThatCantLeaveNeedsAttention(t *testing.T) {
 	guest := func(state bin.State, failures int) request.Recycled {
 		return request.Recycled{Request: request.Request{Wait: &request.Wait{State: state, Failures: failures, Remark: "locked"}}}
 	}
-	guests := []request.Recycled{guest(bin.StateEntering, 1), guest(bin.StateEntering, 4), guest(bin.StateLeaving, 4)}
-	wantEntries(t, OfBin(guests, 0, now), "can't enter the recycle bin: locked", "still has the marks")
+	guests := []request.Recycled{guest(bin.StateLeaving, 1), guest(bin.StateLeaving, 4)}
+	wantEntries(t, OfBin(guests, 0, now), "still has the marks")
 }
 
 func TestOnlyFullStoragesWithWaitingGuestsNeedAttention(t *testing.T) {

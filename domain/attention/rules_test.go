@@ -3,6 +3,7 @@ package attention
 import (
 	"bytes"
 	"crypto/ed25519"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -28,16 +29,26 @@ func wantEntries(t *testing.T, got []Entry, texts ...string) {
 	}
 }
 
-func TestStrandedAndOverdueGuestsNeedAttention(t *testing.T) {
-	guest := func(state bin.State, day time.Duration, why, missing string) request.Recycled {
-		r := request.Request{Wait: &request.Wait{State: state, Day: now.Add(day)}, Why: why, Missing: missing}
-		return request.Recycled{Request: r, Guest: op.Guest{VMID: 100}, Name: "web-1"}
+func TestOverdueOrdersShareOneEntryForEachCause(t *testing.T) {
+	order := func(vmid int, need request.Need, left time.Duration, why string) Order {
+		return Order{AskedBy: fmt.Sprint("tool", vmid), Status: request.Status{
+			Target: op.Target{Guest: &op.Guest{VMID: vmid}}, WaitsFor: need, OverdueAt: now.Add(left), Why: why, Remedy: "help",
+		}}
 	}
-	wantEntries(t, OfBin([]request.Recycled{
-		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue,
-			-time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
-		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
-	}, 0, now), "web-1 (100) is stranded", "is overdue: no backup", "is overdue: 1 more")
+	got := OfOverdue([]Order{
+		order(100, request.NeedTarget, 0, "list the disks: storage 'nas1' is not online"),
+		order(101, request.NeedObstacle, 0, "its day has come: storage nas1 is not active"),
+		order(102, request.NeedTarget, 0, "list the disks: storage 'nas2' is not online"),
+		order(103, request.NeedObstacle, 0, "can't lock lock-103.conf"),
+		order(104, request.NeedObstacle, 0, "can't lock lock-104.conf"),
+		order(105, request.NeedTask, time.Second, ""),
+		order(106, request.NeedSettlement, 0, ""),
+		{Status: request.Status{WaitsFor: request.NeedApproval}},
+	}, now)
+	wantEntries(t, got, "the same cause: guest 104", "the same cause: guest 101", "guest 102 is overdue")
+	if len(got[0].Requesters) > 0 || !slices.Equal(got[2].Requesters, []string{"tool102"}) {
+		t.Errorf("got %+v, want entries that only the requester of all their orders may see", got)
+	}
 }
 
 func TestOnlyHalfDestroyedGuestIsListedWithAWarning(t *testing.T) {

@@ -71,7 +71,7 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		}
 		t.since[key] = since
 		switch {
-		case e.Notify == WhenFirstSeen:
+		case e.Notify == WhenFirstSeen, e.Notify == OnceIfLasting && now.Sub(since) >= GracePeriod:
 			due = append(due, Occurrence{e, key, since})
 		case e.Notify == IfLasting && now.Sub(since) >= GracePeriod:
 			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})

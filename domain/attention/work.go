@@ -34,6 +34,7 @@ var (
 	MeasuringUsers    = Work{"tell how full the list of users of Proxmox VE is", RunDoctor, true}
 	MeasuringStorages = Work{"tell how full the storages are", RunDoctor, true}
 	Reconciling       = Work{"move requests and the recycle bin on", seeLog, false}
+	ContinuingCalls   = Work{"continue the gateway's delayed calls", seeLog, false}
 	Sealing           = Work{"seal its record", seeLog, false}
 	UpdatingLists     = Work{"update its lists", seeLog, false}
 	Recording         = Work{"record the changes that pass the gateway", "Check the disk of serve.proxmox_changes. " + seeLog, false}

@@ -1,12 +1,14 @@
 package bin
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // writ doesn't list signs of use. It records how a guest is when its wait begins, and any difference strands the guest.
@@ -111,15 +113,54 @@ func (g Guest) hasConfig(fingerprint string, seen op.Observed) bool {
 	return len(beforeRounding) > 0 && drives.MatchesWith(beforeRounding, fingerprint)
 }
 
-// configChange describes a changed configuration. People may not expect that moving a disk is a change, so it says so.
+// configChange describes a changed configuration. The record has its digest, and only a few of its values.
 func (g Guest) configChange(seen op.Observed) string {
 	const changed = "its configuration has changed"
-	for _, d := range g.Order.Disks {
-		if !slices.Contains(seen.Volumes, d.ID) {
-			return changed + ": its disk " + d.ID + " was moved or removed"
+	if g.Order.Target.Guest == nil { // the record doesn't describe a volume's owner
+		return changed
+	}
+	changes := g.diskChanges(seen)
+	compare := func(what string, was, now []string) {
+		list := func(all []string) string {
+			return cmp.Or(strings.Join(slices.Sorted(slices.Values(all)), ", "), "none")
+		}
+		if list(was) != list(now) {
+			changes = append(changes, fmt.Sprintf("its %s went from %s to %s", what, list(was), list(now)))
 		}
 	}
-	return changed
+	if g.State != StateEntering && g.Began.Facts.Found {
+		compare("tags", g.Began.Facts.Tags, seen.Config.Tags)
+	}
+	was, now := g.Order.Identity, IdentityOf(seen)
+	compare("MAC addresses", was.MACs, now.MACs)
+	compare("SMBIOS UUID", []string{was.SMBIOSUUID}, []string{now.SMBIOSUUID})
+	if was.VMGenID != "" { // older versions didn't record it
+		compare("vmgenid", []string{was.VMGenID}, []string{now.VMGenID})
+	}
+	if len(changes) == 0 {
+		return changed
+	}
+	return text.Shorten(changed+": "+strings.Join(changes, "; "), maxChangeText)
+}
+
+const maxChangeText = 600
+
+// diskChanges compares the disks in a guest's configuration with those of its order.
+func (g Guest) diskChanges(seen op.Observed) (changes []string) {
+	for _, d := range g.Order.Disks {
+		switch drives := seen.Config.Drives; {
+		case !slices.Contains(seen.Volumes, d.ID):
+			return []string{"its disk " + d.ID + " was moved or removed"} // people may not expect that a move counts
+		case drives != nil && differ(d.Size, drives.SizeOf(d.ID)) && !op.IsSimilarSize(d.Size, drives.SizeOf(d.ID)):
+			changes = append(changes, anotherSize(d.ID))
+		}
+	}
+	for _, id := range seen.Volumes {
+		if _, known := SizesOf(g.Order.Disks)[id]; !known {
+			changes = append(changes, "it has a new disk, "+id)
+		}
+	}
+	return changes
 }
 
 // changeIn returns how a list of volumes differs from what approvers saw of a disk; empty if it doesn't.

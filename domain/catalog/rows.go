@@ -175,6 +175,9 @@ var rows = []Row{
 	row(client.TypeRefused, client.StreamPrefix, func(e *client.Refused) string {
 		return fmt.Sprintf("%s was refused %s of %s: %s", e.Client, e.Intent.Class, e.Intent.Target, e.Why)
 	}),
+	row(client.TypeDelayed, client.DelayPrefix, func(e *client.Delayed) string {
+		return fmt.Sprintf("a call of %s is delayed: %s", e.AuthID, e.Why)
+	}),
 	row(client.TypeOwns, client.OwnsPrefix, clientOwns),
 	row(client.TypeProtected, client.ProtectedPrefix, clientProtected),
 	row(client.TypeMadeSnapshot, client.SnapshotPrefix, func(e *client.MadeSnapshot) string {

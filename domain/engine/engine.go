@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -228,10 +229,8 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	if why.Exists() {
 		return why.Err()
 	}
-	select {
-	case <-t.Ready(): // the ops of earlier terms hold their targets by now
-	case <-ctx.Done():
-		return errors.New("writ is still taking up what was in flight")
+	if err := e.awaitReady(ctx, t); err != nil {
+		return err
 	}
 	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), inTurn)
 	if lock == nil {
@@ -246,4 +245,17 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	}
 	do()
 	return nil
+}
+
+// awaitReady waits until the ops of earlier terms hold their targets. At a halted copy, they never do.
+func (e *Engine) awaitReady(ctx context.Context, t *leader.Term) error {
+	if e.elector.ReadyTerm() == nil && e.suspension.Any(leader.OtherCopy, leader.Usurped) {
+		return fmt.Errorf("writ has halted: %w", e.Suspended())
+	}
+	select {
+	case <-t.Ready():
+		return nil
+	case <-ctx.Done():
+		return cmp.Or(e.Suspended(), errors.New("writ is still taking up what was in flight"))
+	}
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -20,6 +21,12 @@ type LeadershipStatus struct {
 
 // DescribeLeader names the leader in a standby's refusal.
 func (s LeadershipStatus) DescribeLeader() string { return leader.DescribeLeader(s.Leader) }
+
+// IsHalted reports whether launching is stopped until people act.
+func (s LeadershipStatus) IsHalted() bool {
+	_, passes := errors.AsType[*leader.TemporaryError](s.Suspended)
+	return s.Suspended != nil && !passes
+}
 
 // Leadership returns whether this instance leads.
 func (e *Engine) Leadership() LeadershipStatus {

@@ -70,6 +70,31 @@ func (w waitingTarget) problem(what string, at time.Time, title, text string) No
 	return n
 }
 
+// stays returns the notice that the guest is still there after its day. People who get alarms hear of an overdue order that way,
+// together with all others that have its cause.
+func (w waitingTarget) stays(now time.Time, why string) Notice {
+	return w.unlessAlarmed(w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)), now)
+}
+
+func (w waitingTarget) unlessAlarmed(n Notice, now time.Time) Notice {
+	if w.Status != nil && w.Status.IsOverdue(now) {
+		n.coveredBy = Alarm
+	}
+	return n
+}
+
+func (w waitingTarget) isHeld() bool { return w.Status != nil && w.Status.IsHeld() }
+
+// reminder returns the notice that the guest's day is near. A guest that is held gets one, too, because its hold can end any time.
+func (w waitingTarget) reminder(at time.Time, text string) Notice {
+	title := fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(w.Wait.Day))
+	if w.isHeld() {
+		title = fmt.Sprintf("%s is due at %s, but is held back for now", w.name, clockTime(w.Wait.Day))
+		text += "\nIt is " + Plain(w.Status.WaitText())
+	}
+	return w.notice(fmt.Sprint("tomorrow-", w.Wait.AnnouncedDay()), at, title, text)
+}
+
 // entered returns the notice that the guest is in the recycle bin.
 func (w waitingTarget) entered(text string) Notice {
 	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(w.Wait.Day)), text)
@@ -112,7 +137,7 @@ func (w waitingTarget) delayNotice(now time.Time) *Notice {
 		}
 		return new(w.problem(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
 	case wait.State == bin.StateEntering && w.isHeldOnItsWayIn(now):
-		return new(w.problem("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
+		return new(w.unlessAlarmed(w.problem("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)), now))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
 		title := fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day))
 		return new(w.notice(fmt.Sprint("moved-", wait.AnnouncedDay()), now, title, Plain(wait.Why)))
@@ -159,7 +184,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.Missing != "" && r.NoBackup {
 			why += "\n" + r.Why
 		}
-		all = append(all, w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
+		all = append(all, w.stays(now, why))
 	case !r.Wait.JustMoved() && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
 		if r.Missing != "" {
@@ -168,8 +193,11 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.NoBackup {
 			text += "\n" + r.Why
 		}
-		n := w.notice(fmt.Sprint("tomorrow-", r.Wait.AnnouncedDay()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
+		n := w.reminder(dayBefore, text)
 		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", intro: text, view: "bin"}
+		if w.isHeld() {
+			n.member.batch, n.member.title = "held "+text, "# guests are due within a day, but are held back for now"
+		}
 		all = append(all, n)
 	}
 	return all

@@ -70,12 +70,16 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 	}
 	why := fmt.Sprintf("Removed by %s, %s. No one is asked before the destroy.", w.AskedBy, w.UnderStandingOrder())
 	in := w.entered(strings.Join(append([]string{why}, w.Plan.PruneWarnings()...), "\n")) // no request has warned people
-	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is destroyed at "+clockTime(day))
+	fate := "destroyed"
+	if w.isHeld() {
+		fate = "due"
+	}
+	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is "+fate+" at "+clockTime(day))
 
 	lead := min(24*time.Hour, wait/2)
 	switch due := day.Add(-lead); {
 	case w.Wait.State == bin.StateDue && w.Why != "" && now.After(day.Add(cannotGo)):
-		n := w.problem("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(w.Why))
+		n := w.stays(now, w.Why)
 		add(n, "stays", day.Add(cannotGo), "", theirs+"can't be destroyed and stay in the recycle bin")
 	case !w.Wait.JustMoved() && !now.Before(due.Add(-lead/2)) && now.Before(day):
 		// A reminder is ready early, so that the first one that is due takes those of the same night along.
@@ -83,8 +87,7 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 		if w.NoBackup {
 			text += "\n" + w.Why
 		}
-		n := w.notice(fmt.Sprint("tomorrow-", w.Wait.AnnouncedDay()), due, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
-		add(n, "reminder", due, "", theirs+"are destroyed from "+clockTime(day)+" on")
+		add(w.reminder(due, text), "reminder "+fate, due, "", theirs+"are "+fate+" from "+clockTime(day)+" on")
 		reminder := &all[len(all)-1].burst
 		reminder.quietAt, reminder.overdueAt = due, due
 	}

@@ -125,6 +125,8 @@ type ConfigSeen struct {
 	NotBackedUp []string
 	// OnVNets lists the network interfaces that may be on a VNet of the SDN.
 	OnVNets []Interface
+	// Tags are those of Facts.
+	Tags []string
 	// StaticIPs lists the IP addresses that the configuration gives the guest.
 	StaticIPs []string
 	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.

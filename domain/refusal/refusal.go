@@ -30,7 +30,11 @@ func (e *RefusedError) Error() string {
 
 // An UnavailableError is temporary: another instance leads, or the host or the ledger can't be reached. Nothing was
 // done, unless Why says otherwise.
-type UnavailableError struct{ Why string }
+type UnavailableError struct {
+	Why string
+	// Halted means that a retry only helps after people have ended the service's halt.
+	Halted bool
+}
 
 // Unavailable returns a temporary error.
 func Unavailable(format string, args ...any) *UnavailableError {

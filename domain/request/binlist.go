@@ -121,7 +121,7 @@ func (d *Desk) listBin(
 			RemovedBy: g.RemovedBy,
 		}
 		r.Node, r.Why = r.Wait.Node, r.Wait.Why
-		if r.Status != nil && r.Status.Blocked {
+		if r.Status != nil && r.Status.IsHeld() {
 			r.Why = cmp.Or(r.Why, r.Status.Why)
 		}
 		r.measure()

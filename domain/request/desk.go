@@ -80,7 +80,9 @@ type Config struct {
 	Frozen func(ctx context.Context) error
 	// UnfrozenAt is optional: see keeper.Config.
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
-	Clock      journal.Clock
+	// FrozenAt returns when the present freeze began. Optional.
+	FrozenAt func(ctx context.Context) (time.Time, error)
+	Clock    journal.Clock
 	// Random returns 128 unpredictable random bits for a nonce.
 	Random func() op.Claim
 	// CheckSpace returns why nothing more should be recorded, or nil.
@@ -116,6 +118,7 @@ type Desk struct {
 	obstacleCache map[op.Nonce]cachedObstacles
 	review        review
 	batches       batch.Arrivals
+	haltedAt      time.Time // see halt
 }
 
 // How many requests are made at a time, and how long the host may take.
@@ -178,6 +181,9 @@ func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
 // leaderEpoch returns the epoch in which this instance leads, or an error if it doesn't.
 func (d *Desk) leaderEpoch() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
+	if !s.Leads && s.IsHalted() && s.Leader == "" {
+		return 0, &UnavailableError{Why: fmt.Sprintf("this instance has halted, and is not the leader: %v; nothing was done", s.Suspended), Halted: true}
+	}
 	if !s.Leads {
 		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; "+
 			"nothing was done", s.DescribeLeader())
@@ -191,8 +197,9 @@ func (d *Desk) acceptingEpoch() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if s := d.cfg.Engine.Leadership().Suspended; s != nil {
-		return 0, unavailable("launching is stopped, and so are requests: %v; nothing was done", s)
+	if s := d.cfg.Engine.Leadership(); s.Suspended != nil {
+		why := fmt.Sprintf("launching is stopped, and so are requests: %v; nothing was done", s.Suspended)
+		return 0, &UnavailableError{Why: why, Halted: s.IsHalted()}
 	}
 	if err := d.cfg.CheckSpace(); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)

@@ -385,6 +385,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
 			return d.showKept(ctx, h)
 		}
+		err = undecidedKeep(err)
 	}
 	if err != nil {
 		return Request{}, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
@@ -17,6 +18,28 @@ import (
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
 // since.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
+	r, err := d.keep(ctx, by, guest, reason)
+	return r, undecidedKeep(err)
+}
+
+// NotSafe warns people whose keep is undecided. Every copy of writ sees a start on the host, even one during an outage.
+const NotSafe = "the guest is NOT SAFE yet. To save it without writ, start it in Proxmox VE"
+
+// WarnNotSafe puts that warning in front of a cause, once.
+func WarnNotSafe(cause string) string {
+	const warning = NotSafe + ". The cause: "
+	return warning + strings.TrimPrefix(cause, warning)
+}
+
+// undecidedKeep adds the warning to a keep's temporary error.
+func undecidedKeep(err error) error {
+	if away, ok := errors.AsType[*UnavailableError](err); ok {
+		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted}
+	}
+	return err
+}
+
+func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err

@@ -19,6 +19,7 @@ const ReconcileEvery = 2 * time.Second
 // be submitted before, for example because of a crash. It also moves on the guests that wait. It does nothing while
 // another instance leads. It reports each new problem of a request once, and the next call tries again.
 func (d *Desk) Reconcile(ctx context.Context) error {
+	d.halt() // notes when a halt began
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return nil //nolint:nilerr // another instance does it

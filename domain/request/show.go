@@ -145,14 +145,6 @@ func closed(r Request) int {
 	return 1
 }
 
-// runsOnItsDay returns the Why of an approved request that waits for its day.
-func (r Request) runsOnItsDay() string {
-	if r.StandingOrder != "" {
-		return "it was removed " + r.UnderStandingOrder() + ". It is destroyed on its day, unless it is kept"
-	}
-	return "enough people have signed. It runs on its day, unless it is withdrawn"
-}
-
 // reload returns a request as it is on record now.
 func (d *Desk) reload(ctx context.Context, n op.Nonce) (Request, error) {
 	h, err := d.load(ctx, n)
@@ -171,14 +163,8 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 	in, unread := d.loader().loadFor(ctx, h.Made.Nonce, h, guest) // without the other streams, people can still read the request
 	p, noPolicy := d.policy(ctx)
 	now := d.cfg.Clock.Now()
-	if h.State == StateOpen {
-		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
-		end := d.endFor(h, 0, &in.Op)
-		if end == nil && unread == nil && h.inBin() && !now.Before(h.Order.ExpiresAt) {
-			end = &Expired{Header: d.header(h, h.Made.Nonce, 0)}
-		}
-		h = h.withEnd(end)
-	}
+	status := StatusOf(d.withFindings(ctx, in), p, now)
+	h = h.withEnd(d.unrecordedEnd(&in, status, unread == nil, now))
 	r := Request{
 		Nonce: h.Made.Nonce, State: h.State,
 		RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
@@ -188,21 +174,12 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 		StandingOrder: h.Order.StandingOrder, StandingSigners: in.Standing.SignedBy,
 	}
 	if unread == nil {
-		r.Status = new(StatusOf(d.withFindings(ctx, in), p, now))
+		r.Status = &status
 	}
 	if in.Stay.SetAside != nil {
 		r.Since = in.Stay.SetAside.At
 	}
-	if h.End != nil {
-		r.EndedAt = HeaderOf(h.End).At
-	}
-	switch isRecorded := in.Request.End != nil; { // otherwise the end would have each reader's own time
-	case isRecorded, h.End == nil:
-	case h.State == StateExpired:
-		r.EndedAt = h.Order.ExpiresAt
-	default:
-		r.EndedAt = cmp.Or(in.Op.Since, r.EndedAt)
-	}
+	r.EndedAt = endedAt(&in, h)
 	var count gate.Approvals
 	switch {
 	case h.isStanding():
@@ -213,15 +190,18 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 		count = gate.CountApprovals(cmp.Or(r.EndedAt, now), p, in.Writ)
 	}
 	r.addApprovals(h, count)
-	r.RunsAt = in.recordedDay(r.Missing == "", now)
+	r.RunsAt = latest(status.RunsAt, in.recordedDay(r.Missing == "", now)) // only a waiting order has a day in its status
 	d.addOwner(ctx, &r, h, in.Guest)
 	if h.End == nil {
-		r.ExpiresAt, r.Why = in.deadline(), r.whyOpen(&in, d.problemOf(r.Nonce), now)
+		r.ExpiresAt, r.Why = in.deadline(), r.whyOpen(&in, status, now)
 	} else {
 		r.addEnd(h.End, count.Enough)
 	}
 	if g := in.Guest; g.Request == r.Nonce {
 		d.addWait(ctx, &r, g)
+		if status.WaitsFor == NeedObstacle && r.Wait.Remark != status.Why {
+			r.Wait.Remark, r.Wait.Why = status.Why, strings.TrimPrefix(g.Reason+"; "+status.Why, "; ")
+		}
 		r.Replaces, r.NoBackup = g.Replaces(), d.keeper.LacksBackup(g)
 		if r.State == StateOpen || g.State != bin.StateGone {
 			r.Why = cmp.Or(r.Wait.Why, r.Why)
@@ -261,59 +241,6 @@ func (h History) takesFromWaiting(g bin.Guest) bool {
 	waitsForAnother := hasRecord && g.IsHeld() && g.Request != h.Made.Nonce
 	sameGuest := !g.Order.Identity.Other(bin.IdentityIn(h.Order))
 	return waitsForAnother && sameGuest && bin.CanBeHeld(h.Order.Intent())
-}
-
-func (r *Request) addApprovals(h History, count gate.Approvals) {
-	r.Needed = count.Needed
-	if h.End == nil {
-		r.Missing, r.MaySign = count.Missing, count.MaySign
-	}
-	for i, a := range h.Approvals {
-		// After the end, all signatures are shown that counted then.
-		if h.End != nil || count.Signatures == nil || count.Signatures[i].Fault == "" {
-			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.SubmittedBy})
-		}
-	}
-}
-
-// whyOpen returns the Why of an open request. Problem is why the leader could not submit it.
-func (r *Request) whyOpen(in *Streams, problem op.Obstacle, now time.Time) string {
-	const retried = "The op could not start yet and is tried again: "
-	approved, s := r.Missing == "", cmp.Or(r.Status, new(Status))
-	switch {
-	case s.WaitsFor == NeedCall && !s.Blocked:
-		return awaitsCall(in.Request)
-	case problem.Exists():
-		return problem.String()
-	case s.Blocked, approved && s.WaitsFor == NeedApproval:
-		return s.Why
-	case interrupted(&in.Op) && r.StandingOrder != "":
-		return retried + in.Op.Failed.Cause()
-	case interrupted(&in.Op):
-		return "enough people have signed. " + retried + in.Op.Failed.Cause()
-	case approved && (now.Before(r.NotBefore) || s.Guest == bin.StateWaiting):
-		return r.runsOnItsDay()
-	case in.awaitsFirstApproval() && !r.GuestInBin:
-		return untilApproved
-	}
-	return ""
-}
-
-func (r *Request) addEnd(end Event, approved bool) {
-	switch withdrawn, _ := end.(*Withdrawn); {
-	case withdrawn != nil:
-		r.EndedBy, r.Why = withdrawn.By, withdrawn.Reason
-	case r.State == StateSubmitted && r.StandingOrder != "":
-		r.Why = "its op is on record, " + r.UnderStandingOrder()
-	case r.State == StateSubmitted:
-		r.Why = "enough people have signed: its op is on record"
-	case r.StandingOrder != "":
-		r.Why = "its document expired before it could run"
-	case approved:
-		r.Why = "enough people had signed, but its document expired before it could run"
-	default:
-		r.Why = "its document expired before enough people had signed"
-	}
 }
 
 // count counts the recorded signatures, followed by more.

@@ -59,6 +59,13 @@ func (s Spec) AfterStop(stop op.Nonce) Spec {
 // WouldRecycle reports whether a request would put its guest into the recycle bin once that is stopped. It records nothing. The
 // error says why such a request would be refused.
 func (d *Desk) WouldRecycle(ctx context.Context, by Caller, spec Spec) (bool, error) {
+	// Make checks these two as well, but by then the guest has been stopped.
+	if _, err := d.acceptingEpoch(); err != nil {
+		return false, err
+	}
+	if err := d.CheckQuota(by.Name); err != nil {
+		return false, err
+	}
 	p, err := d.policy(ctx)
 	if err != nil {
 		return false, err

@@ -38,6 +38,10 @@ const (
 	NeedLaunch     Need = "launch"   // the service submits it as soon as the target allows
 	NeedRetry      Need = "retry"    // the same, after an attempt that couldn't start
 	NeedSettlement Need = "settlement"
+	NeedTarget     Need = "target" // the gateway must read it before people or a standing order can decide
+	NeedQueue      Need = "queue"  // another guest is being destroyed on one of its storages
+	NeedTask       Need = "task"   // the host is carrying it out
+	NeedResume     Need = "resume" // the service has halted
 )
 
 // An Outcome says how an order has ended.
@@ -67,11 +71,16 @@ type Status struct {
 	OrderedAt   time.Time `json:"ordered_at,omitzero"`
 
 	Phase     Phase     `json:"phase" enum:"preparing,waiting,running,stranded,ended" doc:"stranded: the order can't run, and its guest stays until people keep it or request it again."`
-	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,backup,obstacle,launch,retry,settlement" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. backup, obstacle: the order runs automatically once the service finds the backup, or the obstacle is gone. Only the leader looks for these. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown."`
-	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts. This assumes that the service is working, and rests on its last look at the host. False doesn't mean that the target is safe: see waits_for."`
+	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,backup,obstacle,launch,retry,settlement,target,queue,task,resume" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. backup, obstacle: the order runs automatically once the service finds the backup, or the obstacle is gone. Only the leader looks for these. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown. target: the gateway must read the target first. queue: another guest is being destroyed on its storage. task: Proxmox VE is carrying it out. resume: the service has halted."`
+	WillRun   bool      `json:"will_run" doc:"The order is running, or runs if no one acts. This assumes that the service is working, and rests on its last look at the host. False doesn't mean that the target is safe: see waits_for."`
 	RunsAt    time.Time `json:"runs_at,omitzero" doc:"The earliest time at which a waiting order runs. While approvals are missing, it assumes that they are given now."`
-	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires."`
+	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires, or the gateway gives up on a call."`
 	Blocked   bool      `json:"blocked,omitzero" doc:"The waiting order can't run under the policy in force, even with approvals: see why."`
+
+	WaitingSince time.Time `json:"waiting_since,omitzero" doc:"Since when the order has needed what waits_for names."`
+	OverdueAt    time.Time `json:"overdue_at,omitzero" doc:"When this wait needs attention. Omitted if it may last, like the wait for the day, an approval or an unfreeze."`
+	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
+	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait."`
 
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
@@ -107,11 +116,12 @@ func (s Status) IsOver() bool { return s.Phase == PhaseEnded || s.Phase == Phase
 // GuestKept reports whether the order's wait has ended with a keep, perhaps under a newer order.
 func (s Status) GuestKept() bool { return s.Guest == bin.StateKept || s.Guest == bin.StateLeaving }
 
-// Version returns a text that changes with the status. It ignores a RunsAt that only follows the clock.
+// Version returns a text that changes with the status. It ignores the times that only follow the clock.
 func (s Status) Version() string {
 	if s.WaitsFor == NeedApproval || s.Guest == bin.StateEntering {
 		s.RunsAt = time.Time{}
 	}
+	s.RetryAt = time.Time{}
 	data, _ := op.Marshal(s) // its members were decoded from JSON
 	return op.DigestOf(data).String()[:16]
 }

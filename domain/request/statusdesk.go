@@ -1,8 +1,11 @@
 package request
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -41,7 +44,7 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 	}
 	var p *gate.Policy
 	if in.Request.State == StateOpen {
-		if p, err = d.policy(ctx); err != nil {
+		if p, err = d.policy(ctx); err != nil && d.halt().Why == "" { // an old copy of the ledger has no policy in force
 			return Status{}, err
 		}
 	}
@@ -55,14 +58,80 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 			return a.Nonce == in.Op.Nonce && a.Outcome == job.Indeterminate
 		})
 	}
+	if recovery, ok := d.cfg.Engine.(interface{ Waiting() map[op.Nonce]string }); ok && in.Op.State.InFlight() {
+		in.Remark = recovery.Waiting()[in.Op.Nonce]
+	}
+	in.Halt = d.halt()
+	if in.Frozen && d.cfg.FrozenAt != nil {
+		in.FrozenAt, _ = d.cfg.FrozenAt(ctx) // the wait then counts from the order's approval
+	}
 	switch h := in.Request; {
-	case h.State != StateOpen:
+	case h.State != StateOpen, in.Op.State.InFlight():
 	case in.Guest.Request == h.Made.Nonce:
-		in.Obstacle, in.Backup = d.keeper.Findings(ctx, in.Guest)
+		found := d.keeper.ProgressOf(ctx, in.Guest)
+		in.Obstacle, in.ObstacleSince, in.RetryAt = found.Obstacle, found.Since, found.RetryAt.UTC()
+		in.Backup, in.Queued, in.Remark = found.Backup, found.Queued, cmp.Or(found.Remark, d.problemOf(h.Made.Nonce).String())
+		if in.Guest.State == bin.StateWaiting || found.HasClones { // from its day on, the host shows which clones are left
+			in.Clone = d.stayingClone(ctx, h)
+		}
 	case h.waits():
 		in.Obstacle = d.problemOf(h.Made.Nonce)
+	default:
+		in.Remark = d.problemOf(h.Made.Nonce).String()
 	}
 	return in
+}
+
+// halt returns why the service launches nothing, and when the desk first noticed that.
+func (d *Desk) halt() Hold {
+	lead := d.cfg.Engine.Leadership()
+	why := lead.Suspended
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if why == nil || (!lead.Leads && lead.Leader != "") { // another instance carries the orders out
+		d.haltedAt = time.Time{}
+		return Hold{}
+	}
+	if d.haltedAt.IsZero() {
+		d.haltedAt = d.cfg.Clock.Now()
+	}
+	return Hold{Why: why.Error(), Since: d.haltedAt}
+}
+
+// stayingClone finds a linked clone of a waiting template that isn't on its way out.
+func (d *Desk) stayingClone(ctx context.Context, h History) Hold {
+	for _, item := range h.Made.Plan.Remains {
+		if item.Kind != op.PlanClone || !h.Made.Plan.Obstacles.Has(op.FieldClones) { // on LVM-thin, a clone needs no template
+			continue
+		}
+		if clone := d.whyCloneStays(ctx, item.Name); clone.Why != "" {
+			return Hold{Why: "its linked clone " + clone.Why + ", and it stays for as long as that clone exists", Since: clone.Since}
+		}
+	}
+	return Hold{}
+}
+
+// whyCloneStays describes the owner of a volume, unless it is about to go. When in doubt, it returns no hold: people must not
+// believe that a template is safe.
+func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
+	vmid := op.Target{Volume: volume}.Owner()
+	listed, known := d.keeper.IsListed(vmid)
+	clone, err := d.keeper.Load(ctx, bin.GuestStream(vmid))
+	switch _, isClone := bin.SizesOf(clone.Order.Disks)[volume]; {
+	case err != nil, known && !listed:
+	case clone.State == bin.StateNone && listed:
+		return Hold{Why: fmt.Sprint(vmid, " hasn't been removed")}
+	case !isClone:
+	case clone.State == bin.StateLeaving, clone.State == bin.StateKept:
+		return Hold{clone.Name() + " was kept", clone.At}
+	case clone.State == bin.StateStranded:
+		return Hold{clone.Name() + " is stranded", clone.At}
+	case clone.State == bin.StateWaiting:
+		if order, err := d.load(ctx, clone.Request); err == nil && order.lacksApproval() {
+			return Hold{clone.Name() + " waits for approval", clone.At}
+		}
+	}
+	return Hold{}
 }
 
 // WithPrefix is Index.WithPrefix. The caller may not be allowed to see the orders.
@@ -106,6 +175,7 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 			in.Facts, err = d.cfg.Host.Facts(look, in.Request.Order.Target)
 		}
 		in = d.withFindings(ctx, in)
+		in.Halt = Hold{} // which would hide what the policy changes
 		before := StatusOf(in, p, now)
 		if demand := in.demandUnder(other); in.Wait.State == bin.StateDue && demand.AtLeast(in.demandUnder(p)) != demand {
 			in.Guest.Day = in.Guest.DayIfApproved(now) // people get a notice period, as after a late approval

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -18,6 +19,7 @@ import (
 // Streams are the folded streams that describe one order. A stream that doesn't exist has its zero value.
 type Streams struct {
 	Call    *client.Order // at the gateway; it only matters until there is a request or an op
+	Delays  client.Delays // of that call
 	Request History
 	Writ    *signedop.Unverified // of the request, with its signatures; otherwise the op's, or nil
 	Op      op.Op
@@ -30,12 +32,25 @@ type Streams struct {
 
 	Standing       gate.StandingRecord
 	Frozen         bool
+	FrozenAt       time.Time
 	AwaitsShutdown bool
+	Clone          Hold // a linked clone that won't be gone by its template's day
 
 	// Only the running leader knows the rest.
 	Undecided bool        // recovery can't prove what became of the op
 	Obstacle  op.Obstacle // that has held the order back at the last try
 	Backup    *bin.Backup // the last search
+	Queued    bool        // behind another destroy on its storages
+	Remark    string      // why an order that needs no help hasn't moved on
+	Halt      Hold        // of the whole service
+
+	ObstacleSince, RetryAt time.Time
+}
+
+// A Hold is something that stops an order. The zero value stops nothing.
+type Hold struct {
+	Why   string
+	Since time.Time
 }
 
 // Exists reports whether anything about the order is on record.
@@ -90,6 +105,10 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 	if h.State == StateOpen {
 		in.AwaitsShutdown = h.Order.After != "" && !job.Stopped(new(loadOp(h.Order.After)), h.Order.Target.Guest)
 		in.Frozen = h.inBin() && l.Frozen != nil && l.Frozen(ctx) != nil
+	}
+	if !in.Exists() {
+		delays, err := client.LoadDelays(ctx, l.Store, n)
+		in.Delays, errs = delays, append(errs, err)
 	}
 	return in, errors.Join(errs...)
 }

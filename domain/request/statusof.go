@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -21,26 +22,53 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	in.addWait(&s)
 	switch o := &in.Op; {
 	case o.State.InFlight():
-		s.Phase = PhaseRunning
-		if in.Undecided {
-			s.WaitsFor = NeedSettlement
-		}
+		in.addRun(&s)
 	case o.State == op.StateSucceeded:
 		s.end(OutcomeSucceeded, o.Succeeded.At, "")
 		s.LeftBehind = o.Succeeded.Residue
+		if s.Guest == bin.StateDestroying && in.Wait.Request == s.Nonce { // the guest's stream is about to say so
+			s.Guest, s.Damage = bin.StateGone, nil
+		}
 	case in.hasFailed():
 		s.end(OutcomeFailed, o.Failed.At, o.Failed.Message)
 		s.Effect = o.Failed.Effect
 	case in.endByWait(&s), in.endByRecord(&s):
 	case in.Request.State == "":
-		s.Phase = PhasePreparing
+		in.addPreparation(&s)
 	default:
 		s.Phase, s.ExpiresAt = PhaseWaiting, in.deadline()
 		if p != nil {
 			in.predict(&s, p, now)
 		}
 	}
+	if in.Halt.Why != "" && !s.IsOver() && s.Phase != PhaseRunning && !s.Blocked {
+		s.WillRun, s.Why = false, in.Halt.Why
+		s.waitFor(NeedResume, latest(in.Halt.Since, s.OrderedAt), time.Time{})
+	}
 	return s
+}
+
+// addRun describes an op in flight.
+func (in *Streams) addRun(s *Status) {
+	need := NeedTask
+	s.Phase, s.WillRun, s.Why = PhaseRunning, !in.Undecided, in.Remark
+	switch {
+	case in.Undecided:
+		need, s.Why = NeedSettlement, ""
+	case in.Op.State == op.StateStarted:
+		need, s.Why = NeedLaunch, cmp.Or(s.Why, "writ is checking its target, or other operations come first")
+	}
+	s.waitFor(need, in.Op.Since, time.Time{})
+}
+
+// addPreparation describes a call that has reached neither people nor a standing order.
+func (in *Streams) addPreparation(s *Status) {
+	since := s.OrderedAt
+	if last := in.Delays.Current(in.Call); last != nil {
+		since, s.Why = last.Since, last.Why
+	}
+	s.Phase, s.ExpiresAt = PhasePreparing, since.Add(client.CallTimeout)
+	s.waitFor(NeedTarget, since, time.Time{})
 }
 
 func (s *Status) end(how Outcome, at time.Time, why string) {
@@ -205,7 +233,7 @@ func (in *Streams) endByRecord(s *Status) bool {
 		return false
 	case in.Call.Needless:
 		s.end(OutcomeSucceeded, in.Call.At, "nothing had to be done")
-	case in.Call.Refused != nil:
+	case in.Call.Refused != nil && in.Delays.Current(in.Call) == nil:
 		s.end(OutcomeRefused, in.Call.Refused.At, in.Call.Refused.Why)
 	default:
 		return false

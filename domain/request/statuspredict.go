@@ -14,7 +14,7 @@ import (
 
 // predict adds what a waiting order needs, and whether and when it runs if no one acts.
 func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
-	h, g := in.Request, in.Wait
+	h := in.Request
 	approved := h.isStanding() || in.countApprovals(s, p, now)
 	s.RunsAt = in.dayUnder(p, approved, now)
 	if approved && !h.isStanding() && s.RunsAt.After(now) {
@@ -22,39 +22,83 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	}
 	demand := in.demandUnder(p)
 	s.Backup, s.ProtectBackup = demand.Backup, demand.ProtectBackup
-	frozen := in.Frozen && h.inBin() && !h.Order.AtOnce
-	switch {
-	case !approved:
-		s.WaitsFor = NeedApproval
-		if !h.hasWait() && host.HasOfflineGuests(h.Made.Plan) {
-			s.Why += ". Guests on a node that was off may use its disks: approve it anyway, or repeat it after you have started " +
-				"the node or moved its guests"
-		}
-	case h.Order.Class.About().SubmittedByCaller:
-		s.WaitsFor = NeedCall
-	case in.AwaitsShutdown || (g.State == bin.StateEntering && g.Order.Running):
-		s.WaitsFor = NeedShutdown
-	case frozen:
-		s.WaitsFor = NeedUnfreeze
-	case in.Obstacle.Exists():
-		s.WaitsFor, s.Why = NeedObstacle, in.Obstacle.String()
-	case !in.Backup.Meets(s.Backup) && g.State != bin.StateDestroying:
-		search := cmp.Or(in.Backup, new(bin.Backup))
-		s.WaitsFor, s.Why = NeedBackup, cmp.Or(search.Lacks, "it is destroyed on its day if writ finds a backup by then")
-	case h.hasWait() && (g.Request == "" || g.State == bin.StateEntering):
-		s.WaitsFor, s.WillRun = NeedEntry, true
-	case now.Before(s.RunsAt):
-		s.WaitsFor, s.WillRun = NeedDay, true
-	case in.Op.Failed != nil:
-		s.WaitsFor, s.WillRun = NeedRetry, true
-	default:
-		s.WaitsFor, s.WillRun = NeedLaunch, true
-	}
-	if s.WillRun && in.Op.Failed != nil {
-		s.Why = "it could not start yet, and is tried again: " + in.Op.Failed.Cause()
-	}
+	in.addNeed(s, approved, now)
 	if err := in.foresee(p, s.RunsAt, now); err != nil {
 		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
+		s.Remedy = "Decline it, and request it again if it is still wanted"
+	}
+}
+
+// addNeed adds the first thing that a waiting order lacks. The times come from the ledger, so a restart doesn't reset them.
+func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
+	h, g := in.Request, in.Wait
+	decided := h.newest()
+	due := latest(decided, s.RunsAt)
+	entering := h.hasWait() && (g.Request == "" || g.State == bin.StateEntering)
+	switch {
+	case entering && h.inBin() && in.Obstacle.Exists(): // its tool is waiting, and no approval would help
+		s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
+		s.waitFor(NeedObstacle, h.Made.At, h.Made.At.Add(entryPatience))
+	case !approved:
+		s.waitFor(NeedApproval, h.Made.At, due)
+		if !h.hasWait() && host.HasOfflineGuests(h.Made.Plan) {
+			s.Why += ". Guests on a node that was off may use its disks: approve it anyway, or start the node or move its guests. " +
+				"If its tool has stopped waiting by then, repeat the call"
+		}
+	case h.Order.Class.About().SubmittedByCaller:
+		s.waitFor(NeedCall, decided, due)
+	case in.AwaitsShutdown:
+		s.waitFor(NeedShutdown, decided, due)
+		s.OverdueAt, s.Remedy = time.Time{}, fmt.Sprintf("The shutdown is an order of its own: see writ status %.8s", string(h.Order.After))
+	case g.State == bin.StateEntering && g.Order.Running:
+		s.waitFor(NeedShutdown, decided, due)
+	case in.Frozen && h.inBin() && !h.Order.AtOnce:
+		s.waitFor(NeedUnfreeze, latest(decided, in.FrozenAt), due)
+	case in.Clone.Why != "":
+		s.Why = in.Clone.Why
+		s.waitFor(NeedObstacle, latest(decided, in.Clone.Since), due)
+		s.Remedy = fmt.Sprintf("If the clone is needed, keep its template, too: writ keep %d", h.Order.Target.Owner())
+	case in.Obstacle.Exists():
+		since := due
+		if now.Before(due) {
+			since = latest(decided, in.ObstacleSince)
+		}
+		s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
+		s.waitFor(NeedObstacle, since, due)
+	case in.Queued: // the search for its backup comes with its turn
+		s.WillRun, s.Why = in.Backup.Meets(s.Backup), "writ destroys one guest at a time on each storage"
+		s.waitFor(NeedQueue, due, due)
+	case !in.Backup.Meets(s.Backup) && g.State != bin.StateDestroying:
+		search := cmp.Or(in.Backup, new(bin.Backup))
+		s.Why, s.RetryAt = cmp.Or(search.Lacks, "it is destroyed on its day if writ finds a backup by then"), in.RetryAt
+		if search.Lacks == "" { // writ has yet to search
+			due = due.Add(needs[NeedLaunch].patience)
+		}
+		s.waitFor(NeedBackup, decided, due)
+	default:
+		in.addTurn(s, entering, now)
+	}
+}
+
+// addTurn is addNeed for an order that runs if no one acts.
+func (in *Streams) addTurn(s *Status, entering bool, now time.Time) {
+	decided := in.Request.newest()
+	due := latest(decided, s.RunsAt)
+	s.WillRun, s.Why = true, in.Remark
+	if in.Op.Failed != nil {
+		s.Why = "it could not start yet, and is tried again: " + in.Op.Failed.Cause()
+	} else if in.Wait.State == bin.StateDue {
+		s.Why = cmp.Or(s.Why, in.Wait.Reason)
+	}
+	switch {
+	case entering:
+		s.waitFor(NeedEntry, decided, decided)
+	case now.Before(s.RunsAt):
+		s.waitFor(NeedDay, decided, due)
+	case in.Op.Failed != nil:
+		s.waitFor(NeedRetry, due, due)
+	default:
+		s.waitFor(NeedLaunch, due, due)
 	}
 }
 

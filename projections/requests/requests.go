@@ -152,16 +152,17 @@ type View struct{}
 func (View) Name() string { return "requests" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 2 }
+func (View) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix, client.StreamPrefix}}
+	return eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix, client.StreamPrefix, client.DelayPrefix, op.StreamPrefix}}
 }
 
 // Apply implements [projections.Projection]. A request whose first event can't be decoded is in
 // no list.
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
+	indexOpenCall(view, e.Recorded)
 	n, ok := request.NonceOfStream(string(e.Stream))
 	if !ok {
 		indexCall(view, e.Recorded)

@@ -161,6 +161,10 @@ func (a *ordersAPI) complete(ctx context.Context, prefix string) (all []op.Nonce
 
 // await waits until the status has another version than seen. If seen is empty, it waits until the order is over.
 func (a *ordersAPI) await(ctx context.Context, s request.Status, seen string, wait time.Duration) (_ request.Status, err error) {
+	isPending := func() bool { return s.Version() == seen || (seen == "" && !s.IsOver()) }
+	if !isPending() {
+		return s, nil
+	}
 	select {
 	case a.waiters <- struct{}{}:
 		defer func() { <-a.waiters }()
@@ -168,7 +172,7 @@ func (a *ordersAPI) await(ctx context.Context, s request.Status, seen string, wa
 		return s, &request.UnavailableError{Why: fmt.Sprintf("%d calls are waiting already: omit wait, or follow /v1/events", maxWaiters)}
 	}
 	timeout := time.After(wait)
-	for pause := firstPoll; err == nil && (s.Version() == seen || (seen == "" && !s.IsOver())); pause = min(2*pause, lastPoll) {
+	for pause := firstPoll; err == nil && isPending(); pause = min(2*pause, lastPoll) {
 		select {
 		case <-time.After(pause):
 			s, err = a.orders.Status(ctx, requester(ctx), s.Nonce)

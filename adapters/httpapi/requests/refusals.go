@@ -39,7 +39,9 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 		}
 		return p
 	case errors.As(err, &away):
-		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
+		p := route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
+		p.Halted = away.Halted
+		return p
 	}
 	return a.Fault(ctx, "handle a request", err)
 }

@@ -307,7 +307,7 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 		return OpRequest{}, a.requestProblem(ctx, err)
 	}
 	shown := a.showRequest(ctx, &r)
-	if guest := shown.Target.Guest; guest != nil && r.Status.GuestKept() {
+	if guest := shown.Target.Guest; guest != nil && shown.OrderStatus().GuestKept() {
 		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
 	}
 	return shown, nil

@@ -74,6 +74,8 @@ type Problem struct {
 	State      string `json:"state,omitempty" doc:"The operation's state on record." enum:"absent,started,launching,task-running,succeeded,failed,voided"`
 	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. The same writ can run again only after effect none." enum:"none,done,partial,unknown"`
 
+	Halted bool `json:"halted,omitzero" doc:"The service has halted, so a retry only helps after people have ended the halt."`
+
 	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 
 	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"Which fields are invalid."`

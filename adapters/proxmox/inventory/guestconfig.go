@@ -97,6 +97,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	c.readVolumes(g, text)
 	c.Seen.Config.Drives = &driveSizes{c, notes}
 	c.Tags = splitTags(text["tags"])
+	c.Seen.Config.Tags = c.Tags
 	return c, nil
 }
 

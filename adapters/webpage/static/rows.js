@@ -4,7 +4,8 @@ import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
 import {
-  askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, underOrderOf, whyText,
+  askerText, capital, fullStop, guestState, holdText, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText,
+  underOrderOf, whyText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -27,9 +28,9 @@ function requestRow(r, me) {
       !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`,
     ],
     state: signedText(r),
-    small: r.wait?.state === 'stranded' ? 'Stranded'
+    small: guestState(r) === 'stranded' ? 'Stranded'
       : r.missing ? ['Expires ', time(r.expires_at)]
-      : r.class === 'host-call' ? 'Runs when it is repeated' : ['Runs ', time(r.runs_at)],
+      : r.class === 'host-call' ? 'Runs when it is repeated' : holdText(r) || ['Runs ', time(r.runs_at)],
   });
 }
 

@@ -5,7 +5,7 @@ import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, noReason, targetText } from './words.js';
+import { fullStop, guestState, holdText, noReason, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ missing, signed, needed }) {
@@ -14,10 +14,10 @@ export function missingText({ missing, signed, needed }) {
 }
 
 // isLeaving reports whether the guest is being kept or destroyed, so that it is too late for another decision.
-export const isLeaving = g => ['leaving', 'destroying'].includes(g.wait.state);
+export const isLeaving = g => ['leaving', 'destroying', 'gone'].includes(guestState(g));
 
 // isMoving reports whether the guest's state is about to change without people.
-export const isMoving = g => isLeaving(g) || g.wait.state === 'entering';
+export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
 
 // keptText says what a keep has done, by the state that the service has recorded.
 export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
@@ -73,7 +73,8 @@ export function keeper({ post, session, signal }, draw, look) {
       const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView), { wait } = kept;
       return { kept, text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
     } catch (problem) {
-      const again = problem.status === 0 || problem.status >= 500 ? ' Keep it again to be certain.' : '';
+      const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted);
+      const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
       return { text: `${targetText(g)}: ${textOf(problem)}${again}` };
     }
   }
@@ -140,7 +141,7 @@ export function requester({ get, post, go, session, signal }, draw) {
     draw();
     try {
       const stranded = await get(`/v1/requests/${g.nonce}`);
-      if (stranded.wait?.state !== 'stranded') throw new Error('It is no longer stranded.');
+      if (guestState(stranded) !== 'stranded') throw new Error('It is no longer stranded.');
       const made = await post('/v1/requests', againOf(stranded, readOrder(fromBase64(stranded.document))));
       go(`#/request/${made.nonce}`);
       return;
@@ -154,7 +155,7 @@ export function requester({ get, post, go, session, signal }, draw) {
   }
 
   return {
-    button: g => g.wait?.state === 'stranded' && session.scopes.includes('request') &&
+    button: g => guestState(g) === 'stranded' && session.scopes.includes('request') &&
       element('button', {
         type: 'button',
         key: 'again',
@@ -169,11 +170,11 @@ export function requester({ get, post, go, session, signal }, draw) {
 
 // stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` and `again` are buttons.
 export function stayNote(g, keep, again) {
-  const { state } = g.wait;
+  const state = guestState(g);
   const title = {
     entering: 'It is on its way into the recycle bin',
-    waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')],
-    due: 'Its day has come',
+    waiting: holdText(g) ? 'It stays in the recycle bin for now' : ['In the recycle bin until ', time(g.destroyed_at, 'within')],
+    due: 'Its day has come', gone: 'It was destroyed',
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];

@@ -231,6 +231,13 @@ export const listText = (names, last = 'and') =>
 // underOrderOf names the people whose standing order allowed an operation. They have not approved the operation itself.
 export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';
 
+// holdText says what stops an order even on its day, and with all approvals. It is empty if nothing does.
+export const holdText = ({ status: { blocked, waits_for: need } = {} }) => blocked ? 'Its request can’t run'
+  : { unfreeze: 'Not during the freeze', resume: 'Not while writ is halted', obstacle: 'Held back' }[need] ?? '';
+
+// guestState returns the state of an order's guest. The status is only missing while a record can't be read.
+export const guestState = ({ status, wait }) => wait && (status?.phase === 'stranded' ? 'stranded' : status?.guest ?? wait.state);
+
 // fateText says what happens to an approved guest in the recycle bin.
 export function fateText({ will_run: willRun, waits_for: need, blocked } = {}) {
   const when = willRun ? 'On its day'

@@ -24,6 +24,7 @@ type guestEntry struct {
 	policy uint64      // the serial of the policy under which it was last taken up
 	why    op.Obstacle // it isn't moving on
 	held   bool        // why is an obstacle that the ledger doesn't show, other than a missing backup
+	heldAt time.Time   // when held was last set
 	vmid   int         // 0 while it needn't be watched
 	volume bool
 
@@ -127,6 +128,9 @@ func (a *advance) backOff(s bin.Step) {
 	why, by, now := s.Why, s.At, a.cfg.Clock.Now()
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
+		if g := a.guest; g.State == bin.StateEntering && g.InBin() && a.look.Failure == "" && now.Sub(g.At) < time.Hour {
+			longest = time.Minute // its tool is waiting, and a look records nothing
+		}
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
 			isNew := entry.failures == 0 || why != entry.why.String()
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
@@ -138,6 +142,9 @@ func (a *advance) backOff(s bin.Step) {
 		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
 		if by.After(now) && by.Before(entry.retryAt) {
 			entry.retryAt = by
+		}
+		if !entry.held {
+			entry.heldAt = now
 		}
 		entry.failures++
 		entry.next = entry.retryAt

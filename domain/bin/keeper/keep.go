@@ -125,7 +125,12 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 func (k *Keeper) whileKeeping(ctx context.Context, t op.Target, do func() error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	if busy := k.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
+	switch busy := k.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); {
+	case busy == nil:
+	case k.cfg.Engine.Leadership().IsHalted():
+		return &refusal.UnavailableError{Halted: true, Why: "this halted instance destroys nothing, and finishes the keep when it resumes, " +
+			"but any other copy of writ may not know of the keep: " + busy.Error()}
+	default:
 		return refusal.Unavailable("its own request can't run any more, but the guest isn't kept yet: %v; "+
 			"see writ ops ls, and try again", busy)
 	}

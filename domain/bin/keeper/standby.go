@@ -31,7 +31,10 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if step.Do == bin.Idle || step.Routine {
 		return guestEntry{why: op.Because(step.Why), next: step.At}
 	}
-	if now.Sub(g.At) < leaderGracePeriod || k.seemsQueued(ctx, g, now) {
+	if k.seemsQueued(ctx, g, now) {
+		return guestEntry{queuedFor: k.lanesOf(ctx, g)}
+	}
+	if now.Sub(g.At) < leaderGracePeriod {
 		return guestEntry{}
 	}
 	// The ledger shows no obstacle, so the leader has found one on the host.

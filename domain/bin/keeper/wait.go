@@ -89,14 +89,42 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	return w
 }
 
-// Findings returns what the keeper has last found on the host: the obstacle that holds a guest back, and its backup. A standby only
-// knows that an overdue guest is held.
-func (k *Keeper) Findings(ctx context.Context, g bin.Guest) (obstacle op.Obstacle, _ *bin.Backup) {
+// A Progress is what the keeper knows about a guest besides its record. A standby only knows that an overdue guest is held.
+type Progress struct {
+	Obstacle  op.Obstacle // that holds the guest back
+	Since     time.Time   // when this process first failed to move the guest on
+	RetryAt   time.Time
+	HasClones bool        // linked clones are among its obstacles
+	Queued    bool        // another guest is being destroyed on its storages
+	Remark    string      // why it pauses without an obstacle
+	Backup    *bin.Backup // the last search
+}
+
+// ProgressOf returns what the keeper has last found out about a guest.
+func (k *Keeper) ProgressOf(ctx context.Context, g bin.Guest) Progress {
 	entry := k.shownEntry(ctx, g)
+	p := Progress{Backup: entry.backup, RetryAt: entry.retryAt, Queued: entry.queuedFor != nil}
 	if entry.held && g.State != bin.StateDestroying {
-		obstacle = entry.why
+		p.Obstacle, p.Since, p.HasClones = entry.why, entry.heldAt, len(entry.clones) > 0
+	} else {
+		p.Remark = entry.why.String()
 	}
-	return obstacle, entry.backup
+	return p
+}
+
+// Findings returns the obstacle and the backup of [Keeper.ProgressOf].
+func (k *Keeper) Findings(ctx context.Context, g bin.Guest) (obstacle op.Obstacle, _ *bin.Backup) {
+	p := k.ProgressOf(ctx, g)
+	return p.Obstacle, p.Backup
+}
+
+// IsListed reports whether the host's last list of guests has a VMID. Only the leader knows that.
+func (k *Keeper) IsListed(vmid int) (listed, known bool) {
+	leads := k.cfg.Engine.Leadership().Leads
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, listed = k.watch.guests[vmid]
+	return listed && leads, k.watch.guests != nil && leads
 }
 
 // nodeOf returns where a guest was last seen. Only the leader watches the host.

@@ -65,9 +65,13 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
 	if r.StandingOrder != "" {
+		fate := "will be destroyed on " + text.Minute(day)
+		if r.Status != nil && r.Status.IsHeld() {
+			fate = "is held there for now"
+		}
 		log = []string{
-			fmt.Sprintf("the guest is in the recycle bin, and will be destroyed on %s, %s. You can keep it until then: %s",
-				text.Minute(day), r.UnderStandingOrder(), d.pageOr(r.Nonce, fmt.Sprintf("writ keep %d", r.Plan.Target.Owner()))),
+			fmt.Sprintf("the guest is in the recycle bin, and %s, %s. You can keep it until then: %s",
+				fate, r.UnderStandingOrder(), d.pageOr(r.Nonce, fmt.Sprintf("writ keep %d", r.Plan.Target.Owner()))),
 			"this needs no approval; " + HowToKeep,
 		}
 	} else if !r.KeptAt.IsZero() {

@@ -38,18 +38,33 @@ func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m
 	if err != nil {
 		return err
 	}
-	if recycles {
-		ctx = host.HandOn(ctx, nil) // that look shows the container running
-		if w.after, err = d.stopForRemoval(ctx, w); err != nil {
-			return err
-		}
-		if w.after != "" {
-			v = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(w.after))}
-		}
-		o = new(*o)
-		o.Intent.Params.Force = nil
+	if !recycles {
+		return d.askPeople(ctx, w, o, m, v)
 	}
-	return d.askPeople(ctx, w, o, m, v)
+	ctx = host.HandOn(ctx, nil) // that look shows the container running
+	if w.after, err = d.stopForRemoval(ctx, w); err != nil {
+		return err
+	}
+	if w.after != "" {
+		v = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(w.after))}
+	}
+	o = new(*o)
+	o.Intent.Params.Force = nil
+	return afterStop(d.askPeople(ctx, w, o, m, v), w.after)
+}
+
+// afterStop adds to a removal's error what its stop has done. The nonce is empty unless the stop waits for approval.
+func afterStop(err error, stop op.Nonce) error {
+	done := "the container was stopped"
+	if stop != "" {
+		done = "the container's stop is requested (writ decline " + stop.Short() + ")"
+	}
+	if _, final := errors.AsType[*RefusedError](err); final {
+		return refused("%s, but it can't be removed: %v", done, err)
+	} else if err != nil {
+		return unavailable("%s, but it isn't removed yet: %v", done, err)
+	}
+	return nil
 }
 
 // stopForRemoval treats the stop as the client's own call. If that waits for approval, it returns the nonce of its request.

@@ -66,7 +66,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case err != nil:
 		return "", err
 	case t.Phase == Preparing:
-		return "", unavailable("people can't be asked at the moment: nothing was done, try again")
+		return "", unavailable("nothing was done yet, and writ asks people as soon as it can. The call is %s", cmp.Or(t.Waits, "delayed"))
 	case t.Phase == Ended && !host.Succeeded(t.Exit):
 		return "", refused("%s", t.Exit)
 	case t.Phase != Waiting:

@@ -212,7 +212,7 @@ func (d *Desk) isAbandoned(t Task, now time.Time) bool {
 	if !t.untried || d.isPreparing(t.Order.Nonce) {
 		return false
 	}
-	return t.Phase == Ended || now.Sub(t.Order.At) > prepareTime
+	return t.Phase == Ended || (!t.delayed && now.Sub(t.Order.At) > prepareTime)
 }
 
 // isForEarlierGuest reports whether an order that isn't under way was about the previous guest with that VMID.
@@ -235,9 +235,13 @@ func olderThanGuest(o *client.Order, m client.Meaning) bool {
 
 // olderThanRun reports whether an order to stop or reboot a guest was given before the guest's present run began.
 func olderThanRun(o *client.Order, seen op.Observed, now time.Time) bool {
+	return o.Intent.About().Requires(class.Running) && startedAfter(seen, o.At, now)
+}
+
+// startedAfter reports whether a guest is running, and was started after a time.
+func startedAfter(seen op.Observed, at, now time.Time) bool {
 	const rounding = 2 * time.Second // of the uptime, which is read a moment before now
-	began := now.Add(-time.Duration(seen.Uptime)*time.Second - rounding)
-	return o.Intent.About().Requires(class.Running) && seen.Status == "running" && o.At.Before(began)
+	return seen.Status == "running" && at.Before(now.Add(-time.Duration(seen.Uptime)*time.Second-rounding))
 }
 
 // taskSuffix derives the unique part of a task's name from the nonce, without revealing the nonce.

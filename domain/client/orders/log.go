@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
@@ -14,9 +15,26 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// Log returns the log of a task: the request, its approvals, the log of the host's own task, and the end. Like the
+// Log returns the log of a task: its delays, the request, its approvals, the log of the host's own task, and the end. Like the
 // host's logs it only grows: the host's page draws a log again only when it has more lines.
 func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, err error) {
+	delays, err := client.LoadDelays(ctx, d.cfg.Store, t.Order.Nonce)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range delays {
+		call := request.Streams{Op: op.New("", e.Nonce), Call: &client.Order{}, Delays: client.Delays{{Why: e.Why, Since: e.Since}}}
+		log = append(log, waitText(request.StatusOf(call, nil, e.At)))
+	}
+	steps, err := d.stepsLog(ctx, t, reader)
+	if err != nil {
+		return nil, err
+	}
+	return d.withWaits(ctx, append(log, steps...), t, reader), nil
+}
+
+// stepsLog returns the lines for what has happened since an order reached people or a standing order.
+func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []string, err error) {
 	o := t.Order
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
 	switch {

@@ -95,6 +95,9 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 				return ""
 			},
 		})
+		if err != nil { // the client gets no task, so the order must end here
+			_ = d.recordRefusal(ctx, o, err.Error()) // otherwise it times out
+		}
 		switch no, ok := errors.AsType[*request.RefusedError](err); {
 		case ok && no.Reason == string(gate.OutOfScope): // its lines for the policy wouldn't survive in a tool's error
 			return fmt.Sprintf("Take another number, because no role may destroy it at once "+
@@ -121,7 +124,7 @@ func (d *Desk) findOrRecordDestroy(ctx context.Context, by Caller, g bin.Guest, 
 			in.Params = last.Intent.Params // such as purge
 			// The client doesn't see the guest, so any later order is one of these.
 			if last.At.After(g.MarkedAt) && last.Intent.Target.Equal(in.Target) {
-				if t = d.task(ctx, last); t.Phase != Ended || now.Before(t.Until) {
+				if t = d.task(ctx, last); t.untried || t.Phase != Ended || now.Before(t.Until) {
 					return nil, nil //nolint:nilnil // it joins this one
 				}
 			}

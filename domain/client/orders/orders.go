@@ -84,7 +84,7 @@ type Requests interface {
 	Refresh(ctx context.Context, vmid int) error
 }
 
-// Config is what a desk needs. All of it is required but Standing, WithoutApproval and Nonces.
+// Config is what a desk needs. All of it is required but the members that say what nil means.
 type Config struct {
 	Book     *client.Book
 	Store    eventstore.Store
@@ -101,6 +101,10 @@ type Config struct {
 	PeekGuest func(ctx context.Context, target op.Target) (op.Observed, error)
 	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
 	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
+	// OpenCalls lists the calls that are being prepared; nil: those of an earlier leader only go on when their clients poll.
+	OpenCalls func(ctx context.Context, now time.Time) ([]*client.Order, error)
+	// Status returns an order's status with the leader's findings; nil: logs don't say what holds an order up.
+	Status func(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
 	// Calls is only required for host-calls. So is Recycled, which returns the guests in the recycle bin, if there is one.
 	Calls    Calls
 	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
@@ -124,19 +128,24 @@ type Desk struct {
 	cancel     context.CancelFunc
 	active     sync.WaitGroup
 
-	mu      sync.Mutex
-	busy    map[op.Nonce]chan struct{} // orders that are being prepared; closed at the end
-	settled map[op.Nonce]progress      // see progressOf
-	origins map[op.Nonce]origin
+	mu        sync.Mutex
+	busy      map[op.Nonce]chan struct{} // orders that are being prepared; closed at the end
+	settled   map[op.Nonce]progress      // see progressOf
+	origins   map[op.Nonce]origin
+	pending   map[op.Nonce]pendingCall
+	waitLines map[op.Nonce][]waitLine
+	listedAt  time.Time // when Reconcile last read OpenCalls
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
 func NewDesk(ctx context.Context, cfg Config) *Desk {
 	d := &Desk{
-		cfg:     cfg,
-		busy:    make(map[op.Nonce]chan struct{}),
-		settled: make(map[op.Nonce]progress),
-		origins: make(map[op.Nonce]origin),
+		cfg:       cfg,
+		busy:      make(map[op.Nonce]chan struct{}),
+		settled:   make(map[op.Nonce]progress),
+		origins:   make(map[op.Nonce]origin),
+		pending:   make(map[op.Nonce]pendingCall),
+		waitLines: make(map[op.Nonce][]waitLine),
 	}
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d
@@ -233,14 +242,16 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 			return Task{}, refused("%s", w.refusal)
 		}
 		err := d.runOrAsk(ctx, w, t.Order, meaning)
+		if err != nil { // the client gets no task, so the order must end here
+			_ = d.recordRefusal(ctx, t.Order, err.Error()) // otherwise it times out
+		}
 		d.finishPreparing(t.Order.Nonce)
 		if err != nil {
 			return Task{}, err
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	case t.Phase == Preparing, t.Phase == Waiting:
-		readCall := func(context.Context) (opCall, client.Meaning, error) { return w, meaning, nil }
-		d.prepare(t.Order, readCall) //nolint:contextcheck // it outlives this call
+		d.prepareCall(t.Order, w, meaning) //nolint:contextcheck // it outlives this call
 		if by.Page {
 			return t, nil // the page shows the task's progress
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -14,14 +15,10 @@ import (
 // A client gets its task at once, as from the host. Looking at the target takes seconds, so that happens in the
 // background: a standing order lets the op run, people are asked, or the task ends with the reason why not.
 
-const (
-	// prepareTime limits the preparation of one order.
-	prepareTime = 2 * time.Minute
-	// prepareAgain is the time between two tries, if the host or the ledger can't be asked.
-	prepareAgain = 5 * time.Second
-)
+// prepareTime limits one try to prepare an order.
+const prepareTime = 2 * time.Minute
 
-// Stop ends the preparation of orders. A client that asks for its task later has it continued.
+// Stop ends the preparation of orders. The next leader continues them.
 func (d *Desk) Stop() {
 	d.mu.Lock()
 	d.cancel()
@@ -71,68 +68,95 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 	}
 }
 
-// prepare continues an order in the background, unless that is already happening.
-func (d *Desk) prepare(o *client.Order, readCall func(ctx context.Context) (opCall, client.Meaning, error)) {
+// inBackground works on an order, unless that is already happening.
+func (d *Desk) inBackground(o *client.Order, work func(ctx context.Context) error) {
 	if !d.startPreparing(o.Nonce) {
 		return
 	}
 	go func() {
 		defer d.finishPreparing(o.Nonce)
-		ctx, cancel := context.WithTimeout(d.serviceCtx, prepareTime)
+		ctx, cancel := context.WithTimeout(d.serviceCtx, prepareTime+time.Minute) // with time to record a try's timeout
 		defer cancel()
-		w, m, err := readCall(ctx)
-		if err == nil {
-			err = d.runOrAsk(ctx, w, o, m)
-		}
-		var no *RefusedError
-		if errors.As(err, &no) {
-			if w.by.OnRefusal != nil {
-				w.by.OnRefusal(no.Why)
-			}
-			err = d.recordRefusal(ctx, o, no)
-		}
-		if err != nil {
-			d.cfg.Log.Warn("an order of a client can't be prepared yet", "client", o.Client, "task", o.UPID, "err", err)
-			_ = d.cfg.Clock.Wait(ctx, prepareAgain) // the next try begins when the client reads the task's state
+		if err := work(ctx); err != nil && d.serviceCtx.Err() == nil {
+			// The task's log and writ status report a ledger that fails.
+			d.cfg.Log.Warn("can't record why a call is delayed or refused", "client", o.Client, "task", o.UPID, "err", err)
 		}
 	}()
 }
 
-// Follow is Task for the client that was given the task. If preparing it was interrupted, that is continued.
-func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error) {
-	t, err := d.Task(ctx, by.Client, upid)
-	if err == nil && t.Phase == Preparing && d.cfg.Engine.Leadership().Leads {
-		//nolint:contextcheck // it outlives this call
-		d.prepare(t.Order, func(ctx context.Context) (opCall, client.Meaning, error) { return d.callOf(ctx, by, t.Order) })
-	}
-	return t, err
+// prepareCall prepares the order of a call that has just arrived.
+func (d *Desk) prepareCall(o *client.Order, w opCall, m client.Meaning) {
+	d.inBackground(o, func(ctx context.Context) error {
+		call := pendingCall{order: o, by: w.by, since: d.cfg.Clock.Now()}
+		return d.try(ctx, call, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, w, o, m) })
+	})
 }
 
-// callOf rebuilds the call of a recorded order.
-func (d *Desk) callOf(ctx context.Context, by Caller, o *client.Order) (w opCall, m client.Meaning, _ error) {
-	w = opCall{by: by, in: o.Intent, guest: o.Guest}
-	m.Verdict = client.Means
-	if o.Guest == nil {
-		return w, m, nil
+// try makes one try to prepare an order, and records why it has failed.
+func (d *Desk) try(ctx context.Context, call pendingCall, timeout time.Duration, prepare func(context.Context) error) error {
+	d.schedule(call)
+	defer d.schedule(call) // the pause counts from the end of the try
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := prepare(limited)
+	if no, final := errors.AsType[*RefusedError](err); final {
+		return d.refuse(ctx, call, no.Why)
 	}
-	var err error
-	if w.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
-		return w, m, unavailable("the guest can't be read: %v", err)
+	if err == nil || ctx.Err() != nil {
+		return nil //nolint:nilerr // the service is stopping
 	}
-	var begun time.Time
-	err = d.cfg.Book.Read(ctx, by.Client, func(h *client.History) {
-		m = h.Judge(client.GuestOf(w.seen), d.cfg.Clock.Now())
-		begun, _ = h.Begun(o.Guest.VMID)
-	})
-	if err != nil {
+	return d.recordDelay(ctx, call, err.Error())
+}
+
+// refuse ends a call whose client may already have its task.
+func (d *Desk) refuse(ctx context.Context, call pendingCall, why string) error {
+	if call.by.OnRefusal != nil {
+		call.by.OnRefusal(why)
+	}
+	return d.recordRefusal(ctx, call.order, why)
+}
+
+// rereadCall rebuilds the call of a recorded order. Minutes may have passed, so it refuses a call that no longer fits its guest.
+func (d *Desk) rereadCall(ctx context.Context, call pendingCall) (w opCall, m client.Meaning, err error) {
+	o := call.order
+	w = opCall{by: call.by, in: o.Intent, guest: o.Guest}
+	if o.Guest != nil {
+		if w.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
+			return w, m, unavailable("the guest can't be read: %v", err)
+		}
+		if !w.seen.Found || client.GuestOf(w.seen).Compare(*o.Guest) != op.MatchSame {
+			return w, m, replacedSince(o)
+		}
+		w.guest = new(client.GuestOf(w.seen))
+		if startedAfter(w.seen, call.since, d.cfg.Clock.Now()) && o.Intent.About().Takes != class.TakesSnapshot {
+			return w, m, refused("guest %d has been started since this call: repeat the call if it is still wanted", o.Guest.VMID)
+		}
+	}
+	if w.kept, err = d.keepOf(ctx, w); err != nil {
 		return w, m, err
 	}
-	sameIdentity := w.seen.Found && client.GuestOf(w.seen).Compare(*o.Guest) == op.MatchSame
-	recreated := begun.After(o.At) // the client's next guest can look just like the one that was meant
-	if !sameIdentity || recreated {
-		return w, m, refused("guest %d is not the one any more that this was ordered for", o.Guest.VMID)
+	if w.kept != nil && w.kept.At.After(call.since) {
+		return w, m, refused("its guest has been kept since this call")
 	}
-	return w, m, nil
+	if w.held, err = d.holdOn(ctx, w); err != nil {
+		return w, m, err
+	}
+	var created time.Time
+	err = d.cfg.Book.Read(ctx, o.Client, func(h *client.History) {
+		now := d.cfg.Clock.Now()
+		m = w.meaningIn(h, now)
+		earlier := d.findPrecedent(ctx, w, h, m, now) // a retry must not get past people who were asked for the same
+		w.refusal, w.askedAt = earlier.refusal, earlier.askedAt
+		created, _ = h.Begun(o.Intent.Target.Owner())
+	})
+	if o.Guest != nil && created.After(o.At) { // the client's next guest can look just like the one that it meant
+		return w, m, replacedSince(o)
+	}
+	return w, m, err
+}
+
+func replacedSince(o *client.Order) error {
+	return refused("guest %d has been replaced or removed since this call", o.Guest.VMID)
 }
 
 // runOrAsk has a standing order let the op run, or asks people.
@@ -162,17 +186,21 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 }
 
 // recordRefusal ends an order that has reached neither people nor a standing order.
-func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedError) error {
+func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, why string) error {
+	o, p, err := d.reread(ctx, o)
+	if err != nil || !p.task.untried {
+		return err
+	}
 	remember := rememberNo
 	if o.Refused != nil {
-		if o.Refused.Why == no.Why && d.cfg.Clock.Now().Before(o.Refused.Until) {
+		if o.Refused.Why == why && d.cfg.Clock.Now().Before(o.Refused.Until) && p.delay == nil {
 			return nil
 		}
 		remember = min(2*o.Refused.Until.Sub(o.Refused.At), maxRememberNo)
 	}
 	return d.cfg.Book.Record(ctx, o.Client, func(*client.History) (client.Event, error) {
 		return &client.Refused{
-			Nonce: o.Nonce, Intent: o.Intent, Guest: o.Guest, Why: no.Why, Until: d.cfg.Clock.Now().Add(remember).UTC(),
+			Nonce: o.Nonce, Intent: o.Intent, Guest: o.Guest, Why: why, Until: d.cfg.Clock.Now().Add(remember).UTC(),
 		}, nil
 	})
 }

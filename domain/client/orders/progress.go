@@ -15,10 +15,11 @@ import (
 // A progress is the status of an order (request.Status) in the gateway's terms.
 type progress struct {
 	task      Task
-	keptNote  string    // see KeptNote
-	appliedAt time.Time // when its op was launched; zero unless that has succeeded
-	endedAt   time.Time // when the client's use of the VMID ended, at the latest
-	final     bool      // none of this can change any more
+	delay     *client.Delayed // why its call is delayed; nil if it isn't
+	keptNote  string          // see KeptNote
+	appliedAt time.Time       // when its op was launched; zero unless that has succeeded
+	endedAt   time.Time       // when the client's use of the VMID ended, at the latest
+	final     bool            // none of this can change any more
 }
 
 // maxCached bounds each cache. Forgotten entries are read again.
@@ -59,6 +60,9 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	in.Call = &call
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
+	if p.delay = in.Delays.Current(o); p.delay != nil {
+		p.task.delayed, p.task.Waits = true, "delayed: "+p.delay.Why
+	}
 	if p.task.Phase == Waiting && s.StandingOrder == "" {
 		p.task.unread = in.Request.Made != nil && host.HasOfflineGuests(in.Request.Made.Plan)
 		if err := d.addWaits(ctx, &p.task); err != nil {

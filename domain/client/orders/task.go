@@ -34,7 +34,7 @@ type Task struct {
 	Phase Phase
 	Exit  string // OK, "WARNINGS: n", or why it was not done; empty until it has ended
 	EndAt time.Time
-	// Waits says what the task waits for, with a link; empty unless people are asked.
+	// Waits says what the task waits for, with a link if people are asked; empty if it needs no help.
 	Waits string
 	// Until is when people can be asked again, after they have refused the call.
 	Until time.Time
@@ -54,6 +54,8 @@ type Task struct {
 	unread bool
 	// untried: it has reached neither people nor a standing order.
 	untried bool
+	// delayed: it is untried, and the reason is on record.
+	delayed bool
 	// namesOthers: see NamesOthers.
 	namesOthers bool
 }
@@ -109,7 +111,7 @@ func (d *Desk) Tasks(ctx context.Context, clientName string, most int) ([]Task, 
 	}
 	var tasks []Task
 	for _, o := range all {
-		if t := d.clientTask(ctx, o); t.Phase != Preparing || d.isPreparing(o.Nonce) {
+		if t := d.clientTask(ctx, o); t.Phase != Preparing || t.delayed || d.isPreparing(o.Nonce) {
 			tasks = append(tasks, t)
 		}
 	}
@@ -137,9 +139,15 @@ func (t *Task) end(exit string, at time.Time) {
 	t.EndAt = at
 }
 
-// Withdraw withdraws an order that waits for approval. Ops that have begun can't be stopped.
+// Withdraw withdraws an order that is being prepared, or waits for approval. Ops that have begun can't be stopped.
 func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
+	reason := personOf(clientName) + " stopped the task in Proxmox VE"
 	t, err := d.Task(ctx, clientName, upid)
+	if err == nil && t.Phase == Preparing {
+		if err = d.stopPreparation(ctx, t.Order, reason); err == nil {
+			t, err = d.Task(ctx, clientName, upid)
+		}
+	}
 	switch {
 	case err != nil:
 		return err
@@ -148,7 +156,6 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 	case t.Phase != Waiting:
 		return refused("it has begun, and can't be stopped any more")
 	}
-	reason := personOf(clientName) + " stopped the task in Proxmox VE"
 	_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, t.Order.Nonce, reason)
 	return convertRequestError(err)
 }

@@ -8,7 +8,7 @@ import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
 import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, capital, countText, fullStop, kindText, targetText } from '../words.js';
+import { askerText, capital, countText, fullStop, guestState, holdText, kindText, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
 
@@ -92,7 +92,8 @@ export async function show(place, _params, context) {
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
           : waiting.length > 0 &&
             `${one ? 'It is' : 'They are'} switched off and protected. ` +
-              (waiting.some(g => g.missing) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
+              (waiting.some(holdText) ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
+                : waiting.some(g => g.missing) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide rows' },
@@ -146,9 +147,10 @@ const noBackup = () => element('small', { class: 'look' }, element('span', { cla
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
   const why = element('small', {}, fullStop(g.why ?? ''));
-  switch (g.wait.state) {
+  if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
+  switch (guestState(g)) {
     case 'leaving': return ['No: it was kept', why];
-    case 'destroying': return g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now');
+    case 'destroying': case 'gone': return g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now');
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
   }
@@ -157,7 +159,7 @@ function dayOf(g) {
     element('span', {},
       near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at), ', ', time(at)),
     g.missing && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
-    g.no_backup && noBackup(), g.wait.state === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
+    g.no_backup && noBackup(), guestState(g) === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
   ];
 }
 

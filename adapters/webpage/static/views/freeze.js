@@ -7,7 +7,7 @@ import { payloadOf, readUnfreeze, unfreezes } from '../order/document.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { time } from '../time.js';
-import { listText } from '../words.js';
+import { guestState, listText } from '../words.js';
 
 const validFor = 600; // seconds, unless the role allows less
 
@@ -47,7 +47,7 @@ export async function show(place, _params, context) {
   }
 
   function released() {
-    const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(g.wait.state));
+    const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(guestState(g)));
     const when = g => {
       if (g.missing) return 'once it is approved';
       if (new Date(g.wait.day) > Date.now()) return time(g.destroyed_at, 'within');

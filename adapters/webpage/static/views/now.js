@@ -8,7 +8,7 @@ import { passkeysOf } from '../order/signing.js';
 import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
 import { keeper, missingText } from '../stay.js';
 import { byDay } from '../time.js';
-import { countText, fullStop, named, questionText, targetText } from '../words.js';
+import { countText, fullStop, guestState, holdText, named, questionText, targetText } from '../words.js';
 
 const lately = 8;
 
@@ -98,16 +98,19 @@ export async function show(place, _params, context) {
   }
 }
 
+const hasDay = g => ['entering', 'waiting', 'due'].includes(guestState(g)) && !holdText(g);
+
 // recycled lists the guests that are destroyed next.
 const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h2', {}, 'Recycle bin'),
-  factList(byDay(guests.filter(g => ['entering', 'waiting', 'due'].includes(g.wait.state)).slice(0, 5), g => g.destroyed_at)
+  factList(byDay(guests.filter(hasDay).slice(0, 5), g => g.destroyed_at)
     .map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
       element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
       g.size > 0 && `, ${sized(g.size)}`,
       g.missing && [element('br'), stateText('look', missingText(g))],
-      g.wait.state === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
-  guests.filter(g => g.wait.state === 'stranded').slice(0, 5).map(g => element('p', { key: g.nonce },
-    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', 'Stranded'))),
+      guestState(g) === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
+  guests.filter(g => guestState(g) === 'stranded' || holdText(g)).slice(0, 5).map(g => element('p', { key: g.nonce },
+    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', holdText(g) || 'Stranded'),
+    holdText(g) && g.why && [element('br'), element('small', {}, fullStop(g.why))])),
   element('p', { class: 'more' },
     guests.length === 1 ? keep.button(guests[0]) : element('a', { href: '#/bin' }, `Keep one of these ${guests.length}`)));
 

@@ -16,8 +16,8 @@ import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
-  askerText, capital, fateText, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf,
-  plain, quotedReason, targetText, underOrderOf, whyText,
+  askerText, capital, fateText, fullStop, guestState, holdText, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf,
+  orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
 } from '../words.js';
 
 export async function show(place, [nonce], context) {
@@ -114,7 +114,7 @@ export async function show(place, [nonce], context) {
 
   // stranded reports whether the order can't run any more, even with all approvals.
   function stranded() {
-    return request.wait?.state === 'stranded';
+    return guestState(request) === 'stranded';
   }
 
   // haveApproved names the people who have approved, the reader first.
@@ -272,8 +272,8 @@ export const lacksShutdown = order => problem => {
 };
 
 // waitsFor says why an approved operation doesn't run yet.
-const waitsFor = ({ runs_at: day, wait, why }) =>
-  wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
+const waitsFor = ({ runs_at: day, status, why }) =>
+  status?.phase === 'waiting' && !holdText({ status }) && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
     : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
@@ -292,7 +292,7 @@ function warnings(request, guest, fresh, signed) {
       },
     usersWarning(request),
     ...earlierDecisions(request),
-    !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
+    !request.set_aside && guestState(request) === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
     backupWarning(fresh ?? plan),
     ...addressWarnings(plan),
@@ -322,7 +322,7 @@ function besides(request, guest, fresh, me, inBin) {
   const { plan } = request;
   const hasBackups = plan.target.guest && plan.class !== 'host-call'; // a call's plan lists none
   const warned = backupWarning(fresh ?? plan) && typeof backupOf(fresh ?? plan) === 'string'; // the warning has said it all
-  const runsLater = !request.set_aside && Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded';
+  const runsLater = !request.set_aside && Date.parse(request.runs_at) > Date.now() && guestState(request) !== 'stranded';
   return element('section', { class: 'unsigned', key: 'besides' },
     element('h2', {}, request.missing ? 'Not part of what you sign' : 'Not signed'),
     factList([

@@ -10,13 +10,15 @@ func StatusText(s *request.Status) string {
 	if s == nil {
 		return ""
 	}
-	line := s.Word() + map[request.Need]string{
-		request.NeedApproval: " for approval", request.NeedCall: " for its caller to repeat the call",
-		request.NeedShutdown: " for the guest's shutdown", request.NeedEntry: " for the guest's waiting period to begin",
-		request.NeedDay: " for its day", request.NeedUnfreeze: " for the end of the freeze", request.NeedLaunch: " for its launch",
-		request.NeedBackup: " for a backup", request.NeedObstacle: " until an obstacle is gone",
-		request.NeedRetry: " for the next attempt", request.NeedSettlement: ", with an unknown outcome (writ recovery ls)",
-	}[s.WaitsFor]
+	line := s.Word()
+	switch {
+	case s.WaitsFor == request.NeedSettlement:
+		line += ", with an unknown outcome (writ recovery ls)"
+	case s.WaitsFor != "" && s.Phase == request.PhaseWaiting:
+		line += " for " + s.WaitsFor.What()
+	case s.WaitsFor != "":
+		line += ", and waiting for " + s.WaitsFor.What()
+	}
 	if s.EndedBy != "" {
 		line += " by " + s.EndedBy
 	}

@@ -80,12 +80,12 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 			for _, r := range list.Requests {
 				if strings.HasPrefix(r.Nonce, prefix) {
 					nonces = append(nonces, r.Nonce)
-				} else if r.State == "open" && isForGuest(&r, given) {
+				} else if r.IsOpen() && isForGuest(&r, given) {
 					ofGuest = append(ofGuest, r.Nonce)
 				}
 			}
 			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
-			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return r.State != "open" })
+			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return !r.IsOpen() })
 			hasAllCandidates := pastOpen && len(nonces) > 0
 			if err != nil || list.Next == "" || hasAllCandidates {
 				return nonces, err

@@ -86,7 +86,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	desk, err := request.NewDesk(request.Config{
 		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
 		Requests: requests.New(asked.Runner, l.store), Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
-		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt,
+		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt, FrozenAt: orders.FrozenAt,
 		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
 			if err := statuses.build(); err != nil {
 				return nil, err

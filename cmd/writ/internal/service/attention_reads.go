@@ -13,8 +13,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -101,7 +103,39 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 		return all, nil //nolint:nilerr // look.policy lists that
 	}
 	open, err := l.service.Desk.ListOpen(ctx)
-	return append(all, attention.OfRequests(open, l.now)...), err
+	statuses, unread := l.unfinishedOrders(ctx, open)
+	return slices.Concat(all, attention.OfRequests(open, l.now), attention.OfOverdue(statuses, l.now)), cmp.Or(err, unread)
+}
+
+// unfinishedOrders returns the open requests, the ops in flight, and the calls that are being prepared.
+func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all []attention.Order, _ error) {
+	s, listed := l.service, make(map[op.Nonce]bool)
+	for i := range open {
+		if r := &open[i]; r.Status != nil {
+			all, listed[r.Nonce] = append(all, attention.Order{Status: *r.Status, AskedBy: r.AskedBy}), true
+		}
+	}
+	inFlight, err := s.views.opsInFlight.List(ctx)
+	var others []op.Nonce
+	for _, item := range inFlight {
+		if item.Corrupt == "" { // look.ops lists the rest
+			others = append(others, item.Nonce)
+		}
+	}
+	if err == nil && s.opts.Config.Serve.ProxmoxListen != "" {
+		var calls []*client.Order
+		calls, err = s.openCalls(ctx, l.now)
+		for _, call := range calls {
+			others = append(others, call.Nonce)
+		}
+	}
+	for _, n := range others {
+		status, unread := s.Desk.Status(ctx, request.Caller{Name: "status", ReadsAll: true}, n)
+		if err = cmp.Or(err, unread); unread == nil && !listed[n] {
+			all, listed[n] = append(all, attention.Order{Status: status}), true
+		}
+	}
+	return all, err
 }
 
 func (l look) bin(ctx context.Context) ([]attention.Entry, error) {

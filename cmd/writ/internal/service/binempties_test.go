@@ -25,6 +25,9 @@ func (s diskSite) wantAttention(want string) {
 	l := look{service: s.service, now: time.Now(), askHost: true}
 	guests, err := l.bin(s.t.Context())
 	s.must(err)
+	orders, err := l.requests(s.t.Context())
+	s.must(err)
+	guests = append(guests, orders...)
 	disks, err := l.leftovers(s.t.Context())
 	s.must(err)
 	if got := fmt.Sprint(guests, disks); !strings.Contains(got, want) || (want == "" && len(guests)+len(disks) > 0) {
@@ -214,7 +217,16 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 			s.must(remove(106))
 			s.must(remove(105))
 			c.meanwhile(s)
+			wantHeld := func() {
+				got, err := s.service.Desk.Status(s.t.Context(), request.Caller{ReadsAll: true}, sitetest.LoadWait(s.t, s.service.Store, 105).Request)
+				held := !got.WillRun && strings.Contains(got.Remedy, "writ keep 105")
+				if err != nil || held != (name == "the clone is kept") {
+					s.t.Errorf("the template's status is %+v, %v", got, err)
+				}
+			}
+			wantHeld()
 			sleep(ciUndo + 15*time.Second)
+			wantHeld()
 			if g := sitetest.LoadWait(s.t, s.service.Store, 105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
 				s.t.Errorf("the template is %s after %d attempts (%s), want %s", g.State, g.Attempt, g.Reason, c.want)
 			}
@@ -251,6 +263,22 @@ func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
 				s.t.Errorf("got %s, want %s", got, c.want)
 			}
 			s.wantAttention("")
+		})
+	}
+}
+
+func TestStrandedGuestNamesWhatHasChanged(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for want, change := range map[string]map[string]string{
+		"tags went from lab, old to lab":      {"tags": "lab"},
+		"BC:24:11:00:00:09":                   {"net3": "virtio=BC:24:11:00:00:09,bridge=vmbr0"},
+		"a new disk, local-lvm:vm-105-disk-7": {"scsi7": "local-lvm:vm-105-disk-7,size=1G"},
+	} {
+		onDiskSite(t, want, func(s diskSite) {
+			s.createVM("scsi0", "local-lvm:1", "tags", "lab;old")
+			s.remove()
+			s.sim.EditGuest(105, change)
+			s.wantOnItsDay(want)
 		})
 	}
 }

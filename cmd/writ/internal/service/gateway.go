@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 )
@@ -98,6 +99,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 			s.reportFailure(fmt.Errorf("serve the Proxmox VE gateway: %w", err))
 		}
 	})
+	w.every(orders.ReconcileEvery, func(ctx context.Context) { s.reportTo(attention.ContinuingCalls)(g.orders.Reconcile(ctx)) })
 	s.opts.Log.Info("the gateway provides the API of Proxmox VE for tools", "url", s.GatewayURL, "host", host.String())
 	return nil
 }

@@ -47,6 +47,8 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Page:            g.pageOf,
 		WithoutApproval: g.withoutApproval,
 		Patience:        s.opts.Patience,
+		OpenCalls:       s.openCalls,
+		Status:          s.Desk.Status,
 		Nonces:          s.Desk.Nonces,
 		Log:             s.opts.Log,
 	})

@@ -3,9 +3,11 @@ package service
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -15,6 +17,12 @@ import (
 	"github.com/writ-pve/writ/projections/requests"
 	"github.com/writ-pve/writ/projections/status"
 )
+
+// The desk finds these methods by type assertions.
+var _ interface {
+	Unresolved() []job.Answer
+	Waiting() map[op.Nonce]string
+} = (*engine.Engine)(nil)
 
 // A requestsPart accepts requests and maintains the open ones.
 type requestsPart struct{ service *Service }
@@ -34,7 +42,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		InBin:   s.views.bin.Current,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen,
+		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
 		Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
@@ -62,4 +70,9 @@ type keepingEngine struct {
 
 func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	return e.desk.Void(ctx, n, by, reason)
+}
+
+// openCalls lists the gateway's calls that are being prepared.
+func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order, error) {
+	return requests.New(s.views.requests, s.Store).OpenCalls(ctx, now)
 }

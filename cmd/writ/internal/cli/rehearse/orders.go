@@ -206,7 +206,7 @@ func (d *drill) peopleHaveDecided(ctx context.Context, nonces []string) bool {
 }
 
 func lacksApprovals(r *requests.OpRequest) bool {
-	return request.State(r.State) == request.StateOpen && r.Missing != ""
+	return r.IsWaiting() && r.Missing != ""
 }
 
 func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
@@ -237,19 +237,19 @@ func (d *drill) awaitOp(ctx context.Context, g *guest) error {
 	asked := &requests.OpRequest{Nonce: g.pending.Nonce} // without a state, so it is read again
 	g.pending = nil
 	r, err := d.follow(ctx, asked, hasEnded)
-	state := request.State(r.State)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	switch status := r.OrderStatus(); {
 	case succeeded(r):
 		return nil
 	case r.Op != nil && r.Op.Problem != nil:
 		return opFailure(r.Op.Problem)
 	case stateOf(r) == bin.StateStranded:
 		return waitFailure(r.Wait)
-	case state == request.StateWithdrawn && r.EndedBy != "":
+	case status.EndedBy != "":
 		return unapproved("people have declined it")
-	case state == request.StateWithdrawn:
+	case status.IsOver() && status.Outcome != request.OutcomeExpired:
 		return failure("the service has ended the request", r.Why)
 	case len(r.Approvals) < r.Needed:
 		return unapproved("it wasn't approved in time")

@@ -1,20 +1,21 @@
 package requests
 
 import (
-	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // A waitView is the recorded state of a guest that waits.
 type waitView struct {
 	State waitState `json:"state"`
-	Day   time.Time `json:"day,omitzero" jsonschema:"when the operation runs at the earliest; left out if it won't run"`
+	Day   time.Time `json:"day,omitzero" jsonschema:"when the operation runs at the earliest; left out if it won't run, or is held back"`
 	Why   string    `json:"why,omitempty" jsonschema:"why it was kept or is stranded, why its day has moved, or what holds it back"`
 }
 
@@ -23,7 +24,7 @@ func waitOf(r requests.OpRequest) *waitView {
 		return nil
 	}
 	v := &waitView{State: waitState(r.Wait.State), Why: short(r.Wait.Why, maxText)}
-	if s := stateOf(r); s == bin.StateEntering || s == bin.StateWaiting || s == bin.StateDue {
+	if s := r.OrderStatus(); s.Phase == request.PhaseWaiting && !s.IsHeld() {
 		v.Day = r.RunsAt
 	}
 	return v
@@ -38,28 +39,36 @@ func stateOf(r requests.OpRequest) bin.State {
 
 // needsApproval reports whether a request lacks approvals, and could run with them.
 func needsApproval(r requests.OpRequest) bool {
-	return r.State == "open" && r.Missing != "" && stateOf(r) != bin.StateStranded
+	return r.IsWaiting() && r.Missing != ""
 }
 
-// statusOf describes the state of a request and its guest.
+// statusOf describes the status of a request and its guest.
 func statusOf(r requests.OpRequest) string {
-	guest, day := guestInWords(r), console.Time(cmp.Or(r.RunsAt, r.NotBefore))
+	s := r.OrderStatus()
+	guest, day := guestInWords(r), console.Time(s.RunsAt)
+	wait := strings.TrimSuffix(short(s.WaitText(), maxText)+". "+s.Remedy, ". ") + "."
 	switch {
-	case r.State != "open":
-		return guest + "The request is " + r.State + "."
-	case stateOf(r) == bin.StateStranded:
+	case s.Phase == request.PhaseEnded:
+		return guest + "The request has ended: " + s.Word() + "."
+	case s.Phase == request.PhaseStranded:
 		return guest + "The request can't run any more. People have to keep the guest, or it must be requested again."
-	case r.Status != nil && r.Status.Blocked:
-		return guest + "The request can't run: " + short(r.Status.Why, maxText)
-	case needsApproval(r) && r.Wait == nil:
+	case s.WaitsFor == "":
+		return guest + "The request is " + s.Word() + "."
+	case s.Phase == request.PhaseRunning:
+		return guest + "The operation is running, and " + wait
+	case s.Blocked:
+		return guest + "The request can't run: " + short(s.Why, maxText)
+	case s.WaitsFor == request.NeedApproval && r.Wait == nil:
 		return guest + "Nothing happens until people approve the request."
-	case needsApproval(r):
+	case s.WaitsFor == request.NeedApproval:
 		return guest + "The operation runs on " + day + " at the earliest, and only if more people approve the request."
-	case stateOf(r) == bin.StateEntering || stateOf(r) == bin.StateWaiting:
+	case s.WaitsFor == request.NeedDay || s.WaitsFor == request.NeedEntry:
 		return guest + "People have approved the request. " +
 			"The operation runs on " + day + " at the earliest, unless people keep the guest."
+	case s.WaitsFor == request.NeedLaunch && s.Why == "":
+		return guest + "People have approved the request. The operation runs as soon as it can."
 	}
-	return guest + "People have approved the request. The operation runs as soon as it can."
+	return guest + "The request is " + wait
 }
 
 // guestInWords returns a sentence about the recycle bin, followed by a space; empty if there is nothing to say.
@@ -77,22 +86,18 @@ func guestInWords(r requests.OpRequest) string {
 	return ""
 }
 
-func hasSucceeded(r requests.OpRequest) bool {
-	return r.Op != nil && r.Op.Answer != nil && r.Op.Answer.State == op.StateSucceeded.String()
-}
-
 // whatWasDone says what a request has done although its own operation has had no effect, and what to do next.
 func (s *server) whatWasDone(ctx context.Context, r requests.OpRequest) string {
 	done := guestInWords(r)
 	if r.After != "" {
 		switch stop, err := s.service.Request(ctx, op.Nonce(r.After)); {
-		case err == nil && hasSucceeded(stop):
+		case err == nil && stop.OrderStatus().Outcome == request.OutcomeSucceeded:
 			done += "The guest was shut down for this request, and writ doesn't start it again. "
-		case err != nil || stop.State == "open" || stop.State == "submitted":
+		case err != nil || !stop.OrderStatus().IsOver() || stop.Op != nil:
 			done += "The guest may have been shut down for this request: follow request " + r.After + ". "
 		}
 	}
-	if stateOf(r) == bin.StateKept || stateOf(r) == bin.StateLeaving {
+	if r.OrderStatus().GuestKept() {
 		return done + "Ask people before you request it again."
 	}
 	if done != "" || r.Wait != nil {

@@ -228,7 +228,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	case r.Op != nil && r.Op.Answer != nil:
 		add(r.Op.Answer.Outcome + ": " + r.Op.Answer.Detail)
 		out.Next = "It was not refused."
-	case r.State == "open":
+	case r.IsOpen():
 		add(r.Obstacles...)
 		add(r.Why, r.Missing)
 		out.Next = statusOf(r)
@@ -237,8 +237,8 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 		}
 	default:
 		add(r.Why)
-		if r.EndedBy != "" {
-			add("it was withdrawn by " + r.EndedBy)
+		if s := r.OrderStatus(); s.EndedBy != "" {
+			add("it was " + s.Word() + " by " + s.EndedBy)
 		}
 		out.Next = s.whatWasDone(ctx, r)
 	}
@@ -294,7 +294,7 @@ func viewOf(r requests.OpRequest) requestView {
 		Obstacles: texts(r.Obstacles),
 		Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
-	if warnings := pruneWarnings(&r); r.State == "open" && len(warnings) > 0 {
+	if warnings := pruneWarnings(&r); r.IsWaiting() && len(warnings) > 0 {
 		v.Status += " Tell people: " + strings.Join(texts(warnings), ". ") + "."
 	}
 	if r.Op != nil && r.Op.Answer != nil {

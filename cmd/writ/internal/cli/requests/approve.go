@@ -90,17 +90,17 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	}
 	v := all[0]
 	n, r := v.order.Nonce, v.said
-	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.State == "open" && unknown != nil {
+	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.IsWaiting() && unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
 	v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
 	switch {
 	case v.differs != "":
 		return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
-	case r.State == "submitted":
+	case r.Op != nil:
 		fmt.Fprintln(a.Err)
 		return a.showRequest(requestOutcome{Request: &r}, approvedText)
-	case r.State != "open":
+	case !r.IsOpen():
 		fmt.Fprintln(a.Err)
 		return a.showRequest(requestOutcome{Request: &r, Failure: apiclient.Failure{Code: console.ExitRefused}}, recordedEndText)
 	case v.order.StandingOrder != "":
@@ -135,7 +135,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	interactive := !a.JSON && console.IsTerminal(a.Out)
-	if o.Request.State == "open" || !interactive {
+	if o.Request.IsOpen() || !interactive {
 		return nil
 	}
 	return a.follow(ctx, c, o.Request)
@@ -204,12 +204,12 @@ func lastSignature(raw []byte) (signatureBody, error) {
 
 func approvedText(w io.Writer, r *requests.OpRequest) {
 	short := op.Nonce(r.Nonce).Short()
-	if r.State == "open" {
+	if r.IsOpen() {
 		fmt.Fprintf(w, "signed: request %s\n", short)
 		signersText(w, r)
 		return
 	}
-	fmt.Fprintf(w, "request %s has all signatures that it needs, and is %s\n", short, r.State)
+	fmt.Fprintf(w, "request %s has all signatures that it needs, and is %s\n", short, stateWord(r))
 	if r.Op != nil {
 		requestedOpText(w, r)
 	} else {

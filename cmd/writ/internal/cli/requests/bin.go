@@ -89,7 +89,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 			size = console.HumanBytes(g.Size)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
-			apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"),
+			apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g),
 			size, console.OneLine(request.ShownRequester(g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
@@ -110,32 +110,57 @@ func binText(w io.Writer, list requests.RecycledList) {
 	_ = t.Flush()
 }
 
-// destroyed says when a guest is destroyed, and what is missing for that. If it is held back, whereWhy points to the reason.
-func destroyed(g *requests.RecycledGuest, whereWhy string) string {
+// destroyed says when a guest is destroyed, and what is missing for that.
+func destroyed(g *requests.RecycledGuest) string {
 	day := console.Time(g.DestroyedAt)
-	switch state := bin.State(g.Wait.State); {
-	case state == bin.StateLeaving:
+	switch s := g.OrderStatus(); {
+	case s.GuestKept(), s.Outcome == request.OutcomeKept:
 		return "no: it was kept"
-	case state == bin.StateStranded:
-		return "no: request it again, or keep it"
-	case g.OutcomeUnknown:
+	case s.WaitsFor == request.NeedSettlement:
 		return "unknown: see writ recovery ls"
-	case state == bin.StateDestroying:
+	case s.Phase == request.PhaseRunning, s.Outcome == request.OutcomeSucceeded:
 		return "now"
-	case g.Status != nil && g.Status.Blocked:
+	case s.IsOver():
+		return "no: request it again, or keep it"
+	case s.Blocked:
 		return "no: see writ status " + g.Nonce[:8]
-	case g.Missing != "" && g.NoBackup:
+	case s.WaitsFor == request.NeedUnfreeze:
+		return "not during the freeze"
+	case s.IsHeld():
+		return "not yet: see below"
+	case s.WaitsFor == request.NeedApproval && g.NoBackup:
 		return day + ", if approved and backed up"
-	case g.Missing != "":
+	case s.WaitsFor == request.NeedApproval:
 		return day + ", if approved"
-	case g.NoBackup, g.Status != nil && g.Status.WaitsFor == request.NeedBackup:
+	case s.WaitsFor == request.NeedBackup:
 		return day + ", if backed up"
-	case state == bin.StateDue && g.Why != "":
-		return "not yet" + whereWhy
-	case state == bin.StateDue:
+	case s.WaitsFor == request.NeedQueue:
+		return "after others on its storage"
+	case s.Guest == bin.StateDue:
 		return "as soon as possible"
 	}
 	return day
+}
+
+// fateText completes a sentence about a guest in the recycle bin.
+func fateText(g *requests.RecycledGuest) string {
+	switch s := g.OrderStatus(); {
+	case s.GuestKept(), s.Outcome == request.OutcomeKept:
+		return "is kept"
+	case s.WaitsFor == request.NeedSettlement:
+		return "has an unknown outcome"
+	case s.IsOver() && s.Outcome != request.OutcomeSucceeded:
+		return "is stranded"
+	case s.Blocked:
+		return "can't be destroyed: see writ bin"
+	case s.Guest == bin.StateDue && (s.WaitsFor == request.NeedObstacle || s.WaitsFor == request.NeedBackup):
+		return "is overdue" // the list of problems says why
+	case s.WaitsFor == request.NeedObstacle:
+		return "is held back: see writ bin"
+	case s.IsHeld():
+		return "is waiting for " + s.WaitsFor.What()
+	}
+	return "is destroyed " + destroyed(g)
 }
 
 // guestFlags name one guest.

@@ -2,9 +2,12 @@ package requests
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -43,7 +46,8 @@ Exit codes:
   3  too late: it is being destroyed
   5  refused, with the reason
   6  it was destroyed outside writ
-  8  undecided, or it can't be destroyed any more but still has its marks: keep it again`,
+  8  undecided, or it can't be destroyed any more but still has its marks. The output says which,
+     and --json has the member safe`,
 		Example: "  writ keep web-3\n  writ keep 105 110-112\n  writ keep --removed-by terraform --since 12h",
 		Args:    order.GuestArgs(math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +55,7 @@ Exit codes:
 			case err != nil:
 				return err
 			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
-				return a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason)
+				return warnIfUnavailable(a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason))
 			case len(vmids) > 1:
 				return a.keepNumbered(cmd.Context(), f.NamingSudoer(), guest, vmids, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
@@ -59,7 +63,7 @@ Exit codes:
 			}
 			c, g, err := guest.open(cmd.Context(), f.NamingSudoer(), args)
 			if err != nil {
-				return err
+				return warnIfUnavailable(err)
 			}
 			return a.keep(cmd.Context(), c, g, reason)
 		},
@@ -109,7 +113,22 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 	} else if o.Request != nil && !isKept(o.Request.Wait) {
 		o.Code = console.ExitTryAgain
 	}
+	o.Safe = new(o.Request != nil && (o.Request.Wait == nil || o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
+	if o.Error != "" {
+		o.Error += "; " + request.NotSafe
+	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
+		p.Detail = request.WarnNotSafe(p.Detail)
+	}
 	return o, nil
+}
+
+// warnIfUnavailable adds a warning if a keep couldn't even look its guests up.
+func warnIfUnavailable(err error) error {
+	p, answered := errors.AsType[*route.Problem](err)
+	if (answered && p.Status >= http.StatusInternalServerError) || errors.As(err, new(net.Error)) {
+		return fmt.Errorf("%w\nNothing was kept, so %s", err, request.NotSafe)
+	}
+	return err
 }
 
 // isKept reports whether a keep has done all that it can. Older services report no wait.

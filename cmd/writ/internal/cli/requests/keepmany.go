@@ -193,7 +193,8 @@ func (t keepTarget) keep(ctx context.Context, c *apiclient.Client, reason string
 	if errors.As(err, new(*console.UsageError)) {
 		code = console.ExitUsage
 	}
-	return requestOutcome{Failure: apiclient.Failure{Problem: &route.Problem{Reason: route.NotFound, Detail: err.Error()}, Code: code}}
+	problem := &route.Problem{Reason: route.NotFound, Detail: err.Error()}
+	return requestOutcome{Safe: new(false), Failure: apiclient.Failure{Problem: problem, Code: code}}
 }
 
 // keepAll keeps guests one after the other. A failure doesn't stop it, because the other guests would be destroyed.

@@ -81,10 +81,12 @@ func orderStatusText(w io.Writer, s *request.Status) {
 	}
 	row("order", fmt.Sprintf("%s of %s", s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name)), s.Class != "")
 	row("status", apiclient.StatusText(s), true)
+	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
+	row("what helps", s.Remedy, true)
 	row("requested by", s.RequestedBy, true)
 	row("approved by", strings.Join(s.ApprovedBy, ", "), s.StandingOrder == "")
 	row("allowed", request.UnderOrderOf(s.ApprovedBy), s.StandingOrder != "")
-	row("runs", "by itself, from "+console.Time(s.RunsAt), s.WillRun)
+	row("runs", "by itself, from "+console.Time(s.RunsAt), s.WillRun && !s.RunsAt.IsZero())
 	row("runs", "not before "+console.Time(s.RunsAt), !s.WillRun && !s.Blocked && s.RunsAt.After(s.OrderedAt))
 	row("expires", console.Time(s.ExpiresAt), !s.ExpiresAt.IsZero())
 	row("ended", console.Time(s.EndedAt), !s.EndedAt.IsZero())

@@ -20,6 +20,8 @@ import (
 // A requestOutcome is the output of commands that change a request.
 type requestOutcome struct {
 	Request *requests.OpRequest `json:"request,omitempty"`
+	// Safe is only set by a keep: no earlier order can destroy the guest any more.
+	Safe *bool `json:"safe,omitempty"`
 	apiclient.Failure
 }
 
@@ -82,7 +84,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	for _, s := range r.Approvals {
 		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, console.Time(s.At))
 	}
-	if r.State != "open" {
+	if !r.IsOpen() {
 		return
 	}
 	if r.After != "" {
@@ -112,7 +114,7 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 			status = http.StatusOK
 		}
 		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(status, r.Op.Answer)}
-	case r.State == "withdrawn", r.State == "expired":
+	case r.State != string(request.StateSubmitted) && (!r.IsOpen() || r.OrderStatus().Phase == request.PhaseStranded):
 		return apiclient.OpOutcome{Code: console.ExitRefused}
 	}
 	return apiclient.OpOutcome{Code: console.ExitInFlight}

@@ -168,7 +168,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body requestBody) err
 	made := postRequest(ctx, c, "/v1/requests", body, checkBeforeRepeating)
 	show := func(w io.Writer, r *requests.OpRequest) {
 		madeText(w, r, f.wait)
-		if link := c.RequestLink(ctx, op.Nonce(r.Nonce)); link != "" && r.State == "open" {
+		if link := c.RequestLink(ctx, op.Nonce(r.Nonce)); link != "" && r.IsWaiting() {
 			fmt.Fprintf(w, "      or open %s\n", link)
 		}
 	}
@@ -214,7 +214,7 @@ func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []reque
 
 func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 	requestedText(w, r)
-	if r.State != "open" { // its guest was started meanwhile, for example
+	if !r.IsWaiting() { // its guest was started meanwhile, for example
 		return
 	}
 	if waits {
@@ -235,7 +235,7 @@ func requestedText(w io.Writer, r *requests.OpRequest) {
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)
 	fmt.Fprintf(w, "  nonce     %s\n", r.Nonce)
 	signersText(w, r)
-	if r.State != "open" {
+	if !r.IsOpen() {
 		endedText(w, r)
 	}
 }

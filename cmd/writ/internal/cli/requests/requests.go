@@ -75,22 +75,11 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		t := console.NewTable(w)
 		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
-			state := stateWord(&r)
-			if state == string(request.StateSubmitted) && r.Status != nil {
-				state += ", " + r.Status.Word()
-			} else if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept && state != r.Wait.State {
-				state += ", " + r.Wait.State
-			} else if r.Status != nil && r.Status.Blocked {
-				state += ", can't run"
-			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
-				state += ", runs from " + console.Time(day)
-			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {
-				state += fmt.Sprintf(", %d:%02d h left", int(left.Hours()), int(left.Minutes())%60)
-			}
+			state := stateColumn(&r, now)
 			if r.Wait != nil && bin.State(r.Wait.State).Active() {
 				r.Target.Node = cmp.Or(r.Wait.Node, r.Target.Node) // the document names the node of that time
 			}
-			if r.NoUndo && r.State == string(request.StateOpen) {
+			if r.NoUndo && r.IsWaiting() {
 				state = request.NoBinLabel + ", " + state
 			}
 			asker := console.OneLine(request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason))
@@ -104,6 +93,27 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		_ = t.Flush()
 	}
 	console.PrintMore(w, list.Next)
+}
+
+// stateColumn returns a request's state in a list, and what its status adds to that.
+func stateColumn(r *requests.OpRequest, now time.Time) string {
+	state, s := stateWord(r), r.OrderStatus()
+	switch left := r.ExpiresAt.Sub(now).Round(time.Minute); {
+	case state == string(request.StateSubmitted) && r.Status != nil:
+		return state + ", " + s.Word()
+	case r.Wait != nil && s.Guest != bin.StateWaiting && state != kept && state != r.Wait.State:
+		return state + ", " + r.Wait.State
+	case s.Phase != request.PhaseWaiting:
+	case s.Blocked:
+		return state + ", can't run"
+	case s.IsHeld():
+		return state + ", held back"
+	case dayOf(r).After(now):
+		return state + ", runs from " + console.Time(dayOf(r))
+	case left > 0:
+		return fmt.Sprintf("%s, %d:%02d h left", state, int(left.Hours()), int(left.Minutes())%60)
+	}
+	return state
 }
 
 func newRequestsWithdrawCmd(a *app) *cobra.Command {

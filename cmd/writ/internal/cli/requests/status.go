@@ -19,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -193,7 +192,7 @@ func (s *status) countRunning(queue ops.Recovery) {
 func (s *status) addRequests(open []requests.OpRequest) {
 	for _, r := range open {
 		switch {
-		case r.Missing == "" || stateOf(r) == bin.StateStranded: // no approval helps
+		case !needsApproval(r):
 		case s.Person == "" || slices.Contains(r.MaySign, s.Person):
 			s.ToApprove = append(s.ToApprove, r)
 		default:
@@ -280,25 +279,7 @@ func (s *status) binText(w io.Writer) {
 	fmt.Fprintf(w, "\n%s in the recycle bin (writ keep GUEST):\n", console.Count(len(s.Bin), "guest is", "guests are"))
 	for i := range s.Bin[:min(len(s.Bin), statusRows)] {
 		g := &s.Bin[i]
-		var fate string
-		switch bin.State(g.Wait.State) { //nolint:exhaustive // the others have a day
-		case bin.StateLeaving:
-			fate = "is kept"
-		case bin.StateStranded:
-			fate = "is stranded"
-		default:
-			fate = "is destroyed " + destroyed(g, "")
-		}
-		if bin.State(g.Wait.State) == bin.StateDue && g.Why != "" {
-			fate = "is overdue" // the list of problems says why
-		}
-		if g.Status != nil && g.Status.Blocked {
-			fate = "can't be destroyed: see writ bin"
-		}
-		if g.OutcomeUnknown {
-			fate = "has an unknown outcome"
-		}
-		printRow(w, shortTarget(g.Target, g.Name)+" "+fate)
+		printRow(w, shortTarget(g.Target, g.Name)+" "+fateText(g))
 	}
 	printRest(w, len(s.Bin)-statusRows, "writ bin")
 }

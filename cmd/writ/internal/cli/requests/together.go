@@ -41,7 +41,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 			return nil, err
 		}
 		add(v)
-		if v.order.After == "" || v.said.State != "open" {
+		if v.order.After == "" || !v.said.IsOpen() {
 			continue
 		}
 		stop, err := read(v.order.After)
@@ -51,7 +51,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 			return nil, fmt.Errorf("request %s waits for a shutdown that isn't requested yet: try again in a minute", n.Short())
 		case err != nil:
 			return nil, err
-		case stop.said.State == "open":
+		case stop.said.IsOpen():
 			add(stop)
 		}
 	}
@@ -70,8 +70,8 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		switch {
 		case v.differs != "":
 			return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
-		case v.said.State != "open":
-			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.State)
+		case !v.said.IsOpen():
+			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), stateWord(&v.said))
 			continue
 		case v.order.StandingOrder != "":
 			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())

@@ -26,8 +26,10 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	if r.Replaces != "" {
 		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
 	}
-	switch day := dayOf(r); {
-	case r.Wait != nil && bin.State(r.Wait.State) == bin.StateStranded, r.Status != nil && r.Status.Blocked:
+	switch s, day := r.OrderStatus(), dayOf(r); {
+	case s.IsOver(), s.Blocked:
+	case s.IsHeld():
+		fmt.Fprintf(w, "  runs      not yet: it is waiting for %s\n", s.WaitsFor.What())
 	case r.AtOnce:
 		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
 	case day.After(r.MadeAt):
@@ -106,7 +108,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	if !r.KeptAt.IsZero() {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
-	if r.State == "open" {
+	if r.IsWaiting() {
 		order.PlanTexts(w, "NOTE, the service says:", append(notes, planWarnings(r)...))
 	}
 }

@@ -1,0 +1,34 @@
+package requests
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
+	day := time.Date(2031, 1, 5, 5, 9, 0, 0, time.UTC)
+	for _, need := range []request.Need{request.NeedDay, request.NeedUnfreeze, request.NeedResume, request.NeedObstacle} {
+		s := &request.Status{Phase: request.PhaseWaiting, WaitsFor: need, RunsAt: day, Guest: bin.StateWaiting}
+		g := &requests.RecycledGuest{Status: s, DestroyedAt: day, Wait: requests.GuestWait{State: "waiting"}}
+		r := requests.OpRequest{Status: s, State: "open", RunsAt: day, Wait: &g.Wait}
+		var shown strings.Builder
+		waitText(&shown, &r)
+		for _, said := range []string{destroyed(g), fateText(g), statusOf(r), stateColumn(&r, day.Add(-time.Hour)), shown.String()} {
+			if strings.Contains(said, "2031") != (need == request.NeedDay) {
+				t.Errorf("waiting for %s: got %q", need, said)
+			}
+		}
+	}
+}
+
+func TestAgentsReadTheSameOutcomeAsPeople(t *testing.T) {
+	r := requests.OpRequest{State: "withdrawn", Status: &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeDeclined}}
+	if got := statusOf(r); !strings.Contains(got, "declined") || stateWord(&r) != "declined" {
+		t.Errorf("an agent reads %q, and people %q", got, stateWord(&r))
+	}
+}

@@ -1,0 +1,214 @@
+package orders
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// A call that can't be prepared is tried again, whether or not its client polls. After client.CallTimeout, it ends with its reason.
+
+const (
+	// ReconcileEvery is how often [Desk.Reconcile] should be called. It is also the shortest pause between two tries.
+	ReconcileEvery = 5 * time.Second
+	// longestPause lets a call go on within a minute after its cause is gone.
+	longestPause = 30 * time.Second
+	// slowAfter is how long an order may wait before its task's log says so.
+	slowAfter = 20 * time.Second
+)
+
+// A pendingCall tells the leader when to look at an order again. The order's streams decide what happens then.
+type pendingCall struct {
+	order   *client.Order
+	by      Caller    // zero if it is unknown whether the client got its task
+	since   time.Time // when the call arrived
+	retryAt time.Time
+}
+
+// schedule plans the next look at a call. The pauses grow with its age.
+func (d *Desk) schedule(call pendingCall) {
+	now := d.cfg.Clock.Now()
+	call.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(call.since)/4)))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pending[call.order.Nonce] = call
+}
+
+func (d *Desk) pendingCallOf(o *client.Order) pendingCall {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if call, known := d.pending[o.Nonce]; known {
+		return call
+	}
+	return pendingCall{order: o, since: o.At}
+}
+
+// Reconcile continues the calls that are delayed, and ends those whose time is up. It does nothing while another instance leads.
+func (d *Desk) Reconcile(ctx context.Context) error {
+	if !d.cfg.Engine.Leadership().Leads {
+		return nil
+	}
+	errs := []error{d.adoptOpenCalls(ctx)}
+	d.mu.Lock()
+	calls := slices.Collect(maps.Values(d.pending))
+	d.mu.Unlock()
+	for _, call := range calls {
+		errs = append(errs, d.reconcileCall(ctx, call))
+	}
+	return cmp.Or(errs...)
+}
+
+// adoptOpenCalls finds the calls that a crash or a lost reply of the ledger has left behind, once a minute.
+func (d *Desk) adoptOpenCalls(ctx context.Context) error {
+	now := d.cfg.Clock.Now()
+	d.mu.Lock()
+	due := d.cfg.OpenCalls != nil && now.Sub(d.listedAt).Abs() >= time.Minute
+	d.mu.Unlock()
+	if !due {
+		return nil
+	}
+	open, err := d.cfg.OpenCalls(ctx, now)
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.listedAt = now
+	for _, o := range open {
+		if _, known := d.pending[o.Nonce]; !known {
+			d.pending[o.Nonce] = pendingCall{order: o, since: o.At}
+		}
+	}
+	return nil
+}
+
+func (d *Desk) reconcileCall(ctx context.Context, call pendingCall) error {
+	o, p, err := d.reread(ctx, call.order)
+	if err != nil {
+		return err
+	}
+	age := d.cfg.Clock.Now().Sub(call.since)
+	switch busy := d.isPreparing(o.Nonce); {
+	case busy && p.delay == nil && age >= slowAfter && call.by.Client != "":
+		return d.recordDelay(ctx, call, "Proxmox VE is slow to answer, or other calls come first")
+	case busy:
+	case p.task.Phase == Preparing && p.delay == nil && call.by.Client == "" && age < client.CallTimeout:
+		// Its client may have got an error, so it only goes on if the client polls or repeats it.
+	case p.task.Phase == Preparing, p.task.clientView().unread && age < client.CallTimeout:
+		d.resume(call) //nolint:contextcheck // it outlives this call
+	case p.task.clientView().unread && d.cfg.Clock.Now().Before(call.retryAt): // the entry paces the tries of Follow
+	default:
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.pending[o.Nonce].retryAt.Equal(call.retryAt) { // otherwise the client has just repeated it
+			delete(d.pending, o.Nonce)
+		}
+	}
+	return nil
+}
+
+// Follow is Task for the client that was given the task. It also continues a call that is delayed, or that went to people because
+// a node was off: its client is evidently still waiting.
+func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error) {
+	t, err := d.Task(ctx, by.Client, upid)
+	if err == nil && (t.Phase == Preparing || t.unread) {
+		call := d.pendingCallOf(t.Order)
+		if call.by.Client == "" && !t.delayed {
+			call.by = by
+		}
+		d.resume(call) //nolint:contextcheck // it outlives this call
+	}
+	return t, err
+}
+
+// resume tries a call again once its pause is over, or ends it.
+func (d *Desk) resume(call pendingCall) {
+	lead := d.cfg.Engine.Leadership()
+	if !lead.Leads || d.cfg.Clock.Now().Before(call.retryAt) {
+		return
+	}
+	d.inBackground(call.order, func(ctx context.Context) error {
+		o, p, err := d.reread(ctx, call.order) // it may have ended just before this goroutine began
+		if err != nil {
+			return err
+		}
+		call = call.withRecord(o, p.delay)
+		left := call.since.Add(client.CallTimeout).Sub(d.cfg.Clock.Now())
+		switch {
+		case p.task.unread:
+			left, call.by.OnRefusal = prepareTime, nil // its request stays open, whatever this try finds
+		case !p.task.untried, o.Refused != nil && p.delay == nil:
+			return nil
+		case left <= 0:
+			return d.refuse(ctx, call, whyTimedOut(p.delay))
+		}
+		if call.by.Client == "" || lead.Suspended != nil {
+			return nil
+		}
+		return d.try(ctx, call, min(left, prepareTime), func(ctx context.Context) error {
+			w, m, err := d.rereadCall(ctx, call)
+			if err != nil {
+				return err
+			}
+			return d.runOrAsk(ctx, w, o, m)
+		})
+	})
+}
+
+// withRecord completes a call from the ledger. The delay may be nil.
+func (call pendingCall) withRecord(o *client.Order, delay *client.Delayed) pendingCall {
+	if call.order = o; delay == nil {
+		return call
+	}
+	call.since = delay.Since
+	if call.by.Client == "" {
+		rightsUnknown := func() bool { return true }
+		call.by = Caller{Client: o.Client, AuthID: delay.AuthID, Address: delay.Address, Page: delay.Page, Limited: rightsUnknown}
+	}
+	return call
+}
+
+func whyTimedOut(last *client.Delayed) string {
+	why := "writ was interrupted, or couldn't reach its ledger"
+	if last != nil {
+		why = last.Why
+	}
+	return fmt.Sprintf("writ gave up on this call after %s, and it won't run later: %s", text.DurationInWords(client.CallTimeout), why)
+}
+
+// reread returns an order and its progress as they are on record now.
+func (d *Desk) reread(ctx context.Context, o *client.Order) (*client.Order, progress, error) {
+	if err := d.cfg.Book.Read(ctx, o.Client, func(h *client.History) { o = cmp.Or(h.Order(o.Nonce), o) }); err != nil {
+		return o, progress{}, err
+	}
+	p, err := d.progressOf(ctx, o)
+	return o, p, err
+}
+
+// recordDelay records why a call has reached neither people nor a standing order.
+func (d *Desk) recordDelay(ctx context.Context, call pendingCall, why string) error {
+	if _, p, err := d.reread(ctx, call.order); err != nil || !p.task.untried {
+		return err
+	}
+	// This names the order as the try found it. If the order has been refused since, the delay doesn't reopen it.
+	by := call.by
+	return d.cfg.Book.Delay(ctx, call.order, client.Delayed{Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Since: call.since.UTC()})
+}
+
+// stopPreparation ends a call that is being prepared, unless its present try gets it to people or a standing order.
+func (d *Desk) stopPreparation(ctx context.Context, o *client.Order, why string) error {
+	if lead := d.cfg.Engine.Leadership(); !lead.Leads {
+		return unavailable("this instance of writ is not the leader (%s): stop the task there", lead.DescribeLeader())
+	}
+	if d.awaitPrepared(ctx, o.Nonce) != nil || !d.startPreparing(o.Nonce) {
+		return unavailable("writ is checking its target right now: try again")
+	}
+	defer d.finishPreparing(o.Nonce)
+	return d.recordRefusal(ctx, o, why)
+}

@@ -1,0 +1,107 @@
+package request
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// The fields State, EndedAt, EndedBy, Missing and Why of a Request are older than Status, and programs read them. This file
+// computes them. State only says what the request's own stream records, or is about to: "withdrawn" covers a keep, a decline and
+// more. Texts for people go by Status.
+
+// unrecordedEnd returns the end that an open request's stream lacks, or nil. The end isn't recorded while its op can still be
+// interrupted, or its guest is in the recycle bin. Complete says whether all streams were read.
+func (d *Desk) unrecordedEnd(in *Streams, s Status, complete bool, now time.Time) Event {
+	h := in.Request
+	expired := !now.Before(h.Order.ExpiresAt)
+	if h.State != StateOpen || (s.Phase == PhaseWaiting && !expired) {
+		return nil
+	}
+	end := d.endFor(h, 0, &in.Op)
+	if end == nil && complete && h.inBin() && expired {
+		return &Expired{Header: d.header(h, h.Made.Nonce, 0)}
+	}
+	return end
+}
+
+// endedAt returns when a request has ended. An end that isn't recorded must not have each reader's own time.
+func endedAt(in *Streams, shown History) time.Time {
+	switch {
+	case shown.End == nil:
+		return time.Time{}
+	case in.Request.End != nil:
+		return HeaderOf(shown.End).At
+	case shown.State == StateExpired:
+		return shown.Order.ExpiresAt
+	}
+	return cmp.Or(in.Op.Since, HeaderOf(shown.End).At)
+}
+
+func (r *Request) addApprovals(h History, count gate.Approvals) {
+	r.Needed = count.Needed
+	if h.End == nil {
+		r.Missing, r.MaySign = count.Missing, count.MaySign
+	}
+	for i, a := range h.Approvals {
+		// After the end, all signatures are shown that counted then.
+		if h.End != nil || count.Signatures == nil || count.Signatures[i].Fault == "" {
+			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.SubmittedBy})
+		}
+	}
+}
+
+// whyOpen returns the Why of an open request.
+func (r *Request) whyOpen(in *Streams, s Status, now time.Time) string {
+	const retried = "The op could not start yet and is tried again: "
+	switch {
+	case s.Blocked, s.WaitsFor == NeedObstacle, s.WaitsFor == NeedResume:
+		return s.Why
+	case s.WaitsFor == NeedApproval && r.Missing == "": // a key expires before its day
+		return s.Why
+	case s.WaitsFor == NeedApproval && in.awaitsFirstApproval() && !r.GuestInBin:
+		return untilApproved
+	case s.WaitsFor == NeedApproval, s.Phase != PhaseWaiting:
+		return ""
+	case s.WaitsFor == NeedCall:
+		return awaitsCall(in.Request)
+	case s.WaitsFor == NeedUnfreeze:
+		return "nothing is destroyed unattended until the freeze ends"
+	case s.WaitsFor == NeedRetry && r.StandingOrder != "":
+		return retried + in.Op.Failed.Cause()
+	case s.WaitsFor == NeedRetry:
+		return "enough people have signed. " + retried + in.Op.Failed.Cause()
+	case now.Before(s.RunsAt) || (s.WaitsFor != "" && s.Guest == bin.StateWaiting):
+		return r.runsOnItsDay()
+	case s.WaitsFor == NeedShutdown:
+		return waitsForShutdown
+	}
+	return s.Why
+}
+
+// runsOnItsDay returns the Why of an approved request that waits for its day.
+func (r Request) runsOnItsDay() string {
+	if r.StandingOrder != "" {
+		return "it was removed " + r.UnderStandingOrder() + ". It is destroyed on its day, unless it is kept"
+	}
+	return "enough people have signed. It runs on its day, unless it is withdrawn"
+}
+
+func (r *Request) addEnd(end Event, approved bool) {
+	switch withdrawn, _ := end.(*Withdrawn); {
+	case withdrawn != nil:
+		r.EndedBy, r.Why = withdrawn.By, withdrawn.Reason
+	case r.State == StateSubmitted && r.StandingOrder != "":
+		r.Why = "its op is on record, " + r.UnderStandingOrder()
+	case r.State == StateSubmitted:
+		r.Why = "enough people have signed: its op is on record"
+	case r.StandingOrder != "":
+		r.Why = "its document expired before it could run"
+	case approved:
+		r.Why = "enough people had signed, but its document expired before it could run"
+	default:
+		r.Why = "its document expired before enough people had signed"
+	}
+}
