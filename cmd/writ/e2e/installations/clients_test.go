@@ -113,8 +113,7 @@ func (w *world) removeAs(client string, g *guest) {
 	g.ordered()
 	g.removals = append(g.removals, removal{client, time.Now()})
 	_ = w.call(client, http.MethodGet, g.path()+"/config", "", nil) // clients read what they remove
-	var task string
-	err := w.call(client, http.MethodDelete, g.path(), "", &task)
+	task, err := w.order(client, g.VMID, http.MethodDelete, g.path(), "")
 	w.say("%s removes %s%s", client, g, outcome(err))
 	if isNew {
 		g.task, g.remover = task, client

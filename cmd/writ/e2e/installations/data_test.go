@@ -80,7 +80,7 @@ func (w *world) pruneSnapshot(d *dice) bool {
 	s.calledAt = time.Now()
 	g.did("requested", tool, false)
 	_ = w.call(tool, http.MethodGet, g.path()+"/config", "", nil)
-	err := w.call(tool, http.MethodDelete, g.path()+"/snapshot/"+s.name, "", nil)
+	_, err := w.order(tool, g.VMID, http.MethodDelete, g.path()+"/snapshot/"+s.name, "")
 	w.say("%s deletes the snapshot %s of %s%s", tool, s.name, g, outcome(err))
 	return true
 }

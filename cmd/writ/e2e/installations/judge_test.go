@@ -37,6 +37,9 @@ type knowledge struct {
 	actedAt    time.Time             // when the last step other than waiting ended
 	isOver     bool                  // the history has had its last step
 
+	calls     []sentCall
+	seenWaits map[string]seenWait // by nonce
+
 	// What writ said at the last look.
 	lookedAt    time.Time
 	predictedAt time.Time // when it last listed the recycle bin
@@ -252,6 +255,7 @@ func (w *world) look() {
 		}
 		w.predictedAt = time.Now()
 	}
+	w.judgeWaits()
 	w.judgeHalt()
 	w.judgeAllIsWell()
 	w.lookedAt = time.Now()

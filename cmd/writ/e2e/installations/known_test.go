@@ -48,6 +48,15 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"restore leaves another installation's guest", "1 back-up:0 remove:0 neighbour:0 restore:0 wait:0"},
 		{"kept stays the outcome", "1 back-up:0 remove:4 restore:0 host-fails:0 keep:4 back-up:0 repair:0 wait:0 reuse:0 restore:0"},
 		{"late comparison leaves it, too", "1 back-up:0 remove:0 neighbour:0 host-fails:0 restore:0 repair:0 wait:2"},
+		{"wait: hanging destroy", "1 sign:0 remove:0 remove:1 tasks-hang:0 wait-out:0"},
+		{"wait: lock at the removal", "1 locks-time-out:0 wait:3"},
+		{"wait: lock at the destroy", "1 sign:0 remove:0 wait:0 locks-time-out:0 wait:0"},
+		{"wait: failing database", "2 sign:0 remove:0 database-fails:720 wait-out:0"},
+		{"wait: calls go on when the storage is back", "1 calls-while-off:0"},
+		{"wait: calls end while the storage is off", "1 calls-while-off:1"},
+		{"wait: call survives a restart", "1 snap-guest:0 storage-fails:0 prune:0 restart:0 repair:0 wait:3"},
+		{"wait: one alarm despite a restart", "1 sign:0 remove:0 remove:1 storage-fails:0 wait:3 wait:3 restart:0 wait:3"},
+		{"wait: keep at a halted copy", "1 sign:0 remove:0 snapshot:0 remove:1 roll-back:0 keep-at-halt:0 accept:0 wait:0"},
 		{"removed person's token stays revoked", "1 invite:0 token:0 back-up:0 remove-person:0 restore:0"},
 	} {
 		t.Run(known[0], func(t *testing.T) {

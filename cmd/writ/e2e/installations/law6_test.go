@@ -18,12 +18,13 @@ import (
 
 // An orderStatus is what a reader says about an order.
 type orderStatus struct {
-	Nonce, Phase, Outcome, Guest string
+	Nonce, Phase, Outcome, Guest, Remedy string
 
-	WaitsFor string    `json:"waits_for"`
-	WillRun  bool      `json:"will_run"`
-	RunsAt   time.Time `json:"runs_at"`
-	EndedAt  time.Time `json:"ended_at"`
+	WaitsFor     string    `json:"waits_for"`
+	WillRun      bool      `json:"will_run"`
+	RunsAt       time.Time `json:"runs_at"`
+	EndedAt      time.Time `json:"ended_at"`
+	WaitingSince time.Time `json:"waiting_since"`
 }
 
 func (s orderStatus) String() string {
@@ -33,7 +34,9 @@ func (s orderStatus) String() string {
 func (s orderStatus) isOver() bool { return s.Phase == "ended" || s.Phase == "stranded" }
 
 // dependsOnHost reports whether the status rests on what the leader has found, or has yet to find.
-func (s orderStatus) dependsOnHost() bool { return s.WaitsFor == "backup" || s.WaitsFor == "obstacle" }
+func (s orderStatus) dependsOnHost() bool {
+	return slices.Contains([]string{"backup", "obstacle", "queue"}, s.WaitsFor)
+}
 
 // statusAt asks the route for status programs.
 func (w *world) statusAt(in *instance, nonce string) (s orderStatus, ok bool) {
@@ -119,6 +122,9 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	w.mu.Unlock()
 	if w.excused(lostRecords, g.forgotten) {
 		return
+	}
+	if hooked.Outcome == "succeeded" && hooked.Guest == "destroying" {
+		w.breach("law 6, webhook", "of order %.8s of %s, a webhook has said %s", nonce, g, hooked)
 	}
 	if hooked.Outcome != "" && hooked.Outcome != "failed" && hooked.Outcome != want.Outcome {
 		w.breach("law 6, readers differ", "of order %.8s of %s, a webhook has said %s, and its status says %s", nonce, g, hooked, want)
@@ -230,7 +236,7 @@ func (w *world) judgeWillRun(g *guest) {
 	if lacksBackup && w.isQuiet() && !w.mayStay(g) {
 		w.breach("law 6, prediction", "%s lacks the backup that people demand, but its status says %s", g, s)
 	}
-	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy {
+	if late := min(w.calm, time.Since(w.actedAt), time.Since(s.RunsAt)); late > longUndo+lateBy && s.Phase != "running" {
 		w.breach("law 6, prediction", "%s is %s overdue, but its status says %s", g, late, s)
 	}
 }

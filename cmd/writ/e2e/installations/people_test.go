@@ -47,6 +47,7 @@ func (w *world) keep(d *dice) bool {
 	}
 	a := w.run(alice, "keep", g.flag())
 	g.did("kept", alice, a.ok() && g.waits())
+	w.judgeKeep(g, a)
 	w.afterKeep(g, a)
 	return true
 }

@@ -92,6 +92,11 @@ var kinds = []kind{
 	{"storage-fails", "storage", (*world).storageFails},
 	{"volume-busy", "storage", (*world).volumeBusy},
 	{"dismiss", "storage", (*world).dismiss},
+	{"tasks-hang", "waits", (*world).tasksHang},
+	{"locks-time-out", "waits", (*world).locksTimeOut},
+	{"database-fails", "waits", (*world).databaseFails},
+	{"calls-while-off", "waits", (*world).callsWhileOff},
+	{"keep-at-halt", "waits", (*world).keepAtHalt},
 	{"repair", everyday, (*world).repair},
 	{"remove-kept", "", (*world).removeKept},
 	{"wait-out", "", (*world).waitOut},
@@ -99,6 +104,7 @@ var kinds = []kind{
 
 // motifs are the steps of a topic that only matter in this order, which chance rarely finds.
 var motifs = map[string]string{
+	"waits":     "remove snapshot remove roll-back keep-at-halt accept",
 	"disks":     "sign share host-fails remove-kept approve wait-out",
 	"snaps":     "sign-snaps sign-snaps snap-guest prune",
 	"numbers":   "back-up remove keep reuse restore remove-kept",
@@ -125,6 +131,9 @@ func randomHistory(seed uint64) history {
 	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage disks snaps numbers")
 	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })
 	topics = topics[:[]int{1, 2, 2, 3, 4, len(topics)}[r.IntN(6)]]
+	if seed%8 == 0 { // these steps are long
+		topics = append(topics, "waits")
+	}
 	var urn []string
 	for _, k := range kinds {
 		switch {

@@ -2,6 +2,7 @@ package bubbletest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -65,7 +66,12 @@ type Database struct{ *storetest.Faulty }
 func (Database) Name() string { return "memory" }
 
 // Health implements [ledger.Database].
-func (Database) Health(context.Context) error { return nil }
+func (db Database) Health(ctx context.Context) error {
+	if _, err := db.EventFrom(ctx, 0); errors.Is(err, storetest.ErrInjected) {
+		return err
+	}
+	return nil
+}
 
 // Close implements [ledger.Database].
 func (Database) Close() error { return nil }
