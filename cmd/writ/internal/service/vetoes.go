@@ -83,6 +83,9 @@ func (v *vetoes) drain() func(context.Context) error {
 }
 
 func (l look) vetoes(ctx context.Context) ([]attention.Entry, error) {
+	if e := l.service.Engine; e.Leadership().IsHalted() && !e.LeadsNewestCopy() {
+		return nil, nil // this entry warns against restoring, and an old copy's remedy is to put the newest one back
+	}
 	v := &l.service.vetoes
 	if v.traces == nil {
 		return nil, nil
