@@ -122,7 +122,7 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, vmid int) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime) // as for an order
 	defer cancel()
-	err := g.cfg.Orders.FreeNumber(ctx, g.callerFor(r, who), vmid)
+	err := g.cfg.Orders.CheckVMID(ctx, g.callerFor(r, who), vmid)
 	if no, ok := errors.AsType[*orders.RefusedError](err); ok {
 		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
 	} else if err != nil {

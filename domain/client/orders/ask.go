@@ -14,27 +14,26 @@ import (
 )
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
-func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
-	return d.withSpec(ctx, w, o, m, v, func(by request.Caller, spec request.Spec) error {
-		_, err := d.cfg.Requests.Make(ctx, by, spec.AfterStop(w.after))
+func (d *Desk) askPeople(ctx context.Context, p preparation) error {
+	return d.withSpec(ctx, p, func(by request.Caller, spec request.Spec) error {
+		_, err := d.cfg.Requests.Make(ctx, by, spec.AfterStop(p.call.after))
 		return err
 	})
 }
 
 // withSpec calls ask with the request for an order, and words its error for the client.
-func (d *Desk) withSpec(
-	ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict, ask func(request.Caller, request.Spec) error,
-) error {
-	why := v.why
-	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
+func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Caller, request.Spec) error) error {
+	call, o, why := p.call, p.order, p.verdict.why
+	by := request.Caller{Name: call.by.Client, HostUser: call.by.user(), Tool: !call.by.Page}
 	var cant op.Obstacle
 	err := ask(by, request.Spec{
-		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why.String()), Cover: v.cover,
+		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: call.kept != nil,
+		Reason: reason(call, p.meaning, why.String()), Cover: p.verdict.cover,
 		Means: func(seen op.Observed) string {
-			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
+			if call.guest != nil && client.GuestOf(seen).Compare(*call.guest) != op.MatchSame && seen.Digest != call.seen.Digest {
 				cant = op.Becausef("guest %d has changed while writ was checking it: try again", seen.VMID)
 			} else {
-				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, w.by.visible(seen)))
+				cant = d.whyCannotRun(ctx, call, host.Obstacles(o.Intent, call.by.visible(seen)))
 			}
 			return cant.String()
 		},
@@ -49,10 +48,10 @@ func (d *Desk) withSpec(
 		return refused("%s", cant)
 	}
 	refusal := refused("people can't be asked: %v", no)
-	if no.Reason == string(gate.OutOfScope) && w.guest == nil && !w.in.About().GrantedByTopic {
+	if no.Reason == string(gate.OutOfScope) && call.guest == nil && !call.in.About().GrantedByTopic {
 		refusal.Why += ". If the storage is newer than the policy, sudo writ setup offers to add a rule for all storages"
 	}
-	if why.Exists() && w.guest == nil {
+	if why.Exists() && call.guest == nil {
 		refusal.Why += ". " + why.String()
 	}
 	return refusal
@@ -65,24 +64,24 @@ func (c Caller) user() string {
 }
 
 // reason describes the order to the people who decide, with the arguments for and against it.
-func reason(w opCall, m client.Meaning, why string) string {
+func reason(call opCall, m client.Meaning, why string) string {
 	var said []string
 	from := ""
-	if w.by.Address != "" {
-		from = ", from " + w.by.Address
+	if call.by.Address != "" {
+		from = ", from " + call.by.Address
 	}
-	if w.by.Page {
-		did := request.Click{Person: personOf(w.by.Client), Button: buttonLabel(w.in.Class)}.String()
-		if w.in.About().CarriesCall {
-			did = request.Click{Person: personOf(w.by.Client)}.String()
+	if call.by.Page {
+		did := request.Click{Person: personOf(call.by.Client), Button: buttonLabel(call.in.Class)}.String()
+		if call.in.About().CarriesCall {
+			did = request.Click{Person: personOf(call.by.Client)}.String()
 		}
 		said = append(said, did+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
 		}
 	} else {
-		said = append(said, w.by.Client+request.AskedHost+from, m.Why)
-		if w.in.Class == op.GuestStop || w.in.Class == op.GuestShutdown {
+		said = append(said, call.by.Client+request.AskedHost+from, m.Why)
+		if call.in.Class == op.GuestStop || call.in.Class == op.GuestShutdown {
 			said = append(said, "Tools often stop a guest just before they destroy it")
 		}
 	}

@@ -58,17 +58,17 @@ func keptNote(s request.Status) string {
 }
 
 // binRefusal returns a refusal that says where a guest is, if it is in the recycle bin.
-func (d *Desk) binRefusal(ctx context.Context, w opCall) error {
-	g, err := d.loadGuest(ctx, w.seen.VMID)
-	if err != nil || !g.Removed() || !isStillInBin(g, w.seen) {
+func (d *Desk) binRefusal(ctx context.Context, call opCall) error {
+	g, err := d.loadGuest(ctx, call.seen.VMID)
+	if err != nil || !g.Removed() || !isStillInBin(g, call.seen) {
 		return err
 	}
-	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: w.by.Client, ReadsAll: true}, g.Request)
+	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: call.by.Client, ReadsAll: true}, g.Request)
 	if err != nil || r.Wait == nil {
 		return unavailable("%s is in the recycle bin, and its state can't be read at the moment; nothing was done", g.Name())
 	}
 	return refused("%s is in the recycle bin, since %s removed it on %s. It is %s. See %s; %s",
-		g.Name(), personOf(g.RemovedBy), text.Minute(g.MarkedAt), stateOf(r, w.by), d.whereToSee(r), HowToKeep)
+		g.Name(), personOf(g.RemovedBy), text.Minute(g.MarkedAt), stateOf(r, call.by), d.whereToSee(r), HowToKeep)
 }
 
 // whereToSee returns the page or command that shows a request. A request under a standing order needs no approval.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -22,16 +21,16 @@ var _ recycler = (*request.Desk)(nil)
 
 // removeContainer is askPeople for the destroy of a container. Only a stopped guest can wait in the recycle bin, so force becomes a
 // stop, and then a removal without force.
-func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m client.Meaning, v verdict) error {
-	if len(w.seen.MACs) == 0 && w.kept == nil && (!w.by.Page || v.cover != nil) {
-		v = verdict{why: op.Because(withoutNetworkCard)}
+func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
+	if len(p.call.seen.MACs) == 0 && p.call.kept == nil && (!p.call.by.Page || p.verdict.cover != nil) {
+		p.verdict = verdict{why: op.Because(withoutNetworkCard)}
 	}
 	requests, recycles := d.cfg.Requests.(recycler)
-	if force := o.Intent.Params.Force; !recycles || force == nil || !*force || w.seen.Status != "running" {
-		return d.askPeople(ctx, w, o, m, v)
+	if force := p.order.Intent.Params.Force; !recycles || force == nil || !*force || p.call.seen.Status != "running" {
+		return d.askPeople(ctx, p)
 	}
 	// Like the host, check the removal first: a refused call must leave the container running.
-	err := d.withSpec(ctx, w, o, m, v, func(by request.Caller, spec request.Spec) (err error) {
+	err := d.withSpec(ctx, p, func(by request.Caller, spec request.Spec) (err error) {
 		recycles, err = requests.WouldRecycle(ctx, by, spec)
 		return err
 	})
@@ -39,18 +38,18 @@ func (d *Desk) removeContainer(ctx context.Context, w opCall, o *client.Order, m
 		return err
 	}
 	if !recycles {
-		return d.askPeople(ctx, w, o, m, v)
+		return d.askPeople(ctx, p)
 	}
 	ctx = host.HandOn(ctx, nil) // that look shows the container running
-	if w.after, err = d.stopForRemoval(ctx, w); err != nil {
+	if p.call.after, err = d.stopForRemoval(ctx, p.call); err != nil {
 		return err
 	}
-	if w.after != "" {
-		v = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(w.after))}
+	if p.call.after != "" {
+		p.verdict = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(p.call.after))}
 	}
-	o = new(*o)
-	o.Intent.Params.Force = nil
-	return afterStop(d.askPeople(ctx, w, o, m, v), w.after)
+	p.order = new(*p.order)
+	p.order.Intent.Params.Force = nil
+	return afterStop(d.askPeople(ctx, p), p.call.after)
 }
 
 // afterStop adds to a removal's error what its stop has done. The nonce is empty unless the stop waits for approval.
@@ -68,16 +67,16 @@ func afterStop(err error, stop op.Nonce) error {
 }
 
 // stopForRemoval treats the stop as the client's own call. If that waits for approval, it returns the nonce of its request.
-func (d *Desk) stopForRemoval(ctx context.Context, w opCall) (op.Nonce, error) {
-	if w.by.PassStop == nil { // after a crash, the caller's right to stop the guest can't be checked
+func (d *Desk) stopForRemoval(ctx context.Context, call opCall) (op.Nonce, error) {
+	if call.by.PassStop == nil { // after a crash, the caller's right to stop the guest can't be checked
 		return "", refused("writ was interrupted before it stopped the container: repeat the call")
 	}
-	stop := op.Intent{Class: op.GuestStop, Target: w.in.Target}
-	if passed, err := w.by.PassStop(stop); passed || err != nil {
+	stop := op.Intent{Class: op.GuestStop, Target: call.in.Target}
+	if passed, err := call.by.PassStop(stop); passed || err != nil {
 		return "", err
 	}
-	w.by.OnRefusal = nil // the removal's refusal is recorded
-	t, err := d.Order(ctx, w.by, stop)
+	call.by.OnRefusal = nil // the removal's refusal is recorded
+	t, err := d.Order(ctx, call.by, stop)
 	if no, ok := errors.AsType[*RefusedError](err); ok {
 		return "", refused("force: the container can't be stopped: %s", no.Why)
 	} else if err != nil {
@@ -89,7 +88,7 @@ func (d *Desk) stopForRemoval(ctx context.Context, w opCall) (op.Nonce, error) {
 	if d.task(ctx, t.Order).Phase == Running {
 		d.cfg.Engine.Wait(ctx, t.Order.Nonce)
 	}
-	switch t, err = d.Task(ctx, w.by.Client, t.Order.UPID); {
+	switch t, err = d.Task(ctx, call.by.Client, t.Order.UPID); {
 	case err != nil:
 		return "", err
 	case t.Phase == Waiting:

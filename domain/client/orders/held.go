@@ -55,17 +55,17 @@ func (d *Desk) readOwner(ctx context.Context, vmid int) (op.Observed, error) {
 }
 
 // holdOn returns a wait from which a call would take data; nil if there is none.
-func (d *Desk) holdOn(ctx context.Context, w opCall) (*hold, error) {
-	if !bin.CanBeHeld(w.in) {
+func (d *Desk) holdOn(ctx context.Context, call opCall) (*hold, error) {
+	if !bin.CanBeHeld(call.in) {
 		return nil, nil //nolint:nilnil // there is none
 	}
-	waits, err := d.streamsAtRisk(ctx, w)
+	waits, err := d.streamsAtRisk(ctx, call)
 	if err != nil {
 		return nil, unavailable("the record of waiting guests can't be read: %v; nothing was done", err)
 	}
 	for _, g := range waits {
-		held := g.Holds(w.seen)
-		if w.in.Target.Guest == nil {
+		held := g.Holds(call.seen)
+		if call.in.Target.Guest == nil {
 			still, err := d.ifStillHeld(ctx, g)
 			if err != nil {
 				return nil, err
@@ -85,10 +85,10 @@ func (d *Desk) holdOn(ctx context.Context, w opCall) (*hold, error) {
 }
 
 // streamsAtRisk returns the guests and volumes from which a call can take data.
-func (d *Desk) streamsAtRisk(ctx context.Context, w opCall) ([]bin.Guest, error) {
-	target := w.in.Target
+func (d *Desk) streamsAtRisk(ctx context.Context, call opCall) ([]bin.Guest, error) {
+	target := call.in.Target
 	switch {
-	case w.in.Class == op.StorageWipe: // no list shows all disks on a pool
+	case call.in.Class == op.StorageWipe: // no list shows all disks on a pool
 		return bin.WithEvent(ctx, d.cfg.Store, bin.TypeOrdered, eventstore.Cursor{})
 	case target.Owner() == 0:
 		return nil, nil
@@ -101,7 +101,7 @@ func (d *Desk) streamsAtRisk(ctx context.Context, w opCall) ([]bin.Guest, error)
 		volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
 		return []bin.Guest{owner, volume}, err
 	}
-	volumes, err := bin.WaitingVolumes(ctx, d.cfg.Store, w.in, w.seen.Volumes)
+	volumes, err := bin.WaitingVolumes(ctx, d.cfg.Store, call.in, call.seen.Volumes)
 	return append([]bin.Guest{owner}, volumes...), err
 }
 

@@ -13,24 +13,24 @@ import (
 
 // This file decides whether a call joins an earlier order, is rejected, or starts a new order.
 
-// findOrRecordOrder returns the order that a call joins, or records a new one. It also sets w.refusal and w.askedAt.
-func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.Meaning, error) {
+// findOrRecordOrder returns the order that a call joins, or records a new one. It also sets call.refusal and call.askedAt.
+func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, client.Meaning, error) {
 	var meaning client.Meaning
 	var earlier precedent
 	var decided decision
-	snapshotAt, err := d.lastSnapshot(ctx, *w)
+	snapshotAt, err := d.lastSnapshot(ctx, *call)
 	if err != nil {
 		return Task{}, meaning, err
 	}
 	// Record calls this again if another event was appended first. Only the last result counts.
-	err = d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
+	err = d.cfg.Book.Record(ctx, call.by.Client, func(h *client.History) (client.Event, error) {
 		now := d.cfg.Clock.Now()
-		meaning = w.meaningIn(h, now)
+		meaning = call.meaningIn(h, now)
 		if meaning.Verdict == client.Wrong && !snapshotAt.IsZero() {
 			meaning.Verdict = client.Unproven // that is enough for its rotation, but for no other standing order
 		}
-		earlier = d.findPrecedent(ctx, *w, h, meaning, now)
-		decided = d.decide(*w, h, meaning, earlier.open, now)
+		earlier = d.findPrecedent(ctx, *call, h, meaning, now)
+		decided = d.decide(*call, h, meaning, earlier.open, now)
 		return decided.event, nil
 	})
 	if err != nil {
@@ -39,8 +39,8 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.M
 	if decided.rejection != nil {
 		return Task{}, meaning, decided.rejection
 	}
-	w.refusal = earlier.refusal
-	w.askedAt = earlier.askedAt
+	call.refusal = earlier.refusal
+	call.askedAt = earlier.askedAt
 	if ordered, isNew := decided.event.(*client.Ordered); isNew {
 		return d.taskOfNewOrder(ctx, ordered), meaning, nil
 	}
@@ -48,12 +48,12 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.M
 }
 
 // meaningIn returns whether the client means the guest that has the VMID now.
-func (w opCall) meaningIn(h *client.History, now time.Time) client.Meaning {
-	if w.guest == nil {
+func (call opCall) meaningIn(h *client.History, now time.Time) client.Meaning {
+	if call.guest == nil {
 		return client.Meaning{Verdict: client.Means}
 	}
-	m := h.Judge(*w.guest, now)
-	if m.Verdict == client.Wrong && w.by.Page {
+	m := h.Judge(*call.guest, now)
+	if m.Verdict == client.Wrong && call.by.Page {
 		m.Verdict = client.Unproven // people see which guest they click on, so the approvers decide
 	}
 	return m
@@ -68,26 +68,26 @@ type precedent struct {
 
 // findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
 // people or a standing order, because all older ones had ended by then.
-func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m client.Meaning, now time.Time) precedent {
+func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) precedent {
 	var p precedent
 	overtaken := false // a different call has reached people or a standing order since
-	for _, o := range h.OrdersOn(w.in.Target) {
-		if !w.matches(o) || o.Needless != w.needless {
+	for _, o := range h.OrdersOn(call.in.Target) {
+		if !call.matches(o) || o.Needless != call.needless {
 			continue
 		}
 		before := d.task(ctx, o)
 		switch {
-		case before.isForEarlierGuest(m), before.isForEarlierRun(w.seen, now):
+		case before.isForEarlierGuest(m), before.isForEarlierRun(call.seen, now):
 			return p
-		case w.repeatsDestroyOfKept(before):
+		case call.repeatsDestroyOfKept(before):
 			// The keep decides, however that order has ended. It may only have asked for the guest's number.
-			p.refusal = refusalByKeep(w.kept, now)
+			p.refusal = refusalByKeep(call.kept, now)
 			return p
-		case w.isBarredByKeep(before, now), w.held.stops(before):
+		case call.isBarredByKeep(before, now), call.held.stops(before):
 			return p // approvals from before the keep or the wait don't count, so people are asked again
-		case w.by.Page && d.isAbandoned(before, now):
+		case call.by.Page && d.isAbandoned(before, now):
 			continue // people look for their click at the top of the list of tasks
-		case !w.repeats(before):
+		case !call.repeats(before):
 			overtaken = overtaken || !before.untried
 			if before.isWithPeople(now) && p.askedAt.IsZero() {
 				p.askedAt = o.At // other options don't get a call past people, under a standing order that they knew
@@ -99,7 +99,7 @@ func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m
 			continue
 		}
 		if before.isWithPeople(now) && !before.unread {
-			p.refusal = op.Because(before.refusal(w.by))
+			p.refusal = op.Because(before.refusal(call.by))
 			p.askedAt = cmp.Or(p.askedAt, o.At)
 		}
 		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {
@@ -124,27 +124,27 @@ type decision struct {
 }
 
 // decide joins the open order, rejects the call, or makes a new order.
-func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, now time.Time) decision {
-	retryWouldFail := open.untried && w.obstacle != nil
+func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Task, now time.Time) decision {
+	retryWouldFail := open.untried && call.obstacle != nil
 	switch {
 	case open.Order != nil && !retryWouldFail:
 		return decision{}
 	case m.Verdict == client.Wrong:
-		return w.rejectWrongGuest(h, m, now)
-	case w.obstacle != nil:
-		return decision{rejection: w.obstacle} // the host would refuse it, too
+		return call.rejectWrongGuest(h, m, now)
+	case call.obstacle != nil:
+		return decision{rejection: call.obstacle} // the host would refuse it, too
 	}
 	n := op.NonceOf(d.cfg.Random())
-	upid := d.cfg.UPID(w.by, w.in, now, taskSuffix(n))
-	return decision{event: &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: upid}}
+	upid := d.cfg.UPID(call.by, call.in, now, taskSuffix(n))
+	return decision{event: &client.Ordered{Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid}}
 }
 
 // rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
-func (w opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
-	why := fmt.Sprintf("%s: nothing was done. If you do mean this guest, request it yourself: writ request %d", m.Why, w.guest.VMID)
+func (call opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
+	why := fmt.Sprintf("%s: nothing was done. If you do mean this guest, request it yourself: writ request %d", m.Why, call.guest.VMID)
 	rejected := decision{rejection: refused("%s", why)}
-	if !h.Refuses(w.in, w.guest, now) {
-		rejected.event = &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}
+	if !h.Refuses(call.in, call.guest, now) {
+		rejected.event = &client.Refused{Intent: call.in, Guest: call.guest, Why: why, Until: now.Add(rememberWrong).UTC()}
 	}
 	return rejected
 }
@@ -159,12 +159,12 @@ func (d *Desk) taskOfNewOrder(ctx context.Context, ordered *client.Ordered) Task
 
 // repeats reports whether the call repeats a matching order. Other options make it another call, unless that order is about to
 // remove the target: the host would then have nothing left for a second call.
-func (w opCall) repeats(before Task) bool {
-	if withoutDefaults(w.in.Params).Equal(withoutDefaults(before.Order.Intent.Params)) {
+func (call opCall) repeats(before Task) bool {
+	if withoutDefaults(call.in.Params).Equal(withoutDefaults(before.Order.Intent.Params)) {
 		return true
 	}
 	isUnderWay := !before.untried && before.Phase != Ended
-	takes := w.in.About().Takes
+	takes := call.in.About().Takes
 	return isUnderWay && (takes == class.TakesGuest || takes == class.TakesPool || takes == class.TakesSnapshot)
 }
 
@@ -185,8 +185,8 @@ func (t Task) isWithPeople(now time.Time) bool {
 }
 
 // matches reports whether an order does the same to the same target as the call, whatever its options.
-func (w opCall) matches(o *client.Order) bool {
-	a, b := w.in, o.Intent
+func (call opCall) matches(o *client.Order) bool {
+	a, b := call.in, o.Intent
 	switch {
 	case a.Class != b.Class, a.Target.Key() != b.Target.Key():
 		return false
@@ -194,10 +194,10 @@ func (w opCall) matches(o *client.Order) bool {
 		return false
 	case a.About().CarriesCall && !a.Params.Equal(b.Params): // people approve one exact call
 		return false
-	case w.guest == nil:
+	case call.guest == nil:
 		return o.Guest == nil && a.Target.Equal(b.Target)
 	}
-	return o.Guest != nil && o.Guest.Compare(*w.guest) >= op.MatchPerhapsSame
+	return o.Guest != nil && o.Guest.Compare(*call.guest) >= op.MatchPerhapsSame
 }
 
 // canBeJoined reports whether a repeated call gets this task instead of a new one.

@@ -43,8 +43,8 @@ func (d *Desk) keepOfGuest(ctx context.Context, seen op.Observed) (*bin.Keep, er
 }
 
 // keepOf returns the newest keep of a call's guest, its volume or the volume's owner; nil if there is none.
-func (d *Desk) keepOf(ctx context.Context, w opCall) (*bin.Keep, error) {
-	keeps, err := d.keepsOf(ctx, w)
+func (d *Desk) keepOf(ctx context.Context, call opCall) (*bin.Keep, error) {
+	keeps, err := d.keepsOf(ctx, call)
 	return newest(keeps), err
 }
 
@@ -57,8 +57,8 @@ func newest(keeps []standing.Kept) *bin.Keep {
 }
 
 // keepsOf returns the newest keep of a call's guest, or those of its volume and of the volume's owner.
-func (d *Desk) keepsOf(ctx context.Context, w opCall) (keeps []standing.Kept, _ error) {
-	target := w.in.Target
+func (d *Desk) keepsOf(ctx context.Context, call opCall) (keeps []standing.Kept, _ error) {
+	target := call.in.Target
 	if target.Owner() == 0 {
 		return nil, nil
 	}
@@ -66,7 +66,7 @@ func (d *Desk) keepsOf(ctx context.Context, w opCall) (keeps []standing.Kept, _ 
 	if err != nil {
 		return nil, err
 	}
-	guest := w.seen
+	guest := call.seen
 	if target.Guest == nil {
 		volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
 		if err != nil {
@@ -82,7 +82,7 @@ func (d *Desk) keepsOf(ctx context.Context, w opCall) (keeps []standing.Kept, _ 
 			return nil, err
 		}
 	}
-	k, err := d.keepCovering(ctx, w.by.Client, g, guest)
+	k, err := d.keepCovering(ctx, call.by.Client, g, guest)
 	if k != nil {
 		keeps = append(keeps, standing.Kept{Keep: *k, Guest: guest})
 	}
@@ -125,22 +125,22 @@ func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed
 }
 
 // repeatsDestroyOfKept reports whether a tool repeats a destroy from before the guest's keep, unless it kept the guest itself.
-func (w opCall) repeatsDestroyOfKept(before Task) bool {
-	keptByOthers := w.kept != nil && w.kept.By != w.by.Client
-	toolDestroys := !w.by.Page && w.in.Class == op.GuestDestroy
+func (call opCall) repeatsDestroyOfKept(before Task) bool {
+	keptByOthers := call.kept != nil && call.kept.By != call.by.Client
+	toolDestroys := !call.by.Page && call.in.Class == op.GuestDestroy
 	if !keptByOthers || !toolDestroys {
 		return false
 	}
-	return before.Order.At.Before(w.kept.At) && !before.untried && before.Phase != Running
+	return before.Order.At.Before(call.kept.At) && !before.untried && before.Phase != Running
 }
 
 // isBarredByKeep reports whether an earlier order was open or approved when its guest was kept.
-func (w opCall) isBarredByKeep(before Task, now time.Time) bool {
-	if w.kept == nil || !before.Order.At.Before(w.kept.At) {
+func (call opCall) isBarredByKeep(before Task, now time.Time) bool {
+	if call.kept == nil || !before.Order.At.Before(call.kept.At) {
 		return false
 	}
 	// The keep withdraws open requests. Only of a destroy does that mean that people have refused it.
-	endedSince := before.Phase == Ended && !before.EndAt.Before(w.kept.At) && w.in.Class != op.GuestDestroy
+	endedSince := before.Phase == Ended && !before.EndAt.Before(call.kept.At) && call.in.Class != op.GuestDestroy
 	return before.Phase == Waiting || now.Before(before.approved) || endedSince
 }
 

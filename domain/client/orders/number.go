@@ -16,12 +16,18 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// A guest in the recycle bin holds its number. If its tool creates another guest there, the host answers "already exists". Some
+// A guest in the recycle bin keeps its VMID. If its tool creates another guest with it, the host answers "already exists". Some
 // programs treat that as success, and would use the old guest as the new one.
 
-// FreeNumber must be called before a client creates a guest. If a guest that the client has removed holds the number, it asks
-// people to destroy that guest now, and returns a *RefusedError with the link. Other errors are an *UnavailableError.
+// FreeNumber is the earlier name of [Desk.CheckVMID].
 func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
+	return d.CheckVMID(ctx, by, vmid)
+}
+
+// CheckVMID must be called before a client creates a guest. It returns a *RefusedError if a guest that the client has removed
+// still has the VMID. For a tool, it also requests that guest's early destroy, and the refusal has the link. Other errors are an
+// *UnavailableError.
+func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 	g, err := d.loadGuest(ctx, vmid)
 	if err != nil || !g.Removed() {
 		return err
@@ -36,13 +42,13 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 		return unavailable("the guest that has the number can't be read: %v; nothing was done", err)
 	}
 	if !isStillInBin(g, seen) {
-		// Until the stream knows that, the next guest with the number would be hidden from the client.
-		failed := d.cfg.Requests.Refresh(ctx, vmid)
+		// Record that it has left. Otherwise the gateway would hide the next guest with this VMID from the client.
+		refreshErr := d.cfg.Requests.Refresh(ctx, vmid)
 		if g, err = d.loadGuest(ctx, vmid); err != nil || !g.Removed() {
 			return err
 		}
-		if failed != nil && g.RemovedBy == by.Client {
-			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v; try again", vmid, failed)
+		if refreshErr != nil && g.RemovedBy == by.Client {
+			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v; try again", vmid, refreshErr)
 		}
 	}
 	if g.RemovedBy != by.Client {
@@ -56,25 +62,25 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 	if err != nil {
 		return unavailable("number %d is in the recycle bin, and the datacenter's options can't be read: %v; try again", vmid, err)
 	}
-	var next string
+	var advice string
 	switch {
 	case !reusable: // destroying the guest early would be of no use
-		next = "Take another number: the datacenter's option next-id forbids this one for a new guest"
+		advice = "Take another number: the datacenter's option next-id forbids this one for a new guest"
 	case g.State == bin.StateDestroying, g.Order.AtOnce && g.State != bin.StateStranded, !seen.Found:
-		next = "Try again once it is gone"
+		advice = "Try again once it is gone"
 	case by.Page:
-		next = "Take another number, or have it destroyed: writ bin ls"
+		advice = "Take another number, or have it destroyed: writ bin ls"
 	default:
-		if next, err = d.askToDestroyNow(ctx, by, g, seen); err != nil {
+		if advice, err = d.askToDestroyNow(ctx, by, g, seen); err != nil {
 			return err
 		}
 	}
 	// A replace under a fixed number is often an accident, which this error catches. So it offers the way back first.
 	if g.State != bin.StateDestroying && seen.Found {
-		next = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(next[:1])+next[1:])
+		advice = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(advice[:1])+advice[1:])
 	}
 	// Some tools show only the beginning of an error, so the link comes before the state.
-	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), next, stateOf(r, by))
+	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), advice, stateOf(r, by))
 }
 
 // askToDestroyNow asks people once, however often the client repeats its call. It returns what the client's owner can do.
@@ -122,7 +128,7 @@ func (d *Desk) findOrRecordDestroy(ctx context.Context, by Caller, g bin.Guest, 
 		if i := slices.IndexFunc(all, func(o *client.Order) bool { return o.Intent.Class == op.GuestDestroy }); i >= 0 {
 			last := all[i]
 			in.Params = last.Intent.Params // such as purge
-			// The client doesn't see the guest, so any later order is one of these.
+			// The guest is hidden from the client, so only this function can have recorded an order since its removal.
 			if last.At.After(g.MarkedAt) && last.Intent.Target.Equal(in.Target) {
 				if t = d.task(ctx, last); t.untried || t.Phase != Ended || now.Before(t.Until) {
 					return nil, nil //nolint:nilnil // it joins this one

@@ -1,9 +1,8 @@
 // Package orders turns programs' calls to Proxmox VE into ops.
 //
-// One intention is one op: a call that is repeated joins the order that is open, and gets the
-// same task. First the intention is put on record, with the nonce that its op will have. Then a
-// standing order lets the op run, or people are asked. So a crash in between loses nothing, and
-// makes nothing run twice.
+// A repeated call joins its open order, and gets the same task. The desk first records the order, with the nonce of its future op.
+// It then submits the op under a standing order, or requests approval. So a crash in between loses nothing, and runs nothing
+// twice. Begin with [Desk.Order].
 package orders
 
 import (
@@ -73,7 +72,7 @@ type Host interface {
 	TaskLog(ctx context.Context, upid string) ([]string, error)
 }
 
-// Requests ask people; a *request.Desk does.
+// Requests collects approvals. *request.Desk implements it.
 type Requests interface {
 	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
@@ -121,7 +120,7 @@ type Config struct {
 	Patience time.Duration
 }
 
-// A Desk takes what programs order. Its methods may be called concurrently.
+// A Desk accepts the destructive calls of the gateway's clients. Its methods may be called concurrently.
 type Desk struct {
 	cfg        Config
 	serviceCtx context.Context //nolint:containedctx // that of the service, not of a call
@@ -188,10 +187,10 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	} else if lead.Suspended != nil {
 		return Task{}, unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
 	}
-	w := opCall{by: by, in: in}
+	call := opCall{by: by, in: in}
 	if in.Target.Guest != nil {
-		w.look = &host.Look{Began: d.cfg.Clock.Now()}
-		seen, err := d.cfg.Host.ReadGuest(host.WithLook(ctx, w.look), in.Target)
+		call.look = &host.Look{Began: d.cfg.Clock.Now()}
+		seen, err := d.cfg.Host.ReadGuest(host.WithLook(ctx, call.look), in.Target)
 		switch {
 		case err != nil:
 			return Task{}, unavailable("the guest can't be read: %v; nothing was done", err)
@@ -203,45 +202,45 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 			// The host would say that there is none, and tools would forget a guest that lives.
 			return Task{}, refused("guest %d is on node %s, not on %s: nothing was done", seen.VMID, seen.Node, in.Target.Node)
 		}
-		w.seen, w.guest = seen, new(client.GuestOf(seen))
+		call.seen, call.guest = seen, new(client.GuestOf(seen))
 		stops := in.Class == op.GuestStop || in.Class == op.GuestShutdown
-		w.needless = stops && seen.Status == "stopped"
-		if w.needless && seen.Type == op.LXC {
+		call.needless = stops && seen.Status == "stopped"
+		if call.needless && seen.Type == op.LXC {
 			// The host returns this error for containers, but accepts the call for virtual machines.
 			return Task{}, refused("CT %d not running", seen.VMID)
 		}
 		switch {
-		case by.Shared != nil && w.needless:
+		case by.Shared != nil && call.needless:
 			return Task{}, refused("it is not running")
-		case by.Shared == nil && !w.needless:
-			w.obstacle = d.obstacleInConfig(ctx, w) // for several guests, the task's log says which ones can't
+		case by.Shared == nil && !call.needless:
+			call.obstacle = d.obstacleInConfig(ctx, call) // for several guests, the task's log says which ones can't
 		}
 	}
 	var err error
-	if w.kept, err = d.keepOf(ctx, w); err != nil {
+	if call.kept, err = d.keepOf(ctx, call); err != nil {
 		return Task{}, err
 	}
-	if w.held, err = d.holdOn(ctx, w); err != nil {
+	if call.held, err = d.holdOn(ctx, call); err != nil {
 		return Task{}, err
 	}
-	t, meaning, err := d.findOrRecordOrder(ctx, &w)
+	t, meaning, err := d.findOrRecordOrder(ctx, &call)
 	if err != nil {
 		return Task{}, err
 	}
 	if t.Phase == Waiting {
-		if t := t.clientView(); t.recycled && by.Page && w.obstacle != nil {
-			return Task{}, w.obstacle // the page shows nothing for a task that it already lists
+		if t := t.clientView(); t.recycled && by.Page && call.obstacle != nil {
+			return Task{}, call.obstacle // the page shows nothing for a task that it already lists
 		} else if t.recycled {
 			return t, nil
 		}
 	}
 	switch {
-	case w.refusal.Exists():
+	case call.refusal.Exists():
 		// The client hears of a refusal at once, unless a standing order was added since.
 		if !d.startPreparing(t.Order.Nonce) {
-			return Task{}, refused("%s", w.refusal)
+			return Task{}, refused("%s", call.refusal)
 		}
-		err := d.runOrAsk(ctx, w, t.Order, meaning)
+		err := d.runOrAsk(ctx, call, t.Order, meaning)
 		if err != nil { // the client gets no task, so the order must end here
 			_ = d.recordRefusal(ctx, t.Order, err.Error()) // otherwise it times out
 		}
@@ -251,7 +250,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	case t.Phase == Preparing, t.Phase == Waiting:
-		d.prepareCall(t.Order, w, meaning) //nolint:contextcheck // it outlives this call
+		d.prepareCall(t.Order, call, meaning) //nolint:contextcheck // it outlives this call
 		if by.Page {
 			return t, nil // the page shows the task's progress
 		}

@@ -53,23 +53,23 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	}
 	ctx, cancel = context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
-	w := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
-	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
+	call := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
+	if k, err := d.keepOf(ctx, call); k != nil || err != nil {
 		return false, err
 	}
-	return d.surelyMeans(ctx, w)
+	return d.surelyMeans(ctx, call)
 }
 
 // surelyMeans reports whether a tool means the guest that has the number now, and its call can't be a late one for another guest.
-func (d *Desk) surelyMeans(ctx context.Context, w opCall) (bool, error) {
+func (d *Desk) surelyMeans(ctx context.Context, call opCall) (bool, error) {
 	var m client.Meaning
 	now := d.cfg.Clock.Now()
-	if err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) { m = h.Judge(*w.guest, now) }); err != nil {
+	if err := d.cfg.Book.Read(ctx, call.by.Client, func(h *client.History) { m = h.Judge(*call.guest, now) }); err != nil {
 		return false, unavailable("%v; nothing was done", err)
 	}
 	switch {
 	case m.Unseen: // a script that only knows the number means the guest that has it, unless that guest is new
-		made, err := d.cfg.Book.LastBegun(ctx, w.guest.VMID)
+		made, err := d.cfg.Book.LastBegun(ctx, call.guest.VMID)
 		if err != nil {
 			return false, unavailable("%v; nothing was done", err)
 		}
@@ -79,6 +79,6 @@ func (d *Desk) surelyMeans(ctx context.Context, w opCall) (bool, error) {
 	case m.Verdict != client.Means:
 		return false, nil
 	}
-	other, err := d.otherUse(ctx, w, "", *w.guest, m)
+	other, err := d.otherUse(ctx, call, "", *call.guest, m)
 	return err == nil && (other == nil || !other.meant), err
 }

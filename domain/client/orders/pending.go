@@ -32,19 +32,19 @@ type pendingCall struct {
 }
 
 // schedule plans the next look at a call. The pauses grow with its age.
-func (d *Desk) schedule(call pendingCall) {
+func (d *Desk) schedule(pending pendingCall) {
 	now := d.cfg.Clock.Now()
-	call.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(call.since)/4)))
+	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(pending.since)/4)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pending[call.order.Nonce] = call
+	d.pending[pending.order.Nonce] = pending
 }
 
 func (d *Desk) pendingCallOf(o *client.Order) pendingCall {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if call, known := d.pending[o.Nonce]; known {
-		return call
+	if pending, known := d.pending[o.Nonce]; known {
+		return pending
 	}
 	return pendingCall{order: o, since: o.At}
 }
@@ -58,8 +58,8 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	d.mu.Lock()
 	calls := slices.Collect(maps.Values(d.pending))
 	d.mu.Unlock()
-	for _, call := range calls {
-		errs = append(errs, d.reconcileCall(ctx, call))
+	for _, pending := range calls {
+		errs = append(errs, d.reconcileCall(ctx, pending))
 	}
 	return cmp.Or(errs...)
 }
@@ -88,25 +88,25 @@ func (d *Desk) adoptOpenCalls(ctx context.Context) error {
 	return nil
 }
 
-func (d *Desk) reconcileCall(ctx context.Context, call pendingCall) error {
-	o, p, err := d.reread(ctx, call.order)
+func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
+	o, p, err := d.reread(ctx, pending.order)
 	if err != nil {
 		return err
 	}
-	age := d.cfg.Clock.Now().Sub(call.since)
+	age := d.cfg.Clock.Now().Sub(pending.since)
 	switch busy := d.isPreparing(o.Nonce); {
-	case busy && p.delay == nil && age >= slowAfter && call.by.Client != "":
-		return d.recordDelay(ctx, call, "Proxmox VE is slow to answer, or other calls come first")
+	case busy && p.delay == nil && age >= slowAfter && pending.by.Client != "":
+		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")
 	case busy:
-	case p.task.Phase == Preparing && p.delay == nil && call.by.Client == "" && age < client.CallTimeout:
+	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < client.CallTimeout:
 		// Its client may have got an error, so it only goes on if the client polls or repeats it.
 	case p.task.Phase == Preparing, p.task.clientView().unread && age < client.CallTimeout:
-		d.resume(call) //nolint:contextcheck // it outlives this call
-	case p.task.clientView().unread && d.cfg.Clock.Now().Before(call.retryAt): // the entry paces the tries of Follow
+		d.resume(pending) //nolint:contextcheck // it outlives this call
+	case p.task.clientView().unread && d.cfg.Clock.Now().Before(pending.retryAt): // the entry paces the tries of Follow
 	default:
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.pending[o.Nonce].retryAt.Equal(call.retryAt) { // otherwise the client has just repeated it
+		if d.pending[o.Nonce].retryAt.Equal(pending.retryAt) { // otherwise the client has just repeated it
 			delete(d.pending, o.Nonce)
 		}
 	}
@@ -118,60 +118,60 @@ func (d *Desk) reconcileCall(ctx context.Context, call pendingCall) error {
 func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error) {
 	t, err := d.Task(ctx, by.Client, upid)
 	if err == nil && (t.Phase == Preparing || t.unread) {
-		call := d.pendingCallOf(t.Order)
-		if call.by.Client == "" && !t.delayed {
-			call.by = by
+		pending := d.pendingCallOf(t.Order)
+		if pending.by.Client == "" && !t.delayed {
+			pending.by = by
 		}
-		d.resume(call) //nolint:contextcheck // it outlives this call
+		d.resume(pending) //nolint:contextcheck // it outlives this call
 	}
 	return t, err
 }
 
 // resume tries a call again once its pause is over, or ends it.
-func (d *Desk) resume(call pendingCall) {
+func (d *Desk) resume(pending pendingCall) {
 	lead := d.cfg.Engine.Leadership()
-	if !lead.Leads || d.cfg.Clock.Now().Before(call.retryAt) {
+	if !lead.Leads || d.cfg.Clock.Now().Before(pending.retryAt) {
 		return
 	}
-	d.inBackground(call.order, func(ctx context.Context) error {
-		o, p, err := d.reread(ctx, call.order) // it may have ended just before this goroutine began
+	d.inBackground(pending.order, func(ctx context.Context) error {
+		o, p, err := d.reread(ctx, pending.order) // it may have ended just before this goroutine began
 		if err != nil {
 			return err
 		}
-		call = call.withRecord(o, p.delay)
-		left := call.since.Add(client.CallTimeout).Sub(d.cfg.Clock.Now())
+		pending = pending.withRecord(o, p.delay)
+		left := pending.since.Add(client.CallTimeout).Sub(d.cfg.Clock.Now())
 		switch {
 		case p.task.unread:
-			left, call.by.OnRefusal = prepareTime, nil // its request stays open, whatever this try finds
+			left, pending.by.OnRefusal = prepareTime, nil // its request stays open, whatever this try finds
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
 			return nil
 		case left <= 0:
-			return d.refuse(ctx, call, whyTimedOut(p.delay))
+			return d.refuse(ctx, pending, whyTimedOut(p.delay))
 		}
-		if call.by.Client == "" || lead.Suspended != nil {
+		if pending.by.Client == "" || lead.Suspended != nil {
 			return nil
 		}
-		return d.try(ctx, call, min(left, prepareTime), func(ctx context.Context) error {
-			w, m, err := d.rereadCall(ctx, call)
+		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
+			call, m, err := d.rereadCall(ctx, pending)
 			if err != nil {
 				return err
 			}
-			return d.runOrAsk(ctx, w, o, m)
+			return d.runOrAsk(ctx, call, o, m)
 		})
 	})
 }
 
 // withRecord completes a call from the ledger. The delay may be nil.
-func (call pendingCall) withRecord(o *client.Order, delay *client.Delayed) pendingCall {
-	if call.order = o; delay == nil {
-		return call
+func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pendingCall {
+	if pending.order = o; delay == nil {
+		return pending
 	}
-	call.since = delay.Since
-	if call.by.Client == "" {
+	pending.since = delay.Since
+	if pending.by.Client == "" {
 		rightsUnknown := func() bool { return true }
-		call.by = Caller{Client: o.Client, AuthID: delay.AuthID, Address: delay.Address, Page: delay.Page, Limited: rightsUnknown}
+		pending.by = Caller{Client: o.Client, AuthID: delay.AuthID, Address: delay.Address, Page: delay.Page, Limited: rightsUnknown}
 	}
-	return call
+	return pending
 }
 
 func whyTimedOut(last *client.Delayed) string {
@@ -192,13 +192,13 @@ func (d *Desk) reread(ctx context.Context, o *client.Order) (*client.Order, prog
 }
 
 // recordDelay records why a call has reached neither people nor a standing order.
-func (d *Desk) recordDelay(ctx context.Context, call pendingCall, why string) error {
-	if _, p, err := d.reread(ctx, call.order); err != nil || !p.task.untried {
+func (d *Desk) recordDelay(ctx context.Context, pending pendingCall, why string) error {
+	if _, p, err := d.reread(ctx, pending.order); err != nil || !p.task.untried {
 		return err
 	}
 	// This names the order as the try found it. If the order has been refused since, the delay doesn't reopen it.
-	by := call.by
-	return d.cfg.Book.Delay(ctx, call.order, client.Delayed{Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Since: call.since.UTC()})
+	by := pending.by
+	return d.cfg.Book.Delay(ctx, pending.order, client.Delayed{Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Since: pending.since.UTC()})
 }
 
 // stopPreparation ends a call that is being prepared, unless its present try gets it to people or a standing order.

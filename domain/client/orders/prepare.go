@@ -12,8 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A client gets its task at once, as from the host. Looking at the target takes seconds, so that happens in the
-// background: a standing order lets the op run, people are asked, or the task ends with the reason why not.
+// A client gets its task at once, as it would from the host. Reading the target takes seconds, so the desk prepares the order in
+// the background: it submits the op under a standing order, requests approval, or ends the task with a refusal.
 
 // prepareTime limits one try to prepare an order.
 const prepareTime = 2 * time.Minute
@@ -85,104 +85,112 @@ func (d *Desk) inBackground(o *client.Order, work func(ctx context.Context) erro
 }
 
 // prepareCall prepares the order of a call that has just arrived.
-func (d *Desk) prepareCall(o *client.Order, w opCall, m client.Meaning) {
+func (d *Desk) prepareCall(o *client.Order, call opCall, m client.Meaning) {
 	d.inBackground(o, func(ctx context.Context) error {
-		call := pendingCall{order: o, by: w.by, since: d.cfg.Clock.Now()}
-		return d.try(ctx, call, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, w, o, m) })
+		pending := pendingCall{order: o, by: call.by, since: d.cfg.Clock.Now()}
+		return d.try(ctx, pending, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, call, o, m) })
 	})
 }
 
 // try makes one try to prepare an order, and records why it has failed.
-func (d *Desk) try(ctx context.Context, call pendingCall, timeout time.Duration, prepare func(context.Context) error) error {
-	d.schedule(call)
-	defer d.schedule(call) // the pause counts from the end of the try
+func (d *Desk) try(ctx context.Context, pending pendingCall, timeout time.Duration, prepare func(context.Context) error) error {
+	d.schedule(pending)
+	defer d.schedule(pending) // the pause counts from the end of the try
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := prepare(limited)
 	if no, final := errors.AsType[*RefusedError](err); final {
-		return d.refuse(ctx, call, no.Why)
+		return d.refuse(ctx, pending, no.Why)
 	}
 	if err == nil || ctx.Err() != nil {
 		return nil //nolint:nilerr // the service is stopping
 	}
-	return d.recordDelay(ctx, call, err.Error())
+	return d.recordDelay(ctx, pending, err.Error())
 }
 
 // refuse ends a call whose client may already have its task.
-func (d *Desk) refuse(ctx context.Context, call pendingCall, why string) error {
-	if call.by.OnRefusal != nil {
-		call.by.OnRefusal(why)
+func (d *Desk) refuse(ctx context.Context, pending pendingCall, why string) error {
+	if pending.by.OnRefusal != nil {
+		pending.by.OnRefusal(why)
 	}
-	return d.recordRefusal(ctx, call.order, why)
+	return d.recordRefusal(ctx, pending.order, why)
 }
 
 // rereadCall rebuilds the call of a recorded order. Minutes may have passed, so it refuses a call that no longer fits its guest.
-func (d *Desk) rereadCall(ctx context.Context, call pendingCall) (w opCall, m client.Meaning, err error) {
-	o := call.order
-	w = opCall{by: call.by, in: o.Intent, guest: o.Guest}
+func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall, m client.Meaning, err error) {
+	o := pending.order
+	call = opCall{by: pending.by, in: o.Intent, guest: o.Guest}
 	if o.Guest != nil {
-		if w.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
-			return w, m, unavailable("the guest can't be read: %v", err)
+		if call.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
+			return call, m, unavailable("the guest can't be read: %v", err)
 		}
-		if !w.seen.Found || client.GuestOf(w.seen).Compare(*o.Guest) != op.MatchSame {
-			return w, m, replacedSince(o)
+		if !call.seen.Found || client.GuestOf(call.seen).Compare(*o.Guest) != op.MatchSame {
+			return call, m, replacedSince(o)
 		}
-		w.guest = new(client.GuestOf(w.seen))
-		if startedAfter(w.seen, call.since, d.cfg.Clock.Now()) && o.Intent.About().Takes != class.TakesSnapshot {
-			return w, m, refused("guest %d has been started since this call: repeat the call if it is still wanted", o.Guest.VMID)
+		call.guest = new(client.GuestOf(call.seen))
+		if startedAfter(call.seen, pending.since, d.cfg.Clock.Now()) && o.Intent.About().Takes != class.TakesSnapshot {
+			return call, m, refused("guest %d has been started since this call: repeat the call if it is still wanted", o.Guest.VMID)
 		}
 	}
-	if w.kept, err = d.keepOf(ctx, w); err != nil {
-		return w, m, err
+	if call.kept, err = d.keepOf(ctx, call); err != nil {
+		return call, m, err
 	}
-	if w.kept != nil && w.kept.At.After(call.since) {
-		return w, m, refused("its guest has been kept since this call")
+	if call.kept != nil && call.kept.At.After(pending.since) {
+		return call, m, refused("its guest has been kept since this call")
 	}
-	if w.held, err = d.holdOn(ctx, w); err != nil {
-		return w, m, err
+	if call.held, err = d.holdOn(ctx, call); err != nil {
+		return call, m, err
 	}
 	var created time.Time
 	err = d.cfg.Book.Read(ctx, o.Client, func(h *client.History) {
 		now := d.cfg.Clock.Now()
-		m = w.meaningIn(h, now)
-		earlier := d.findPrecedent(ctx, w, h, m, now) // a retry must not get past people who were asked for the same
-		w.refusal, w.askedAt = earlier.refusal, earlier.askedAt
+		m = call.meaningIn(h, now)
+		earlier := d.findPrecedent(ctx, call, h, m, now) // a retry must not get past people who were asked for the same
+		call.refusal, call.askedAt = earlier.refusal, earlier.askedAt
 		created, _ = h.Begun(o.Intent.Target.Owner())
 	})
 	if o.Guest != nil && created.After(o.At) { // the client's next guest can look just like the one that it meant
-		return w, m, replacedSince(o)
+		return call, m, replacedSince(o)
 	}
-	return w, m, err
+	return call, m, err
 }
 
 func replacedSince(o *client.Order) error {
 	return refused("guest %d has been replaced or removed since this call", o.Guest.VMID)
 }
 
-// runOrAsk has a standing order let the op run, or asks people.
+// A preparation is a call on its way to people.
+type preparation struct {
+	call    opCall
+	order   *client.Order
+	meaning client.Meaning // whether the client means the guest that has the VMID now
+	verdict verdict        // of the client's standing orders
+}
+
+// runOrAsk submits the op under a standing order, or requests approval.
 //
-// While people are being asked, the op would run under the nonce of their request. So whichever comes first,
-// their last approval or a standing order, the other one finds the nonce spent. If they have refused, the nonce
-// is void, and o is a new order.
-func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client.Meaning) error {
-	now := d.task(ctx, o) // others may have carried it on meanwhile
-	if !now.untried && now.Phase != Waiting {
+// Both ways use the order's nonce, so the op runs once even if the last approval races with a standing order. If people have
+// declined the request, its nonce is void, and the caller passes a new order.
+func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m client.Meaning) error {
+	task := d.task(ctx, o) // another call may have prepared it meanwhile
+	if !task.untried && task.Phase != Waiting {
 		return nil
 	}
-	v, err := d.orderStanding(ctx, w, o, m)
+	v, err := d.orderStanding(ctx, call, o, m)
 	switch {
 	case v.submitted, err != nil:
 		return err
-	case now.Phase == Waiting:
+	case task.Phase == Waiting:
 		return nil
-	case w.refusal.Exists() && v.cover == nil: // a cover comes from a standing order that people have signed since
-		return refused("%s", w.refusal)
+	case call.refusal.Exists() && v.cover == nil: // a cover comes from a standing order that people have signed since
+		return refused("%s", call.refusal)
 	}
-	ctx = host.HandOn(ctx, w.look)
-	if o.Intent.Class == op.GuestDestroy && w.seen.Type == op.LXC {
-		return d.removeContainer(ctx, w, o, m, v)
+	ctx = host.HandOn(ctx, call.look)
+	p := preparation{call: call, order: o, meaning: m, verdict: v}
+	if o.Intent.Class == op.GuestDestroy && call.seen.Type == op.LXC {
+		return d.removeContainer(ctx, p)
 	}
-	return d.askPeople(ctx, w, o, m, v)
+	return d.askPeople(ctx, p)
 }
 
 // recordRefusal ends an order that has reached neither people nor a standing order.
@@ -207,9 +215,9 @@ func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, why string) e
 
 // whyCannotRun returns why an op can't run, in plain words, or no obstacle. Such an op is not put up for
 // approval.
-func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacles) op.Obstacle {
+func (d *Desk) whyCannotRun(ctx context.Context, call opCall, obstacles op.Obstacles) op.Obstacle {
 	for _, why := range obstacles {
-		if why.On(op.FieldStatus) && d.hasOrderedStop(ctx, w) {
+		if why.On(op.FieldStatus) && d.hasOrderedStop(ctx, call) {
 			continue // it can run once the guest is stopped
 		}
 		return op.Because(why.Text)
@@ -218,9 +226,9 @@ func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacle
 }
 
 // hasOrderedStop reports whether the client has also ordered that the guest be stopped.
-func (d *Desk) hasOrderedStop(ctx context.Context, w opCall) (stops bool) {
+func (d *Desk) hasOrderedStop(ctx context.Context, call opCall) (stops bool) {
 	var before []*client.Order
-	if err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) { before = h.OrdersOn(w.in.Target) }); err != nil {
+	if err := d.cfg.Book.Read(ctx, call.by.Client, func(h *client.History) { before = h.OrdersOn(call.in.Target) }); err != nil {
 		return false
 	}
 	return slices.ContainsFunc(before, func(o *client.Order) bool {
@@ -229,17 +237,17 @@ func (d *Desk) hasOrderedStop(ctx context.Context, w opCall) (stops bool) {
 }
 
 // obstacleInConfig returns what keeps an op from running, as far as a guest's configuration and status show it.
-func (d *Desk) obstacleInConfig(ctx context.Context, w opCall) error {
-	obstacles := host.QuickObstacles(w.in, w.seen)
+func (d *Desk) obstacleInConfig(ctx context.Context, call opCall) error {
+	obstacles := host.QuickObstacles(call.in, call.seen)
 	if len(obstacles) > 0 && obstacles[0].On(op.FieldProtection) {
-		if err := d.binRefusal(ctx, w); err != nil {
+		if err := d.binRefusal(ctx, call); err != nil {
 			return err
 		}
-		if why := op.Because(d.cfg.Engine.Protects(w.in.Target)); why.Exists() {
+		if why := op.Because(d.cfg.Engine.Protects(call.in.Target)); why.Exists() {
 			return unavailable("%s", why)
 		}
 	}
-	if why := d.whyCannotRun(ctx, w, obstacles); why.Exists() {
+	if why := d.whyCannotRun(ctx, call, obstacles); why.Exists() {
 		return refused("%s", why)
 	}
 	return nil

@@ -38,13 +38,13 @@ type otherUse struct {
 // What matters is when that use ended. The client knows that only if its own op has destroyed the guest. All
 // other uses count until the client began to make the next guest there.
 func (d *Desk) otherUse(
-	ctx context.Context, w opCall, current op.Nonce, guest client.Guest, m client.Meaning,
+	ctx context.Context, call opCall, current op.Nonce, guest client.Guest, m client.Meaning,
 ) (*otherUse, error) {
 	var all, calls []*client.Order
 	var begun, before time.Time
-	err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) {
+	err := d.cfg.Book.Read(ctx, call.by.Client, func(h *client.History) {
 		all = h.OrdersOn(op.Target{Guest: &op.Guest{Type: guest.Type, VMID: guest.VMID}})
-		calls = h.OrdersOn(w.in.Target)
+		calls = h.OrdersOn(call.in.Target)
 		begun, before = h.Begun(guest.VMID)
 	})
 	if err != nil {
@@ -53,7 +53,7 @@ func (d *Desk) otherUse(
 	var last *otherUse
 	ended := func(at time.Time, format string, args ...any) {
 		if last == nil || at.After(last.until) {
-			last = &otherUse{until: at, why: op.Because("CAREFUL: " + w.by.Client + " " + fmt.Sprintf(format, args...))}
+			last = &otherUse{until: at, why: op.Because("CAREFUL: " + call.by.Client + " " + fmt.Sprintf(format, args...))}
 		}
 	}
 	restored := false
@@ -95,7 +95,7 @@ func (d *Desk) otherUse(
 			"this call may belong to that earlier use",
 			guest.VMID, d.ago(begun))
 	}
-	if !m.Shown.IsZero() && !w.by.Page { // people see which guest they click on
+	if !m.Shown.IsZero() && !call.by.Page { // people see which guest they click on
 		made, err := d.cfg.Book.LastBegun(ctx, guest.VMID)
 		if err != nil {
 			return nil, unavailable("%v; nothing was done", err)
@@ -117,17 +117,17 @@ func (d *Desk) otherUse(
 		}
 		return o.Guest.Compare(guest) == op.MatchSame && host.Succeeded(d.task(ctx, o).Exit)
 	}
-	if w.guest == nil && slices.ContainsFunc(all, stopped) {
+	if call.guest == nil && slices.ContainsFunc(all, stopped) {
 		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
 	}
 	late := func(at time.Time) bool { return at.Sub(last.until) < gate.VMIDCooldown }
 	// A client that repeats its call for hours still means the guest of its first call.
 	beganLateCall := func(o *client.Order) bool {
-		if !w.matches(o) || !late(o.At) {
+		if !call.matches(o) || !late(o.At) {
 			return false
 		}
 		predatesGuest := olderThanGuest(o, m) || o.At.Before(last.until)
-		if w.guest != nil && predatesGuest {
+		if call.guest != nil && predatesGuest {
 			return false
 		}
 		return !host.Succeeded(d.task(ctx, o).Exit)

@@ -47,11 +47,11 @@ func (d *Desk) BeforeSnapshot(ctx context.Context, name string, at op.Target, sn
 }
 
 // lastSnapshot returns when a client that deletes a snapshot last made one of the same guest; zero if it didn't, and for other calls.
-func (d *Desk) lastSnapshot(ctx context.Context, w opCall) (time.Time, error) {
-	if w.in.Class != op.SnapshotDelete || w.guest == nil {
+func (d *Desk) lastSnapshot(ctx context.Context, call opCall) (time.Time, error) {
+	if call.in.Class != op.SnapshotDelete || call.guest == nil {
 		return time.Time{}, nil
 	}
-	at, err := d.cfg.Book.LastSnapshot(ctx, w.by.Client, *w.guest)
+	at, err := d.cfg.Book.LastSnapshot(ctx, call.by.Client, *call.guest)
 	if err != nil {
 		return at, unavailable("the record of snapshots can't be read: %v; nothing was done", err)
 	}
@@ -59,15 +59,15 @@ func (d *Desk) lastSnapshot(ctx context.Context, w opCall) (time.Time, error) {
 }
 
 // whyRotationStops tells people that a keep stops a rotation tool, and how to let it go on; no obstacle for other calls.
-func (d *Desk) whyRotationStops(ctx context.Context, w opCall, keeps []standing.Kept) op.Obstacle {
-	if w.in.Class != op.SnapshotDelete || len(keeps) == 0 {
+func (d *Desk) whyRotationStops(ctx context.Context, call opCall, keeps []standing.Kept) op.Obstacle {
+	if call.in.Class != op.SnapshotDelete || len(keeps) == 0 {
 		return op.Obstacle{}
 	}
-	orders := d.rotationsFor(ctx, w.by.Client, w.in.Params.Snapshot)
+	orders := d.rotationsFor(ctx, call.by.Client, call.in.Params.Snapshot)
 	if len(orders) == 0 {
 		return op.Obstacle{}
 	}
 	k := newest(keeps)
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
-	return op.Becausef("%s. To let the rotation go on: %s", whyKept(k), standing.CommandToLift([]op.Nonce{orders[0].Nonce}, w.seen.VMID))
+	return op.Becausef("%s. To let the rotation go on: %s", whyKept(k), standing.CommandToLift([]op.Nonce{orders[0].Nonce}, call.seen.VMID))
 }

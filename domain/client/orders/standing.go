@@ -24,20 +24,20 @@ type verdict struct {
 //
 // The engine would also refuse an op that a wait holds or a keep bars, but only after it has used up the order's nonce and a part
 // of the limit.
-func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning) (verdict, error) {
-	keeps, err := d.keepsOf(ctx, w) // first, because it may record a keep that ends the wait
+func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, m client.Meaning) (verdict, error) {
+	keeps, err := d.keepsOf(ctx, call) // first, because it may record a keep that ends the wait
 	if err != nil {
 		return verdict{}, err
 	}
-	switch held, err := d.holdOn(ctx, w); {
+	switch held, err := d.holdOn(ctx, call); {
 	case err != nil:
 		return verdict{}, err
 	case held != nil:
 		return verdict{why: op.Because(whyHeld(held.Guest))}, nil
-	case w.in.About().NoStandingOrders:
+	case call.in.About().NoStandingOrders:
 		return verdict{why: whyKept(newest(keeps))}, nil
 	}
-	if w.in.Class == op.VolumeDelete {
+	if call.in.Class == op.VolumeDelete {
 		// Files such as cloud-init images only have their guest's number somewhere in their names.
 		collect := func(ctx context.Context, seen op.Observed) (op.Obstacle, error) {
 			k, err := d.keepOfGuest(ctx, seen)
@@ -46,22 +46,22 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 			}
 			return op.Obstacle{}, err
 		}
-		if why, err := d.whyVolumeUnclear(ctx, w.by.Client, w.in, collect); why.Exists() || err != nil {
+		if why, err := d.whyVolumeUnclear(ctx, call.by.Client, call.in, collect); why.Exists() || err != nil {
 			return verdict{why: cmp.Or(whyKept(newest(keeps)), why)}, err
 		}
 	}
-	return d.tryStanding(ctx, w, o, m, keeps)
+	return d.tryStanding(ctx, call, o, m, keeps)
 }
 
 // tryStanding submits the op under a standing order, unless the client may mean another guest.
-func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (verdict, error) {
+func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (verdict, error) {
 	a := standing.ClientOp{
-		Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, Since: w.askedAt, Keeps: keeps,
-		Click: w.by.clicks() && w.in.Class == op.GuestDestroy,
+		Client: call.by.Client, Address: call.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: call.seen, Since: call.askedAt, Keeps: keeps,
+		Click: call.by.clicks() && call.in.Class == op.GuestDestroy,
 	}
 	warning, inDoubt := "", m.Verdict != client.Means
-	if w.guest != nil {
-		other, err := d.otherUse(ctx, w, o.Nonce, *w.guest, m)
+	if call.guest != nil {
+		other, err := d.otherUse(ctx, call, o.Nonce, *call.guest, m)
 		if err != nil {
 			return verdict{}, err
 		}
@@ -76,7 +76,7 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 		}
 	}
 	if inDoubt {
-		snapshotAt, err := d.lastSnapshot(ctx, w)
+		snapshotAt, err := d.lastSnapshot(ctx, call)
 		if err != nil {
 			return verdict{}, err
 		}
@@ -110,7 +110,7 @@ func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m cli
 			return c, err
 		}}, nil
 	case errors.Is(err, standing.ErrKept):
-		return verdict{why: cmp.Or(d.whyRotationStops(ctx, w, keeps), whyAsked(err, keeps, warning))}, nil
+		return verdict{why: cmp.Or(d.whyRotationStops(ctx, call, keeps), whyAsked(err, keeps, warning))}, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:

@@ -162,7 +162,7 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 
 // BeforeMaking must be called before a client creates a guest. It records that the number is in use from now
 // on, and withdraws the client's open orders for an earlier guest: the next one can look exactly like it, and approvals
-// must not apply to both. Call [Desk.FreeNumber] first.
+// must not apply to both. Call [Desk.CheckVMID] first.
 func (d *Desk) BeforeMaking(ctx context.Context, clientName string, at op.Target) error {
 	if err := d.withdrawOrders(ctx, clientName, at); err != nil {
 		return err
