@@ -72,8 +72,8 @@ func (g Guest) BeginDetach(by string, plan host.DetachPlan) *DetachBegan {
 func (g Guest) endDetach(l Look, now time.Time) Step {
 	began, seen := g.Detaching, l.Guest
 	switch {
-	case Keeps(&l.Op): // a kept guest needs no protection
-		return record(keptBy(l.Op.Voided))
+	case VoidedByKeep(&l.Op): // a kept guest needs no protection
+		return record(keepInVoid(l.Op.Voided))
 	case l.Halted != "":
 		return Step{Why: l.Halted, At: now.Add(soon)}
 	case seen == nil:

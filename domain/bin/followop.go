@@ -16,8 +16,8 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 	switch {
 	case o.State.InFlight():
 		return Step{At: now.Add(soon)}, true
-	case Keeps(o):
-		return record(keptBy(o.Voided)), true
+	case VoidedByKeep(o):
+		return record(keepInVoid(o.Voided)), true
 	case l.Keep != nil && o.State != op.StateSucceeded:
 		return record(l.Keep), true
 	case succeeded && destroying:

@@ -138,8 +138,8 @@ func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (
 	switch {
 	case err != nil:
 		return false, errors.New(journal.Redacted(g.Request, err))
-	case bin.Keeps(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
-		return bin.Keeps(&o), nil
+	case bin.VoidedByKeep(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
+		return bin.VoidedByKeep(&o), nil
 	}
 	task, err := e.findStartTask(ctx, g, owner)
 	if errors.Is(err, host.ErrTasksMissing) {

@@ -119,7 +119,7 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
 			return nil, nil
 		}
-		isKeep := h.hasWait() && bin.Keeps(&o)
+		isKeep := h.hasWait() && bin.VoidedByKeep(&o)
 		if end != nil && (h.inBin() || isKeep) {
 			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
 			g, err := d.assignOrder(ctx, epoch, h)

@@ -214,7 +214,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 		if err != nil {
 			return false, unavailable("the operation of the guest's request can't be read: %s", journal.Redacted(g.Request, err))
 		}
-		if bin.Keeps(&current) || d.keeper.IsKeeping(g) {
+		if bin.VoidedByKeep(&current) || d.keeper.IsKeeping(g) {
 			return false, errKeepPending
 		}
 	}

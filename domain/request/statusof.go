@@ -150,7 +150,7 @@ func (in *Streams) addWait(s *Status) {
 // one in the guest's state.
 func (in *Streams) keep() bin.Keep {
 	for _, o := range append([]op.Op{in.Op}, in.Others...) {
-		if o.Nonce == in.Wait.Request && bin.Keeps(&o) {
+		if o.Nonce == in.Wait.Request && bin.VoidedByKeep(&o) {
 			return bin.Keep{By: o.Voided.VoidedBy, At: o.Voided.At, Reason: o.Voided.Reason}
 		}
 	}
@@ -196,7 +196,7 @@ func (in *Streams) endByWait(s *Status) bool {
 	at := cmp.Or(void.At, g.At)
 	byPerson := in.Op.Voided != nil && bin.IsCaller(void.VoidedBy)
 	// A keep begins with the void of the guest's order. The service also voids the order of a guest that has vanished.
-	beingKept := bin.Keeps(&in.Op) && (g.State.Active() || byPerson)
+	beingKept := bin.VoidedByKeep(&in.Op) && (g.State.Active() || byPerson)
 	switch {
 	case s.ReplacedBy != "" || void.VoidedBy == bin.ByNewer:
 		s.end(OutcomeReplaced, at, "a newer request replaces it")
@@ -248,7 +248,7 @@ func (in *Streams) outcomeOf(void *op.Voided) Outcome {
 	lapsed := h.State != "" && void.VoidedBy == bin.ByBin && !void.At.Before(in.deadline())
 	tooLate := h.State != "" && !void.At.Before(h.Order.ExpiresAt)
 	switch {
-	case markedGuest && bin.Keeps(&in.Op) && in.Guest.Order.SetAside != h.Order.SetAside:
+	case markedGuest && bin.VoidedByKeep(&in.Op) && in.Guest.Order.SetAside != h.Order.SetAside:
 		return OutcomeKept
 	case lapsed || tooLate:
 		return OutcomeExpired
