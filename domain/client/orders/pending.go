@@ -149,7 +149,7 @@ func (d *Desk) resume(pending pendingCall) {
 			return d.refuse(ctx, pending, whyTimedOut(p.delay))
 		}
 		if pending.by.Client == "" || lead.Suspended != nil {
-			return nil
+			return nil //nolint:nilerr // its status names a halt
 		}
 		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
 			call, m, err := d.rereadCall(ctx, pending)

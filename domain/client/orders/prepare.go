@@ -103,7 +103,7 @@ func (d *Desk) try(ctx context.Context, pending pendingCall, timeout time.Durati
 		return d.refuse(ctx, pending, no.Why)
 	}
 	if err == nil || ctx.Err() != nil {
-		return nil //nolint:nilerr // the service is stopping
+		return nil // the next leader continues a try that a stop has interrupted
 	}
 	return d.recordDelay(ctx, pending, err.Error())
 }
