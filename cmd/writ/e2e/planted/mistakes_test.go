@@ -245,7 +245,7 @@ var mistakes = []mistake{
 	{
 		is:   "keep ignores requests of an older version",
 		cost: "after an upgrade, writ tells people that their guest isn't in the recycle bin",
-		in:   "request.Keep", change: alwaysFalse("Active"),
+		in:   "request.keep", change: alwaysFalse("Active"),
 		test: "TestGuestInAnOldLedgerCanBeKeptAtOnce",
 	},
 	{
