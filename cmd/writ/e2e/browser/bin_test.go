@@ -230,7 +230,7 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.asksWhy(106, "OPS-127: cache moved")
 	alice.goes("#/bin")
 	alice.sees("Space that it holds", "local-lvm", "8 GiB")
-	alice.seesNoDayIfOutcomeIsUnknown()
+	alice.seesNoDayIfUnknownOrHeld()
 	alice.clicks("Destroy now")
 	alice.sees("no role may destroy it at once", "operator-now:")
 	alice.looks("refused")
@@ -255,13 +255,13 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	}
 }
 
-// seesNoDayIfOutcomeIsUnknown shows the recycle bin as if both guests were being destroyed, one with an unknown outcome.
-func (p *person) seesNoDayIfOutcomeIsUnknown() {
+// seesNoDayIfUnknownOrHeld shows the recycle bin as if both guests were being destroyed, one with an unknown outcome.
+func (p *person) seesNoDayIfUnknownOrHeld() {
 	p.t.Helper()
 	p.meets(`const answer = await real(path, options)
 		if (path !== '/v1/bin') return answer
 		const bin = await answer.json()
-		for (const g of bin.guests) Object.assign(g, {wait: {...g.wait, state: 'destroying'}, outcome_unknown: g.name === 'old-shop'})
+		for (const g of bin.guests) Object.assign(g, {status: {phase: 'running', guest: 'destroying'}, outcome_unknown: g.name === 'old-shop'})
 		return new Response(JSON.stringify(bin))`)
 	redraw := func() {
 		p.goes("#/ops")
@@ -272,6 +272,14 @@ func (p *person) seesNoDayIfOutcomeIsUnknown() {
 	p.until("sees which outcome is unknown", `() => [...document.querySelectorAll('[data-label=Destroyed]')]
 		.map(day => day.parentNode.querySelector('.what').textContent + ': ' + day.textContent).sort().join() ===
 		'cache-2: Now,old-shop: Unknown'`)
+	p.meetsNothing()
+	p.meets(`const answer = await real(path, options)
+		if (path !== '/v1/bin') return answer
+		const bin = await answer.json()
+		for (const g of bin.guests) g.status.waits_for = g.name === 'old-shop' ? 'unfreeze' : 'resume'
+		return new Response(JSON.stringify(bin))`)
+	redraw()
+	p.sees("Not during the freeze", "Not while writ is halted")
 	p.meetsNothing()
 	redraw()
 	p.sees("Destroy now")
