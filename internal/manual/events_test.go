@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/internal/golden"
 )
 
-// headers are the groups of members that many events share. events.md explains them above the table.
+// headers are the groups of members that many events share. events.md explains them.
 var headers = []struct {
 	name    string
 	members []string
@@ -24,9 +24,8 @@ var headers = []struct {
 	{"*writer*", []string{"agent", "instance", "epoch", "at"}},
 }
 
-// TestEventMembers compares the table of members in events.md with the schemas.
+// TestEventMembers shows reviewers every change of the members that subscribers rely on.
 func TestEventMembers(t *testing.T) {
-	t.Chdir(docs)
 	schemas, err := eventschema.All()
 	if err != nil {
 		t.Fatal(err)
@@ -51,16 +50,15 @@ func TestEventMembers(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s |\n", typ, strings.Join(always, ", "), strings.Join(optional, ", "))
 	}
-	golden.CompareSection(t, "events.md", "members", table.String())
+	golden.Compare(t, "testdata/members.txt", table.String())
 }
 
 func TestEveryEventTypeIsDocumented(t *testing.T) {
 	t.Chdir(docs)
 	page := readText(t, "events.md")
 	for _, typ := range catalog.Types() {
-		// The generated table of members explains nothing, so it doesn't count.
 		explained := regexp.MustCompile("(?m)^### " + typ + "$|^\\| (`\\w+`, )*`" + typ + "`(, `\\w+`)* \\|")
-		if _, rest, _ := strings.Cut(page, "<!-- end members -->"); !explained.MatchString(rest) {
+		if !explained.MatchString(page) {
 			t.Errorf("events.md doesn't explain %s: add a row to the table under Other events", typ)
 		}
 	}
