@@ -262,7 +262,7 @@ func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
 			if got := fmt.Sprint(first.State, " ", second.State); got != c.want {
 				s.t.Errorf("got %s, want %s", got, c.want)
 			}
-			s.wantAttention("")
+			s.wantAttention(map[string]string{"the first hangs": "waiting for Proxmox VE to finish it"}[name])
 		})
 	}
 }
