@@ -121,7 +121,7 @@ type Alive struct {
 	Leaving  bool      `json:"leaving,omitzero"`
 }
 
-// StandbyPrefix, followed by an agent's name, is the stream of the requests for heartbeats.
+// StandbyPrefix starts the name of an agent's stream of requests for heartbeats.
 const StandbyPrefix = "standby-"
 
 // TypeHeartbeatsRequested is the type of HeartbeatsRequested.
