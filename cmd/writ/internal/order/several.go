@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -48,11 +49,14 @@ func (f *Flags) Intents() ([]op.Intent, error) {
 // ParseVMIDs parses a list such as 105,107,110-115.
 func ParseVMIDs(text string) ([]int, error) {
 	var all []int
-	if err := (&guestsFlag{first: new(int), all: &all}).Set(text); err != nil {
+	if err := VMIDsFlag(&all).Set(text); err != nil {
 		return nil, err
 	}
 	return all, nil
 }
+
+// VMIDsFlag returns a flag that adds such lists to all.
+func VMIDsFlag(all *[]int) pflag.Value { return &guestsFlag{first: new(int), all: all} }
 
 // A guestsFlag holds the numbers of guests.
 type guestsFlag struct {

@@ -55,7 +55,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 	}
 	service.Register(cmd)
 	f.key.Register(cmd)
-	cmd.Flags().IntSliceVar(&f.kept, "kept", nil, "also cover the kept guests with these `VMIDs`")
+	cmd.Flags().Var(order.VMIDsFlag(&f.kept), "kept", "also cover the kept guests with these `VMIDs`")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	return cmd
 }
