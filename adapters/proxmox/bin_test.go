@@ -165,7 +165,7 @@ func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 				}
 				want := op.ConfigSeen{
 					Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart,
-					NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp,
+					NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp, Tags: first.Config.Tags,
 				}
 				want.Drives = seen.Config.Drives
 				if !reflect.DeepEqual(seen.Config, want) || first.Config.Autostart != (options["onboot"] == "1") {

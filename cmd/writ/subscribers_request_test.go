@@ -64,6 +64,9 @@ func TestWithSubscribersFollowRequest(t *testing.T) {
 		for i, e := range events {
 			if bytes.Contains(slices.Concat([]byte(e.Stream), e.Data, e.Metadata), []byte(nonce)) {
 				want[nonce], found = append(want[nonce], lines[i]), append(found, e.Type)
+				if nonce == destroyed && e.Type == "OpSucceeded" && e.Stream == "op-"+nonce {
+					want[nonce] = append(want[nonce], "  scratch (111) was destroyed at the request of alice, approved by bob, carol")
+				}
 			}
 		}
 		for typ := range strings.FieldsSeq(types) {

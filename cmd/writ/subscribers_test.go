@@ -166,9 +166,7 @@ func startSubscriber(t *testing.T, command []string, url, checkpoint string) *su
 	go func() {
 		defer close(s.lines)
 		for scan := bufio.NewScanner(out); scan.Scan(); {
-			if !strings.HasPrefix(scan.Text(), "  ") { // those describe a destroy, and the guide's test checks them
-				s.lines <- scan.Text()
-			}
+			s.lines <- scan.Text()
 		}
 	}()
 	t.Cleanup(func() { _ = s.cmd.Process.Kill() })
