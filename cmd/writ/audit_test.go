@@ -31,17 +31,13 @@ import (
 )
 
 // TestAuditScript runs testdata/audit/*.txtar: people audit a ledger that a service wrote.
-//
-// Besides the commands of testscript and cluster, await, grepenv and hangup there is:
-//
-//	blocks FILE OUT   write the shell blocks of a page of docs/ to a script
 func TestAuditScript(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	runAuditScripts(t, false)
 }
 
-// TestWithAuditByHand also follows docs/audit.md, which uses other programs only.
+// TestWithAuditByHand also runs docs/examples/check-op.sh, which uses other programs only.
 func TestWithAuditByHand(t *testing.T) {
 	writtest.OtherPrograms(t)
 	t.Parallel()
@@ -50,6 +46,8 @@ func TestWithAuditByHand(t *testing.T) {
 
 func runAuditScripts(t *testing.T, byHand bool) {
 	t.Helper()
+	script, err := filepath.Abs(filepath.Join(repository, "docs", "examples", "check-op.sh"))
+	must(t, err)
 	testscript.Run(t, testscript.Params{
 		Dir:                 filepath.Join("testdata", "audit"),
 		UpdateScripts:       golden.Updating(),
@@ -57,6 +55,7 @@ func runAuditScripts(t *testing.T, byHand bool) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			startCheaply(env)
+			env.Setenv("CHECK_OP", script)
 			return requireTools("jq", "ssh-keygen", "sha256sum", "base64", "xxd", "cmp", "comm")
 		},
 		Condition: func(cond string) (bool, error) {
@@ -71,34 +70,8 @@ func runAuditScripts(t *testing.T, byHand bool) {
 			"grepenv":    scriptGrepEnv,
 			"hangup":     scriptHangup,
 			"eventually": scriptEventually,
-			"blocks":     scriptBlocks,
 		},
 	})
-}
-
-func scriptBlocks(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: blocks FILE OUT")
-	}
-	page, err := os.ReadFile(filepath.Join(repository, "docs", args[0]))
-	ts.Check(err)
-	var script strings.Builder
-	inside, n := false, 0
-	for line := range strings.Lines(string(page)) {
-		switch {
-		case line == "```sh\n":
-			inside = true
-			n++
-		case inside && line == "```\n":
-			inside = false
-		case inside:
-			script.WriteString(line)
-		}
-	}
-	if n == 0 {
-		ts.Fatalf("%s: no shell block", args[0])
-	}
-	ts.Check(os.WriteFile(ts.MkAbs(args[1]), []byte(script.String()), 0o600))
 }
 
 // TestAuditOfAService reads the export of a service over HTTP, and says what

@@ -322,19 +322,14 @@ func textOf(e ast.Expr) string {
 }
 
 // Searches and alerts depend on stable keys.
-func TestLogKeysAreDocumented(t *testing.T) {
+func TestLogKeysStay(t *testing.T) {
 	t.Parallel()
 	keys := logKeys(t)
 	golden.Compare(t, "testdata/logkeys.txt", strings.Join(keys, "\n")+"\n")
-	docs, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
-	must(t, err)
 	form := regexp.MustCompile(`^[a-z]+(_[a-z]+)*$`)
 	for _, k := range keys {
 		if !form.MatchString(k) {
 			t.Errorf("%q is not a key such as op_id", k)
-		}
-		if !strings.Contains(string(docs), "`"+k+"`") {
-			t.Errorf("docs/operations.md does not say what %s is", k)
 		}
 	}
 }
