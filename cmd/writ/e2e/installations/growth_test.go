@@ -241,7 +241,8 @@ func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is temporary
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-growth-dir="+dir, "-period="+period.String())
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-growth-dir="+dir,
+		"-period="+period.String(), fmt.Sprint("-hourly=", *hourly))
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 	out, err := cmd.CombinedOutput()
 	if t.Logf("%s", out); err != nil {
