@@ -201,7 +201,7 @@ func (r *released) settled(a answer) map[string]any {
 		}
 	}
 	if r.open[a.Path[strings.LastIndex(a.Path, "/")+1:]] {
-		for _, name := range []string{"state", "outcome", "since", "effect", "spent", "applied"} {
+		for _, name := range []string{"state", "outcome", "since", "effect", "spent", "applied", "status"} {
 			delete(is, name)
 		}
 	}
