@@ -18,15 +18,16 @@ var (
 )
 
 func TestEveryGuaranteeHasAQuickTest(t *testing.T) {
+	guards := readText(t, "testdata/guarantees.txt")
 	t.Chdir(docs)
 	page := readText(t, "robustness.md")
 	var guarded []string
-	for _, row := range guardRowForm.FindAllStringSubmatch(page, -1) {
+	for _, row := range guardRowForm.FindAllStringSubmatch(guards, -1) {
 		guarded = append(guarded, row[1])
 		functions := testFunctions(t, filepath.Join("..", row[2]))
 		for _, name := range testNameForm.FindAllString(row[3], -1) {
 			if err := functions.checkAlwaysRuns(name); err != nil {
-				t.Errorf("robustness.md names %s in %s, but %v", name, row[2], err)
+				t.Errorf("guarantees.txt names %s in %s, but %v", name, row[2], err)
 			}
 		}
 	}
@@ -39,7 +40,7 @@ func TestEveryGuaranteeHasAQuickTest(t *testing.T) {
 	}
 	for _, guarantee := range guarantees {
 		if !slices.Contains(guarded, guarantee) {
-			t.Errorf("robustness.md names no quick test for %q", guarantee)
+			t.Errorf("guarantees.txt names no quick test for %q", guarantee)
 		}
 	}
 }
