@@ -151,7 +151,7 @@ func (w *four) severalAtOnce(t *testing.T) {
 	w.carol.goes("#/")
 	w.carol.sees("ci-runner-0 was destroyed", "ci-runner-1 was destroyed", "ci-runner-2 was destroyed") // requests look at all guests
 	for _, n := range asked {
-		h, err := request.Load(t.Context(), w.service.Store, n)
+		h, err := request.Load(t.Context(), w.Service.Store, n)
 		w.must(err)
 		if len(h.Approvals) != 2 || string(h.Approvals[0].Batch) == "" || h.Approvals[0].Person != "bob" {
 			t.Errorf("request %s: got approvals %+v", n.Short(), h.Approvals)
@@ -192,7 +192,7 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 	w.bob.clicks("Approve all 2")
 	w.bob.sees("Nothing is left to approve here", "Your approval is on record")
 	for i, n := range asked {
-		h, err := request.Load(t.Context(), w.service.Store, op.Nonce(n))
+		h, err := request.Load(t.Context(), w.Service.Store, op.Nonce(n))
 		w.must(err)
 		if len(h.Approvals) != i/2 {
 			t.Errorf("request %d: got approvals %+v", i, h.Approvals)
@@ -242,7 +242,7 @@ func (w *four) shutDownFirst(t *testing.T) {
 // checksWithOpenSSH has stock OpenSSH check every signature on a request.
 func (s *site) checksWithOpenSSH(n op.Nonce, want int) {
 	s.t.Helper()
-	h, err := request.Load(s.t.Context(), s.service.Store, n)
+	h, err := request.Load(s.t.Context(), s.Service.Store, n)
 	s.must(err)
 	writ, err := h.Envelope()
 	s.must(err)

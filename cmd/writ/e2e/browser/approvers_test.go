@@ -55,7 +55,7 @@ func TestWhatApproversRead(t *testing.T) {
 	for _, c := range s.furnish() {
 		s.part(c.name, func(t *testing.T) {
 			r := s.requestBy(c)
-			h, err := request.Load(t.Context(), s.service.Store, op.Nonce(r.Nonce))
+			h, err := request.Load(t.Context(), s.Service.Store, op.Nonce(r.Nonce))
 			s.must(err)
 			call, _ := h.Order.Params.ParseCall()
 			unseen[string(h.Order.Class)], unseen[string(call.Topic)] = false, false
@@ -112,8 +112,8 @@ func (c hostClick) login() string {
 
 // furnish fills the cluster, and returns the clicks.
 func (s *site) furnish() []hostClick {
-	s.behind.Store(int64(time.Minute)) // so that the cluster's list knows which guests are running
-	defer s.behind.Store(0)
+	s.Behind.Store(int64(time.Minute)) // so that the cluster's list knows which guests are running
+	defer s.Behind.Store(0)
 	s.sim.AddUser("alice@pve", "")
 	s.sim.Grant("/", "alice@pve", "Administrator", true)
 	s.sim.AddUser("dave@pve", "")
@@ -199,7 +199,7 @@ func (s *site) furnish() []hostClick {
 func (s *site) requestBy(c hostClick) requests.OpRequest {
 	s.t.Helper()
 	send := func(method, path, form string) string {
-		r, err := http.NewRequestWithContext(s.t.Context(), method, s.service.GatewayURL+"/api2/extjs"+path, strings.NewReader(form))
+		r, err := http.NewRequestWithContext(s.t.Context(), method, s.Gateway+"/api2/extjs"+path, strings.NewReader(form))
 		s.must(err)
 		ticket, csrf := s.sim.Ticket(c.login())
 		r.Header = http.Header{

@@ -131,7 +131,7 @@ func TestTheRecycleBin(t *testing.T) {
 // changesAreShown has a tool change a guest through the gateway.
 func (s *site) changesAreShown(t *testing.T, p *person) {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
-		s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/109/config", strings.NewReader("memory=4096"))
+		s.Gateway+"/api2/json/nodes/pve1/qemu/109/config", strings.NewReader("memory=4096"))
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")

@@ -65,7 +65,7 @@ func (s *site) sayingNoIsEasy(bob *person) {
 	bob.clicks("Decline all 3 for good")
 	bob.sees("You declined three requests")
 	for _, n := range asked {
-		if h, err := request.Load(t.Context(), s.service.Store, op.Nonce(n)); err != nil || h.State != request.StateWithdrawn {
+		if h, err := request.Load(t.Context(), s.Service.Store, op.Nonce(n)); err != nil || h.State != request.StateWithdrawn {
 			t.Errorf("request %s is %s, %v", n, h.State, err)
 		}
 	}
@@ -79,7 +79,7 @@ func (s *site) activityShowsRefusedAttempts(bob *person) {
 	_, err := s.sim.AddToken("ben@pve!ci", pvesim.Token{Secret: "secret"})
 	s.must(err)
 	for _, token := range []string{"nobody@pve!ci=secret", "ben@pve!ci=secret"} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/180", nil)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, s.Gateway+"/api2/json/nodes/pve1/qemu/180", nil)
 		s.must(err)
 		r.Header = http.Header{"Authorization": {"PVEAPIToken=" + token}, "X-Forwarded-For": {"192.0.2.7"}}
 		resp, err := writtest.Client.Do(r)

@@ -32,18 +32,18 @@ var (
 )
 
 // A measured site has its service in a process of its own, built as for a release.
-type measured struct{ site }
+type measured struct{ *site }
 
 func startMeasured(t *testing.T) *measured {
 	t.Helper()
 	dir := t.TempDir()
-	m := &measured{site{t: t, dir: filepath.Join(dir, "site")}}
-	program, conf := filepath.Join(dir, "writ"), sitetest.New(t, m.dir)
+	m := &measured{newSite(t)}
+	program, conf := filepath.Join(dir, "writ"), sitetest.New(t, m.Dir())
 	m.writePolicy(`version: 1
 people: {dave: {keys: [{key: ` + offWebKey + `, format: ssh}]}}
 roles: {operator: {holders: [dave], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]}}
 `)
-	host := m.startHost()
+	host := m.AddServiceToken()
 	m.addVM(105, "web-3")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../..")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -36,7 +36,7 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 	s.enforce(people(bob.enrols()) + oneSignsCalls)
 	call := func() string {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
-			s.service.GatewayURL+"/api2/json/storage/nas?prune-backups=keep-last%3D2", nil)
+			s.Gateway+"/api2/json/storage/nas?prune-backups=keep-last%3D2", nil)
 		s.must(err)
 		r.Header.Set("Authorization", "PVEAPIToken=alice@pve!laptop=secret")
 		answer, err := writtest.Client.Do(r)

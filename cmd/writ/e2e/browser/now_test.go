@@ -51,7 +51,7 @@ roles: {operator: {holders: [dave], quorum: 1, max_lifetime: 24h, allow: [{class
 func (d aTerminal) signs(address string, by *person) op.Nonce {
 	d.t.Helper()
 	n := op.Nonce(strings.TrimPrefix(address, "#/request/"))
-	h, err := request.Load(d.t.Context(), d.service.Store, n)
+	h, err := request.Load(d.t.Context(), d.Service.Store, n)
 	d.must(err)
 	writ, err := signedop.Assemble(h.Made.Document)
 	d.must(err)
@@ -123,7 +123,7 @@ func TestThePageShowsWhatOthersDestroyed(t *testing.T) {
 	dave := s.signsIn("dave")
 	dave.sees("Nothing needs you")
 	type nothing struct{}
-	_, err := journal.New(s.service.Store, clock.System{}, journal.Stream[nothing]{
+	_, err := journal.New(s.Service.Store, clock.System{}, journal.Stream[nothing]{
 		Name: outside.Stream, Correlation: "lab", Fold: func(nothing, op.Record) (nothing, error) { return nothing{}, nil },
 	}).Update(t.Context(), func(nothing) (journal.Event, error) {
 		now := time.Now().UTC()

@@ -37,13 +37,13 @@ func TestRequestOnAPhone(t *testing.T) {
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n"),
 		}
 	}, emptyPolicy, "alice", "bob")
-	s.behind.Store(int64(time.Minute)) // so that the cluster's list knows the guests
+	s.Behind.Store(int64(time.Minute)) // so that the cluster's list knows the guests
 	for _, vmid := range []int{101, 102, 103, 104, 105, 106, 111, 112} {
 		s.addGuest(pvesim.Guest{
 			Kind: pvesim.QEMU, VMID: vmid, Name: "shop-frontend-02", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""},
 		})
 	}
-	s.behind.Store(0)
+	s.Behind.Store(0)
 	for _, vmid := range []int{102, 112} {
 		_, err := s.sim.AddBackup(vmid, "local")
 		s.must(err)
@@ -79,7 +79,7 @@ func TestRequestOnAPhone(t *testing.T) {
 		})
 	}
 	s.part("a click on Remove", func(*testing.T) {
-		clickRemove(t, writtest.Client, s.service.GatewayURL, "ben", "103")
+		clickRemove(t, writtest.Client, s.Gateway, "ben", "103")
 		bob.isOnAPhone()
 		bob.open("/")
 		bob.sees("ben clicked Remove")

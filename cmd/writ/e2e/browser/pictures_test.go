@@ -52,7 +52,7 @@ func TestReadmePictures(t *testing.T) {
     max_lifetime: 7d
     allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]
 `)
-	clickRemove(t, writtest.Client, s.service.GatewayURL, "ben", "105")
+	clickRemove(t, writtest.Client, s.Gateway, "ben", "105")
 
 	alice.isOnAPhone()
 	alice.open("/#/")

@@ -35,7 +35,7 @@ func (w *four) theFrameIsWhatIsSigned(t *testing.T) {
 func (s *site) frameIsSigned(p *person, address string) {
 	t := s.t
 	t.Helper()
-	h, err := request.Load(t.Context(), s.service.Store, op.Nonce(strings.TrimPrefix(address, "#/request/")))
+	h, err := request.Load(t.Context(), s.Service.Store, op.Nonce(strings.TrimPrefix(address, "#/request/")))
 	s.must(err)
 	var signed map[string]any
 	s.must(json.Unmarshal(h.Made.Document, &signed))

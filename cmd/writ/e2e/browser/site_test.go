@@ -3,45 +3,39 @@
 package browser
 
 import (
-	"context"
-	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A site is the real service in front of a simulated cluster.
+// A site is a world on real sockets, with people who use its page.
 type site struct {
+	*servicetest.World
+
 	t       *testing.T
 	url     string // http://localhost:PORT
-	dir     string // of its configuration
 	config  string // the file
 	environ []string
 	sim     *pvesim.Sim
-	service *service.Service
 	links   map[string]string // by person; each is good once
 	people  []*person
-	behind  atomic.Int64 // the host's clock, against the real one
 }
 
 // part runs a part of a test on the site that it has, with the same people.
 func (s *site) part(name string, f func(t *testing.T)) {
 	whole := s.t
 	reportTo := func(t *testing.T) {
-		s.t = t
+		s.t, s.T = t, t
 		for _, p := range s.people {
 			p.t = t
 		}
@@ -70,91 +64,63 @@ func startSite(t *testing.T, policy string, people ...string) *site {
 func startSiteWith(t *testing.T, more func(*site) (environ []string), policy string, people ...string) *site {
 	t.Helper()
 	chromium(t) // without it nothing else needs to be started
-	s := &site{t: t, dir: filepath.Join(t.TempDir(), "writ"), links: make(map[string]string)}
+	s := newSite(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	s.must(err)
 	_, port, err := net.SplitHostPort(listener.Addr().String())
 	s.must(err)
-	s.url = "http://localhost:" + port
+	s.Listener, s.url = listener, "http://localhost:"+port
 
-	host := s.startHost()
+	host := s.AddServiceToken()
 	if more != nil {
 		host = append(host, more(s)...)
 	}
 	if len(people) > 0 {
-		host = append(host, "WRIT_TOKENS_FILE="+filepath.Join(s.dir, "tokens.yaml"))
+		host = append(host, "WRIT_TOKENS_FILE="+s.Path("tokens.yaml"))
 	}
-	s.config, s.environ = sitetest.New(t, s.dir), append(host, "WRIT_INSTANCE=test")
-	c, err := config.Load(s.config, s.environ)
-	s.must(err)
+	s.config, s.environ = sitetest.New(t, s.Dir()), append(host, "WRIT_INSTANCE=test")
+	s.Load(s.config, s.environ...)
 	for _, name := range people {
-		_, err := c.AddLink(s.url, config.TokenEntry{Name: name, Created: time.Now().UTC()}, func(link string) error {
+		_, err := s.Conf.AddLink(s.url, config.TokenEntry{Name: name, Created: time.Now().UTC()}, func(link string) error {
 			s.links[name] = link
 			return nil
 		})
 		s.must(err)
 	}
 	if len(people) > 0 {
-		s.must(c.AddToken(config.TokenEntry{
+		s.must(s.Conf.AddToken(config.TokenEntry{
 			Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte(agentToken)), Scopes: []route.Scope{route.ScopeAgent},
 		}, func() error {
 			return nil
 		}))
 	}
 	s.writePolicy(policy)
-	s.service, err = service.Start(t.Context(),
-		service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: listener, Version: "test"})
-	s.must(err)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		if err := s.service.Stop(ctx); err != nil {
-			t.Errorf("stop the service: %v", err)
-		}
-	})
-	select {
-	case <-s.service.Ready():
-	case <-time.After(20 * time.Second):
-		t.Fatal("the service does not become ready")
-	}
+	s.Start()
 	return s
 }
 
-// startHost starts the simulated cluster, and returns the environment that a service needs to find
-// it.
-func (s *site) startHost() (environ []string) {
-	s.t.Helper()
-	// The host's list of guests is up to 10 s old: only who was there before shows a name at once.
-	s.behind.Store(int64(time.Minute))
-	var err error
-	s.sim, err = pvesim.New(pvesim.Options{
-		Now:       func() time.Time { return time.Now().Add(-time.Duration(s.behind.Load())) },
-		AfterFunc: func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop },
-	})
-	s.must(err)
+// newSite returns a site that has a cluster, but no service yet.
+func newSite(t *testing.T) *site {
+	t.Helper()
+	w := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
+	s := &site{World: w, t: t, sim: w.Sim, links: make(map[string]string)}
+	// The host's list of guests is up to 10 s old, so only an older guest has its name there at once.
+	s.Behind.Store(int64(time.Minute))
 	s.addVM(199, "long-ago")
-	s.behind.Store(0)
-	s.t.Cleanup(s.sim.Close)
-	s.sim.AddUser("writ@pve", "")
-	s.sim.Grant("/", "writ@pve", "Administrator", true)
-	_, err = s.sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"})
-	s.must(err)
-	host, err := s.sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	s.must(err)
-	s.t.Cleanup(func() { _ = host.Close() })
-	return []string{"WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(s.t, "secret", "secret\n")}
+	s.Behind.Store(0)
+	return s
 }
 
 func (s *site) writePolicy(policy string) {
 	s.t.Helper()
-	s.must(os.WriteFile(filepath.Join(s.dir, "policy.yaml"), []byte(strings.ReplaceAll(policy, "ORIGIN", s.url)), 0o600))
+	s.must(os.WriteFile(s.Path("policy.yaml"), []byte(strings.ReplaceAll(policy, "ORIGIN", s.url)), 0o600))
 }
 
 // enforce puts another policy in force.
 func (s *site) enforce(policy string) {
 	s.t.Helper()
 	s.writePolicy(policy)
-	_, err := s.service.ReloadPolicy(s.t.Context())
+	_, err := s.Service.ReloadPolicy(s.t.Context())
 	s.must(err)
 }
 
@@ -216,7 +182,7 @@ func (s *site) hasGuest(vmid int) bool {
 // keyOf returns the line of an enrolled key.
 func (s *site) keyOf(fingerprint string) string {
 	s.t.Helper()
-	file, err := config.ReadPolicy(filepath.Join(s.dir, "policy.yaml"))
+	file, err := config.ReadPolicy(s.Path("policy.yaml"))
 	s.must(err)
 	for _, person := range file.Document.People {
 		for _, k := range person.Keys {

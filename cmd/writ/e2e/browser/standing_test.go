@@ -44,7 +44,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	for vmid, undo := range map[int]string{105: "14d", 106: "1s"} {
 		now := time.Now().UTC().Truncate(time.Second)
 		order, err := signedop.SealStandingOrder(signedop.StandingOrder{
-			Version: 1, Nonce: op.Nonce(fmt.Sprintf("%032x", vmid)), Audience: s.service.Audience, Client: "writ@pve!writ",
+			Version: 1, Nonce: op.Nonce(fmt.Sprintf("%032x", vmid)), Audience: s.Service.Audience, Client: "writ@pve!writ",
 			Classes: []op.Class{op.GuestDestroy}, On: signedop.On{VMIDs: []string{fmt.Sprint(vmid)}}, Undo: undo,
 			Limits: []signedop.Limit{{Ops: 1}}, Role: "operator", RequestedBy: "bob", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "CI",
 		}, alice)
@@ -80,7 +80,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 // toolCalls sends a call without parameters to the gateway.
 func (s *site) toolCalls(method, path string) {
 	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), method, s.service.GatewayURL+"/api2/json"+path, nil)
+	r, err := http.NewRequestWithContext(s.t.Context(), method, s.Gateway+"/api2/json"+path, nil)
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
 	answer, err := writtest.Client.Do(r)

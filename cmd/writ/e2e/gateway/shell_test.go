@@ -19,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -90,13 +89,8 @@ func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
 	w.Conf.Notify = []config.Notify{
 		{Name: "lake", Type: "http-json", URLFile: address}, {Name: "hook", Type: "webhook", URLFile: address, SecretFile: key},
 	}
-	log := slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s, err := service.Start(t.Context(), service.Options{Config: w.Conf, Log: log, Version: "test"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.Service, w.Gateway = s, s.GatewayURL
-	<-s.Ready()
+	w.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	w.Start()
 
 	alice := w.page("alice")
 	var secrets []string
@@ -133,13 +127,13 @@ func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
 			}
 		}
 	}
-	for e, err := range s.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err != nil {
 			t.Fatal(err)
 		}
 		fmt.Fprintf(&ledger, "%s\n", e.Data)
 	}
-	if err := s.Changes.Copy(t.Context(), &changes); err != nil {
+	if err := w.Service.Changes.Copy(t.Context(), &changes); err != nil {
 		t.Fatal(err)
 	}
 	for name, record := range map[string]*sharedBuffer{"log": &logged, "notices": &notices, "changes": &changes, "ledger": &ledger} {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -109,14 +108,8 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		w.Service, err = service.Start(t.Context(), service.Options{
-			Config: w.Conf, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Version: "test",
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.Gateway = w.Service.GatewayURL
-		<-w.Service.Ready()
+		w.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		w.Start()
 		for _, vmid := range []int{100, 911} {
 			w.Sim.EditGuest(vmid, map[string]string{
 				"smbios1": "serial=hunter2", "description": "hunter2",

@@ -24,7 +24,7 @@ const (
 
 // call sends a call to the gateway, and decodes its data.
 func (w *world) call(client, method, path, form string, data any) error {
-	return w.callAt(w.at.service.GatewayURL, client, method, path, form, data)
+	return w.callAt(w.at.Gateway, client, method, path, form, data)
 }
 
 func (w *world) callAt(address, client, method, path, form string, data any) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
@@ -16,7 +17,6 @@ import (
 // This file has the cluster, and the steps that happen there without writ.
 
 const (
-	rootPassword  = "root's password"
 	storage       = "local-lvm"
 	sharedStorage = "nas"
 	secondNode    = "pve2"
@@ -40,22 +40,18 @@ func (t *troubles) onlyOtherNodeIsOff(g *guest) bool {
 }
 
 func (w *world) startCluster() {
-	var err error
-	w.sim, err = pvesim.New(pvesim.Options{
+	w.World = servicetest.NewStockSite(w.t, pvesim.Options{
 		Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
 		OnRequest: func(pvesim.Request) { w.hostCalls.Add(1) },
-	})
-	w.must(err)
-	w.t.Cleanup(w.sim.Close)
-	server := bubbletest.ServeCluster(w.t, w.sim, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
-	w.host = strings.TrimPrefix(server.URL, "http://")
-	w.sim.SetPassword(clicker, rootPassword)
+		AuthDelay: 3 * time.Second, // as on real nodes
+	}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
+	w.sim = w.Sim
 	toolUser, _, _ := strings.Cut(toolToken, "!")
 	for _, user := range []string{toolUser, driver} {
 		w.sim.AddUser(user, "")
 		w.sim.Grant("/", user, "Administrator", true)
 	}
-	_, err = w.sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
+	_, err := w.sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
 	w.must(err)
 	w.sim.AddStorage(pvesim.Storage{ID: sharedStorage, Type: "nfs", Shared: true, Content: []string{"images", "rootdir"}})
 	for i, name := range []string{"alder", "birch", "cedar", "elm", "fir", "hazel"} {

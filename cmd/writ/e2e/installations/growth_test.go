@@ -27,7 +27,7 @@ import (
 
 var (
 	period    = flag.Duration("period", 3*time.Hour, "how long each measurement of TestNothingGrowsWithTimeAlone lasts")
-	growthDir = flag.String("growth-dir", "", "measure growth in this process, with the installation in this folder")
+	inProcess = flag.Bool("in-process", false, "measure growth in this process")
 )
 
 const (
@@ -123,7 +123,7 @@ func (w *world) usage() usage {
 		memory: memoryOfWrit(), goroutines: float64(runtime.NumGoroutine()),
 		userConfig: float64(w.sim.UserConfigSize()), calls: float64(w.hostCalls.Load()),
 	}
-	for _, err := range w.at.service.Store.ReadAll(w.t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for _, err := range w.at.Service.Store.ReadAll(w.t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		w.must(err)
 		u.events++
 	}
@@ -175,8 +175,8 @@ func TestStartAndCommandsDoNotSearchOldEvents(t *testing.T) {
 			db, err := open(ctx, o)
 			return searchCounter{db, &searched}, err
 		}
-		alive := journal.NewAppender(w.at.service.Store, op.AliveStream(w.at.config.Agent))
-		beat := op.Alive{Agent: w.at.config.Agent, Instance: w.at.name, Epoch: w.at.service.Engine.Leadership().Epoch, At: time.Now()}
+		alive := journal.NewAppender(w.at.Service.Store, op.AliveStream(w.at.Conf.Agent))
+		beat := op.Alive{Agent: w.at.Conf.Agent, Instance: w.at.name, Epoch: w.at.Service.Engine.Leadership().Epoch, At: time.Now()}
 		for range heartbeats {
 			_, err := alive.Append(w.t.Context(), beat.Agent, op.TypeAlive, func(uint64) ([]byte, error) { return op.Marshal(beat) })
 			w.must(err)
@@ -230,18 +230,13 @@ func (c searchCounter) Subscribe(ctx context.Context, after eventstore.Cursor, f
 // inOwnProcess runs a test with a new installation, in a process whose memory and environment are its own.
 func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
-	if *growthDir != "" {
+	if *inProcess {
 		runtime.MemProfileRate = 4096
-		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, *growthDir, instances)) })
+		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, instances)) })
 		return
 	}
 	slowtest.OnlyInCI(t)
-	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // a socket's path must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // it is temporary
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-growth-dir="+dir,
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-in-process",
 		"-period="+period.String(), fmt.Sprint("-hourly=", *hourly))
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 	out, err := cmd.CombinedOutput()
@@ -254,7 +249,7 @@ func TestStatusWarnsBeforeUserConfigStopsLaunching(t *testing.T) {
 	inOwnProcess(t, 1, func(w *world) {
 		w.sim.FillUserConfig(450_000)
 		clocktest.Pass(20 * time.Minute)
-		if a := w.execute(alice, "status"); a.ok() || !strings.Contains(a.text, "user.cfg") || w.at.service.Engine.Suspended() != nil {
+		if a := w.execute(alice, "status"); a.ok() || !strings.Contains(a.text, "user.cfg") || w.at.Service.Engine.Suspended() != nil {
 			w.t.Errorf("got exit code %d, want a warning while ops still start: %s", a.code, a.text)
 		}
 		w.sim.FillUserConfig(1_000_000)

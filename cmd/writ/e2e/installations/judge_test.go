@@ -233,7 +233,7 @@ func (w *world) pass(d time.Duration) {
 // look reads what writ says and what the host shows, and applies the laws.
 func (w *world) look() {
 	w.readStatus()
-	if other := w.other(); !w.leads && other != nil && other.service != nil {
+	if other := w.other(); !w.leads && other != nil && other.Service != nil {
 		w.at = other
 		if w.readStatus(); w.leads {
 			w.say("Instance %s leads.", w.at.name)
@@ -264,7 +264,7 @@ func (w *world) look() {
 func (w *world) readStatus() {
 	before := w.status.Attention
 	w.status = status{}
-	w.leads = w.at.service != nil && w.ask(&w.status, "status") && !w.lists("standby") && !w.lists("halted") && !w.lists("not-ready")
+	w.leads = w.at.Service != nil && w.ask(&w.status, "status") && !w.lists("standby") && !w.lists("halted") && !w.lists("not-ready")
 	if !slices.Equal(before, w.status.Attention) {
 		w.detail("status: %v", w.status.Attention)
 	}

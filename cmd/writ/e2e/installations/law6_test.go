@@ -100,7 +100,7 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	if w.get(w.at, "/v1/ops/"+nonce, &op) {
 		says["the op"] = op.Status
 	}
-	if standby := w.other(); standby != nil && standby.service != nil && want.Phase != "running" { // only the leader knows its doubts
+	if standby := w.other(); standby != nil && standby.Service != nil && want.Phase != "running" { // only the leader knows its doubts
 		got, _ := w.statusAt(standby, nonce)
 		if w.excused(unknownObstacle, got.dependsOnHost() || want.dependsOnHost()) {
 			got.WaitsFor, got.WillRun = want.WaitsFor, want.WillRun

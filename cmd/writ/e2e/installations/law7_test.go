@@ -145,7 +145,7 @@ func (w *world) judgeCall(c sentCall, before map[string]seenWait) (done bool) {
 
 // nonceOf finds a task's order as a subscriber would.
 func (w *world) nonceOf(c sentCall) string {
-	for e, err := range w.at.service.Store.ReadStream(w.t.Context(), eventstore.StreamID("client-"+c.client), 0) {
+	for e, err := range w.at.Service.Store.ReadStream(w.t.Context(), eventstore.StreamID("client-"+c.client), 0) {
 		var ordered struct{ Nonce, UPID string }
 		if err == nil && json.Unmarshal(e.Data, &ordered) == nil && ordered.UPID == c.upid {
 			return ordered.Nonce

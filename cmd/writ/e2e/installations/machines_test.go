@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -21,29 +21,33 @@ import (
 
 // An instance is a machine that runs writ serve.
 type instance struct {
-	name, dir  string
-	config     *config.Config
-	service    *service.Service // nil while it isn't running
+	*servicetest.World
+
+	name       string
 	snapshot   disk
 	snapshotAt time.Time
 }
 
-func (in *instance) path(name string) string { return filepath.Join(in.dir, name) }
+func (w *world) addInstance(name string) *instance {
+	in := &instance{World: w.AddMachine(name), name: name}
+	in.Log = service.NewLogger("warn", "text", w).With("instance", name)
+	w.instances = append(w.instances, in)
+	return in
+}
 
 func (w *world) install(instances int, notify string) {
-	a := &instance{name: "one", dir: filepath.Join(w.dir, "one")}
-	w.at, w.instances = a, []*instance{a}
-	w.write("root-password", rootPassword)
-	w.write(a.path("ntfy-address"), "http://"+recipientAddress+"/team")
-	w.write(a.path("hook-address"), "http://"+recipientAddress+"/hook")
-	w.write(a.path("hook-secret"), "whsec_"+strings.Repeat("abcd", 8))
+	a := w.addInstance("one")
+	w.at = a
+	w.write(a.Path("ntfy-address"), "http://"+recipientAddress+"/team")
+	w.write(a.Path("hook-address"), "http://"+recipientAddress+"/hook")
+	w.write(a.Path("hook-secret"), "whsec_"+strings.Repeat("abcd", 8))
 	w.keys = map[string]string{}
 	w.t.Setenv("WRIT_LIMITS_DISK_RESERVE", "1MiB")
-	w.mustRun("setup --admin-password-file root-password --no-guest --yes --person alice --empty-bin no --approve-stop no "+
+	w.mustRun("setup --no-guest --yes --person alice --empty-bin no --approve-stop no "+
 		"--notices none --certificate none --page-port 7421 --gateway-port 8011",
-		"--url", "http://"+w.host, "--key", w.newKey(alice)+".pub", "--recycle-bin", "10m")
+		"--admin-password-file", servicetest.RootPasswordFile, "--url", w.Host, "--key", w.newKey(alice)+".pub", "--recycle-bin", "10m")
 	w.newKey(ben)
-	w.write(a.path("writ.yaml"), w.read(a.path("writ.yaml"))+"\ninstance: one\n"+notify)
+	w.write(a.Path("writ.yaml"), w.read(a.Path("writ.yaml"))+"\ninstance: one\n"+notify)
 	// alice allows standing orders of both kinds.
 	doc := w.policyFile()
 	role := doc.Roles[operator]
@@ -62,20 +66,19 @@ func (w *world) install(instances int, notify string) {
 
 // addStandby replaces the empty embedded ledger with a database, and sets up a second machine.
 func (w *world) addStandby(a *instance) {
-	embedded, err := ledger.OpenWhole(a.path("ledger"))
+	embedded, err := ledger.OpenWhole(a.Path("ledger"))
 	w.must(err)
 	connection := bubbletest.ShareDatabase(w.t, embedded.LedgerID())
 	w.must(embedded.Close())
-	w.must(os.RemoveAll(a.path("ledger")))
-	text := regexp.MustCompile(`(?m)^store:.*\n( .*\n)+`).ReplaceAllString(w.read(a.path("writ.yaml")),
+	w.must(os.RemoveAll(a.Path("ledger")))
+	text := regexp.MustCompile(`(?m)^store:.*\n( .*\n)+`).ReplaceAllString(w.read(a.Path("writ.yaml")),
 		"store: {eventstoredb: {connection: '"+connection+"'}}\n")
-	w.write(a.path("writ.yaml"), text)
-	b := &instance{name: "two", dir: filepath.Join(w.dir, "two")}
+	w.write(a.Path("writ.yaml"), text)
+	b := w.addInstance("two")
 	w.putDisk(b, w.diskOf(a))
-	w.write(b.path("writ.yaml"), strings.NewReplacer(
-		a.dir, b.dir, "instance: one", "instance: two", "127.0.0.1:7421", "127.0.0.1:7422", "127.0.0.1:8011", "127.0.0.1:8012",
+	w.write(b.Path("writ.yaml"), strings.NewReplacer(
+		a.Dir(), b.Dir(), "instance: one", "instance: two", "127.0.0.1:7421", "127.0.0.1:7422", "127.0.0.1:8011", "127.0.0.1:8012",
 	).Replace(text))
-	w.instances = append(w.instances, b)
 }
 
 // other returns the instance where people aren't, or nil.
@@ -90,34 +93,31 @@ func (w *world) other() *instance {
 
 func (w *world) copyToStandby(name string) {
 	if standby := w.other(); standby != nil {
-		w.write(standby.path(name), w.read(w.at.path(name)))
+		w.write(standby.Path(name), w.read(w.at.Path(name)))
 	}
 }
 
 // start does what writ serve does. If a broken policy file prevents that, people correct the file.
 func (w *world) start(in *instance) {
-	var err error
-	in.config, err = config.Load(in.path("writ.yaml"), os.Environ())
-	w.must(err)
-	o := service.Options{Config: in.config, Log: service.NewLogger("warn", "text", w).With("instance", in.name), Version: "test"}
-	in.service, err = service.Start(w.t.Context(), o)
-	if text := w.read(in.path(policyName)); err != nil && strings.Contains(text, typo) {
+	in.Load(in.Path("writ.yaml"), os.Environ()...)
+	err := in.TryStart()
+	if text := w.read(in.Path(policyName)); err != nil && strings.Contains(text, typo) {
 		w.say("Instance %s doesn't start until alice has corrected its policy file.", in.name)
-		w.write(in.path(policyName), strings.ReplaceAll(text, typo, ""))
-		in.service, err = service.Start(w.t.Context(), o)
+		w.write(in.Path(policyName), strings.ReplaceAll(text, typo, ""))
+		err = in.TryStart()
 	}
 	w.must(err)
 	w.interrupted()
 }
 
 func (w *world) stop(in *instance, grace time.Duration) {
-	if in.service == nil {
+	if in.Service == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), grace)
 	defer cancel()
-	_ = in.service.Stop(ctx) // stopping is safe at any time
-	in.service = nil
+	_ = in.Service.Stop(ctx) // stopping is safe at any time
+	in.Service = nil
 	w.interrupted()
 }
 
@@ -133,7 +133,7 @@ func (w *world) stopAll() {
 // kill ends an instance, and discards what it writes while it stops.
 func (w *world) kill(in *instance) {
 	before := w.diskOf(in)
-	if db, shared := in.service.Store.Store.(bubbletest.Database); shared {
+	if db, shared := in.Service.Store.Store.(bubbletest.Database); shared {
 		db.Cut()
 	}
 	w.stop(in, 0)
@@ -149,7 +149,7 @@ func (w *world) stayOff(d time.Duration) {
 // startAll starts the instances that are off. People look as soon as writ answers.
 func (w *world) startAll() {
 	for _, in := range w.instances {
-		if in.service == nil {
+		if in.Service == nil {
 			w.start(in)
 		}
 	}
@@ -167,11 +167,11 @@ type diskFile struct {
 
 func (w *world) diskOf(in *instance) (d disk) {
 	synctest.Wait()
-	w.must(filepath.Walk(in.dir, func(path string, info fs.FileInfo, err error) error {
+	w.must(filepath.Walk(in.Dir(), func(path string, info fs.FileInfo, err error) error {
 		if err != nil || filepath.Ext(path) == ".sock" {
 			return err
 		}
-		f := diskFile{name: strings.TrimPrefix(path, in.dir), info: info}
+		f := diskFile{name: strings.TrimPrefix(path, in.Dir()), info: info}
 		if !info.IsDir() {
 			f.text = w.read(path)
 		}
@@ -182,14 +182,14 @@ func (w *world) diskOf(in *instance) (d disk) {
 }
 
 func (w *world) putDisk(in *instance, d disk) {
-	w.must(os.RemoveAll(in.dir))
+	w.must(os.RemoveAll(in.Dir()))
 	for _, f := range d {
 		if f.info.IsDir() {
-			w.must(os.Mkdir(in.path(f.name), f.info.Mode().Perm()))
+			w.must(os.Mkdir(in.Path(f.name), f.info.Mode().Perm()))
 			continue
 		}
-		w.write(in.path(f.name), f.text)
-		w.must(os.Chtimes(in.path(f.name), f.info.ModTime(), f.info.ModTime()))
+		w.write(in.Path(f.name), f.text)
+		w.must(os.Chtimes(in.Path(f.name), f.info.ModTime(), f.info.ModTime()))
 	}
 }
 
@@ -297,7 +297,7 @@ func (w *world) restore(d *dice) bool {
 	if w.excused(oldMachine, w.at.snapshot != nil) {
 		w.at.snapshot = nil
 	}
-	w.must(os.Mkdir(w.at.dir, 0o700))
+	w.must(os.Mkdir(w.at.Dir(), 0o700))
 	w.stayOff(20 * time.Minute)
 	a := w.run(alice, "restore --yes --within none", w.backup)
 	if !a.ok() {

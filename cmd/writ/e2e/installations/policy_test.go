@@ -34,7 +34,7 @@ func (w *world) newKey(person string) string {
 
 // policyFile returns what the file says, or nothing if it is broken.
 func (w *world) policyFile() gate.PolicyDocument {
-	file, err := config.ReadPolicy(w.at.path(policyName))
+	file, err := config.ReadPolicy(w.at.Path(policyName))
 	if err != nil {
 		return gate.PolicyDocument{}
 	}
@@ -42,9 +42,9 @@ func (w *world) policyFile() gate.PolicyDocument {
 }
 
 func (w *world) writePolicy(in *instance, doc gate.PolicyDocument) {
-	text, err := policychange.TextOf(in.path(policyName), doc)
+	text, err := policychange.TextOf(in.Path(policyName), doc)
 	w.must(err)
-	w.write(in.path(policyName), text)
+	w.write(in.Path(policyName), text)
 }
 
 // changePolicy runs a command that changes the policy. People don't always remember the standby's file.
@@ -104,7 +104,7 @@ func (w *world) confirmPasskey(d *dice) bool {
 	if len(w.policy.People[alice].Keys) > 1 {
 		return false
 	}
-	page := w.at.config.Serve.URL
+	page := w.at.Conf.Serve.URL
 	phone, err := passkeytest.New("localhost", page)
 	w.must(err)
 	signature, err := phone.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
@@ -154,7 +154,7 @@ func (w *world) editPolicy(d *dice) bool {
 		return true
 	}
 	if reloads {
-		_, err := w.at.service.ReloadPolicy(w.t.Context()) // as on SIGHUP
+		_, err := w.at.Service.ReloadPolicy(w.t.Context()) // as on SIGHUP
 		w.say("alice reloads the service%s", outcome(err))
 		if err == nil {
 			for _, g := range w.releasedBy(doc) {
@@ -210,14 +210,14 @@ func onOrOff(on bool) string { return map[bool]string{true: "on", false: "off"}[
 // breakPolicy makes a typing error, or corrects it.
 func (w *world) breakPolicy(d *dice) bool {
 	in := oneOf(d, w.instances...)
-	text, broken := strings.CutSuffix(w.read(in.path(policyName)), typo)
+	text, broken := strings.CutSuffix(w.read(in.Path(policyName)), typo)
 	if broken {
 		w.say("alice corrects the policy file of instance %s.", in.name)
 	} else {
 		w.say("alice leaves a typing error in the policy file of instance %s.", in.name)
 		text += typo
 	}
-	w.write(in.path(policyName), text)
+	w.write(in.Path(policyName), text)
 	return true
 }
 

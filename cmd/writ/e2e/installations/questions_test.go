@@ -44,7 +44,7 @@ func (w *world) auditedQuarter() (moment time.Time, carols string) {
 	order("request --qemu 302", w.keys[alice])
 	w.mustRun("keep --qemu 302")
 	pass()
-	w.must(w.callAt("http://"+w.host, clicker, http.MethodDelete, "/nodes/pve1/qemu/302", "", nil))
+	w.must(w.callAt(w.Host, clicker, http.MethodDelete, "/nodes/pve1/qemu/302", "", nil))
 	carols = order("request --qemu 303", "carol")
 	w.mustRun("freeze --reason drill")
 	w.mustRun("freeze --reason incident")

@@ -101,7 +101,7 @@ func TestReplay(t *testing.T) {
 		return
 	}
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newWorld(t, filepath.Dir(*verdict), h.instances)
+		w := newWorld(t, h.instances)
 		w.play(h.steps)
 		data, err := json.Marshal(w.result)
 		w.must(err)
@@ -155,7 +155,7 @@ func playApart(t *testing.T, h history) (r result) {
 	file := filepath.Join(dir, "verdict")
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestReplay$", "-test.timeout=5m",
 		"-history="+h.String(), "-verdict="+file, fmt.Sprint("-tell=", *tell))
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+dir) // a crash leaves no files behind
 	out, failed := cmd.CombinedOutput()
 	data, _ := os.ReadFile(file)
 	if err := json.Unmarshal(data, &r); err != nil || failed != nil {

@@ -62,8 +62,8 @@ func (w *world) databaseFails(d *dice) bool {
 	}
 	w.say("The database fails.")
 	for _, in := range w.instances {
-		if in.service != nil {
-			db, _ := in.service.Store.Store.(bubbletest.Database)
+		if in.Service != nil {
+			db, _ := in.Service.Store.Store.(bubbletest.Database)
 			db.Cut()
 			w.trouble(db.Heal)
 		}

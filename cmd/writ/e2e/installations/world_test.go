@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
@@ -43,15 +44,14 @@ const (
 	recipientAddress = "127.0.0.1:2586"
 )
 
-// A world is one installation with its cluster, its people and their judge.
+// A world is a stock site with the machines that run writ, its people and their judge.
 type world struct {
+	*servicetest.World
 	knowledge
 	troubles
 
 	t         *testing.T
-	dir       string
 	sim       *pvesim.Sim
-	host      string // the first node's address
 	instances []*instance
 	at        *instance // where people and tools go: the leader, if there is one
 	backup    string    // the newest file of writ backup
@@ -71,8 +71,8 @@ type message struct {
 	text string
 }
 
-func newWorld(t *testing.T, dir string, instances int) *world {
-	w := &world{t: t, dir: dir, hooked: map[string]orderStatus{}}
+func newWorld(t *testing.T, instances int) *world {
+	w := &world{t: t, hooked: map[string]orderStatus{}}
 	w.removalsBy, w.result.Excuses = map[string]int{}, map[excuse]bool{}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -81,7 +81,7 @@ func newWorld(t *testing.T, dir string, instances int) *world {
 	})
 	w.startCluster()
 	notify := w.startRecipient()
-	t.Chdir(dir)
+	t.Chdir(w.Dir())
 	w.install(instances, notify)
 	w.policy = w.policyFile()
 	w.mustRun("gateway client add", tool, "--credential", toolToken)
@@ -144,7 +144,7 @@ func (a answer) ok() bool { return a.code == console.ExitOK }
 
 // execute runs writ with sudo on the machine where people are. command is split at its spaces.
 func (w *world) execute(person, command string, args ...string) answer {
-	w.t.Setenv(config.PathVariable, w.at.path("writ.yaml"))
+	w.t.Setenv(config.PathVariable, w.at.Path("writ.yaml"))
 	w.t.Setenv("SUDO_USER", person)
 	var out, errs bytes.Buffer
 	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
@@ -166,7 +166,7 @@ func (w *world) execute(person, command string, args ...string) answer {
 	if err := root.ExecuteContext(ctx); err != nil {
 		code = c.End(err)
 	}
-	return answer{code, out.Bytes(), strings.ReplaceAll(errs.String()+out.String(), w.dir+"/", "")}
+	return answer{code, out.Bytes(), strings.ReplaceAll(errs.String()+out.String(), w.Dir()+"/", "")}
 }
 
 // run runs a command as a part of the story. The person reads its output.
@@ -200,7 +200,7 @@ func (w *world) get(in *instance, path string, into any) bool {
 }
 
 func (w *world) client(in *instance) *apiclient.Client {
-	c, err := apiclient.Local(in.config)
+	c, err := apiclient.Local(in.Conf)
 	w.must(err)
 	return c
 }

@@ -1,8 +1,10 @@
 package servicetest
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -25,7 +27,11 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // the path of a socket must be short
 	sitetest.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	o.AuthDelay = -1
+	o.AuthDelay = cmp.Or(o.AuthDelay, -1)
+	var behind *atomic.Int64
+	if o.Now == nil {
+		behind = addClock(&o)
+	}
 	sim, err := pvesim.New(o)
 	sitetest.NoError(t, err)
 	t.Cleanup(sim.Close)
@@ -33,12 +39,24 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 		how.Addr = "127.0.0.1:0"
 	}
 	cluster := bubbletest.ServeCluster(t, sim, how)
-	w := &World{T: t, Sim: sim, Cluster: cluster, Host: cluster.URL, dir: dir}
+	w := &World{T: t, Sim: sim, Cluster: cluster, Host: cluster.URL, Behind: behind, dir: dir}
 	sim.SetPassword("root@pam", RootPassword)
 	sitetest.NoError(t, os.WriteFile(w.Path(RootPasswordFile), []byte(RootPassword+"\n"), 0o600))
 	t.Cleanup(w.Stop)
 	return w
 }
+
+// AddMachine returns a world with the same cluster, and with a subfolder and a service of its own.
+func (w *World) AddMachine(name string) *World {
+	w.T.Helper()
+	m := &World{T: w.T, Sim: w.Sim, Cluster: w.Cluster, Host: w.Host, Behind: w.Behind, dir: w.Path(name)}
+	sitetest.NoError(w.T, os.Mkdir(m.dir, 0o700))
+	w.T.Cleanup(m.Stop)
+	return m
+}
+
+// Dir returns the world's folder.
+func (w *World) Dir() string { return w.dir }
 
 // Path returns the path of a file in the world's folder.
 func (w *World) Path(name string) string { return filepath.Join(w.dir, name) }

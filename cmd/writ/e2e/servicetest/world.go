@@ -3,10 +3,12 @@
 package servicetest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -46,7 +48,9 @@ type World struct {
 	Pace   journal.Intervals // for the next start; zero is the default
 	// Patience is for the next start. Zero selects the gateway's real timeouts, for tests in which something hangs.
 	Patience time.Duration
-	Away     atomic.Bool // the collector of Collect refuses everything
+	Log      *slog.Logger // for the next start; nil discards the log
+	Listener net.Listener // replaces Conf.Listen unless it is nil
+	Away     atomic.Bool  // the collector of Collect refuses everything
 
 	dir string
 }
@@ -61,16 +65,12 @@ func NewWorld(t *testing.T, nodes ...string) *World {
 // NewSite returns a world whose service is not started yet.
 func NewSite(t *testing.T, nodes ...string) *World {
 	t.Helper()
-	// Lists of the host omit names of guests that are less than 10 s old.
-	behind := new(atomic.Int64)
-	behind.Store(int64(time.Minute))
 	calls := new(sitetest.HostCalls)
-	c, bob, sim := sitetest.OneSignerSimulated(t, pvesim.Options{
-		OnRequest: calls.Note,
-		Nodes:     nodes,
-		Now:       func() time.Time { return time.Now().Add(-time.Duration(behind.Load())) },
-		AfterFunc: func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop },
-	})
+	o := pvesim.Options{OnRequest: calls.Note, Nodes: nodes}
+	behind := addClock(&o)
+	// Lists of the host omit names of guests that are less than 10 s old.
+	behind.Store(int64(time.Minute))
+	c, bob, sim := sitetest.OneSignerSimulated(t, o)
 	c.Serve.ProxmoxListen = "127.0.0.1:0"
 	policy, err := os.ReadFile(c.Policy.Path)
 	if err != nil {
@@ -101,17 +101,32 @@ func NewSite(t *testing.T, nodes ...string) *World {
 	return w
 }
 
+// addClock gives a cluster a clock that tests can set back.
+func addClock(o *pvesim.Options) (behind *atomic.Int64) {
+	behind = new(atomic.Int64)
+	o.Now = func() time.Time { return time.Now().Add(-time.Duration(behind.Load())) }
+	o.AfterFunc = func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
+	return behind
+}
+
+// TryStart starts the service. It doesn't wait until the service is ready, which a standby never is.
+func (w *World) TryStart() error {
+	s, err := service.Start(w.T.Context(), service.Options{
+		Config: w.Conf, Log: cmp.Or(w.Log, slog.New(slog.DiscardHandler)), Listener: w.Listener,
+		Version: "test", Pace: w.Pace, Patience: w.Patience,
+	})
+	if err == nil {
+		w.Service, w.Gateway = s, s.GatewayURL
+	}
+	return err
+}
+
+// Start starts the service, and waits until it is ready.
 func (w *World) Start() {
 	w.T.Helper()
-	s, err := service.Start(w.T.Context(), service.Options{
-		Config: w.Conf, Log: slog.New(slog.DiscardHandler), Version: "test", Pace: w.Pace, Patience: w.Patience,
-	})
-	if err != nil {
-		w.T.Fatal(err)
-	}
-	w.Service, w.Gateway = s, s.GatewayURL
+	sitetest.NoError(w.T, w.TryStart())
 	select {
-	case <-s.Ready():
+	case <-w.Service.Ready():
 	case <-time.After(2 * time.Minute):
 		w.T.Fatal("the service does not become ready")
 	}

@@ -26,7 +26,7 @@ import (
 )
 
 // unasked returns what the service knows without being asked, as its notices and metrics do.
-func (s loadSite) unasked() []attention.Entry {
+func (s *binSite) unasked() []attention.Entry {
 	l := look{service: s.service, now: time.Now()}
 	return attention.Collect(s.tb.Context(), []attention.Source{{Read: l.checkup}, {Read: l.backgroundWork}, {Read: l.bin}})
 }
@@ -60,7 +60,7 @@ func TestWorkThatKeepsFailingIsListedUntilItSucceeds(t *testing.T) {
 }
 
 // onFaultyLedger runs a test on a site in simulated time, whose ledger fails as the test says.
-func onFaultyLedger(t *testing.T, test func(*testing.T, loadSite, *storetest.Faulty)) {
+func onFaultyLedger(t *testing.T, test func(*testing.T, *binSite, *storetest.Faulty)) {
 	t.Helper()
 	var store *storetest.Faulty
 	s := newLoadSite(t, 2, "")
@@ -76,7 +76,7 @@ func onFaultyLedger(t *testing.T, test func(*testing.T, loadSite, *storetest.Fau
 
 func TestFailingSealIsListedUntilItSucceeds(t *testing.T) {
 	t.Parallel()
-	onFaultyLedger(t, func(t *testing.T, s loadSite, store *storetest.Faulty) {
+	onFaultyLedger(t, func(t *testing.T, s *binSite, store *storetest.Faulty) {
 		store.Change(func(f *storetest.Faulty) {
 			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
 				if c.Stream == seal.Stream {
@@ -96,7 +96,7 @@ func TestFailingSealIsListedUntilItSucceeds(t *testing.T) {
 
 func TestFailingViewsAreListedOnceUntilTheyCatchUp(t *testing.T) {
 	t.Parallel()
-	onFaultyLedger(t, func(t *testing.T, s loadSite, store *storetest.Faulty) {
+	onFaultyLedger(t, func(t *testing.T, s *binSite, store *storetest.Faulty) {
 		listed := func() []attention.Entry {
 			sleep(2 * time.Minute)
 			all, err := look{service: s.service}.backgroundWork(t.Context())

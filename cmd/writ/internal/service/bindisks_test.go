@@ -3,7 +3,6 @@ package service
 import (
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -37,15 +36,12 @@ func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
 		t.Parallel()
 		s := diskSite{binSite: newBinSite(t)}
 		s.guests = 0
-		policy, err := os.ReadFile(s.conf.Policy.Path)
-		s.must(err)
-		roles, _, _ := strings.Cut(string(policy), "allow:")
 		rules := `allow:
       - {classes: [guest-destroy], on: {vmids: [105]}, undo: 30s}
       - {classes: [guest-destroy], on: {vmids: [106]}}
       - {classes: [volume-delete], on: {storages: [local-zfs, rbd]}}
 `
-		s.must(os.WriteFile(s.conf.Policy.Path, []byte(roles+rules), 0o600))
+		s.allow(rules)
 		now := time.Now()
 		synctest.Test(t, func(t *testing.T) {
 			sleep(time.Until(now.Add(time.Minute))) // the ledger was made by the real clock

@@ -187,7 +187,7 @@ func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s
 			s.sim.AddStorage(pvesim.Storage{ID: "rbd", Type: "rbd", Content: []string{"images"}})
 			s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 			tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
-			test(diskSite{s.binSite, t}, func(vmid int) error { return tool.remove(t.Context(), vmid) })
+			test(diskSite{s, t}, func(vmid int) error { return tool.remove(t.Context(), vmid) })
 		})
 	})
 }

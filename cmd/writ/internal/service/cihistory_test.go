@@ -38,10 +38,10 @@ import (
 // ciPerson removes the guests of a ciHistory in the host's page. A tool would have to wait an hour before it uses a VMID again.
 var ciPerson = orders.Caller{Client: "ci@pve", AuthID: "ci@pve", Page: true}
 
-// A ciHistory writes the past of a ciSite: stays in the recycle bin under one standing order. It runs the service's own desks and
+// A ciHistory writes the past of a CI site: stays in the recycle bin under one standing order. It runs the service's own desks and
 // engine, but on the fake host, and by a clock that starts in the past and skips the waits.
 type ciHistory struct {
-	ciSite
+	*binSite
 	clock.System
 
 	behind   atomic.Int64
@@ -64,7 +64,7 @@ func (h *ciHistory) skip(d time.Duration) {
 const ciRound = ciUndo + time.Minute
 
 // writeHistory lets write add some rounds of stays to the ledger of a site that isn't started yet.
-func (s ciSite) writeHistory(rounds int, write func(*ciHistory)) {
+func (s *binSite) writeHistory(rounds int, write func(*ciHistory)) {
 	s.tb.Helper()
 	store, err := pebblestore.Open(s.conf.Store.Embedded.Path, pebblestore.Options{FS: unsyncedFS{vfs.Default}})
 	s.must(err)
@@ -74,9 +74,9 @@ func (s ciSite) writeHistory(rounds int, write func(*ciHistory)) {
 	write(h)
 }
 
-func (s ciSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
+func (s *binSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
 	s.tb.Helper()
-	h := &ciHistory{ciSite: s, store: store, host: hosttest.New(), made: make(chan request.Request, 1000)}
+	h := &ciHistory{binSite: s, store: store, host: hosttest.New(), made: make(chan request.Request, 1000)}
 	h.host.Detailed, h.host.AllClasses, h.host.Undated = true, true, true
 	h.skip(-time.Duration(rounds)*ciRound - time.Hour)
 	ctx, log := s.tb.Context(), slog.New(slog.DiscardHandler)

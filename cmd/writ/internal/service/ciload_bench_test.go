@@ -61,14 +61,14 @@ func benchRemovals(b *testing.B, removals, guests int, destroy time.Duration, re
 }
 
 // awaitWaiting is wantWaiting in real time. A task can end a moment before its guest's wait has begun.
-func (s ciSite) awaitWaiting(guests int) {
+func (s *binSite) awaitWaiting(guests int) {
 	s.tb.Helper()
 	sleep(time.Second)
 	s.wantWaiting(guests)
 }
 
 // startAfterHistory starts the service, and waits until it has built its views.
-func (s ciSite) startAfterHistory() {
+func (s *binSite) startAfterHistory() {
 	s.tb.Helper()
 	s.start()
 	for _, view := range s.service.views.byName() {
@@ -80,7 +80,7 @@ func (s ciSite) startAfterHistory() {
 }
 
 // signIn returns a client that clicks as ciPerson.
-func (s ciSite) signIn() ciTool {
+func (s *binSite) signIn() ciTool {
 	s.tb.Helper()
 	s.sim.AddUser(ciPerson.AuthID, "secret")
 	s.sim.Grant("/", ciPerson.AuthID, "Administrator", true)
@@ -134,7 +134,7 @@ const reusedVMID = 150
 // benchReusedVMID removes guests under a VMID that has been through the recycle bin. The host answers at once, so that it hides nothing.
 func benchReusedVMID(b *testing.B, few, many int) {
 	b.Helper()
-	var sites [2]ciSite
+	var sites [2]*binSite
 	var pages [2]ciTool
 	for i, stays := range []int{few, many} {
 		sites[i] = newCISite(b, 10)
@@ -166,7 +166,7 @@ func benchReusedVMID(b *testing.B, few, many int) {
 // benchFullBin removes guests while none wait, and while many do.
 func benchFullBin(b *testing.B, waiting int) {
 	b.Helper()
-	var sites [2]ciSite
+	var sites [2]*binSite
 	var tools [2]ciTool
 	next := firstInBin
 	remove := func(size, guests int) sample {
@@ -200,7 +200,7 @@ func benchFullBin(b *testing.B, waiting int) {
 func benchEndedStays(b *testing.B, few, many int) {
 	b.Helper()
 	const waiting = 100
-	var sites [2]ciSite
+	var sites [2]*binSite
 	stays := [2]int{few, many}
 	for i := range sites {
 		s := newCISite(b, 2*waiting+1)
@@ -234,7 +234,7 @@ func benchEndedStays(b *testing.B, few, many int) {
 }
 
 // auditStays audits the ledger. A stay has an op that marks its guest, and one that destroys it.
-func (s ciSite) auditStays(ended, waiting int) {
+func (s *binSite) auditStays(ended, waiting int) {
 	s.tb.Helper()
 	r, err := audit.Verify(s.tb.Context(), audit.NewStoreReader(s.service.Store), audit.Options{})
 	s.must(err)
@@ -244,7 +244,7 @@ func (s ciSite) auditStays(ended, waiting int) {
 }
 
 // listBin runs a command of writ that lists the recycle bin.
-func (s ciSite) listBin(name string) {
+func (s *binSite) listBin(name string) {
 	s.tb.Helper()
 	var out bytes.Buffer
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}

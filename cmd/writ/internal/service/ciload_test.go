@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -134,28 +133,23 @@ func (c ciTool) removeInARow(tb testing.TB, first, guests int) time.Duration {
 	return time.Since(began)
 }
 
-// ciUndo is the undo of a ciSite's standing orders.
+// ciUndo is the undo of a CI site's standing orders.
 const ciUndo = 10 * time.Minute
 
-// A ciSite is a loadSite whose policy allows standing orders with undo. A destroy takes 2 s.
-type ciSite struct{ loadSite }
-
-func newCISite(tb testing.TB, guests int) ciSite {
+// newCISite is newLoadSite with a policy that allows standing orders with undo. A destroy takes 2 s.
+func newCISite(tb testing.TB, guests int) *binSite {
 	tb.Helper()
-	s := ciSite{newLoadSite(tb, guests, "")}
+	s := newLoadSite(tb, guests, "")
 	s.pace = pvesim.Pace{Start: 2 * time.Second}
 	s.conf.Limits.OpenRequestsPerCaller, s.conf.Limits.RequestsPerSecond = 100, 100_000
-	policy, err := os.ReadFile(s.conf.Policy.Path)
-	s.must(err)
-	roles, _, _ := strings.Cut(string(policy), "allow:")
-	s.must(os.WriteFile(s.conf.Policy.Path, []byte(roles+`max_standing_lifetime: 90d
+	s.allow(`max_standing_lifetime: 90d
     allow: [{classes: [guest-destroy, guest-stop], on: {vmids: [100-99999]}, undo: 10m, standing_undo: true}]
-`), 0o600))
+`)
 	return s
 }
 
 // allowRemovals adds a standing order with undo, which alice has signed at a time.
-func (s ciSite) allowRemovals(desk *standing.Desk, audience, client string, at time.Time) {
+func (s *binSite) allowRemovals(desk *standing.Desk, audience, client string, at time.Time) {
 	s.tb.Helper()
 	at = at.UTC().Truncate(time.Second)
 	raw, err := signedop.SealStandingOrder(signedop.StandingOrder{
@@ -172,7 +166,7 @@ func (s ciSite) allowRemovals(desk *standing.Desk, audience, client string, at t
 var ciLoad = cluster.Load{Request: 8 * time.Millisecond, OneQueue: true}
 
 // wantWaiting checks that so many guests are in the recycle bin, and that all wait under a standing order.
-func (s ciSite) wantWaiting(guests int) {
+func (s *binSite) wantWaiting(guests int) {
 	s.tb.Helper()
 	all, _, err := s.service.Desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
 	s.must(err)

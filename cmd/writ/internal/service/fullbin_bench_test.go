@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"log/slog"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -11,9 +10,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 )
 
-// start starts the whole service, with its ledger on disk.
+// start starts the whole service, with its ledger on disk. The host uses TLS if the gateway does.
 func (s *binSite) start() {
-	s.startCluster(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	s.startCluster(pvesim.Listen{Addr: "127.0.0.1:0", Plain: s.conf.Serve.ProxmoxTLS.CertFile == ""})
 	var err error
 	s.service, err = Start(s.tb.Context(), Options{Config: s.conf, Log: slog.New(slog.DiscardHandler), Version: "bench"})
 	s.must(err)
@@ -33,13 +32,12 @@ func BenchmarkRecycleBin(b *testing.B) {
 	full.fill()
 	sleep(15 * time.Second) // until the short waits have ended
 	full.wantFull()
-	tool := &gatewayBench{client: &http.Client{}}
 	for name, path := range map[string]string{"guest": "/nodes/pve1/qemu/100/config", "list": "/cluster/resources?type=vm"} {
 		b.Run(name, func(b *testing.B) {
 			var with, without []time.Duration
 			for b.Loop() { // in turns, so that other load affects both
-				with = append(with, tool.read(b, full.service.GatewayURL, path))
-				without = append(without, tool.read(b, empty.service.GatewayURL, path))
+				with = append(with, timeRead(b, full.service.GatewayURL, path))
+				without = append(without, timeRead(b, empty.service.GatewayURL, path))
 			}
 			median := func(took []time.Duration) float64 {
 				slices.Sort(took)

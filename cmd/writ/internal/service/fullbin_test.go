@@ -47,6 +47,7 @@ const (
 )
 
 // A binSite is a service with two nodes, whose guests can all be put into the recycle bin. It counts the host's requests.
+// Benchmarks use it, and tests that start only some parts of the service. All others use a servicetest.World.
 type binSite struct {
 	tb      testing.TB
 	conf    *config.Config
@@ -73,6 +74,16 @@ func newBinSite(tb testing.TB) *binSite {
 	})
 	s.must(err)
 	s.conf.Serve.ProxmoxListen = "127.0.0.1:0"
+	s.allow(`allow:
+      - {classes: [guest-destroy], on: {vmids: [200-202]}, undo: 10s, backup: exists}
+      - {classes: [guest-destroy], on: {vmids: [203-208]}, undo: 10s}
+      - {classes: [guest-destroy], on: {vmids: [209-999]}, undo: 14d}`)
+	return s
+}
+
+// allow writes a policy in which alice's role ends with these lines.
+func (s *binSite) allow(lines string) {
+	s.tb.Helper()
 	s.must(os.WriteFile(s.conf.Policy.Path, fmt.Appendf(nil, `version: 1
 people: {alice: {keys: [{key: %q, format: raw}]}}
 roles:
@@ -80,12 +91,8 @@ roles:
     holders: [alice]
     quorum: 1
     max_lifetime: 7d
-    allow:
-      - {classes: [guest-destroy], on: {vmids: [200-202]}, undo: 10s, backup: exists}
-      - {classes: [guest-destroy], on: {vmids: [203-208]}, undo: 10s}
-      - {classes: [guest-destroy], on: {vmids: [209-999]}, undo: 14d}
-`, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(faultSigner().Key().Public)))), 0o600))
-	return s
+    %s
+`, strings.TrimSpace(string(ssh.MarshalAuthorizedKey(faultSigner().Key().Public))), lines), 0o600))
 }
 
 func (s *binSite) must(err error) {
@@ -130,6 +137,9 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 	s.tb.Cleanup(func() { _ = s.server.Close() })
 	p := &s.conf.Host.Proxmox
 	p.URL, p.User, p.PasswordFile = s.server.URL, simcluster.ServiceUser, writtest.File(s.tb, "password", simcluster.AddServiceUser(s.sim))
+	if !l.Plain {
+		p.CAFile = writtest.File(s.tb, "ca.pem", string(s.server.CAPEM))
+	}
 }
 
 // startInBubble starts all parts of the service that call the host in the background. Ledger and views are in memory.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,10 +11,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
-// stop returns how long the host takes to start a task after a click on Stop.
-func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration {
+// timeStop returns how long the host takes to start a task after a click on Stop.
+func (s *binSite) timeStop(b *testing.B, at, ticket, csrf string) time.Duration {
 	b.Helper()
-	g.sim.PowerGuest(100, true)
+	s.sim.PowerGuest(100, true)
 	r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, at+"/api2/extjs/nodes/pve1/qemu/100/status/stop", nil)
 	if err != nil {
 		b.Fatal(err)
@@ -24,7 +23,7 @@ func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration
 	r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(ticket))
 	r.Header.Set("CSRFPreventionToken", csrf)
 	began := time.Now()
-	resp, err := g.client.Do(r)
+	resp, err := benchClient.Do(r)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -38,26 +37,20 @@ func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration
 
 // BenchmarkStop clicks Stop while a storage and another node hang, at the gateway and at the host in turn.
 func BenchmarkStop(b *testing.B) {
-	g := newGatewayBench(b, "pve1", "pve2")
-	policy := "version: 1\npeople: {}\nroles: {}\nwithout_approval: " + sitetest.SetupsPowerRule + "\n"
-	if err := os.WriteFile(g.service.opts.Config.Policy.Path, []byte(policy), 0o600); err != nil {
-		b.Fatal(err)
-	}
-	if _, err := g.service.ReloadPolicy(b.Context()); err != nil {
-		b.Fatal(err)
-	}
-	<-g.service.Ready()
-	g.sim.AddUser("ui-alice@pve", "correct horse")
-	g.sim.Grant("/", "ui-alice@pve", "Administrator", true)
-	ticket, csrf := g.sim.Ticket("ui-alice@pve")
-	sitetest.HangStorageAndNode(b, g.sim)
+	s, calls := newTLSSite(b, sitetest.SetupsPowerRule, "pve1", "pve2"), new(sitetest.HostCalls)
+	s.onRequest = calls.Note
+	s.start()
+	s.sim.AddUser("ui-alice@pve", "correct horse")
+	s.sim.Grant("/", "ui-alice@pve", "Administrator", true)
+	ticket, csrf := s.sim.Ticket("ui-alice@pve")
+	sitetest.HangStorageAndNode(b, s.sim)
 	var direct, through []time.Duration
 	var reads []int
 	for b.Loop() {
-		direct = append(direct, g.stop(b, g.host, ticket, csrf))
-		g.calls.Take()
-		through = append(through, g.stop(b, g.writ, ticket, csrf))
-		reads = append(reads, sitetest.ReadsBeforeStop(g.calls.Take()))
+		direct = append(direct, s.timeStop(b, s.server.URL, ticket, csrf))
+		calls.Take()
+		through = append(through, s.timeStop(b, s.service.GatewayURL, ticket, csrf))
+		reads = append(reads, sitetest.ReadsBeforeStop(calls.Take()))
 	}
 	slices.Sort(direct)
 	slices.Sort(through)

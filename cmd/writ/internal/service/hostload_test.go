@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -25,28 +24,23 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A loadSite is a service whose guests are all on one node, so that each of them may use the disks of any other.
-type loadSite struct{ *binSite }
-
 var loadCaller = request.Caller{Name: "agent"}
 
-// newLoadSite returns a site that isn't started yet. Undo is the time in the recycle bin; empty for none.
-func newLoadSite(tb testing.TB, guests int, undo string) loadSite {
+// newLoadSite returns a site that isn't started yet. Its guests are all on one node, so each may use the disks of any other.
+// Undo is the time in the recycle bin; empty for none.
+func newLoadSite(tb testing.TB, guests int, undo string) *binSite {
 	tb.Helper()
-	s := loadSite{newBinSite(tb)}
+	s := newBinSite(tb)
 	s.nodes, s.guests, s.conf.Limits.OpenRequestsPerCaller = []string{"pve1"}, guests-1, guests
-	policy, err := os.ReadFile(s.conf.Policy.Path)
-	s.must(err)
-	roles, _, _ := strings.Cut(string(policy), "allow:")
 	if undo != "" {
 		undo = ", undo: " + undo
 	}
-	s.must(os.WriteFile(s.conf.Policy.Path, []byte(roles+"allow: [{classes: [guest-destroy], on: {vmids: [100-9999]}"+undo+"}]\n"), 0o600))
+	s.allow("allow: [{classes: [guest-destroy], on: {vmids: [100-9999]}" + undo + "}]\n")
 	return s
 }
 
 // inBubble runs a test on the site in simulated time. The node answers in 8 ms, as a real one did.
-func (s loadSite) inBubble(t *testing.T, test func(t *testing.T)) {
+func (s *binSite) inBubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	now := time.Now()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,7 +56,7 @@ func (s loadSite) inBubble(t *testing.T, test func(t *testing.T)) {
 }
 
 // calls returns the number of requests that have reached the host since the last call, and how many read a guest as surveys do.
-func (s loadSite) calls() (all, surveying int) {
+func (s *binSite) calls() (all, surveying int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for n := range maps.Values(s.requests) {
@@ -74,7 +68,7 @@ func (s loadSite) calls() (all, surveying int) {
 }
 
 // request requests destroys one after another, as writ request does.
-func (s loadSite) request(targets int) (made []request.Request) {
+func (s *binSite) request(targets int) (made []request.Request) {
 	s.tb.Helper()
 	for i := range targets {
 		a := sitetest.Destroy105()
@@ -87,7 +81,7 @@ func (s loadSite) request(targets int) (made []request.Request) {
 }
 
 // review looks at requests as writ approve does, and returns one signature for all of them.
-func (s loadSite) review(requests []request.Request) request.Signature {
+func (s *binSite) review(requests []request.Request) request.Signature {
 	s.tb.Helper()
 	var writs [][]byte
 	for _, r := range requests {
@@ -110,7 +104,7 @@ func (s loadSite) review(requests []request.Request) request.Signature {
 	return sig
 }
 
-func (s loadSite) approve(sig request.Signature, requests ...request.Request) {
+func (s *binSite) approve(sig request.Signature, requests ...request.Request) {
 	s.tb.Helper()
 	for _, r := range requests {
 		_, err := s.service.Desk.Approve(s.tb.Context(), request.Caller{Name: "alice"}, r.Nonce, sig)
@@ -118,7 +112,7 @@ func (s loadSite) approve(sig request.Signature, requests ...request.Request) {
 	}
 }
 
-func (s loadSite) wait(r request.Request) job.Answer {
+func (s *binSite) wait(r request.Request) job.Answer {
 	a := s.service.Engine.Wait(s.tb.Context(), r.Nonce)
 	for i := 0; a.Outcome == job.Unknown && i < 600; i++ {
 		sleep(time.Second) // its guest is in the recycle bin
@@ -128,7 +122,7 @@ func (s loadSite) wait(r request.Request) job.Answer {
 }
 
 // destroy requests, approves and awaits destroys, in batches as large as possible.
-func (s loadSite) destroy(targets int) {
+func (s *binSite) destroy(targets int) {
 	s.tb.Helper()
 	made := s.request(targets)
 	for batch := range slices.Chunk(made, signedop.MaxBatch) {
@@ -142,12 +136,12 @@ func (s loadSite) destroy(targets int) {
 }
 
 // attach gives guest 100 the disk of a request's guest.
-func (s loadSite) attach(r request.Request) {
+func (s *binSite) attach(r request.Request) {
 	s.sim.EditGuest(100, map[string]string{"scsi5": fmt.Sprintf("local-lvm:vm-%d-disk-0", r.Plan.Target.Guest.VMID)})
 }
 
 // startGateway returns a gateway for a site in a bubble, which can't listen.
-func (s loadSite) startGateway() http.Handler {
+func (s *binSite) startGateway() http.Handler {
 	s.tb.Helper()
 	host, err := url.Parse(s.server.URL)
 	s.must(err)
@@ -162,7 +156,7 @@ func (s loadSite) startGateway() http.Handler {
 }
 
 // click clicks Remove on the host's page. It returns the host's requests until the answer, and until only an approval is missing.
-func (s loadSite) click(gateway http.Handler, vmid int) (first, all int) {
+func (s *binSite) click(gateway http.Handler, vmid int) (first, all int) {
 	s.tb.Helper()
 	ctx, w := s.tb.Context(), httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(ctx, http.MethodDelete, fmt.Sprintf("/api2/extjs/nodes/pve1/qemu/%d?purge=0", vmid), nil)
@@ -223,26 +217,26 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 
 func TestSharedSurveysFindAttachedDisk(t *testing.T) {
 	t.Parallel()
-	for name, approve := range map[string]func(s loadSite, first, second, third request.Request){
-		"before the batch is approved": func(s loadSite, first, second, third request.Request) {
+	for name, approve := range map[string]func(s *binSite, first, second, third request.Request){
+		"before the batch is approved": func(s *binSite, first, second, third request.Request) {
 			sig := s.review([]request.Request{first, second})
 			s.attach(second)
 			s.approve(sig, first, second)
 		},
-		"between two batches": func(s loadSite, first, second, third request.Request) {
+		"between two batches": func(s *binSite, first, second, third request.Request) {
 			s.approve(s.review([]request.Request{first, third}), first)
 			s.wait(first)
 			sig := s.review([]request.Request{second, third})
 			s.attach(second)
 			s.approve(sig, second)
 		},
-		"before an approval of its own": func(s loadSite, first, second, third request.Request) {
+		"before an approval of its own": func(s *binSite, first, second, third request.Request) {
 			s.approve(s.review([]request.Request{first, second}), first)
 			s.wait(first)
 			s.attach(second)
 			sitetest.Sign(s.tb, s.service.Desk, faultSigner(), second)
 		},
-		"15 s before its turn in a batch": func(s loadSite, first, second, third request.Request) {
+		"15 s before its turn in a batch": func(s *binSite, first, second, third request.Request) {
 			sig := s.review([]request.Request{first, second})
 			s.approve(sig, first)
 			s.wait(first)
@@ -320,7 +314,7 @@ func TestClickOnRemoveCostsFewRequests(t *testing.T) {
 
 // BenchmarkHostLoad counts the requests that reach the host. Its baselines are the same ops without a survey to share.
 func BenchmarkHostLoad(b *testing.B) {
-	started := func(b *testing.B, guests int, undo string) loadSite {
+	started := func(b *testing.B, guests int, undo string) *binSite {
 		s := newLoadSite(b, guests, undo)
 		s.start()
 		sleep(2 * time.Second) // until the service's first checks are over

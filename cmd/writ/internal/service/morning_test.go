@@ -31,7 +31,7 @@ func (i *inbox) Send(_ context.Context, n notice.Notice) error {
 }
 
 // notify sends the service's notices about requests, ops and the recycle bin, until the result is called.
-func (s ciSite) notify(to ...notice.Recipient) (stop func()) {
+func (s *binSite) notify(to ...notice.Recipient) (stop func()) {
 	v := s.service
 	sender := notice.NewSender(notice.Config{
 		Store: v.Store, Recipients: to, End: collectors{v}.endOfLedger, Make: v.feed().NoticeOf, Now: v.notifier.current,

@@ -37,7 +37,7 @@ func leaveOnlyLaterToken(sim *pvesim.Sim) {
 	_, _ = sim.AddToken(simcluster.ServiceUser+"!"+access.TokenName(op.NonceOf(newClaim()), 1), pvesim.Token{Expire: access.VoidExpiry})
 }
 
-func (s ciSite) wantHaltedWithGuest() {
+func (s *binSite) wantHaltedWithGuest() {
 	s.tb.Helper()
 	sleep(2 * time.Minute)
 	if _, there := s.sim.Guest(firstInBin); !there || s.service.Engine.Suspended() == nil {

@@ -21,7 +21,7 @@ const quickDestroy = 150 * time.Millisecond
 
 // A watchedRemoval lists the host's calls and the ledger's events in one order, while a tool removes the only guest of a node.
 type watchedRemoval struct {
-	ciSite
+	*binSite
 	eventstore.Store
 
 	tool ciTool
@@ -81,7 +81,7 @@ func (w *watchedRemoval) passDay() []string {
 
 func watchRemoval(t *testing.T, test func(*testing.T, *watchedRemoval), otherNodes ...string) {
 	t.Helper()
-	w := &watchedRemoval{ciSite: newCISite(t, 2)}
+	w := &watchedRemoval{binSite: newCISite(t, 2)}
 	w.pace.Start, w.nodes = quickDestroy, append(w.nodes, otherNodes...)
 	w.wrap = func(s eventstore.Store) eventstore.Store { w.Store = s; return w }
 	w.onRequest = func(r pvesim.Request) {
@@ -101,7 +101,7 @@ func watchRemoval(t *testing.T, test func(*testing.T, *watchedRemoval), otherNod
 }
 
 // directTool returns a tool that calls the host's own address in a bubble.
-func (s ciSite) directTool() ciTool {
+func (s *binSite) directTool() ciTool {
 	return ciTool{s.server.URL, &http.Transport{DialContext: s.server.Dial, DisableKeepAlives: true}, ciPoll, tokenHeader()}
 }
 

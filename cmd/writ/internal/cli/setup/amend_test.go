@@ -33,7 +33,7 @@ func TestSetupNeedsPasswordOnlyToChangeHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes")
-	plain := site{t: t, dir: s.dir, flags: []string{"setup", "--config", s.path("writ.yaml"), "--yes"}}
+	plain := site{World: s.World, flags: []string{"setup", "--config", s.Path("writ.yaml"), "--yes"}}
 	before := s.files()
 	plain.setup(2, "the password of root@pam", "--recycle-bin", "14d") // the recycle bin needs more rights
 	if s.files() != before {
@@ -45,7 +45,7 @@ func TestSetupNeedsPasswordOnlyToChangeHost(t *testing.T) {
 	s.setup(0, "", "--yes", "--complete-policy", "yes")
 	plain.setup(0, "This makes the policy weaker", "--recycle-bin", "none") // other classes need the same rights
 
-	p, err := readPolicyDraft(s.path("policy.yaml"))
+	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	p.Set(fourEyes, "roles", "four-eyes")
 	must(t, p.Write())

@@ -26,18 +26,18 @@ func newSiteThatRan(t *testing.T) (s *movingSite, policy string) {
 	s.Stop()
 	s.Service = nil
 	must(t, os.Remove(s.backup))
-	return s, read(t, s.path("policy.yaml"))
+	return s, read(t, s.Path("policy.yaml"))
 }
 
 func TestBackupHoldsThePolicyInForce(t *testing.T) {
 	for name, edit := range unloadedEdits {
 		t.Run(name, func(t *testing.T) {
 			s, inForce := newSiteThatRan(t)
-			must(t, os.WriteFile(s.path("policy.yaml"), []byte(edit(inForce)), 0o600))
+			must(t, os.WriteFile(s.Path("policy.yaml"), []byte(edit(inForce)), 0o600))
 			s.command(0, "The backup holds the policy in force instead", "backup", s.backup)
 			s.loseFiles()
 			s.restore(0, "Restored ledger")
-			if got := read(t, s.path("policy.yaml")); got != inForce {
+			if got := read(t, s.Path("policy.yaml")); got != inForce {
 				t.Errorf("the restored policy is\n%s", got)
 			}
 		})
@@ -52,15 +52,15 @@ func TestRestoreDoesNotLoadDraftOfOlderBackup(t *testing.T) {
 			folder := t.TempDir()
 			b, err := archive.Unpack(t.Context(), strings.NewReader(read(t, s.backup)), folder)
 			must(t, err)
-			i := slices.IndexFunc(b.Contents, func(f archive.File) bool { return f.Path == s.path("policy.yaml") })
+			i := slices.IndexFunc(b.Contents, func(f archive.File) bool { return f.Path == s.Path("policy.yaml") })
 			b.PolicyInForce, b.Contents[i].Data = false, []byte(edit(inForce))
 			var older bytes.Buffer
 			must(t, archive.Write(t.Context(), &older, b.Manifest, b.Contents, filepath.Join(folder, "ledger"), filepath.Join(folder, "changes")))
 			must(t, os.WriteFile(s.backup, older.Bytes(), 0o600))
 			s.loseFiles()
-			s.restore(0, "It moves to "+s.path("policy.yaml.draft"))
-			if read(t, s.path("policy.yaml")) != inForce || read(t, s.path("policy.yaml.draft")) != edit(inForce) {
-				t.Errorf("the restored policy is\n%s", read(t, s.path("policy.yaml")))
+			s.restore(0, "It moves to "+s.Path("policy.yaml.draft"))
+			if read(t, s.Path("policy.yaml")) != inForce || read(t, s.Path("policy.yaml.draft")) != edit(inForce) {
+				t.Errorf("the restored policy is\n%s", read(t, s.Path("policy.yaml")))
 			}
 		})
 	}

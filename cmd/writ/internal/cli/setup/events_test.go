@@ -17,11 +17,11 @@ import (
 
 // connection runs setup, and returns the connection string that it prints.
 func (s site) connection(flags ...string) *url.URL {
-	s.t.Helper()
+	s.T.Helper()
 	code, said := s.run(append(flags, "--yes")...)
 	u, err := url.Parse(regexp.MustCompile(`esdb://.*`).FindString(said))
 	if code != 0 || err != nil || u.Host == "" {
-		s.t.Fatalf("exit code %d, and no connection string:\n%s", code, said)
+		s.T.Fatalf("exit code %d, and no connection string:\n%s", code, said)
 	}
 	return u
 }
@@ -29,7 +29,7 @@ func (s site) connection(flags ...string) *url.URL {
 func TestEventsKeepPasswordAndCertificate(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	s := newSite(t)
-	cert := newCertificate(t, s.path("page"), inDays(90), "writ.example.org")
+	cert := newCertificate(t, s.Path("page"), inDays(90), "writ.example.org")
 	first := s.connection(append(ownPorts(t), "--certificate", cert, "--events", "yes")...)
 	verify := func(u *url.URL) {
 		t.Helper()
@@ -46,12 +46,12 @@ func TestEventsKeepPasswordAndCertificate(t *testing.T) {
 	if verify(first); first.Hostname() != "writ.example.org" {
 		t.Errorf("got %s, want the page's name", first)
 	}
-	authority := read(t, s.path(eventsAuthorityName))
-	must(t, os.Remove(s.path(eventsAuthorityName))) // as after a restore
-	if again := s.connection("--events", "yes"); again.String() != first.String() || read(t, s.path(eventsAuthorityName)) != authority {
+	authority := read(t, s.Path(eventsAuthorityName))
+	must(t, os.Remove(s.Path(eventsAuthorityName))) // as after a restore
+	if again := s.connection("--events", "yes"); again.String() != first.String() || read(t, s.Path(eventsAuthorityName)) != authority {
 		t.Errorf("a second run has changed %s to %s, or the authority", first, again)
 	}
-	cert = newCertificate(t, s.path("page"), inDays(90), "other.example.org")
+	cert = newCertificate(t, s.Path("page"), inDays(90), "other.example.org")
 	moved := s.connection("--certificate", cert, "--events", "yes")
 	if verify(moved); moved.Hostname() != "other.example.org" || moved.User.String() != first.User.String() {
 		t.Errorf("got %s after %s", moved, first)
@@ -68,7 +68,7 @@ func TestEventsLeaveOwnSettingsAlone(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes")
-	must(t, files.Replace(s.path("writ.yaml"), []byte(read(t, s.path("writ.yaml"))+"serve: {events_listen: '127.0.0.1:2999'}\n")))
+	must(t, files.Replace(s.Path("writ.yaml"), []byte(read(t, s.Path("writ.yaml"))+"serve: {events_listen: '127.0.0.1:2999'}\n")))
 	before := s.files()
 	if got := s.connection("--events", "yes").String(); got != "esdb://localhost:2999?tls=false" || s.files() != before {
 		t.Errorf("got %s, and\n%s", got, s.files())

@@ -24,6 +24,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -35,51 +36,56 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A site is a folder for writ, and a simulated host.
+// A site is a machine on which setup runs.
 type site struct {
-	t     *testing.T
-	dir   string
+	*servicetest.World
+
 	flags []string // those that every version of setup has
 }
 
+// newSite returns a site whose host has one guest.
 func newSite(t *testing.T) site {
 	t.Helper()
-	ready, stop, err := simcluster.Options{Listen: "127.0.0.1:0", Nodes: []string{"pve1"}, Guests: 1}.Start(t.TempDir())
-	must(t, err)
-	t.Cleanup(func() { _ = stop() })
-	s := site{t: t, dir: t.TempDir()}
+	s := newSiteWithNodes(t, "127.0.0.1:0", "pve1")
+	must(t, simcluster.SeedGuests(s.Sim, []string{"pve1"}, 1))
+	s.flags = append(s.flags, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"])
+	return s
+}
+
+// newSiteWithNodes returns a site whose flags don't name the host yet.
+func newSiteWithNodes(t *testing.T, addresses string, nodes ...string) site {
+	t.Helper()
+	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: addresses})
+	s := site{World: w.AddMachine("etc")}
 	s.flags = []string{
-		"setup", "--config", s.path("writ.yaml"), "--url", ready.URL,
-		"--fingerprint", ready.Fingerprints["pve1"], "--key", newAlice(t).line,
-		"--person", "alice", "--admin-password-file", ready.RootFile, "--no-guest",
+		"setup", "--config", s.Path("writ.yaml"), "--key", newAlice(t).line, "--person", "alice",
+		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest",
 	}
 	return s
 }
 
-func (s site) path(name string) string { return filepath.Join(s.dir, name) }
-
 func (s site) run(flags ...string) (code int, said string) {
-	s.t.Helper()
-	return writtest.Run(s.t, withNeighbours, append(s.flags, flags...)...)
+	s.T.Helper()
+	return writtest.Run(s.T, withNeighbours, slices.Concat(s.flags, flags)...)
 }
 
 // setup runs setup, and checks its exit code and output.
 func (s site) setup(wantCode int, wantText string, flags ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	if code, said := s.run(flags...); code != wantCode || !strings.Contains(said, wantText) {
-		s.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
+		s.T.Fatalf("%v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
 	}
 }
 
 func (s site) config() *config.Config {
-	s.t.Helper()
-	c, err := config.Load(s.path("writ.yaml"), nil)
-	must(s.t, err)
+	s.T.Helper()
+	c, err := config.Load(s.Path("writ.yaml"), nil)
+	must(s.T, err)
 	return c
 }
 
 func (s site) files() string {
-	return read(s.t, s.path("writ.yaml")) + read(s.t, s.path("policy.yaml"))
+	return read(s.T, s.Path("writ.yaml")) + read(s.T, s.Path("policy.yaml"))
 }
 
 // newCertificate writes a certificate and its key to NAME.crt and NAME.key.
@@ -102,12 +108,12 @@ func inDays(n int) time.Time {
 }
 
 func (s site) copyExpires(want time.Time) {
-	s.t.Helper()
+	s.T.Helper()
 	c := s.config()
 	pair, err := files.ReadKeyPair(c.TLS.CertFile, c.TLS.KeyFile)
-	must(s.t, err)
+	must(s.T, err)
 	if mode := files.Stat(c.TLS.KeyFile).Mode(); !pair.Leaf.NotAfter.Equal(want) || mode.Perm() != 0o600 {
-		s.t.Errorf("the copy has mode %s and expires at %s, want 0600 and %s", mode, pair.Leaf.NotAfter, want)
+		s.T.Errorf("the copy has mode %s and expires at %s, want 0600 and %s", mode, pair.Leaf.NotAfter, want)
 	}
 }
 
@@ -128,7 +134,7 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 		t.Fatalf("the files have changed:\n%s", s.files())
 	}
 	s.setup(0, "pveum role", "--yes", "--recycle-bin", "30 days")
-	if c, doc := s.config(), config.PolicyOrNil(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
+	if c, doc := s.config(), config.PolicyOrNil(s.Path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
 		!doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
 		t.Fatalf("after --recycle-bin:\n%s", s.files())
 	}
@@ -165,19 +171,19 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 	newCertificate(t, stem, second, "other.example.org")
 	s.setup(1, "not for writ.example.org", "--renew-certificate")
 	s.copyExpires(first)
-	if last, _, err := renewal.Last(s.dir); last.Failures != 1 || !strings.Contains(last.Error, "not for writ.example.org") {
+	if last, _, err := renewal.Last(s.Dir()); last.Failures != 1 || !strings.Contains(last.Error, "not for writ.example.org") {
 		t.Errorf("the service would learn %+v, %v", last, err)
 	}
 	newCertificate(t, stem, second, "writ.example.org")
 	s.setup(0, "was renewed", "--renew-certificate")
 	s.copyExpires(second)
-	if last, found, err := renewal.Last(s.dir); !found || last.Failures > 0 {
+	if last, found, err := renewal.Last(s.Dir()); !found || last.Failures > 0 {
 		t.Errorf("after the renewal, the service would learn %+v, %v", last, err)
 	}
 
 	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
 	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||
-		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(pagecert.CopyName)) {
+		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.Path(pagecert.CopyName)) {
 		t.Errorf("behind a proxy:\n%s", s.files())
 	}
 }
@@ -228,7 +234,7 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	point, err := private.PublicKey.Bytes()
 	must(t, err)
 	blob := ssh.Marshal(struct{ Type, Curve, Point, Site string }{ssh.KeyAlgoSKECDSA256, "nistp256", string(point), "writ.example.org"})
-	p, err := readPolicyDraft(s.path("policy.yaml"))
+	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	p.AddKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
 	must(t, p.Write())
@@ -256,7 +262,7 @@ func TestSetupSendsTestNotice(t *testing.T) {
 	defer ntfy.Close()
 	s := newSite(t)
 	s.setup(1, "the test notice was not sent", "--yes", "--notices", ntfy.URL+"/mine")
-	if n := s.config().Notify; len(n) != 0 || !files.Missing(s.path("ntfy-address")) {
+	if n := s.config().Notify; len(n) != 0 || !files.Missing(s.Path("ntfy-address")) {
 		t.Errorf("a recipient that refused the test was saved: %+v", n)
 	}
 	s.setup(0, "Sent a test notice.", "--yes", "--notices", ntfy.URL+"/mine", "--notices-secret-file", writtest.File(t, "token", "tk_1\n"))
@@ -267,7 +273,7 @@ func TestSetupSendsTestNotice(t *testing.T) {
 	s.setup(1, "the test notice was not sent", "--yes", "--notices",
 		"Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
-	if n := s.config().Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.path("mail-password")) {
+	if n := s.config().Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.Path("mail-password")) {
 		t.Errorf("got %+v, want the recipient that works", n)
 	}
 	s.setup(0, "", "--yes", "--notices", "none")

@@ -11,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -21,7 +20,7 @@ import (
 // A movingSite is an installation that setup has made on node pve1, and whose machine a test exchanges. Its tests can't run in
 // parallel.
 type movingSite struct {
-	*renewing
+	site
 
 	port     string
 	loopback net.Listener // stands for 127.0.0.1, which leads to the node that this machine is
@@ -34,9 +33,8 @@ var nodeIPs = map[string]string{"pve1": "127.0.0.1", "pve2": "127.0.0.2"}
 func newMovingSite(t *testing.T, nodes []string, flags ...string) *movingSite {
 	t.Helper()
 	slowtest.OnlyInCI(t)
-	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2"})
-	s := &movingSite{renewing: &renewing{site: site{t: t, dir: t.TempDir()}, World: w}}
-	_, s.port, _ = net.SplitHostPort(hosttrust.AddressOf(w.Cluster.URL))
+	s := &movingSite{site: newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2", nodes...)}
+	_, s.port, _ = net.SplitHostPort(hosttrust.AddressOf(s.Host))
 	var err error
 	s.loopback, err = new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.9:"+s.port)
 	must(t, err)
@@ -47,10 +45,7 @@ func newMovingSite(t *testing.T, nodes []string, flags ...string) *movingSite {
 	machine.NodeAPI = "https://" + s.loopback.Addr().String()
 
 	s.become("pve1")
-	s.flags = []string{
-		"setup", "--config", s.path("writ.yaml"), "--key", newAlice(t).line, "--person", "alice",
-		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest", "--yes",
-	}
+	s.flags = append(s.flags, "--yes")
 	s.setup(0, "This machine is a node", flags...)
 	s.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
 	s.command(0, "Wrote", "backup", s.backup)
@@ -66,7 +61,7 @@ func (s *movingSite) forward() {
 		}
 		go func() {
 			defer func() { _ = in.Close() }()
-			out, err := new(net.Dialer).DialContext(s.t.Context(), "tcp", *s.leadsTo.Load())
+			out, err := new(net.Dialer).DialContext(s.T.Context(), "tcp", *s.leadsTo.Load())
 			if err != nil {
 				return
 			}
@@ -81,50 +76,50 @@ func (s *movingSite) forward() {
 
 // become gives this machine the files and the loopback address of a node.
 func (s *movingSite) become(node string) {
-	s.t.Helper()
-	address, root := net.JoinHostPort(nodeIPs[node], s.port), s.t.TempDir()
+	s.T.Helper()
+	address, root := net.JoinHostPort(nodeIPs[node], s.port), s.T.TempDir()
 	s.leadsTo.Store(&address)
 	machine.NodeFolder = filepath.Join(root, "local")
-	must(s.t, os.MkdirAll(filepath.Join(root, "nodes", node), 0o700))
-	must(s.t, os.Symlink(filepath.Join("nodes", node), machine.NodeFolder))
+	must(s.T, os.MkdirAll(filepath.Join(root, "nodes", node), 0o700))
+	must(s.T, os.Symlink(filepath.Join("nodes", node), machine.NodeFolder))
 	own := s.renew(node, pvesim.Renewal{Issuer: pvesim.ClusterIssuer})
-	must(s.t, os.WriteFile(filepath.Join(machine.NodeFolder, "pve-ssl.pem"), []byte(own.PEM), 0o600))
+	must(s.T, os.WriteFile(filepath.Join(machine.NodeFolder, "pve-ssl.pem"), []byte(own.PEM), 0o600))
 }
 
 func (s *movingSite) leaveCluster() {
-	must(s.t, s.loopback.Close())
-	machine.NodeFolder = filepath.Join(s.t.TempDir(), "none")
+	must(s.T, s.loopback.Close())
+	machine.NodeFolder = filepath.Join(s.T.TempDir(), "none")
 }
 
 func (s *movingSite) command(wantCode int, wantText string, args ...string) string {
-	s.t.Helper()
-	code, said := writtest.Run(s.t, withNeighbours, append(args, "--config", s.path("writ.yaml"))...)
+	s.T.Helper()
+	code, said := writtest.Run(s.T, withNeighbours, append(args, "--config", s.Path("writ.yaml"))...)
 	if code != wantCode || !strings.Contains(said, wantText) {
-		s.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", args, code, wantCode, wantText, said)
+		s.T.Fatalf("%v: exit code %d, want %d and %q:\n%s", args, code, wantCode, wantText, said)
 	}
 	return said
 }
 
 func (s *movingSite) loseFiles() {
-	must(s.t, os.RemoveAll(s.dir))
-	must(s.t, os.Mkdir(s.dir, 0o700))
+	must(s.T, os.RemoveAll(s.Dir()))
+	must(s.T, os.Mkdir(s.Dir(), 0o700))
 }
 
 func (s *movingSite) restore(wantCode int, wantText string, flags ...string) string {
-	s.t.Helper()
+	s.T.Helper()
 	return s.command(wantCode, wantText, append([]string{"restore", s.backup, "--yes", "--within", "none"}, flags...)...)
 }
 
 // wantEveryNodeAtItsAddress checks that each address leads to its node, with a certificate that the service trusts.
 func (s *movingSite) wantEveryNodeAtItsAddress() {
-	s.t.Helper()
+	s.T.Helper()
 	c := s.config()
 	host, err := pvehost.Open(c, nil)
-	must(s.t, err)
+	must(s.T, err)
 	defer host.Close()
-	for _, e := range host.CheckEndpoints(s.t.Context()) {
+	for _, e := range host.CheckEndpoints(s.T.Context()) {
 		if e.Err != nil || (e.For != "" && e.Node != e.For) {
-			s.t.Errorf("%s of node %q is answered by node %q: %v", e.URL, e.For, e.Node, e.Err)
+			s.T.Errorf("%s of node %q is answered by node %q: %v", e.URL, e.For, e.Node, e.Err)
 		}
 	}
 	s.restart()
@@ -190,10 +185,10 @@ func TestRestoreWarnsOfCertificateThatItCannotRenew(t *testing.T) {
 func TestTrustDoesNotTakeThisNodeForAnother(t *testing.T) {
 	s := newMovingSite(t, []string{"pve1", "pve2"})
 	s.become("pve2")
-	before := read(t, s.path(hosttrust.FileName))
+	before := read(t, s.Path(hosttrust.FileName))
 	s.trust(0, "", "--this-node")
 	s.trust(2, "The configuration is from node pve1, and this machine is node pve2")
-	if after := read(t, s.path(hosttrust.FileName)); after != before {
+	if after := read(t, s.Path(hosttrust.FileName)); after != before {
 		t.Fatalf("the certificate of pve2 was recorded for pve1:\n%s", after)
 	}
 	s.trust(0, "Restart the service", "--yes")

@@ -145,7 +145,7 @@ func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
 	if code, said := s.run("--yes", "--recycle-bin", "14d"); code != 0 || strings.Contains(said, warning) {
 		t.Fatalf("exit code %d:\n%s", code, said)
 	}
-	p, err := readPolicyDraft(s.path("policy.yaml"))
+	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	p.Set("", "roles", ownerRole, "unfreeze")
 	p.Set("", "roles", "resolver", "unfreeze")

@@ -24,50 +24,50 @@ import (
 )
 
 func (s site) edit(name, old, replacement string) {
-	s.t.Helper()
-	text := read(s.t, s.path(name))
+	s.T.Helper()
+	text := read(s.T, s.Path(name))
 	if !strings.Contains(text, old) {
-		s.t.Fatalf("%s lacks %q", name, old)
+		s.T.Fatalf("%s lacks %q", name, old)
 	}
-	must(s.t, os.WriteFile(s.path(name), []byte(strings.Replace(text, old, replacement, 1)), 0o600))
+	must(s.T, os.WriteFile(s.Path(name), []byte(strings.Replace(text, old, replacement, 1)), 0o600))
 }
 
 // mayWipe checks the rights on the host, and what doctor and a plan say about them.
 func (s site) mayWipe(want bool) {
-	s.t.Helper()
+	s.T.Helper()
 	c := s.config()
 	settings, _ := pvehost.Settings(c)
 	host, err := pvehost.New(settings, nil)
-	must(s.t, err)
+	must(s.T, err)
 	defer host.Close()
-	have, _, err := host.Access.ReadAccess(s.t.Context(), func(string) {})
-	must(s.t, err)
+	have, _, err := host.Access.ReadAccess(s.T.Context(), func(string) {})
+	must(s.T, err)
 	for _, privilege := range []string{"Sys.Modify", "Permissions.Modify"} {
 		if _, held := have.Privileges(c.Host.Proxmox.User, "/")[privilege]; held != want {
-			s.t.Errorf("the service user has %s on /: %t, want %t", privilege, held, want)
+			s.T.Errorf("the service user has %s on /: %t, want %t", privilege, held, want)
 		}
 	}
 	for _, e := range have.ACL {
 		if e.Who == c.Host.Proxmox.TokenID && slices.ContainsFunc(have.Roles[e.Role], func(p string) bool {
 			return !strings.HasSuffix(p, ".Audit")
 		}) {
-			s.t.Errorf("%s has %v on %s, want only audit rights", e.Who, have.Roles[e.Role], e.Path)
+			s.T.Errorf("%s has %v on %s, want only audit rights", e.Who, have.Roles[e.Role], e.Path)
 		}
 	}
 	if user, token, _ := strings.Cut(c.Host.Proxmox.TokenID, "!"); !have.Users[user].Tokens[token].Separated {
-		s.t.Error("the token has all rights of its user")
+		s.T.Error("the token has all rights of its user")
 	}
 	const command = "writ setup --wipe-rights yes"
 	var out strings.Builder
-	err = doctor.Run(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true},
-		doctor.Options{Config: s.path("writ.yaml")})
+	err = doctor.Run(s.T.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true},
+		doctor.Options{Config: s.Path("writ.yaml")})
 	if said := out.String(); err != nil || strings.Contains(said, "pveum") || strings.Contains(said, command) == want {
-		s.t.Errorf("doctor: %v\n%s", err, said)
+		s.T.Errorf("doctor: %v\n%s", err, said)
 	}
-	plan, err := host.Plan(s.t.Context(),
+	plan, err := host.Plan(s.T.Context(),
 		op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}})
 	if err != nil || strings.Contains(plan.Obstacles.String(), command) == want {
-		s.t.Errorf("the plan has the obstacles %q, %v", plan.Obstacles, err)
+		s.T.Errorf("the plan has the obstacles %q, %v", plan.Obstacles, err)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestSetupGrantsWipeRightsOnlyWithFlag(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--recycle-bin", "14d")
-	if !allows(read(t, s.path("policy.yaml")), op.StorageWipe) {
+	if !allows(read(t, s.Path("policy.yaml")), op.StorageWipe) {
 		t.Error("the policy doesn't cover storage-wipe")
 	}
 	s.mayWipe(false)
@@ -108,7 +108,7 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 	s.setup(0, "", "--yes", "--recycle-bin", "14d")
 	s.edit("policy.yaml", "undo: 14d", "undo: 14d # agreed in May\n        backup: exists\n        protect_backup: true")
 	for _, name := range []string{"writ.yaml", "policy.yaml"} {
-		must(t, os.WriteFile(s.path(name), []byte(writtest.SavedAs("# Zoë's notes\n" + read(t, s.path(name)))["by Windows"]), 0o600))
+		must(t, os.WriteFile(s.Path(name), []byte(writtest.SavedAs("# Zoë's notes\n" + read(t, s.Path(name)))["by Windows"]), 0o600))
 	}
 	before := s.files()
 	if s.setup(0, "", "--yes", "--recycle-bin", "14d"); s.files() != before {
@@ -119,7 +119,7 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 	s.setup(0, "protect_backup", "--diff", "--yes", "--recycle-bin", "none")
-	if config.PolicyOrNil(s.path("policy.yaml")).Document().HasUndo() {
+	if config.PolicyOrNil(s.Path("policy.yaml")).Document().HasUndo() {
 		t.Errorf("got\n%s", s.files())
 	}
 }
@@ -128,16 +128,16 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 func TestSetupKeepsOwnFileWithNameOfCopy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	cert := newCertificate(t, s.path("mine"), inDays(90), "writ.example.org")
-	must(t, os.WriteFile(s.path(pagecert.CopyName), []byte(read(t, cert)), 0o644))
-	s.setup(2, "give it another name", "--yes", "--certificate", s.path(pagecert.CopyName), "--certificate-key", s.path("mine.key"))
+	cert := newCertificate(t, s.Path("mine"), inDays(90), "writ.example.org")
+	must(t, os.WriteFile(s.Path(pagecert.CopyName), []byte(read(t, cert)), 0o644))
+	s.setup(2, "give it another name", "--yes", "--certificate", s.Path(pagecert.CopyName), "--certificate-key", s.Path("mine.key"))
 	s.setup(2, "give it another name", "--yes", "--certificate", cert)
-	if read(t, s.path(pagecert.CopyName)) != read(t, cert) {
+	if read(t, s.Path(pagecert.CopyName)) != read(t, cert) {
 		t.Fatal("the file was overwritten")
 	}
-	must(t, os.Remove(s.path(pagecert.CopyName)))
+	must(t, os.Remove(s.Path(pagecert.CopyName)))
 	s.setup(0, "", "--yes", "--certificate", cert)
-	s.setup(2, "name the original", "--yes", "--certificate", s.path(pagecert.CopyName))
+	s.setup(2, "name the original", "--yes", "--certificate", s.Path(pagecert.CopyName))
 }
 
 const serviceUID = 64_900
@@ -150,12 +150,12 @@ func TestRenewalAsRootRejectsSourceOfAnotherUser(t *testing.T) {
 	}
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--certificate", newCertificate(t, filepath.Join(t.TempDir(), "mine"), inDays(90), "writ.example.org"))
-	for _, path := range []string{s.path(pagecert.SourceName), s.path("writ.yaml"), s.dir} {
+	for _, path := range []string{s.Path(pagecert.SourceName), s.Path("writ.yaml"), s.Dir()} {
 		must(t, os.Chown(path, serviceUID, serviceUID))
 		s.setup(1, "another user than root can change "+path+":", "--renew-certificate")
 		must(t, os.Chown(path, 0, 0))
 	}
-	must(t, os.Chmod(s.path(pagecert.SourceName), 0o666))
+	must(t, os.Chmod(s.Path(pagecert.SourceName), 0o666))
 	s.setup(1, "another user than root", "--renew-certificate")
 }
 
@@ -217,7 +217,7 @@ func TestInviteRejectsNameOfAnothersToken(t *testing.T) {
 	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) +
 		", created: 2026-01-01T00:00:00Z}\n"
 	must(t, files.Replace(s.config().TokensFile, []byte(tokens)))
-	code, said := writtest.Run(t, withNeighbours, "invite", "ben", "--config", s.path("writ.yaml"))
+	code, said := writtest.Run(t, withNeighbours, "invite", "ben", "--config", s.Path("writ.yaml"))
 	if code != 2 || !strings.Contains(said, "belongs to alice") {
 		t.Errorf("exit code %d:\n%s", code, said)
 	}

@@ -27,7 +27,7 @@ func TestServiceCanReadSecretOfNotices(t *testing.T) {
 	s.setup(0, "", "--yes")
 	must(t, os.Chown(s.config().Store.HighWater, serviceUID, serviceUID))
 	_, said := s.run("--yes", "--notices", ntfy.URL+"/mine")
-	info := files.Stat(s.path("ntfy-address"))
+	info := files.Stat(s.Path("ntfy-address"))
 	if info == nil || info.Sys().(*syscall.Stat_t).Uid != serviceUID || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %+v, want a file for the service alone:\n%s", info, said)
 	}

@@ -38,7 +38,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	const step = "writ setup --complete-policy yes"
 	s := newSite(t)
 	code, said := s.run("--yes", "--certificate", "none")
-	p, err := readPolicyDraft(s.path("policy.yaml"))
+	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.Path).ShellPasses("pve1") {
 		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.Text)

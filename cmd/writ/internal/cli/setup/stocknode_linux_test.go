@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,7 +28,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -141,7 +139,7 @@ func (s site) asOnNode() []string {
 	s.flags = s.without("--key")
 	s.flags = s.without("--person")
 	flags := slices.DeleteFunc(s.flags[1:], func(flag string) bool { return flag == "--no-guest" })
-	return append(flags, ownPorts(s.t)...)
+	return append(flags, ownPorts(s.T)...)
 }
 
 func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
@@ -170,7 +168,7 @@ func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
 	playStockNode(t)
 	s := newSite(t)
 	pressEnter(t, s.asOnNode())
-	code, said := writtest.Run(t, Commands, "setup", "--config", s.path("writ.yaml"), "--yes", "--empty-bin", "yes")
+	code, said := writtest.Run(t, Commands, "setup", "--config", s.Path("writ.yaml"), "--yes", "--empty-bin", "yes")
 	if code != 0 || !strings.Contains(said, "is in force") || strings.Contains(said, "Warning:") || strings.Contains(said, "firewall") {
 		t.Errorf("exit code %d:\n%s", code, said)
 	}
@@ -189,7 +187,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	}
 	summary := strings.Split(regexp.MustCompile(`(?s)Setup will do this.*\[y/N\] `).FindString(screen), "\n")
 	tooWide := func(line string) bool {
-		return len(strings.NewReplacer(s.dir, "/etc/writ", os.Getenv("HOME"), "/root").Replace(line)) > 80
+		return len(strings.NewReplacer(s.Dir(), "/etc/writ", os.Getenv("HOME"), "/root").Replace(line)) > 80
 	}
 	if len(summary) < 10 || len(summary) > 24 || slices.ContainsFunc(summary, tooWide) {
 		t.Errorf("the summary doesn't fit one screen:\n%s", screen)
@@ -215,15 +213,14 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 		t.Error("the service doesn't have the node's certificate")
 	}
 	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
-	_, said := writtest.Run(t, doctorOnly, "doctor", "--bypass", "--config", s.path("writ.yaml"))
+	_, said := writtest.Run(t, doctorOnly, "doctor", "--bypass", "--config", s.Path("writ.yaml"))
 	if want := "+dc/management -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
 		t.Errorf("want %q in\n%s", want, said)
 	}
-	running, err := service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler)})
-	must(t, err)
-	defer func() { must(t, running.Stop(t.Context())) }()
-	<-running.Ready()
-	_, said = writtest.Run(t, doctorOnly, "doctor", "--json", "--config", s.path("writ.yaml"))
+	s.Conf = c
+	s.Start()
+	defer s.Stop()
+	_, said = writtest.Run(t, doctorOnly, "doctor", "--json", "--config", s.Path("writ.yaml"))
 	var diagnosis doctor.Diagnosis
 	must(t, json.Unmarshal([]byte(said), &diagnosis))
 	for _, f := range diagnosis.Checks {
@@ -231,7 +228,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 			t.Errorf("doctor: %+v", f)
 		}
 	}
-	t.Setenv("WRIT_CONFIG", s.path("writ.yaml"))
+	t.Setenv("WRIT_CONFIG", s.Path("writ.yaml"))
 	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
 	for _, line := range []string{"request 100 --reason retired", "approve web-1 --yes"} {
 		if code, said := writtest.Run(t, commands, strings.Fields(line)...); code != 0 {

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"io"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,135 +12,120 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A renewing is a site whose service and gateway run while the nodes get new certificates.
-type renewing struct {
-	site
-	*servicetest.World
-}
-
-// newRenewing runs setup for a cluster. first, if set, replaces the first node's certificate before that.
-func newRenewing(t *testing.T, first *pvesim.Renewal, nodes ...string) *renewing {
+// newRenewing runs setup, and starts the service. first, if set, replaces the first node's certificate before that.
+func newRenewing(t *testing.T, first *pvesim.Renewal, nodes ...string) site {
 	t.Helper()
-	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2,127.0.0.3"})
-	r := &renewing{site: site{t: t, dir: t.TempDir()}, World: w}
-	fingerprint := w.Cluster.Fingerprints["pve1"]
+	r := newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2,127.0.0.3", nodes...)
+	fingerprint := r.Cluster.Fingerprints["pve1"]
 	if first != nil {
 		fingerprint = r.renew("pve1", *first).Fingerprint
 	}
-	r.flags = []string{
-		"setup", "--config", r.path("writ.yaml"), "--url", w.Cluster.URL, "--key", newAlice(t).line, "--person", "alice",
-		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest", "--yes",
-	}
+	r.flags = append(r.flags, "--url", r.Host, "--yes")
 	r.setup(0, "All is set up.", "--fingerprint", fingerprint)
 	r.restart()
-	t.Cleanup(r.Stop)
 	<-r.Service.Ready()
 	return r
 }
 
-func (r *renewing) restart() {
-	r.t.Helper()
-	r.Stop()
-	c := r.config()
-	c.Listen, c.Serve.ProxmoxListen = "127.0.0.1:0", "127.0.0.1:0"
-	var err error
-	r.Service, err = service.Start(r.t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler)})
-	must(r.t, err)
+func (s site) restart() {
+	s.T.Helper()
+	s.Stop()
+	s.Load(s.Path("writ.yaml"))
+	s.Conf.Listen, s.Conf.Serve.ProxmoxListen = "127.0.0.1:0", "127.0.0.1:0"
+	must(s.T, s.TryStart())
 }
 
-func (r *renewing) renew(node string, how pvesim.Renewal) pvesim.Renewed {
-	r.t.Helper()
-	made, err := r.Sim.Renew(node, how)
-	must(r.t, err)
+func (s site) renew(node string, how pvesim.Renewal) pvesim.Renewed {
+	s.T.Helper()
+	made, err := s.Sim.Renew(node, how)
+	must(s.T, err)
 	// A reload leaves a busy connection open, and so the old certificate in use.
-	must(r.t, r.Sim.Node(node, pvesim.NodeControl{KillProxy: true}))
+	must(s.T, s.Sim.Node(node, pvesim.NodeControl{KillProxy: true}))
 	return made
 }
 
 // call sends a request through the gateway, and returns the status line and the body.
-func (r *renewing) call(method, path, accept string) (status, body string) {
-	r.t.Helper()
-	req, err := http.NewRequestWithContext(r.t.Context(), method, r.Service.GatewayURL+path, nil)
-	must(r.t, err)
-	p := r.config().Host.Proxmox
+func (s site) call(method, path, accept string) (status, body string) {
+	s.T.Helper()
+	req, err := http.NewRequestWithContext(s.T.Context(), method, s.Service.GatewayURL+path, nil)
+	must(s.T, err)
+	p := s.config().Host.Proxmox
 	secret, err := p.TokenSecret()
-	must(r.t, err)
+	must(s.T, err)
 	req.Header.Set("Authorization", "PVEAPIToken="+p.TokenID+"="+string(secret))
 	req.Header.Set("Accept", accept)
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	must(r.t, err)
+	must(s.T, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	must(r.t, err)
+	must(s.T, err)
 	return resp.Status, string(text)
 }
 
-func (r *renewing) status() string {
-	r.t.Helper()
+func (s site) status() string {
+	s.T.Helper()
 	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
-	_, said := writtest.Run(r.t, commands, "status", "--url", r.Service.URL)
+	_, said := writtest.Run(s.T, commands, "status", "--url", s.Service.URL)
 	return said
 }
 
-func (r *renewing) wantTrusted(after string) {
-	r.t.Helper()
-	if status, _ := r.call(http.MethodGet, "/api2/json/version", "*/*"); status != "200 OK" {
-		r.t.Fatalf("%s: the gateway answers %s", after, status)
+func (s site) wantTrusted(after string) {
+	s.T.Helper()
+	if status, _ := s.call(http.MethodGet, "/api2/json/version", "*/*"); status != "200 OK" {
+		s.T.Fatalf("%s: the gateway answers %s", after, status)
 	}
-	<-r.Service.Ready() // a service that started without a trusted node continues without a restart
-	if said := r.status(); strings.Contains(said, "can't trust") || strings.Contains(said, "can't reach") {
-		r.t.Fatalf("%s: writ status says\n%s", after, said)
+	<-s.Service.Ready() // a service that started without a trusted node continues without a restart
+	if said := s.status(); strings.Contains(said, "can't trust") || strings.Contains(said, "can't reach") {
+		s.T.Fatalf("%s: writ status says\n%s", after, said)
 	}
 }
 
 // wantRefused checks that the gateway and writ status name the first node and the command.
-func (r *renewing) wantRefused(after, node string) {
-	r.t.Helper()
-	status, body := r.call(http.MethodGet, "/api2/json/version", "*/*")
+func (s site) wantRefused(after, node string) {
+	s.T.Helper()
+	status, body := s.call(http.MethodGet, "/api2/json/version", "*/*")
 	// 596 means that the call first tried a connection that the renewal had closed.
 	noAnswer := strings.HasPrefix(status, "595 ") || strings.HasPrefix(status, "596 ")
 	if !noAnswer || body != "" {
-		r.t.Fatalf("%s: the gateway answers %s %q, want 595 or 596 without a body", after, status, body)
+		s.T.Fatalf("%s: the gateway answers %s %q, want 595 or 596 without a body", after, status, body)
 	}
-	_, page := r.call(http.MethodGet, "/", "text/html,*/*")
-	for where, said := range map[string]string{"the status line": status, "the browser": page, "writ status": r.status()} {
+	_, page := s.call(http.MethodGet, "/", "text/html,*/*")
+	for where, said := range map[string]string{"the status line": status, "the browser": page, "writ status": s.status()} {
 		said = strings.Join(strings.Fields(said), " ")
-		if !strings.Contains(said, "certificate of "+node) || !strings.Contains(said, "writ trust --config "+r.path("writ.yaml")) {
-			r.t.Fatalf("%s: %s lacks the node or the command: %s", after, where, said)
+		if !strings.Contains(said, "certificate of "+node) || !strings.Contains(said, "writ trust --config "+s.Path("writ.yaml")) {
+			s.T.Fatalf("%s: %s lacks the node or the command: %s", after, where, said)
 		}
 	}
 }
 
 func (s site) trust(wantCode int, wantText string, flags ...string) {
-	s.t.Helper()
-	code, said := writtest.Run(s.t, withNeighbours, append([]string{"trust", "--config", s.path("writ.yaml")}, flags...)...)
+	s.T.Helper()
+	code, said := writtest.Run(s.T, withNeighbours, append([]string{"trust", "--config", s.Path("writ.yaml")}, flags...)...)
 	if code != wantCode || !strings.Contains(said, wantText) {
-		s.t.Fatalf("trust %v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
+		s.T.Fatalf("trust %v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
 	}
 }
 
 func (s site) doctor() string {
-	s.t.Helper()
+	s.T.Helper()
 	commands := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
-	_, said := writtest.Run(s.t, commands, "doctor", "--config", s.path("writ.yaml"), "--json")
+	_, said := writtest.Run(s.T, commands, "doctor", "--config", s.Path("writ.yaml"), "--json")
 	return said
 }
 
 // pin turns the configuration into one that an earlier version has written.
 func (s site) pin(fingerprint string) {
-	s.t.Helper()
+	s.T.Helper()
 	s.edit("writ.yaml", "trust_file: "+hosttrust.FileName, `fingerprints: ["`+fingerprint+`"]`)
-	must(s.t, os.Remove(s.path(hosttrust.FileName)))
+	must(s.T, os.Remove(s.Path(hosttrust.FileName)))
 }
 
 var (
@@ -188,13 +172,13 @@ func TestTrustAcceptsOnlyComparedCertificate(t *testing.T) {
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
 	first := r.renew("pve1", selfSigned) // the node lists it, but only over the connection that is in doubt
-	sent, before := len(r.Sim.Requests()), read(t, r.path(hosttrust.FileName))
+	sent, before := len(r.Sim.Requests()), read(t, r.Path(hosttrust.FileName))
 	r.wantRefused("self-signed", "node pve1")
 	r.trust(1, "add --fingerprint "+first.Fingerprint, "--yes")
 	r.trust(1, "no node shows", "--fingerprint", r.Cluster.Fingerprints["pve1"])
 	r.trust(0, "", "--this-node")
 	r.setup(2, "can't be confirmed")
-	if got := r.Sim.Requests()[sent:]; len(got) > 0 || read(t, r.path(hosttrust.FileName)) != before {
+	if got := r.Sim.Requests()[sent:]; len(got) > 0 || read(t, r.Path(hosttrust.FileName)) != before {
 		t.Fatalf("the trust file has changed, or the untrusted server has got requests: %+v", got)
 	}
 	r.trust(0, "is trusted by its fingerprint", "--fingerprint", strings.ToLower(first.Fingerprint))
@@ -204,7 +188,7 @@ func TestTrustAcceptsOnlyComparedCertificate(t *testing.T) {
 	r.wantRefused("the first public certificate", "node pve1")
 	r.setup(0, "All is set up.", "--fingerprint", second.Fingerprint)
 	r.wantTrusted("after writ setup")
-	if got := read(t, r.path(hosttrust.FileName)); strings.Contains(got, "fingerprint:") {
+	if got := read(t, r.Path(hosttrust.FileName)); strings.Contains(got, "fingerprint:") {
 		t.Errorf("a certificate stays pinned, although an authority covers the node:\n%s", got)
 	}
 	r.renew("pve1", public("host.example.org"))
@@ -264,11 +248,11 @@ func TestTimerRejectsTrustFileThatServiceCanChange(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root gives files to others")
 	}
-	s, state := site{t: t, dir: t.TempDir()}, t.TempDir()
+	s, state := newSite(t), t.TempDir()
 	text := "agent: lab\nstore: {embedded: {path: ledger}}\npolicy: {path: policy.yaml}\nhost:\n  proxmox:\n" +
 		"    url: http://127.0.0.1:1\n    token_id: a@pve!b\n    token_secret_file: token\n" +
 		"    trust_file: " + filepath.Join(state, hosttrust.FileName) + "\n"
-	must(t, os.WriteFile(s.path("writ.yaml"), []byte(text), 0o600))
+	must(t, os.WriteFile(s.Path("writ.yaml"), []byte(text), 0o600))
 	s.trust(0, "", "--this-node")
 	must(t, os.Chown(state, 64_900, 64_900))
 	s.trust(1, "another user than root can change", "--this-node")
@@ -309,7 +293,7 @@ func TestDamagedTrustFileTrustsNothing(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
-	must(t, os.WriteFile(r.path(hosttrust.FileName), []byte("nodes: {"), 0o600))
+	must(t, os.WriteFile(r.Path(hosttrust.FileName), []byte("nodes: {"), 0o600))
 	renewed := r.renew("pve1", byCluster)
 	r.wantRefused("a damaged file", "the node at 127.0.0.1")
 	r.trust(0, "is trusted by the cluster's authority", "--fingerprint", renewed.Fingerprint)
