@@ -31,7 +31,15 @@ func stayText(r request.Request, g op.Guest) string {
 	if r.Since.IsZero() {
 		verb = "goes into"
 	}
-	return fmt.Sprintf("It %s the recycle bin until %s.%s%s", verb, clockTime(cmp.Or(r.RunsAt, r.NotBefore)), toKeepIt, keepCommand(g))
+	return fmt.Sprintf("It %s the recycle bin %s.%s%s", verb, untilText(r, cmp.Or(r.RunsAt, r.NotBefore)), toKeepIt, keepCommand(g))
+}
+
+// untilText says how long a guest stays. It names the day of a held guest, too, because the hold can end any time.
+func untilText(r request.Request, day time.Time) string {
+	if r.Status != nil && r.Status.IsHeld() {
+		return "at least until " + clockTime(day)
+	}
+	return "until " + clockTime(day)
 }
 
 func keepCommand(g op.Guest) string { return fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID) }
@@ -97,7 +105,7 @@ func (w waitingTarget) reminder(at time.Time, text string) Notice {
 
 // entered returns the notice that the guest is in the recycle bin.
 func (w waitingTarget) entered(text string) Notice {
-	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(w.Wait.Day)), text)
+	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin %s", w.name, untilText(w.Request, w.Wait.Day)), text)
 	n.alsoFor = RequestWaiting
 	return n
 }
@@ -189,6 +197,8 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		text := "It is approved."
 		if r.Missing != "" {
 			text = "Only if it is approved: " + r.Missing + ". An approval this late moves its day."
+		} else if s := r.Status; s != nil && s.WaitsFor == request.NeedApproval {
+			text = "Only if it is approved again, because a key expires before its day."
 		}
 		if r.NoBackup {
 			text += "\n" + r.Why

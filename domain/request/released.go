@@ -2,15 +2,35 @@ package request
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 )
 
-// The fields State, EndedAt, EndedBy, Missing and Why of a Request are older than Status, and programs read them. This file
-// computes them. State only says what the request's own stream records, or is about to: "withdrawn" covers a keep, a decline and
-// more. Texts for people go by Status.
+// The fields State, EndedAt, EndedBy, RunsAt, Missing and Why of a Request, and the outcome in lists of ops, are older than Status.
+// Programs read them, and this file computes them. State only says what the request's own stream records, or is about to:
+// "withdrawn" covers a keep, a decline and more. Texts for people go by Status.
+
+// ListedOutcome returns the outcome in lists of ops. Two failures have their own word there: the target differed from what people
+// had signed, or the guest was recalled on its way into the recycle bin.
+func (s Status) ListedOutcome(differed, recalled bool) string {
+	switch {
+	case s.Effect == op.EffectUnknown:
+		return "unknown"
+	case s.Phase == PhaseRunning:
+		return "running"
+	case s.Outcome == OutcomeSucceeded:
+		return "done"
+	case s.Outcome != OutcomeFailed, recalled:
+		return string(StateWithdrawn)
+	case differed:
+		return "blocked"
+	}
+	return "failed"
+}
 
 // unrecordedEnd returns the end that an open request's stream lacks, or nil. The end isn't recorded while its op can still be
 // interrupted, or its guest is in the recycle bin. Complete says whether all streams were read.
@@ -53,6 +73,25 @@ func (r *Request) addApprovals(h History, count gate.Approvals) {
 	}
 }
 
+// addDayAndReason sets RunsAt, ExpiresAt, EndedBy and Why. The request must have its approvals and its Wait.
+func (r *Request) addDayAndReason(in *Streams, s Status, end Event, approved bool, now time.Time) {
+	r.RunsAt = latest(s.RunsAt, in.recordedDay(r.Missing == "", now)) // only a waiting order has a day in its status
+	if end == nil {
+		r.ExpiresAt, r.Why = in.deadline(), r.whyOpen(in, s, now)
+	} else {
+		r.addEnd(end, approved)
+	}
+	if r.Wait == nil {
+		return
+	}
+	if s.WaitsFor == NeedObstacle && r.Wait.Remark != s.Why {
+		r.Wait.Remark, r.Wait.Why = s.Why, strings.TrimPrefix(in.Guest.Reason+"; "+s.Why, "; ")
+	}
+	if end == nil || in.Guest.State != bin.StateGone {
+		r.Why = cmp.Or(r.Wait.Why, r.Why)
+	}
+}
+
 // whyOpen returns the Why of an open request.
 func (r *Request) whyOpen(in *Streams, s Status, now time.Time) string {
 	const retried = "The op could not start yet and is tried again: "
@@ -68,7 +107,9 @@ func (r *Request) whyOpen(in *Streams, s Status, now time.Time) string {
 	case s.WaitsFor == NeedCall:
 		return awaitsCall(in.Request)
 	case s.WaitsFor == NeedUnfreeze:
-		return "nothing is destroyed unattended until the freeze ends"
+		return untilUnfrozen
+	case s.IsHeld():
+		return s.Why
 	case s.WaitsFor == NeedRetry && r.StandingOrder != "":
 		return retried + in.Op.Failed.Cause()
 	case s.WaitsFor == NeedRetry:

@@ -190,23 +190,12 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 		count = gate.CountApprovals(cmp.Or(r.EndedAt, now), p, in.Writ)
 	}
 	r.addApprovals(h, count)
-	r.RunsAt = latest(status.RunsAt, in.recordedDay(r.Missing == "", now)) // only a waiting order has a day in its status
 	d.addOwner(ctx, &r, h, in.Guest)
-	if h.End == nil {
-		r.ExpiresAt, r.Why = in.deadline(), r.whyOpen(&in, status, now)
-	} else {
-		r.addEnd(h.End, count.Enough)
-	}
 	if g := in.Guest; g.Request == r.Nonce {
 		d.addWait(ctx, &r, g)
-		if status.WaitsFor == NeedObstacle && r.Wait.Remark != status.Why {
-			r.Wait.Remark, r.Wait.Why = status.Why, strings.TrimPrefix(g.Reason+"; "+status.Why, "; ")
-		}
 		r.Replaces, r.NoBackup = g.Replaces(), d.keeper.LacksBackup(g)
-		if r.State == StateOpen || g.State != bin.StateGone {
-			r.Why = cmp.Or(r.Wait.Why, r.Why)
-		}
 	}
+	r.addDayAndReason(&in, status, h.End, count.Enough, now)
 	return r
 }
 

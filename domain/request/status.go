@@ -72,11 +72,12 @@ type Status struct {
 
 	Phase     Phase     `json:"phase" enum:"preparing,waiting,running,stranded,ended" doc:"stranded: the order can't run, and its guest stays until people keep it or request it again."`
 	WaitsFor  Need      `json:"waits_for,omitempty" enum:"approval,call,shutdown,entry,day,unfreeze,backup,obstacle,launch,retry,settlement,target,queue,task,resume" doc:"call: the caller must repeat it at the gateway. entry: the guest's days haven't begun. backup, obstacle: the order runs automatically once the service finds the backup, or the obstacle is gone. Only the leader looks for these. launch, retry: the service submits it as soon as the target allows. settlement: the outcome is unknown. target: the gateway must read the target first. queue: another guest is being destroyed on its storage. task: Proxmox VE is carrying it out. resume: the service has halted."`
-	WillRun   bool      `json:"will_run" doc:"The order is running, or runs if no one acts. This assumes that the service is working, and rests on its last look at the host. False doesn't mean that the target is safe: see waits_for."`
+	WillRun   bool      `json:"will_run" doc:"The order is waiting, and runs if no one acts. This assumes that the service is working, and rests on its last look at the host. False doesn't mean that the target is safe: see waits_for."`
 	RunsAt    time.Time `json:"runs_at,omitzero" doc:"The earliest time at which a waiting order runs. While approvals are missing, it assumes that they are given now."`
 	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"When a waiting order expires, or the gateway gives up on a call."`
 	Blocked   bool      `json:"blocked,omitzero" doc:"The waiting order can't run under the policy in force, even with approvals: see why."`
 
+	AlsoWaitsFor Need      `json:"also_waits_for,omitempty" enum:"unfreeze,obstacle" doc:"What still holds the order back once it has what waits_for names: a freeze, or a linked clone."`
 	WaitingSince time.Time `json:"waiting_since,omitzero" doc:"Since when the order has needed what waits_for names."`
 	OverdueAt    time.Time `json:"overdue_at,omitzero" doc:"When this wait needs attention. Omitted if it may last, like the wait for the day, an approval or an unfreeze."`
 	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
@@ -112,6 +113,19 @@ func (s Status) Is(word string) bool { return word == string(s.Phase) || word ==
 
 // IsOver reports whether the order has ended, or is stranded.
 func (s Status) IsOver() bool { return s.Phase == PhaseEnded || s.Phase == PhaseStranded }
+
+// HeldBy returns what stops the order even on its day, with all approvals and a backup; empty if nothing does.
+func (s Status) HeldBy() Need {
+	if s.WaitsFor == NeedUnfreeze || s.WaitsFor == NeedResume || s.WaitsFor == NeedObstacle {
+		return s.WaitsFor
+	}
+	return s.AlsoWaitsFor
+}
+
+// HasBegun reports whether the order's op is running, or has run.
+func (s Status) HasBegun() bool {
+	return s.Phase == PhaseRunning || s.Outcome == OutcomeSucceeded || s.Outcome == OutcomeFailed
+}
 
 // GuestKept reports whether the order's wait has ended with a keep, perhaps under a newer order.
 func (s Status) GuestKept() bool { return s.Guest == bin.StateKept || s.Guest == bin.StateLeaving }

@@ -51,7 +51,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 // addRun describes an op in flight.
 func (in *Streams) addRun(s *Status) {
 	need := NeedTask
-	s.Phase, s.WillRun, s.Why = PhaseRunning, !in.Undecided, in.Remark
+	s.Phase, s.Why = PhaseRunning, in.Remark
 	switch {
 	case in.Undecided:
 		need, s.Why = NeedSettlement, ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -23,6 +24,7 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	demand := in.demandUnder(p)
 	s.Backup, s.ProtectBackup = demand.Backup, demand.ProtectBackup
 	in.addNeed(s, approved, now)
+	in.addLaterNeed(s)
 	if err := in.foresee(p, s.RunsAt, now); err != nil {
 		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
 		s.Remedy = "Decline it, and request it again if it is still wanted"
@@ -52,7 +54,7 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		s.OverdueAt, s.Remedy = time.Time{}, fmt.Sprintf("The shutdown is an order of its own: see writ status %.8s", string(h.Order.After))
 	case g.State == bin.StateEntering && g.Order.Running:
 		s.waitFor(NeedShutdown, decided, due)
-	case in.Frozen && h.inBin() && !h.Order.AtOnce:
+	case in.isFrozen():
 		s.waitFor(NeedUnfreeze, latest(decided, in.FrozenAt), due)
 	case in.Clone.Why != "":
 		s.Why = in.Clone.Why
@@ -78,6 +80,28 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 	default:
 		in.addTurn(s, entering, now)
 	}
+}
+
+const untilUnfrozen = "nothing is destroyed unattended until the freeze ends"
+
+func (in *Streams) isFrozen() bool {
+	return in.Frozen && in.Request.inBin() && !in.Request.Order.AtOnce
+}
+
+// addLaterNeed adds a hold that the order's first need would hide.
+func (in *Streams) addLaterNeed(s *Status) {
+	var why string
+	switch {
+	case s.WaitsFor == NeedObstacle: // readers promise no time, and orders with the same Why share an alarm
+		return
+	case in.isFrozen() && s.WaitsFor != NeedUnfreeze:
+		s.AlsoWaitsFor, why = NeedUnfreeze, untilUnfrozen
+	case in.Clone.Why != "":
+		s.AlsoWaitsFor, why = NeedObstacle, in.Clone.Why
+	default:
+		return
+	}
+	s.Why = strings.TrimPrefix(s.Why+"; "+why, "; ")
 }
 
 // addTurn is addNeed for an order that runs if no one acts.

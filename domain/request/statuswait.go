@@ -70,7 +70,7 @@ func (s Status) IsOverdue(now time.Time) bool {
 
 // IsHeld reports whether the order wouldn't run on its day, even with all approvals and a backup. Readers then promise no time.
 func (s Status) IsHeld() bool {
-	return s.Blocked || s.WaitsFor == NeedUnfreeze || s.WaitsFor == NeedResume || s.WaitsFor == NeedObstacle
+	return s.Blocked || s.HeldBy() != ""
 }
 
 // WaitText says what the order waits for, since when, and why. It is empty if the order waits for nothing.

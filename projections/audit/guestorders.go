@@ -82,7 +82,11 @@ func (t *teller) followOrder(f *GuestFact) {
 	case op.TypeFailed:
 		t.failed(o, f)
 	case op.TypeVoided:
-		s.add(f, "withdrawn", f.By, because(fmt.Sprintf("%s withdrew %s", actor(cmp.Or(f.By, "The service")), o.what()), f.Text))
+		ended := "The service ended "
+		if f.By != "" { // if the guest was waiting, its keep replaces this entry
+			ended = actor(f.By) + " declined "
+		}
+		s.add(f, "withdrawn", f.By, because(ended+o.what(), f.Text))
 	case request.TypeExpired:
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
 	default:

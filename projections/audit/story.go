@@ -83,7 +83,8 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		return nil, err
 	}
 	own, adoptions, attempts, damaged := splitEvents(&events)
-	requested, requestHeadline := requestSteps(events)
+	writer := newStoryWriter(string(src.LedgerID()), events)
+	requested, requestHeadline := writer.requestSteps(events)
 	gateSawIt := len(history.refusals) > 0 || len(history.contested) > 0
 	if len(own) == 0 && len(requested) == 0 && !gateSawIt {
 		switch {
@@ -101,7 +102,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	}
 	s := neverRan(string(src.LedgerID()), given)
 	if len(own) > 0 {
-		s = newStoryWriter(string(src.LedgerID()), events).write(own)
+		s = writer.write(own)
 	} else if requestHeadline != "" {
 		s.Headline = requestHeadline + lapsedApprovals(events) + "; " + s.Headline
 	}

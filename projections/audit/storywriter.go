@@ -18,6 +18,7 @@ type storyWriter struct {
 	policies  map[uint64]gate.Loaded
 	audiences []audienceFrom
 	setAside  *op.SetAside // that the op's writ names
+	ended     string       // see endWord
 }
 
 // An audienceFrom is the audience that writs must name after a position.
@@ -53,6 +54,7 @@ func newStoryWriter(ledger string, events []eventstore.Recorded) *storyWriter {
 			t.audiences = append(t.audiences, audienceFrom{e.Position, r.Audience})
 		}
 	}
+	t.ended = t.endWord(events)
 	return t
 }
 
@@ -86,11 +88,11 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 	s.OpID = o.OpID
 	s.State = o.State
 	s.Since = o.Since
-	s.Headline = SafeLine(headline(&o, sound))
+	s.Headline = SafeLine(t.headline(&o, sound))
 	return s
 }
 
-func headline(o *op.Op, sound bool) string {
+func (t *storyWriter) headline(o *op.Op, sound bool) string {
 	what := "the op"
 	if o.Started != nil {
 		what = intentWords(o.Started.Intent)
@@ -124,7 +126,7 @@ func headline(o *op.Op, sound bool) string {
 		}
 		return what + " failed without effect; the same writ can run again while it is valid"
 	case op.StateVoided:
-		return what + " was withdrawn before it ran; it can never run"
+		return what + " didn't run, and can never run (" + t.ended + ")"
 	case op.StateStarted:
 		return what + " is claimed, and nothing was sent to the host"
 	case op.StateLaunching:
@@ -176,7 +178,7 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 	case *op.Failed:
 		return failedWords(e)
 	case *op.Voided:
-		return fmt.Sprintf("%s withdrew the writ: %s", e.VoidedBy, e.Reason), nil
+		return fmt.Sprintf("%s voided the writ: %s", e.VoidedBy, e.Reason), nil
 	case *op.Fenced:
 		return fencedWords(e)
 	case *op.FenceReleased:
@@ -314,7 +316,7 @@ func resolvedWords(r *op.Resolved) []string {
 }
 
 // requestSteps describes the op's request for approval and its state; empty if there is none.
-func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) {
+func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, headline string) {
 	people, standing := 0, false
 	for i := range events {
 		e := &events[i]
@@ -347,11 +349,11 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 			}
 			headline = "it was requested and submitted"
 		case *request.Withdrawn:
-			text = "The request was withdrawn by " + ev.By + ": " + ev.Reason
+			text = fmt.Sprintf("%s ended the request (%s): %s", ev.By, t.ended, ev.Reason)
 			if ev.By == "" {
-				text = "The service withdrew the request: " + ev.Reason
+				text = fmt.Sprintf("The service ended the request (%s): %s", t.ended, ev.Reason)
 			}
-			headline = "it was requested, and the request was withdrawn"
+			headline = "it was requested, and the request has ended (" + t.ended + ")"
 		case *request.Expired:
 			text = "The request expired."
 			headline = "it was requested, and expired before it ran"

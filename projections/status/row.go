@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections"
@@ -207,22 +208,32 @@ func (r *row) state() State {
 	return Voided
 }
 
-// outcome sums up the state for people.
+// outcome converts the status that the op's own stream implies.
 func (r *row) outcome() Outcome {
-	switch s := r.state(); {
-	case s == Corrupt, r.Effect == op.EffectUnknown:
+	if r.Corrupt != "" {
 		return Unknown
-	case slices.Contains(InFlight(), s):
-		return Running
-	case s == Succeeded:
-		return Done
-	case s == Voided, r.Recalled:
-		return Withdrawn
-	case r.Blocked:
-		return Blocked
 	}
-	return Unsuccessful
+	s := statusByState[r.State]
+	s.Effect = r.Effect
+	return Outcome(s.ListedOutcome(r.Blocked, r.Recalled))
 }
+
+// statusByState is computed once, because a query can scan every row.
+var statusByState = func() map[op.State]request.Status {
+	all := make(map[op.State]request.Status)
+	for _, o := range []op.Op{
+		{State: op.StateStarted},
+		{State: op.StateLaunching},
+		{State: op.StateTaskRunning},
+		{State: op.StateSucceeded, Succeeded: new(op.Succeeded)},
+		{State: op.StateFailedClean, Failed: new(op.Failed)},
+		{State: op.StateFailed, Failed: new(op.Failed)},
+		{State: op.StateVoided, Voided: new(op.Voided)},
+	} {
+		all[o.State] = request.StatusOf(request.Streams{Op: o}, nil, time.Time{})
+	}
+	return all
+}()
 
 func (r *row) op() Op {
 	stream := eventstore.StreamID(r.Stream)

@@ -57,8 +57,32 @@ func (r *OpRequest) estimateNeed(guest bin.State) request.Need {
 // IsWaiting reports whether the request's order can still run, and hasn't begun.
 func (r *OpRequest) IsWaiting() bool { return r.OrderStatus().Phase == request.PhaseWaiting }
 
-// IsOpen reports whether the request has no end yet. Its order is waiting, or stranded.
+// IsOpen reports whether the request still accepts signatures. Its order is waiting, or stranded.
 func (r *OpRequest) IsOpen() bool { return request.State(r.State) == request.StateOpen }
+
+// IsSubmitted reports whether the order's op is this request's own. Another writ can use a request's nonce, and the status then
+// describes that writ.
+func (r *OpRequest) IsSubmitted() bool { return request.State(r.State) == request.StateSubmitted }
+
+// NeverRuns reports whether the request is stranded, or has ended without an op of its own.
+func (r *OpRequest) NeverRuns() bool {
+	if s := r.OrderStatus(); r.IsOpen() {
+		return s.IsOver() && !s.HasBegun()
+	}
+	return !r.IsSubmitted()
+}
+
+// Word returns the status of a request that never runs, such as "declined". For other requests it returns "open" or "submitted".
+func (r *OpRequest) Word() string {
+	switch s := r.OrderStatus(); {
+	case !r.NeverRuns(), s.Phase == request.PhaseWaiting: // or "expired", just before that is on record
+		return r.State
+	case s.HasBegun(): // under another writ
+		return string(request.PhaseEnded)
+	default:
+		return s.Word()
+	}
+}
 
 // OrderStatus returns the status of the guest's order.
 func (g *RecycledGuest) OrderStatus() request.Status {

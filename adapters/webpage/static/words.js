@@ -232,8 +232,20 @@ export const listText = (names, last = 'and') =>
 export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';
 
 // holdText says what stops an order even on its day, and with all approvals. It is empty if nothing does.
-export const holdText = ({ status: { blocked, waits_for: need } = {} }) => blocked ? 'Its request can’t run'
-  : { unfreeze: 'Not during the freeze', resume: 'Not while writ is halted', obstacle: 'Held back' }[need] ?? '';
+export const holdText = ({ status: { blocked, waits_for: need, also_waits_for: later } = {} }) =>
+  blocked ? 'Its request can’t run' : holds[need] ?? holds[later] ?? '';
+
+const holds = { unfreeze: 'Not during the freeze', resume: 'Not while writ is halted', obstacle: 'Held back' };
+
+// comingDay returns when an order runs at the earliest. It is false unless that day lies ahead, and nothing holds the order.
+export const comingDay = ({ status }) =>
+  status?.phase === 'waiting' && !holdText({ status }) && Date.parse(status.runs_at) > Date.now() && status.runs_at;
+
+// isOpen reports whether a request still accepts signatures.
+export const isOpen = request => request.state === 'open';
+
+// isSubmitted reports whether the operation is the request's own. If another writ has used its nonce, the status describes that writ.
+export const isSubmitted = request => request.state === 'submitted';
 
 // guestState returns the state of an order's guest. The status is only missing while a record can't be read.
 export const guestState = ({ status, wait }) => wait && (status?.phase === 'stranded' ? 'stranded' : status?.guest ?? wait.state);

@@ -110,7 +110,11 @@ func stateOf(r request.Request, to Caller) string {
 	state := string(r.Wait.State)
 	switch r.Wait.State { //nolint:exhaustive // the others need no more words
 	case bin.StateWaiting:
-		state += " until " + text.Minute(r.RunsAt) + " at the earliest"
+		if r.Status != nil && r.Status.IsHeld() {
+			state += ", and held there for now"
+		} else {
+			state += " until " + text.Minute(r.RunsAt) + " at the earliest"
+		}
 	case bin.StateDestroying:
 		state = "being destroyed"
 	}

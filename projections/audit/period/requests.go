@@ -99,7 +99,7 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 		return
 	}
 	s := request.StatusOf(a.streams, nil, e.At)
-	fate := fmt.Sprintf("Status: %s. Withdrawn", s.Word())
+	fate := fmt.Sprintf("Status: %s. Ended", s.Word())
 	if s.Outcome == request.OutcomeKept || s.Outcome == request.OutcomeDeclined {
 		fate = strings.ToUpper(s.Word()[:1]) + s.Word()[1:]
 	}

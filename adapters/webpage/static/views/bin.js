@@ -93,7 +93,7 @@ export async function show(place, _params, context) {
           : waiting.length > 0 &&
             `${one ? 'It is' : 'They are'} switched off and protected. ` +
               (waiting.some(holdText) ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
-                : waiting.some(g => g.missing) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
+                : waiting.some(g => g.status?.waits_for === 'approval') ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide rows' },

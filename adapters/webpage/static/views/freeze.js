@@ -49,7 +49,9 @@ export async function show(place, _params, context) {
   function released() {
     const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(guestState(g)));
     const when = g => {
-      if (g.missing) return 'once it is approved';
+      const { blocked, waits_for: need, also_waits_for: later } = g.status ?? {};
+      if (need === 'approval') return 'once it is approved';
+      if (blocked || need === 'resume' || later === 'obstacle') return 'once nothing else holds it back';
       if (new Date(g.wait.day) > Date.now()) return time(g.destroyed_at, 'within');
       return 'overdue, so within a day. If its request expires first, it is stranded';
     };

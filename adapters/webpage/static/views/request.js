@@ -16,8 +16,8 @@ import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
-  askerText, capital, fateText, fullStop, guestState, holdText, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf,
-  orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
+  askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText, named, nameNow,
+  newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
 } from '../words.js';
 
 export async function show(place, [nonce], context) {
@@ -69,17 +69,17 @@ export async function show(place, [nonce], context) {
     stay = bin?.guests.find(g => g.nonce === nonce);
     next = open.requests.filter(r => r.nonce !== nonce && r.may_sign.includes(me));
     draw();
-    return (request.state === 'submitted' && isRunning(opOf(request))) ||
+    return (isSubmitted(request) && isRunning(opOf(request))) ||
       request.obstacles?.length > 0; // people remove obstacles on the host
   }
 
   function draw() {
-    const { headline, lead, body } = request.state === 'submitted' ? carriedOut() : asked();
+    const { headline, lead, body } = isSubmitted(request) ? carriedOut() : asked();
     context.title(headline);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
-    const open = request.state === 'open', deciding = open && !approved() && !stranded();
-    const label = deciding ? 'What you sign' : !request.standing && (approved() || request.state === 'submitted') ? 'What was signed'
+    const open = isOpen(request), deciding = open && !approved() && !stranded();
+    const label = deciding ? 'What you sign' : !request.standing && (approved() || isSubmitted(request)) ? 'What was signed'
       : 'The request';
     const first = shutdown?.order.signed && shutdown.order;
     const inBin = stay && (deciding && declines()
@@ -109,7 +109,7 @@ export async function show(place, [nonce], context) {
 
   // approved reports whether enough people have signed, and the operation waits for its day.
   function approved() {
-    return request.state === 'open' && !request.missing;
+    return isOpen(request) && !request.missing;
   }
 
   // stranded reports whether the order can't run any more, even with all approvals.
@@ -125,27 +125,28 @@ export async function show(place, [nonce], context) {
   }
 
   function asked() {
+    const { outcome, ended_by: by } = request.status ?? {};
     return {
-      headline: approved()
-        ? stay ? `${targetText(request)} is in the recycle bin`
-          : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
-          : newsText({ ...request, state: 'approved' })
-        : { withdrawn: newsText({ ...request, state: 'voided' }),
-          expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
+      headline: !isOpen(request) ? newsText({ ...request, state: 'voided' })
+        : !approved() ? `${orderText(request)}?`
+        : stay ? `${targetText(request)} is in the recycle bin`
+        : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
+        : holdText(request) ? `${orderText(request)}: the request is held back`
+        : newsText({ ...request, state: 'approved' }),
       lead: [
-        request.state === 'withdrawn' &&
-          [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'declined'} it ` : 'It ended ',
-            time(request.ended_at),
-            request.ended_by ? `${quotedReason(request.why, ': ')}. ` : `: ${fullStop(request.why)} `],
+        !isOpen(request) && outcome !== 'expired' &&
+          [by ? `${by} ${outcome} it ` : 'It ended ',
+            time(request.status?.ended_at ?? request.ended_at),
+            by ? `${quotedReason(request.why, ': ')}. ` : `: ${fullStop(request.why)} `],
         approved() && [
           `${haveApproved()} `,
           stay ? fateText(request.status) : waitsFor(request),
         ],
-        request.state !== 'open' ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
+        !isOpen(request) ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
           : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
-      body: request.state === 'open' && warnings(request, guest, plan, approved()),
+      body: isOpen(request) && warnings(request, guest, plan, approved()),
     };
   }
 
@@ -209,7 +210,7 @@ export async function show(place, [nonce], context) {
       const declined = await post(`${path}/withdraw`, { reason });
       request = asSigned(declined, order);
       state.said = rotationWarning([declined]);
-    }, () => request.state === 'withdrawn' ? 'It is declined.' : '');
+    }, () => ['declined', 'kept'].includes(request.status?.outcome) ? 'It is declined.' : '');
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`
@@ -272,8 +273,8 @@ export const lacksShutdown = order => problem => {
 };
 
 // waitsFor says why an approved operation doesn't run yet.
-const waitsFor = ({ runs_at: day, status, why }) =>
-  status?.phase === 'waiting' && !holdText({ status }) && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
+const waitsFor = ({ status, why }) =>
+  comingDay({ status }) ? ['It runs ', time(status.runs_at, 'on'), ', unless it is declined. ']
     : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
@@ -322,14 +323,14 @@ function besides(request, guest, fresh, me, inBin) {
   const { plan } = request;
   const hasBackups = plan.target.guest && plan.class !== 'host-call'; // a call's plan lists none
   const warned = backupWarning(fresh ?? plan) && typeof backupOf(fresh ?? plan) === 'string'; // the warning has said it all
-  const runsLater = !request.set_aside && Date.parse(request.runs_at) > Date.now() && guestState(request) !== 'stranded';
+  const day = !request.set_aside && comingDay(request);
   return element('section', { class: 'unsigned', key: 'besides' },
     element('h2', {}, request.missing ? 'Not part of what you sign' : 'Not signed'),
     factList([
       ['Backup', hasBackups && !warned && backupFact(fresh ?? plan)],
       ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan))],
       ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
-      ['Runs', runsLater && [time(request.runs_at, 'moment'), ' at the earliest']],
+      ['Runs', day && [time(day, 'moment'), ' at the earliest']],
       ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
       ['Approvals', approvals(request, me)],
       [
@@ -443,4 +444,4 @@ export function standing(request, order, policy, session) {
 }
 
 // awaitsFirstApproval reports whether a request for the recycle bin is open, and has no approval yet.
-const awaitsFirstApproval = r => r.set_aside && r.approvals.length === 0 && r.state === 'open';
+const awaitsFirstApproval = r => r.set_aside && r.approvals.length === 0 && isOpen(r);

@@ -12,7 +12,7 @@ import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js'
 import { sign } from '../order/signing.js';
 import { earlierDecisions } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, countText, fullStop, interruptionOf, listText, obstacleOf, targetText } from '../words.js';
+import { askerText, comingDay, countText, fullStop, interruptionOf, isOpen, listText, obstacleOf, targetText } from '../words.js';
 import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
 
 export async function show(place, [list], context) {
@@ -32,7 +32,7 @@ export async function show(place, [list], context) {
   // look reads the state of the requests again, but not their orders.
   async function look() {
     const { requests } = await get('/v1/requests?state=open&limit=200');
-    const open = all.filter(({ request }) => request.state === 'open');
+    const open = all.filter(({ request }) => isOpen(request));
     const now = await Promise.all(open.map(({ request: { nonce } }) => requests.find(r => r.nonce === nonce) ?? get(pathOf(nonce))));
     if (state.busy) return true;
     open.forEach((entry, i) => {
@@ -47,14 +47,14 @@ export async function show(place, [list], context) {
   async function add(nonce) {
     if (all.some(o => o.request.nonce === nonce)) return;
     const request = await get(pathOf(nonce));
-    if (request.state !== 'open') return;
+    if (!isOpen(request)) return;
     const order = await readRequest(nonce, request);
     all.push({ request, order });
     if (order.signed?.after) await add(order.signed.after).catch(lacksShutdown(order));
   }
 
   function undecided() {
-    return all.filter(({ request }) => request.state === 'open' && !request.approvals.some(a => a.person === me));
+    return all.filter(({ request }) => isOpen(request) && !request.approvals.some(a => a.person === me));
   }
 
   // declineAll goes on after a failure: a request that has begun to run must not keep the others open.
@@ -119,10 +119,11 @@ export async function show(place, [list], context) {
   }
 
   function frameOf({ request, order }) {
-    const frameHasDay = () => order.signed?.set_aside && dayText(new Date(request.runs_at)) === dayText(new Date(order.signed.not_before));
-    const later = Date.parse(request.runs_at) > Date.now() && !frameHasDay();
+    const day = comingDay(request);
+    const frameHasDay = () => order.signed?.set_aside && dayText(new Date(day)) === dayText(new Date(order.signed.not_before));
+    const later = day && !frameHasDay();
     return order.signed && element('section', { key: request.nonce }, orderFrame(order, { withDetails: true }),
-      later && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
+      later && element('p', { key: 'runs' }, 'It runs ', time(day, 'on'), ' at the earliest.'),
       warningNote(request, [
         ...(request.obstacles ?? []).map(o => obstacleOf(o, request)), usersWarning(request), ...earlierDecisions(request),
         interruptionOf(request),

@@ -12,7 +12,7 @@ import { missingIn } from '../static/phrases.js';
 import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, rotationWarning } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, fateText, whyText } from '../static/words.js';
+import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, whyText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
@@ -294,4 +294,12 @@ test('keeps name the tools that they stop, and one command', () => {
   const kept = vmid => ({ target: { guest: { vmid } }, stopped_rotations: [{ client: 'autosnap', standing_order: '5c0e71d4' }] });
   assert.match(rotationWarning([kept(105), undefined, {}, kept(106)]), /so autosnap can’t .* writ standing renew 5c0e71d4 --kept 105,106$/);
   assert.equal(rotationWarning([{}, undefined]), '');
+});
+
+test('a held guest has no day, even while it lacks approvals', () => {
+  const status = { phase: 'waiting', waits_for: 'approval', runs_at: '2999-01-05T05:09:00Z' };
+  assert.equal(comingDay({ status }), status.runs_at);
+  for (const hold of [{ also_waits_for: 'unfreeze' }, { also_waits_for: 'obstacle' }, { waits_for: 'resume' }, { blocked: true }]) {
+    assert.ok(!comingDay({ status: { ...status, ...hold } }));
+  }
 });

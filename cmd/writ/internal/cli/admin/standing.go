@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -195,8 +194,7 @@ func warnOfOtherOrders(ctx context.Context, w io.Writer, c *apiclient.Client, vo
 	guests := make(map[op.Nonce]int) // by order
 	for i := range list.Guests {
 		g := &list.Guests[i]
-		stays := bin.State(g.Wait.State) == bin.StateStranded || bin.State(g.Wait.State) == bin.StateLeaving
-		if g.Standing != nil && g.Standing.Order != voided.Nonce && g.AskedBy == voided.Client && !stays {
+		if g.Standing != nil && g.Standing.Order != voided.Nonce && g.AskedBy == voided.Client && !g.OrderStatus().IsOver() {
 			guests[op.Nonce(g.Standing.Order)]++
 		}
 	}

@@ -26,7 +26,7 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 		"APP-202": {0, "app-202: guest-stop"},
 		"206":     {0, "app-206 is waiting for its day"},
 		"app-207": {0, "app-207 was kept"}, // the recycle bin's own ops are no candidates
-		"app-204": {0, nonces[3][:8] + "  bob withdrew “Stop”"},
+		"app-204": {0, nonces[3][:8] + "  bob declined “Stop”"},
 		"app-20":  {1, "nothing on record"},
 	} {
 		for _, source := range []string{"--export=" + export, "--url=" + w.Service.URL} {

@@ -209,7 +209,7 @@ func activityRow(item ops.ActivityItem) string {
 			what += ": " + console.Plain(o.Detail)
 		}
 		outcome := o.Outcome
-		if outcome == "withdrawn" && o.State == "voided" && o.Status != nil {
+		if o.Status != nil && !o.Status.HasBegun() {
 			outcome = o.Status.Word()
 		}
 		who := o.RequestedBy

@@ -263,15 +263,11 @@ func succeeded(r *requests.OpRequest) bool {
 
 // hasEnded reports whether there is nothing more to wait for, once people have had their time.
 func hasEnded(r *requests.OpRequest) bool {
-	switch request.State(r.State) {
-	case request.StateOpen:
-		return lacksApprovals(r) || stateOf(r) == bin.StateStranded
-	case request.StateSubmitted:
+	if r.IsSubmitted() {
 		return succeeded(r) || (r.Op != nil && r.Op.Problem != nil)
-	case request.StateWithdrawn, request.StateExpired:
-		return true
 	}
-	return false
+	wasRead := r.State != ""
+	return wasRead && (r.NeverRuns() || lacksApprovals(r))
 }
 
 func opFailure(p *route.Problem) error {

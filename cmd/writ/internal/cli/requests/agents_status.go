@@ -34,7 +34,7 @@ func stateOf(r requests.OpRequest) bin.State {
 	if r.Wait == nil {
 		return bin.StateNone
 	}
-	return bin.State(r.Wait.State)
+	return r.OrderStatus().Guest
 }
 
 // needsApproval reports whether a request lacks approvals, and could run with them.
@@ -58,6 +58,7 @@ func statusOf(r requests.OpRequest) string {
 		return guest + "The operation is running, and " + wait
 	case s.Blocked:
 		return guest + "The request can't run: " + short(s.Why, maxText)
+	case s.IsHeld():
 	case s.WaitsFor == request.NeedApproval && r.Wait == nil:
 		return guest + "Nothing happens until people approve the request."
 	case s.WaitsFor == request.NeedApproval:

@@ -100,7 +100,7 @@ type requestInput struct {
 // A requestView is one of the agent's requests.
 type requestView struct {
 	Request   string       `json:"request" jsonschema:"its id, for the other tools"`
-	State     requestState `json:"state" jsonschema:"open: it has not run yet, see status; submitted: its operation has begun, see outcome; withdrawn and expired: it can never run"`
+	State     requestState `json:"state" jsonschema:"open: it has not run yet, see status; submitted: its operation has begun, see outcome; withdrawn and expired: it can never run, and status says how it ended"`
 	Status    string       `json:"status" jsonschema:"how it stands, in words"`
 	Wait      *waitView    `json:"wait,omitempty" jsonschema:"the recorded state of a guest that waits for a day"`
 	Outcome   string       `json:"outcome,omitempty" jsonschema:"of an approved operation"`

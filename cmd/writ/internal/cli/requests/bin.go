@@ -124,7 +124,7 @@ func destroyed(g *requests.RecycledGuest) string {
 		return "no: request it again, or keep it"
 	case s.Blocked:
 		return "no: see writ status " + g.Nonce[:8]
-	case s.WaitsFor == request.NeedUnfreeze:
+	case s.HeldBy() == request.NeedUnfreeze:
 		return "not during the freeze"
 	case s.IsHeld():
 		return "not yet: see below"
@@ -155,10 +155,10 @@ func fateText(g *requests.RecycledGuest) string {
 		return "can't be destroyed: see writ bin"
 	case s.Guest == bin.StateDue && (s.WaitsFor == request.NeedObstacle || s.WaitsFor == request.NeedBackup):
 		return "is overdue" // the list of problems says why
-	case s.WaitsFor == request.NeedObstacle:
+	case s.HeldBy() == request.NeedObstacle:
 		return "is held back: see writ bin"
 	case s.IsHeld():
-		return "is waiting for " + s.WaitsFor.What()
+		return "is waiting for " + s.HeldBy().What()
 	}
 	return "is destroyed " + destroyed(g)
 }

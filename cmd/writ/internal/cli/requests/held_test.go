@@ -12,15 +12,24 @@ import (
 
 func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
 	day := time.Date(2031, 1, 5, 5, 9, 0, 0, time.UTC)
-	for _, need := range []request.Need{request.NeedDay, request.NeedUnfreeze, request.NeedResume, request.NeedObstacle} {
-		s := &request.Status{Phase: request.PhaseWaiting, WaitsFor: need, RunsAt: day, Guest: bin.StateWaiting}
+	for _, needs := range [][2]request.Need{
+		{request.NeedDay},
+		{request.NeedUnfreeze},
+		{request.NeedResume},
+		{request.NeedObstacle},
+		{request.NeedApproval, request.NeedUnfreeze},
+		{request.NeedApproval, request.NeedObstacle},
+	} {
+		need := needs[0]
+		s := &request.Status{Phase: request.PhaseWaiting, WaitsFor: need, AlsoWaitsFor: needs[1], RunsAt: day, Guest: bin.StateWaiting}
 		g := &requests.RecycledGuest{Status: s, DestroyedAt: day, Wait: requests.GuestWait{State: "waiting"}}
 		r := requests.OpRequest{Status: s, State: "open", RunsAt: day, Wait: &g.Wait}
 		var shown strings.Builder
 		waitText(&shown, &r)
+		orderStatusText(&shown, s)
 		for _, said := range []string{destroyed(g), fateText(g), statusOf(r), stateColumn(&r, day.Add(-time.Hour)), shown.String()} {
 			if strings.Contains(said, "2031") != (need == request.NeedDay) {
-				t.Errorf("waiting for %s: got %q", need, said)
+				t.Errorf("waiting for %s: got %q", needs, said)
 			}
 		}
 	}
@@ -28,7 +37,7 @@ func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
 
 func TestAgentsReadTheSameOutcomeAsPeople(t *testing.T) {
 	r := requests.OpRequest{State: "withdrawn", Status: &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeDeclined}}
-	if got := statusOf(r); !strings.Contains(got, "declined") || stateWord(&r) != "declined" {
-		t.Errorf("an agent reads %q, and people %q", got, stateWord(&r))
+	if got := statusOf(r); !strings.Contains(got, "declined") || r.Word() != "declined" {
+		t.Errorf("an agent reads %q, and people %q", got, r.Word())
 	}
 }

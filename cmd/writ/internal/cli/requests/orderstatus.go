@@ -87,7 +87,7 @@ func orderStatusText(w io.Writer, s *request.Status) {
 	row("approved by", strings.Join(s.ApprovedBy, ", "), s.StandingOrder == "")
 	row("allowed", request.UnderOrderOf(s.ApprovedBy), s.StandingOrder != "")
 	row("runs", "by itself, from "+console.Time(s.RunsAt), s.WillRun && !s.RunsAt.IsZero())
-	row("runs", "not before "+console.Time(s.RunsAt), !s.WillRun && !s.Blocked && s.RunsAt.After(s.OrderedAt))
+	row("runs", "not before "+console.Time(s.RunsAt), !s.WillRun && !s.IsHeld() && s.RunsAt.After(s.OrderedAt))
 	row("expires", console.Time(s.ExpiresAt), !s.ExpiresAt.IsZero())
 	row("ended", console.Time(s.EndedAt), !s.EndedAt.IsZero())
 	row("next order", s.ReplacedBy.Short(), true)

@@ -91,10 +91,10 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  first     the guest is shut down (request %s)\n", op.Nonce(r.After).Short())
 	}
 	waitText(w, r)
-	if r.Missing != "" {
+	if needsApproval(*r) {
 		fmt.Fprintf(w, "  missing   %s\n", r.Missing)
 	}
-	if len(r.MaySign) > 0 {
+	if r.IsWaiting() && len(r.MaySign) > 0 {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
 	if r.Why != "" {
@@ -114,7 +114,7 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 			status = http.StatusOK
 		}
 		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(status, r.Op.Answer)}
-	case r.State != string(request.StateSubmitted) && (!r.IsOpen() || r.OrderStatus().Phase == request.PhaseStranded):
+	case r.NeverRuns():
 		return apiclient.OpOutcome{Code: console.ExitRefused}
 	}
 	return apiclient.OpOutcome{Code: console.ExitInFlight}

@@ -63,7 +63,7 @@ Exit codes:
   0  the request exists; with --wait: the operation has taken effect
   1  the service could not be asked, or failed
   2  the command line is wrong
-  5  refused, with the reason; with --wait also: it was withdrawn or has expired
+  5  refused, with the reason; with --wait also: it can never run
   6  the target doesn't exist, or doesn't allow the operation in its state
   8  undecided: check writ requests ls before you ask again
 With --wait also:
@@ -186,7 +186,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body requestBody) err
 		return fmt.Errorf("can't wait for the request, which stays open: %w", err)
 	}
 	end := requestOutcome{Request: r, Failure: apiclient.Failure{Code: opOf(r).Code}}
-	return a.showRequest(end, recordedEndText)
+	return a.showRequest(end, endedText)
 }
 
 // requestSeveral makes a request for each guest.
@@ -248,26 +248,21 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
 	}
-	if r.Wait != nil && bin.State(r.Wait.State).Active() && bin.State(r.Wait.State) != bin.StateDestroying {
+	if guest := stateOf(*r); guest.Active() && guest != bin.StateDestroying {
 		guestText(w, r)
 	}
 }
 
 // endedText prints how a request and its operation have ended.
-func endedText(w io.Writer, r *requests.OpRequest) { endText(w, r, stateWord(r)) }
-
-// recordedEndText is endedText for commands whose first word scripts read: it is the state on record.
-func recordedEndText(w io.Writer, r *requests.OpRequest) { endText(w, r, r.State) }
-
-func endText(w io.Writer, r *requests.OpRequest, state string) {
+func endedText(w io.Writer, r *requests.OpRequest) {
 	if r.Op != nil {
 		requestedOpText(w, r)
 		return
 	}
-	by := ""
-	if r.EndedBy != "" {
-		by = " by " + r.EndedBy
+	word := r.Word()
+	if by := r.OrderStatus().EndedBy; by != "" {
+		word += " by " + by
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", state, by, console.Plain(r.Why))
+	fmt.Fprintf(w, "%s: %s\n", word, console.Plain(r.Why))
 	guestText(w, r)
 }

@@ -76,7 +76,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
 			state := stateColumn(&r, now)
-			if r.Wait != nil && bin.State(r.Wait.State).Active() {
+			if stateOf(r).Active() {
 				r.Target.Node = cmp.Or(r.Wait.Node, r.Target.Node) // the document names the node of that time
 			}
 			if r.NoUndo && r.IsWaiting() {
@@ -97,12 +97,12 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 
 // stateColumn returns a request's state in a list, and what its status adds to that.
 func stateColumn(r *requests.OpRequest, now time.Time) string {
-	state, s := stateWord(r), r.OrderStatus()
+	state, s := r.Word(), r.OrderStatus()
 	switch left := r.ExpiresAt.Sub(now).Round(time.Minute); {
-	case state == string(request.StateSubmitted) && r.Status != nil:
+	case r.IsSubmitted() && r.Status != nil:
 		return state + ", " + s.Word()
-	case r.Wait != nil && s.Guest != bin.StateWaiting && state != kept && state != r.Wait.State:
-		return state + ", " + r.Wait.State
+	case r.Wait != nil && s.Guest != bin.StateWaiting && state != kept && state != string(s.Guest):
+		return state + ", " + string(s.Guest)
 	case s.Phase != request.PhaseWaiting:
 	case s.Blocked:
 		return state + ", can't run"
@@ -127,7 +127,7 @@ If it has made a guest wait, the guest is kept, as with writ keep.
 The requester may withdraw it; others need a token with the scope void. Withdrawing again is safe.
 
 Exit codes:
-  0  it is withdrawn
+  0  it is declined, or its guest is kept
   1  the service could not be asked, doesn't know the request, or failed
   2  the command line is wrong
   3  too late: enough people have approved, and the operation has started
@@ -158,7 +158,7 @@ Exit codes:
 					return console.ExitWith(o.Code)
 				}
 			}
-			return a.showRequest(o, recordedEndText)
+			return a.showRequest(o, endedText)
 		},
 	}
 	f.Register(cmd)

@@ -118,7 +118,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	if v.said.ByAgent {
 		by += ", an AI agent, which wrote the reason,"
 	}
-	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, console.Time(v.said.MadeAt), stateWord(&v.said))
+	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, console.Time(v.said.MadeAt), v.said.Word())
 	signersText(w, &v.said)
 	order.PlanList(w, "Stopped:", plan.Stops, "")
 	notable, _ := notesOf(plan)

@@ -71,7 +71,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		case v.differs != "":
 			return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
 		case !v.said.IsOpen():
-			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), stateWord(&v.said))
+			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.Word())
 			continue
 		case v.order.StandingOrder != "":
 			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())

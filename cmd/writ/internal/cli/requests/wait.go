@@ -29,7 +29,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	switch s, day := r.OrderStatus(), dayOf(r); {
 	case s.IsOver(), s.Blocked:
 	case s.IsHeld():
-		fmt.Fprintf(w, "  runs      not yet: it is waiting for %s\n", s.WaitsFor.What())
+		fmt.Fprintf(w, "  runs      not yet: it is waiting for %s\n", s.HeldBy().What())
 	case r.AtOnce:
 		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
 	case day.After(r.MadeAt):
@@ -46,15 +46,6 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefore) }
 
 const kept = "kept"
-
-// stateWord returns a request's state. The ledger records a keep, a decline and many other outcomes as withdrawals, so for those
-// it returns the order's status.
-func stateWord(r *requests.OpRequest) string {
-	if r.State == string(request.StateWithdrawn) && r.Status != nil {
-		return r.Status.Word()
-	}
-	return r.State
-}
 
 // stateText names the recorded state of a request's wait, and explains it.
 func stateText(r *requests.OpRequest) string {

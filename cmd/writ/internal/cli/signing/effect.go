@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // serviceTimeout limits the wait for the service, because people may sign offline.
@@ -54,11 +54,13 @@ func (a *app) showReleased(ctx context.Context, file *order.File, configFile str
 	for i := range list.Guests {
 		g := &list.Guests[i]
 		when := "on " + console.Time(g.DestroyedAt) + " at the earliest"
-		switch state := bin.State(g.Wait.State); {
-		case state == bin.StateStranded || state == bin.StateLeaving:
+		switch s := g.OrderStatus(); {
+		case s.IsOver():
 			continue
-		case g.Missing != "":
+		case s.WaitsFor == request.NeedApproval:
 			when = "once it is approved"
+		case s.Blocked, s.WaitsFor == request.NeedResume, s.AlsoWaitsFor == request.NeedObstacle:
+			when = "once nothing else holds it back"
 		case !g.Wait.Day.After(a.Now()):
 			when = "overdue, so within a day. If its request expires first, it is stranded"
 		}
