@@ -5,12 +5,12 @@ import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, guestState, holdText, noReason, targetText } from './words.js';
+import { fullStop, guestState, holdText, lacksApproval, noReason, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
-export function missingText({ missing, signed, needed }) {
+export function missingText({ status, missing, signed, needed }) {
   const n = Math.max(needed - signed, 1); // enough people can have signed with keys that don't suffice
-  return missing ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
+  return lacksApproval({ status, missing }) ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
 }
 
 // isLeaving reports whether the guest is being kept or destroyed, so that it is too late for another decision.
@@ -178,7 +178,7 @@ export function stayNote(g, keep, again) {
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
+  const more = [g.missing && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
     .filter(Boolean).join(' ');
   return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),

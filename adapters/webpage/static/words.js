@@ -241,6 +241,10 @@ const holds = { unfreeze: 'Not during the freeze', resume: 'Not while writ is ha
 export const comingDay = ({ status }) =>
   status?.phase === 'waiting' && !holdText({ status }) && Date.parse(status.runs_at) > Date.now() && status.runs_at;
 
+// lacksApproval reports whether an order needs another approval, perhaps because a key expires before its day. The status only
+// names the first need, which can be the end of a halt.
+export const lacksApproval = ({ status, missing }) => status?.waits_for === 'approval' || Boolean(missing);
+
 // isOpen reports whether a request still accepts signatures.
 export const isOpen = request => request.state === 'open';
 

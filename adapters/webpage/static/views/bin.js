@@ -8,7 +8,7 @@ import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
 import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, capital, countText, fullStop, guestState, holdText, kindText, targetText } from '../words.js';
+import { askerText, capital, countText, fullStop, guestState, holdText, kindText, lacksApproval, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
 
@@ -93,7 +93,7 @@ export async function show(place, _params, context) {
           : waiting.length > 0 &&
             `${one ? 'It is' : 'They are'} switched off and protected. ` +
               (waiting.some(holdText) ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
-                : waiting.some(g => g.status?.waits_for === 'approval') ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
+                : waiting.some(lacksApproval) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide rows' },
@@ -158,7 +158,7 @@ function dayOf(g) {
   return [
     element('span', {},
       near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at), ', ', time(at)),
-    g.missing && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
+    lacksApproval(g) && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
     g.no_backup && noBackup(), guestState(g) === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
   ];
 }

@@ -8,7 +8,7 @@ import { passkeysOf } from '../order/signing.js';
 import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
 import { keeper, missingText } from '../stay.js';
 import { byDay } from '../time.js';
-import { countText, fullStop, guestState, holdText, named, questionText, targetText } from '../words.js';
+import { countText, fullStop, guestState, holdText, lacksApproval, named, questionText, targetText } from '../words.js';
 
 const lately = 8;
 
@@ -106,7 +106,7 @@ const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h
     .map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
       element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
       g.size > 0 && `, ${sized(g.size)}`,
-      g.missing && [element('br'), stateText('look', missingText(g))],
+      lacksApproval(g) && [element('br'), stateText('look', missingText(g))],
       guestState(g) === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
   guests.filter(g => guestState(g) === 'stranded' || holdText(g)).slice(0, 5).map(g => element('p', { key: g.nonce },
     element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', holdText(g) || 'Stranded'),

@@ -131,7 +131,7 @@ export async function show(place, [nonce], context) {
         : !approved() ? `${orderText(request)}?`
         : stay ? `${targetText(request)} is in the recycle bin`
         : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
-        : holdText(request) ? `${orderText(request)}: the request is held back`
+        : holdText(request) || request.status?.waits_for === 'approval' ? `${orderText(request)}: the request is held back`
         : newsText({ ...request, state: 'approved' }),
       lead: [
         !isOpen(request) && outcome !== 'expired' &&

@@ -303,3 +303,7 @@ test('a held guest has no day, even while it lacks approvals', () => {
     assert.ok(!comingDay({ status: { ...status, ...hold } }));
   }
 });
+
+test('an approval is missing if its key expires before the day', () => {
+  assert.match(missingText({ status: { waits_for: 'approval' }, signed: 2, needed: 2 }), /^1.approval missing/);
+});
