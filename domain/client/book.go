@@ -30,7 +30,7 @@ type Book struct {
 
 // A clientCache is what this process knows of one client.
 type clientCache struct {
-	journal *journal.Journal[*History]
+	journal journal.Updater[*History]
 
 	mu sync.RWMutex // guards what follows. Only the journal changes h: the functions that it calls need no lock
 	h  *History

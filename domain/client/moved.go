@@ -117,7 +117,7 @@ func MovedBetween(ctx context.Context, store eventstore.Store, clock journal.Clo
 	}), nil
 }
 
-func movesJournal(store eventstore.Store, clock journal.Clock, client string, vmid int) *journal.Journal[[]Moved] {
+func movesJournal(store eventstore.Store, clock journal.Clock, client string, vmid int) journal.Updater[[]Moved] {
 	return journal.New(store, clock, journal.Stream[[]Moved]{
 		Name: StreamOf(&Moved{VMID: vmid}), Correlation: client, Newest: maxMoves,
 		Fold: func(all []Moved, rec op.Record) ([]Moved, error) {

@@ -116,7 +116,7 @@ func (o Owns) of(client string, vmid int, madeBy string) Owns {
 	return o
 }
 
-func (b *Book) ownsJournal(client string, vmid int) *journal.Journal[Owns] {
+func (b *Book) ownsJournal(client string, vmid int) journal.Updater[Owns] {
 	return journal.New(b.store, b.clock, journal.Stream[Owns]{
 		Name: StreamOf(&Owns{VMID: vmid}), Correlation: client, Newest: 1,
 		Fold: func(_ Owns, rec op.Record) (o Owns, err error) { return o, op.Unmarshal(rec.Data, &o) },

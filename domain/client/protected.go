@@ -61,7 +61,7 @@ func (b *Book) JustProtected(ctx context.Context, client string, seen op.Observe
 	return p.Until, nil
 }
 
-func (b *Book) protectedJournal(client string, vmid int) *journal.Journal[Protected] {
+func (b *Book) protectedJournal(client string, vmid int) journal.Updater[Protected] {
 	return journal.New(b.store, b.clock, journal.Stream[Protected]{
 		Name: StreamOf(&Protected{VMID: vmid}), Correlation: client, Newest: 1,
 		Fold: func(_ Protected, rec op.Record) (p Protected, err error) { return p, op.Unmarshal(rec.Data, &p) },

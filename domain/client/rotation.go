@@ -47,7 +47,7 @@ func (b *Book) LastSnapshot(ctx context.Context, client string, guest Guest) (ti
 	return last.At, nil
 }
 
-func (b *Book) rotationJournal(client string, vmid int) *journal.Journal[*BeganSnapshot] {
+func (b *Book) rotationJournal(client string, vmid int) journal.Updater[*BeganSnapshot] {
 	stream := rotationStream(vmid, client)
 	return journal.New(b.store, b.clock, journal.Stream[*BeganSnapshot]{
 		Name: stream, Correlation: stream, Newest: 1,

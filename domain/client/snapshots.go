@@ -176,7 +176,7 @@ func (r snapshotRecord) current(ctx context.Context, store eventstore.Store) (*M
 	return r.made, nil
 }
 
-func snapshotJournal(store eventstore.Store, clock journal.Clock, vmid int, name string) *journal.Journal[snapshotRecord] {
+func snapshotJournal(store eventstore.Store, clock journal.Clock, vmid int, name string) journal.Updater[snapshotRecord] {
 	stream := snapshotStream(vmid, name)
 	return journal.New(store, clock, journal.Stream[snapshotRecord]{
 		Name: stream, Correlation: stream, Newest: 1,

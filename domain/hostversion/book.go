@@ -74,7 +74,7 @@ var ErrNotSeen = errors.New("the service hasn't seen this release on its host")
 // A Book reads and writes the stream. Its methods may be called concurrently.
 type Book struct {
 	clock   journal.Clock
-	journal *journal.Journal[History]
+	journal journal.Updater[History]
 }
 
 // NewBook returns the book of a ledger.

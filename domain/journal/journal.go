@@ -32,6 +32,13 @@ type Journal[S any] struct {
 	current folded[S]
 }
 
+// An Updater is a [Journal]. Use it in fields and in the signatures of methods. If a type mentions Journal itself, Go compiles
+// the journal again in every package that reaches the type.
+type Updater[S any] interface {
+	Read(ctx context.Context) (S, error)
+	Update(ctx context.Context, decide func(S) (Event, error)) (S, error)
+}
+
 // New returns the journal of a stream, which need not exist yet.
 func New[S any](store eventstore.Store, clock Clock, s Stream[S]) *Journal[S] {
 	return &Journal[S]{store: store, clock: clock, stream: s, lock: make(chan struct{}, 1), current: folded[S]{state: s.Empty}}

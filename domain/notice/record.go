@@ -84,7 +84,7 @@ func progressOf(recipient string) journal.Stream[progress] {
 type ledgerProgress struct {
 	clock   journal.Clock
 	to      string
-	journal *journal.Journal[progress]
+	journal journal.Updater[progress]
 }
 
 // InLedger records how far a collector is in the ledger whose events it gets.

@@ -76,13 +76,13 @@ type Config struct {
 // A Sender sends notices to all recipients, independently of each other.
 type Sender struct {
 	cfg        Config
-	unrecorded map[string]Notice                     // the newest notice that SendUnrecorded has sent, by recipient
-	readers    map[string]*journal.Journal[progress] // for Losses, by recipient
+	unrecorded map[string]Notice                    // the newest notice that SendUnrecorded has sent, by recipient
+	readers    map[string]journal.Updater[progress] // for Losses, by recipient
 }
 
 // NewSender returns a sender; Run starts it.
 func NewSender(cfg Config) *Sender {
-	s := &Sender{cfg: cfg, unrecorded: make(map[string]Notice), readers: make(map[string]*journal.Journal[progress])}
+	s := &Sender{cfg: cfg, unrecorded: make(map[string]Notice), readers: make(map[string]journal.Updater[progress])}
 	for _, r := range cfg.Recipients {
 		s.readers[r.Name] = journal.New(cfg.Store, cfg.Clock, progressOf(r.Name))
 	}
@@ -116,7 +116,7 @@ func (s *Sender) Run(ctx context.Context) {
 type delivery struct {
 	cfg     Config
 	to      Recipient
-	journal *journal.Journal[progress]
+	journal journal.Updater[progress]
 	after   eventstore.Cursor  // all notices up to here were sent or given up
 	done    map[string]bool    // see progress
 	unsaved int                // events read since the progress was last recorded
@@ -336,7 +336,7 @@ func (d *delivery) save(ctx context.Context, h Handled) error {
 	return err
 }
 
-func saveProgress(ctx context.Context, j *journal.Journal[progress], clock journal.Clock, after eventstore.Cursor, h Handled) error {
+func saveProgress(ctx context.Context, j journal.Updater[progress], clock journal.Clock, after eventstore.Cursor, h Handled) error {
 	h.At = clock.Now().UTC()
 	if p, ok := after.Position(); ok {
 		at := uint64(p)

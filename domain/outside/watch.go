@@ -95,7 +95,7 @@ type Config struct {
 // A Watcher watches a cluster during one term of the leader.
 type Watcher struct {
 	cfg       Config
-	journal   *journal.Journal[state]
+	journal   journal.Updater[state]
 	marks     map[string]Mark      // by node
 	guests    map[int]*listedGuest // by VMID
 	needsSave bool                 // the progress should be recorded

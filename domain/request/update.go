@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-func (d *Desk) journal(n op.Nonce) *journal.Journal[History] {
+func (d *Desk) journal(n op.Nonce) journal.Updater[History] {
 	return journal.New(positionTracker{d.cfg.Store, &d.newest}, d.cfg.Clock, streamOf(n))
 }
 

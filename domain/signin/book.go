@@ -94,7 +94,7 @@ func (b *Book) SignOut(ctx context.Context, caller string, link op.Digest) error
 	return err
 }
 
-func (b *Book) journal(caller string, link op.Digest) *journal.Journal[session] {
+func (b *Book) journal(caller string, link op.Digest) journal.Updater[session] {
 	return journal.New(b.store, b.clock, stream(caller, link))
 }
 

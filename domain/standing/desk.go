@@ -136,10 +136,10 @@ func IdentityOf(g client.Guest) (signedop.GuestIdentity, error) {
 type Book struct {
 	store    eventstore.Store
 	clock    journal.Clock
-	register *journal.Journal[Registry]
+	register journal.Updater[Registry]
 
 	mu     sync.Mutex // guards what follows
-	orders map[op.Nonce]*journal.Journal[History]
+	orders map[op.Nonce]journal.Updater[History]
 	ends   map[op.Nonce]time.Time // as last read; a later void only makes an order end earlier
 }
 
@@ -147,12 +147,12 @@ type Book struct {
 func NewBook(store eventstore.Store, clock journal.Clock) *Book {
 	return &Book{
 		store: store, clock: clock, register: journal.New(store, clock, registerStream()),
-		orders: make(map[op.Nonce]*journal.Journal[History]), ends: make(map[op.Nonce]time.Time),
+		orders: make(map[op.Nonce]journal.Updater[History]), ends: make(map[op.Nonce]time.Time),
 	}
 }
 
 // orderJournal returns the journal of a standing order. It keeps it in memory, so the order must be listed.
-func (b *Book) orderJournal(n op.Nonce) *journal.Journal[History] {
+func (b *Book) orderJournal(n op.Nonce) journal.Updater[History] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.orders[n] == nil {
@@ -161,7 +161,7 @@ func (b *Book) orderJournal(n op.Nonce) *journal.Journal[History] {
 	return b.orders[n]
 }
 
-func (b *Book) uncachedJournal(n op.Nonce) *journal.Journal[History] {
+func (b *Book) uncachedJournal(n op.Nonce) journal.Updater[History] {
 	return journal.New(b.store, b.clock, orderStream(n))
 }
 
