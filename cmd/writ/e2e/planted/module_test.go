@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/importer"
 	"go/parser"
 	"go/token"
-	"go/types"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +20,7 @@ import (
 type module struct {
 	files    *token.FileSet
 	packages []*pkg
-	imports  types.Importer
+	compiled map[string]string // the export data's files, by import path
 }
 
 // A pkg is one package of the program.
@@ -46,21 +43,19 @@ var load = sync.OnceValues(func() (*module, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	m := &module{files: token.NewFileSet()}
-	compiled := make(map[string]string)
+	m := &module{files: token.NewFileSet(), compiled: make(map[string]string)}
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		p := new(pkg)
 		if err := d.Decode(p); err != nil {
 			return nil, err
 		}
-		compiled[p.ImportPath] = p.Export
+		m.compiled[p.ImportPath] = p.Export
 		if p.Module != nil && p.Module.Main {
 			if err := m.parse(p); err != nil {
 				return nil, err
 			}
 		}
 	}
-	m.imports = importer.ForCompiler(m.files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	return m, nil
 })
 
@@ -91,14 +86,13 @@ var testFunction = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 // A place is where a mistake can be made.
 type place struct {
 	in   *pkg
-	file int // of in.syntax
 	node ast.Node
 }
 
 // places returns all places of a mistake in the module.
 func (m *module) places(x mistake) (found []place, functions int) {
 	for _, p := range m.packages {
-		for i, f := range p.syntax {
+		for _, f := range p.syntax {
 			for _, d := range f.Decls {
 				fn, ok := d.(*ast.FuncDecl)
 				if !ok || fn.Body == nil || f.Name.Name+"."+fn.Name.Name != x.in {
@@ -106,7 +100,7 @@ func (m *module) places(x mistake) (found []place, functions int) {
 				}
 				functions++
 				for _, n := range x.change.find(fn.Body, x.change.names) {
-					found = append(found, place{p, i, n})
+					found = append(found, place{p, n})
 				}
 			}
 		}
@@ -134,41 +128,18 @@ func (m *module) changed(at place, c change) (name, text string, err error) {
 		string(data[m.files.Position(at.node.End()).Offset:]), nil
 }
 
-// compiles says what is wrong with the changed file, if anything.
+// compiles returns the first type error in the changed file, or nil.
 func (m *module) compiles(at place, name, text string) error {
-	f, err := parser.ParseFile(m.files, name, text, parser.SkipObjectResolution)
+	input, err := json.Marshal(map[string]any{"Package": at.in, "Compiled": m.compiled, "Name": name, "Text": text})
 	if err != nil {
 		return err
 	}
-	syntax := slices.Clone(at.in.syntax)
-	for i := range syntax {
-		syntax[i] = declarations(syntax[i])
+	cmd := exec.Command("go", "run", "./testdata/typecheck")
+	cmd.Stdin = bytes.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
 	}
-	syntax[at.file] = f
-	var wrong error
-	config := types.Config{Importer: m.imports, Error: func(err error) {
-		// Without their bodies the other files import more than they use.
-		if e := (types.Error{}); errors.As(err, &e) && e.Fset.Position(e.Pos).Filename == name && wrong == nil && e.Pos >= f.FileStart {
-			wrong = err
-		}
-	}}
-	_, _ = config.Check(at.in.ImportPath, m.files, syntax, nil) // Error has them all
-	return wrong
-}
-
-// declarations returns a file without the bodies of its functions, which nothing in other
-// files depends on.
-func declarations(f *ast.File) *ast.File {
-	brief := *f
-	brief.Decls = slices.Clone(f.Decls)
-	for i, d := range brief.Decls {
-		if fn, ok := d.(*ast.FuncDecl); ok {
-			head := *fn
-			head.Body = nil
-			brief.Decls[i] = &head
-		}
-	}
-	return &brief
+	return nil
 }
 
 // packageOf returns the package whose test is to notice a mistake: the one that the mistake
