@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -61,7 +62,7 @@ func (e *Engine) enqueue(l *liveJob) bool {
 // lockTarget waits until no other op has the target, and this instance may launch.
 func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if c.Recovering {
-		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, recovering, l.recovery.onQueued)
+		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, targetlock.Recovering, l.recovery.onQueued)
 		l.target = lock
 		return job.TargetLocked{Stopping: !locked}
 	}
@@ -100,11 +101,11 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	return job.TargetLocked{Blocked: blocked.String()}
 }
 
-func turnOf(in op.Intent) turn {
+func turnOf(in op.Intent) targetlock.Turn {
 	if overrule := in.Params.OverruleShutdown; in.Class == op.GuestStop && overrule != nil && *overrule {
-		return overruling
+		return targetlock.Overruling
 	}
-	return inTurn
+	return targetlock.InTurn
 }
 
 // termEnded returns why a job need not wait any more.

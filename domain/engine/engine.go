@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/journal"
@@ -17,7 +18,7 @@ import (
 // An Engine runs ops until it is stopped. Its methods may be called concurrently.
 type Engine struct {
 	cfg        Config
-	targets    *targetLocks
+	targets    *targetlock.Table
 	suspension *leader.Suspension
 	detector   *leader.Detector
 	elector    *leader.Elector
@@ -51,7 +52,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{targets: newTargetLocks(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e := &Engine{targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
 	e.keeping = make(map[int]int)
 	e.owners = make(map[string]int)
 	e.wipes = make(map[op.Nonce]bool)
@@ -232,7 +233,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	if err := e.awaitReady(ctx, t); err != nil {
 		return err
 	}
-	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), inTurn)
+	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), targetlock.InTurn)
 	if lock == nil {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}

@@ -34,7 +34,7 @@ type recovery struct {
 	hostQuestions chan struct{}  // one for each recovery that waits for the host
 	rereads       chan struct{}  // one for each recovery that reads its op again
 
-	// mu guards what follows. Lock order: Engine.mu, this one, targetLocks.
+	// mu guards what follows. Lock order: Engine.mu, this one, targetlock.Table.
 	mu          sync.Mutex
 	parked      map[op.Nonce]parkedOp
 	fences      map[op.Nonce]standingFence

@@ -27,7 +27,7 @@ const (
 // launched and no other fence is raised meanwhile.
 func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFence) job.FenceLifted {
 	n := j.Op().Nonce
-	if why := r.engine.targets.whyBlocked(j.Intent().Target.Key()); why.Exists() {
+	if why := r.engine.targets.WhyBlocked(j.Intent().Target.Key()); why.Exists() {
 		r.retryLiftAfter(n, liftRetry, why.String())
 		return job.FenceLifted{Err: why.Err()}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -20,10 +21,10 @@ type liveJob struct {
 	done       chan struct{} // closed when the job is over
 	answer     job.Answer    // set before done is closed
 
-	queued     bool        // has a place in the queue of claimed ops
-	target     *targetLock // or a place in the queue for it
-	heldOp     op.Nonce    // see recovery.hold
-	unanswered bool        // the host didn't answer the last question
+	queued     bool             // has a place in the queue of claimed ops
+	target     *targetlock.Lock // or a place in the queue for it
+	heldOp     op.Nonce         // see recovery.hold
+	unanswered bool             // the host didn't answer the last question
 
 	look        *host.Look // see withLook
 	secondLooks int        // how many have begun

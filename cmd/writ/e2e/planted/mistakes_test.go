@@ -37,7 +37,7 @@ var mistakes = []mistake{
 	{
 		is:   "operations on one guest run concurrently",
 		cost: "the second destroys the successor of the first one's guest",
-		in:   "engine.LockBlocked", change: alwaysTrue("queues"),
+		in:   "targetlock.LockBlocked", change: alwaysTrue("queues"),
 		test: "TestOneOpAtATimePerTarget",
 	},
 

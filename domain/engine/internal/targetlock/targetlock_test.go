@@ -1,4 +1,4 @@
-package engine
+package targetlock
 
 import (
 	"context"
@@ -10,21 +10,21 @@ import (
 func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guest = "qemu/104"
-		locks := newTargetLocks(2)
+		locks := NewTable(2)
 		at := func() {}
-		first, _ := locks.Lock(t.Context(), guest, inTurn)
+		first, _ := locks.Lock(t.Context(), guest, InTurn)
 
 		wanted, letGo := context.WithCancel(t.Context())
-		recovery, came := make(chan *targetLock), make(chan bool, 1)
+		recovery, came := make(chan *Lock), make(chan bool, 1)
 		go func() {
-			held, ok := locks.LockBlocked(wanted, guest, recovering, at)
+			held, ok := locks.LockBlocked(wanted, guest, Recovering, at)
 			came <- ok
 			recovery <- held
 		}()
 		synctest.Wait()
 		next := make(chan string)
 		go func() {
-			held, why := locks.Lock(t.Context(), guest, inTurn)
+			held, why := locks.Lock(t.Context(), guest, InTurn)
 			if held != nil {
 				why.Text = "nothing: it has the target"
 			}
@@ -54,7 +54,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 
 func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 	const guest = "qemu/104"
-	locks := newTargetLocks(1)
+	locks := NewTable(1)
 	locks.Block(guest, "op", "the op is unsettled")
 	locks.Block(guest, "UPID:pve1", "its task is contested")
 	for _, step := range []struct{ ends, want string }{
@@ -63,7 +63,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 		{"UPID:pve1", ""},
 	} {
 		locks.Unblock(guest, step.ends)
-		held, why := locks.Lock(t.Context(), guest, inTurn)
+		held, why := locks.Lock(t.Context(), guest, InTurn)
 		if why.Text != step.want {
 			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
 		}
@@ -74,8 +74,8 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 }
 
 // queueFor asks for a lock in the background, and returns it when it is granted.
-func queueFor(ctx context.Context, locks *targetLocks, key string, turn turn) <-chan *targetLock {
-	got := make(chan *targetLock, 1)
+func queueFor(ctx context.Context, locks *Table, key string, turn Turn) <-chan *Lock {
+	got := make(chan *Lock, 1)
 	go func() {
 		lock, _ := locks.Lock(ctx, key, turn)
 		got <- lock
@@ -88,9 +88,9 @@ func TestOverrulingStopJoinsRunningShutdown(t *testing.T) {
 	for _, shutdownEndsFirst := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			const guest = "qemu/104"
-			locks := newTargetLocks(1)
-			shutdown, _ := locks.Lock(t.Context(), guest, inTurn)
-			destroy, stop := queueFor(t.Context(), locks, guest, inTurn), queueFor(t.Context(), locks, guest, overruling)
+			locks := NewTable(1)
+			shutdown, _ := locks.Lock(t.Context(), guest, InTurn)
+			destroy, stop := queueFor(t.Context(), locks, guest, InTurn), queueFor(t.Context(), locks, guest, Overruling)
 			if len(stop) > 0 {
 				t.Fatal("the stop has the target before the shutdown has its task")
 			}
@@ -115,11 +115,11 @@ func TestOverrulingStopJoinsRunningShutdown(t *testing.T) {
 func TestOverrulingStopWaitsForRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guest = "qemu/104"
-		locks := newTargetLocks(3)
-		shutdown, _ := locks.Lock(t.Context(), guest, inTurn)
+		locks := NewTable(3)
+		shutdown, _ := locks.Lock(t.Context(), guest, InTurn)
 		locks.Yield(shutdown)
-		queueFor(t.Context(), locks, guest, recovering)
-		if stop := queueFor(t.Context(), locks, guest, overruling); len(stop) > 0 {
+		queueFor(t.Context(), locks, guest, Recovering)
+		if stop := queueFor(t.Context(), locks, guest, Overruling); len(stop) > 0 {
 			t.Error("the stop overtook an op whose request may still act")
 		}
 	})

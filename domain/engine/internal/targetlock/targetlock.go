@@ -1,4 +1,6 @@
-package engine
+// Package targetlock runs ops on one target one after another, in order of arrival, and limits how many run
+// at a time. There is one exception: a stop that overrules a shutdown joins that shutdown.
+package targetlock
 
 import (
 	"context"
@@ -9,49 +11,47 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file runs ops on one target one after another, in order of arrival, and limits how many run
-// at a time. There is one exception: a stop that overrules a shutdown joins that shutdown.
-
-// targetLocks are the locks of all targets. Their methods may be called concurrently.
-type targetLocks struct {
+// A Table holds the locks of all targets. Its methods may be called concurrently.
+type Table struct {
 	slots chan struct{} // one for each op that is running
 
 	mu      sync.Mutex // guards what follows
-	queues  map[string][]*targetLock
+	queues  map[string][]*Lock
 	blocked map[string]map[string]string // why targets are blocked, by target and op or task
 }
 
-// newTargetLocks returns locks that let so many ops run in parallel.
-func newTargetLocks(parallel int) *targetLocks {
-	return &targetLocks{
-		slots: make(chan struct{}, parallel), queues: make(map[string][]*targetLock),
+// NewTable returns locks that let so many ops run in parallel.
+func NewTable(parallel int) *Table {
+	return &Table{
+		slots: make(chan struct{}, parallel), queues: make(map[string][]*Lock),
 		blocked: make(map[string]map[string]string),
 	}
 }
 
-// A targetLock is a locked target, or a place in the queue for it.
-type targetLock struct {
+// A Lock is a locked target, or a place in the queue for it.
+type Lock struct {
 	key     string
 	granted chan struct{} // closed when the target is locked
 	hasSlot bool
-	turn    turn
+	turn    Turn
 
-	// These are guarded by targetLocks.mu.
+	// These are guarded by Table.mu.
 	holds  bool // granted is closed
 	yields bool // the op only waits for its shutdown to end
 	joined bool // the op shares target and slot with a shutdown
 }
 
-// A turn says how an op waits for its target.
-type turn uint8
+// A Turn says how an op waits for its target.
+type Turn uint8
 
+// The ways to wait.
 const (
-	inTurn     turn = iota
-	recovering      // no op overtakes it
-	overruling      // a stop that ends a shutdown
+	InTurn     Turn = iota
+	Recovering      // no op overtakes it
+	Overruling      // a stop that ends a shutdown
 )
 
-func (t *targetLock) grant() {
+func (t *Lock) grant() {
 	if !t.holds {
 		t.holds = true
 		close(t.granted)
@@ -60,13 +60,13 @@ func (t *targetLock) grant() {
 
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
-func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *targetLock, whyBlocked op.Obstacle) {
+func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, whyBlocked op.Obstacle) {
 	lock, locked := l.LockBlocked(ctx, key, turn, func() {})
 	if !locked {
 		l.Unlock(lock)
 		return nil, op.Obstacle{}
 	}
-	if why := l.whyBlocked(key); why.Exists() {
+	if why := l.WhyBlocked(key); why.Exists() {
 		l.Unlock(lock)
 		return nil, why
 	}
@@ -82,7 +82,7 @@ func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *ta
 		l.Unlock(lock)
 		return nil, op.Obstacle{}
 	}
-	if why := l.whyBlocked(key); why.Exists() {
+	if why := l.WhyBlocked(key); why.Exists() {
 		l.Unlock(lock)
 		return nil, why
 	}
@@ -92,9 +92,9 @@ func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *ta
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued
 // is called as soon as the caller is in the queue. If ctx ends first, the caller keeps its place there until
 // Unlock, so that no other op gets the target before it is blocked.
-func (l *targetLocks) LockBlocked(ctx context.Context, key string, turn turn, queued func()) (lock *targetLock, locked bool) {
+func (l *Table) LockBlocked(ctx context.Context, key string, turn Turn, queued func()) (lock *Lock, locked bool) {
 	l.mu.Lock()
-	lock = &targetLock{key: key, granted: make(chan struct{}), turn: turn}
+	lock = &Lock{key: key, granted: make(chan struct{}), turn: turn}
 	if len(l.queues[key]) == 0 {
 		lock.grant()
 	}
@@ -111,7 +111,7 @@ func (l *targetLocks) LockBlocked(ctx context.Context, key string, turn turn, qu
 
 // Yield lets a stop that overrules shutdowns share a target. Call it once the shutdown has its task: the op sends nothing
 // more, so the two can't race. Other ops wait until both have ended.
-func (l *targetLocks) Yield(lock *targetLock) {
+func (l *Table) Yield(lock *Lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lock.yields = true
@@ -119,13 +119,13 @@ func (l *targetLocks) Yield(lock *targetLock) {
 }
 
 // admitStop grants a target to the first overruling stop, if a shutdown has it alone and yields. Call it with mu held.
-func (l *targetLocks) admitStop(key string) {
+func (l *Table) admitStop(key string) {
 	queue := l.queues[key]
 	if len(queue) < 2 || !queue[0].yields || queue[1].holds {
 		return
 	}
-	i := 1 + slices.IndexFunc(queue[1:], func(t *targetLock) bool { return t.turn != inTurn })
-	if i == 0 || queue[i].turn != overruling {
+	i := 1 + slices.IndexFunc(queue[1:], func(t *Lock) bool { return t.turn != InTurn })
+	if i == 0 || queue[i].turn != Overruling {
 		return
 	}
 	stop := queue[i]
@@ -135,7 +135,7 @@ func (l *targetLocks) admitStop(key string) {
 }
 
 // Unlock releases a target, or a place in the queue for it.
-func (l *targetLocks) Unlock(lock *targetLock) {
+func (l *Table) Unlock(lock *Lock) {
 	if lock.hasSlot {
 		<-l.slots
 	}
@@ -143,7 +143,7 @@ func (l *targetLocks) Unlock(lock *targetLock) {
 }
 
 // Block makes Lock refuse a target because of an op or a task.
-func (l *targetLocks) Block(key, blocker, why string) {
+func (l *Table) Block(key, blocker, why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.blocked[key] == nil {
@@ -153,7 +153,7 @@ func (l *targetLocks) Block(key, blocker, why string) {
 }
 
 // Unblock removes what an op or a task blocks.
-func (l *targetLocks) Unblock(key, blocker string) {
+func (l *Table) Unblock(key, blocker string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.blocked[key], blocker)
@@ -162,8 +162,8 @@ func (l *targetLocks) Unblock(key, blocker string) {
 	}
 }
 
-// whyBlocked returns why a target is blocked, or no obstacle.
-func (l *targetLocks) whyBlocked(key string) op.Obstacle {
+// WhyBlocked returns why a target is blocked, or no obstacle.
+func (l *Table) WhyBlocked(key string) op.Obstacle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := l.blocked[key]
@@ -175,14 +175,14 @@ func (l *targetLocks) whyBlocked(key string) op.Obstacle {
 }
 
 // Held reports whether an op has locked the target, or waits for it.
-func (l *targetLocks) Held(key string) bool {
+func (l *Table) Held(key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.queues[key]) > 0
 }
 
 // Busy returns the targets that are held or blocked, sorted.
-func (l *targetLocks) Busy() []string {
+func (l *Table) Busy() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(l.queues)), maps.Keys(l.blocked))
@@ -191,10 +191,10 @@ func (l *targetLocks) Busy() []string {
 }
 
 // leaveQueue removes an op from the queue. If it had the target alone, the next op gets it.
-func (l *targetLocks) leaveQueue(lock *targetLock) {
+func (l *Table) leaveQueue(lock *Lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	queue := slices.DeleteFunc(l.queues[lock.key], func(t *targetLock) bool { return t == lock })
+	queue := slices.DeleteFunc(l.queues[lock.key], func(t *Lock) bool { return t == lock })
 	if len(queue) == 0 {
 		delete(l.queues, lock.key)
 		return
