@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -150,14 +150,34 @@ func serve(t *testing.T, environ []string, tells bool) *running {
 // cluster starts a simulated host and installs its token.
 func cluster(t *testing.T) (environ []string) {
 	t.Helper()
-	for _, v := range sitetest.Cluster(t) {
-		if secret, ok := strings.CutPrefix(v, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="); ok {
-			sh(t, "install", "-m", "0600", secret, etc+"/credentials/proxmox-token-secret")
-			continue
-		}
-		environ = append(environ, v)
+	sim, url := startHost(t)
+	sim.AddUser("writ@pve", "")
+	sim.Grant("/", "writ@pve", "Administrator", true)
+	if _, err := sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"}); err != nil {
+		t.Fatal(err)
 	}
-	return environ
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte("secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	sh(t, "install", "-m", "0600", secret, etc+"/credentials/proxmox-token-secret")
+	return []string{"WRIT_HOST_PROXMOX_URL=" + url, "WRIT_HOST_PROXMOX_TOKEN_ID=writ@pve!writ", "WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=test"}
+}
+
+// startHost starts a simulated host. Package sitetest would link most of the program into these tests.
+func startHost(t *testing.T) (sim *pvesim.Sim, url string) {
+	t.Helper()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(sim.Close)
+	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = host.Close() })
+	return sim, host.URL
 }
 
 func (r *running) told(t *testing.T) string {

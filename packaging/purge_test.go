@@ -5,30 +5,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/adapters/pvesim"
 )
 
 // A purge leaves the ledger, and writ's users on the host. Setup can both use and remove them afterwards.
 func TestSetupAfterPurge(t *testing.T) {
 	deb, dir := newPackage(t, packages(t)), t.TempDir()
-	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer sim.Close()
+	sim, url := startHost(t)
 	sim.SetPassword("root@pam", "secret")
-	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer host.Close()
 	password, key := filepath.Join(dir, "password"), filepath.Join(dir, "key")
 	if err := os.WriteFile(password, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	setup := func(more ...string) string {
-		return sh(t, "writ", append([]string{"setup", "--url", host.URL, "--admin-password-file", password, "--yes"}, more...)...)
+		return sh(t, "writ", append([]string{"setup", "--url", url, "--admin-password-file", password, "--yes"}, more...)...)
 	}
 	reinstall := func() {
 		sh(t, "dpkg", "--purge", "writ")

@@ -1,4 +1,4 @@
-package attention
+package attention_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -18,7 +19,7 @@ import (
 const day = 24 * time.Hour
 
 func TestWorkIsListedFromItsSecondFailureUntilItSucceeds(t *testing.T) {
-	var f Failures
+	var f attention.Failures
 	for i, c := range []struct {
 		err  error
 		want []string
@@ -30,43 +31,43 @@ func TestWorkIsListedFromItsSecondFailureUntilItSucceeds(t *testing.T) {
 		{errors.New("disk\nfull"), []string{"can't seal its record: disk full"}},
 		{nil, nil},
 	} {
-		f.Note(Sealing, c.err, now.Add(time.Duration(i)*30*time.Second))
+		f.Note(attention.Sealing, c.err, now.Add(time.Duration(i)*30*time.Second))
 		wantEntries(t, f.Entries(), c.want...)
 	}
 }
 
 func TestOneCauseMakesOneEntry(t *testing.T) {
-	list := func(causes ...Entry) []Entry {
-		return Collect(t.Context(), []Source{
-			{Read: answering(append(causes, WatchingHost.Failed(nil), Sealing.Failed(nil)), nil)},
+	list := func(causes ...attention.Entry) []attention.Entry {
+		return attention.Collect(t.Context(), []attention.Source{
+			{Read: answering(append(causes, attention.WatchingHost.Failed(nil), attention.Sealing.Failed(nil)), nil)},
 			{About: "rights", Read: answering(nil, errors.New("down")), NeedsHost: true},
 		})
 	}
-	host := Entry{Kind: Host, Text: "host", Remedy: RunDoctor}
+	host := attention.Entry{Kind: attention.Host, Text: "host", Remedy: attention.RunDoctor}
 	wantEntries(t, list(), "destroyed without approval", "seal", "Can't check rights")
-	wantEntries(t, list(OfLostQuorum()), "no quorum", "seal")
-	wantEntries(t, list(OfLostQuorum(), host), "host", "seal")
-	wantEntries(t, list(Entry{Kind: Ledger, Text: "ledger", Remedy: RunDoctor}), "ledger")
+	wantEntries(t, list(attention.OfLostQuorum()), "no quorum", "seal")
+	wantEntries(t, list(attention.OfLostQuorum(), host), "host", "seal")
+	wantEntries(t, list(attention.Entry{Kind: attention.Ledger, Text: "ledger", Remedy: attention.RunDoctor}), "ledger")
 }
 
 func TestNoProblemIsOverWhileListIsIncomplete(t *testing.T) {
-	unread := Collect(t.Context(), []Source{{Read: answering(nil, errors.New("down"))}})
-	for name, list := range map[string][]Entry{"complete": nil, "unread source": unread, "standby": {{Kind: Standby}}} {
-		var tracker Tracker
+	unread := attention.Collect(t.Context(), []attention.Source{{Read: answering(nil, errors.New("down"))}})
+	for name, list := range map[string][]attention.Entry{"complete": nil, "unread source": unread, "standby": {{Kind: attention.Standby}}} {
+		var tracker attention.Tracker
 		tracker.Update(list, now)
 		tracker.Update(list, now.Add(time.Hour))
-		if _, over := tracker.Over(Sealing.Failed(nil).Topic(), now); over != (list == nil) {
+		if _, over := tracker.Over(attention.Sealing.Failed(nil).Topic(), now); over != (list == nil) {
 			t.Errorf("%s: over is %t", name, over)
 		}
 	}
 }
 
 func TestRenewalThatFailsOrStopsNeedsAttention(t *testing.T) {
-	wantEntries(t, OfRenewal(Renewal{At: now.Add(-time.Hour)}, day, now))
-	wantEntries(t, OfRenewal(Renewal{At: now.Add(-3 * day)}, time.Minute, now))
-	wantEntries(t, OfRenewal(Renewal{At: now.Add(-3 * day)}, day, now), "hasn't run since")
-	for failures, want := range map[int]Timing{1: Elsewhere, 2: WhenFirstSeen} {
-		got := OfRenewal(Renewal{At: now, Failures: failures, Error: "no such file"}, 0, now)
+	wantEntries(t, attention.OfRenewal(attention.Renewal{At: now.Add(-time.Hour)}, day, now))
+	wantEntries(t, attention.OfRenewal(attention.Renewal{At: now.Add(-3 * day)}, time.Minute, now))
+	wantEntries(t, attention.OfRenewal(attention.Renewal{At: now.Add(-3 * day)}, day, now), "hasn't run since")
+	for failures, want := range map[int]attention.Timing{1: attention.Elsewhere, 2: attention.WhenFirstSeen} {
+		got := attention.OfRenewal(attention.Renewal{At: now, Failures: failures, Error: "no such file"}, 0, now)
 		if wantEntries(t, got, "can't be renewed: no such file"); got[0].Notify != want {
 			t.Errorf("%d failures: got the timing %d, want %d", failures, got[0].Notify, want)
 		}
@@ -74,15 +75,15 @@ func TestRenewalThatFailsOrStopsNeedsAttention(t *testing.T) {
 }
 
 func TestNoticesThatDontArriveNeedAttention(t *testing.T) {
-	wantEntries(t, OfDelivery(Delivery{Recipient: "team"}, now))
-	wantEntries(t, OfDelivery(Delivery{Recipient: "team", WaitingSince: now.Add(-5 * time.Second)}, now))
-	wantEntries(t, OfDelivery(Delivery{Recipient: "team", WaitingSince: now.Add(-time.Minute)}, now), "haven't reached team")
-	wantEntries(t, OfDelivery(Delivery{Recipient: "team", Lost: "403"}, now), "don't reach team: 403")
+	wantEntries(t, attention.OfDelivery(attention.Delivery{Recipient: "team"}, now))
+	wantEntries(t, attention.OfDelivery(attention.Delivery{Recipient: "team", WaitingSince: now.Add(-5 * time.Second)}, now))
+	wantEntries(t, attention.OfDelivery(attention.Delivery{Recipient: "team", WaitingSince: now.Add(-time.Minute)}, now), "haven't reached team")
+	wantEntries(t, attention.OfDelivery(attention.Delivery{Recipient: "team", Lost: "403"}, now), "don't reach team: 403")
 }
 
 func TestRequestsThatCantProceedNeedAttention(t *testing.T) {
 	approved := func(ago time.Duration) []request.Approval { return []request.Approval{{At: now.Add(-ago)}} }
-	wantEntries(t, OfRequests([]request.Request{
+	wantEntries(t, attention.OfRequests([]request.Request{
 		{Needed: 2, Missing: "1 more", MaySign: []string{"ben"}, Approvals: approved(day)},
 		{Needed: 2, Missing: "2 more", MaySign: []string{"ben"}, RequestedBy: "alice"},
 		{Needed: 1, Missing: "1 more"},
@@ -95,7 +96,7 @@ func TestGuestThatCantLeaveNeedsAttention(t *testing.T) {
 		return request.Recycled{Request: request.Request{Wait: &request.Wait{State: state, Failures: failures, Remark: "locked"}}}
 	}
 	guests := []request.Recycled{guest(bin.StateLeaving, 1), guest(bin.StateLeaving, 4)}
-	wantEntries(t, OfBin(guests, 0, now), "still has the marks")
+	wantEntries(t, attention.OfBin(guests, 0, now), "still has the marks")
 }
 
 func TestOnlyFullStoragesWithWaitingGuestsNeedAttention(t *testing.T) {
@@ -106,7 +107,7 @@ func TestOnlyFullStoragesWithWaitingGuestsNeedAttention(t *testing.T) {
 		}
 		return g
 	}
-	wantEntries(t, OfStorages([]StorageUse{
+	wantEntries(t, attention.OfStorages([]attention.StorageUse{
 		{"lvm", "pve1", false, 90, 100},
 		{"lvm", "pve2", false, 99, 100},
 		{"ceph", "pve1", true, 95, 100},
@@ -131,9 +132,9 @@ func TestEndOfStandingOrderIsAnnounced30DaysAhead(t *testing.T) {
 		return s
 	}
 	ending := order(nil, 30*day)
-	got := OfEndingOrders([]standing.Shown{ending}, now)
+	got := attention.OfEndingOrders([]standing.Shown{ending}, now)
 	wantEntries(t, got, "The standing order for terraform expires on 2027-02-24")
-	if !strings.HasSuffix(got[0].Remedy, "writ standing renew 7865daa7") || got[0].Notify != WhenFirstSeen {
+	if !strings.HasSuffix(got[0].Remedy, "writ standing renew 7865daa7") || got[0].Notify != attention.WhenFirstSeen {
 		t.Errorf("got %+v", got)
 	}
 	left := func(n int) func(*standing.Shown) {
@@ -161,7 +162,7 @@ func TestEndOfStandingOrderIsAnnounced30DaysAhead(t *testing.T) {
 		"another client's": {[]standing.Shown{order(func(s *standing.Shown) { s.Order.Client = "ci" }, 366*day), ending}, 1},
 		"short, and ended": {[]standing.Shown{order(func(s *standing.Shown) { s.Order.NotBefore = now.Add(-day) }, -time.Hour)}, 0},
 	} {
-		if got := OfEndingOrders(c.orders, now); len(got) != c.want {
+		if got := attention.OfEndingOrders(c.orders, now); len(got) != c.want {
 			t.Errorf("%s: got %+v, want %d entries", name, got, c.want)
 		}
 	}

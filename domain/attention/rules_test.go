@@ -1,4 +1,4 @@
-package attention
+package attention_test
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/leftover"
@@ -22,20 +23,20 @@ import (
 var now = time.Date(2027, 1, 25, 0, 0, 0, 0, time.UTC)
 
 // wantEntries checks that each entry has its text, and a remedy.
-func wantEntries(t *testing.T, got []Entry, texts ...string) {
+func wantEntries(t *testing.T, got []attention.Entry, texts ...string) {
 	t.Helper()
-	if !slices.EqualFunc(got, texts, func(e Entry, text string) bool { return strings.Contains(e.Text, text) && e.Remedy != "" }) {
+	if !slices.EqualFunc(got, texts, func(e attention.Entry, text string) bool { return strings.Contains(e.Text, text) && e.Remedy != "" }) {
 		t.Errorf("got %+v, want %q", got, texts)
 	}
 }
 
 func TestOverdueOrdersShareOneEntryForEachCause(t *testing.T) {
-	order := func(vmid int, need request.Need, left time.Duration, why string) Order {
-		return Order{AskedBy: fmt.Sprint("tool", vmid), Status: request.Status{
+	order := func(vmid int, need request.Need, left time.Duration, why string) attention.Order {
+		return attention.Order{AskedBy: fmt.Sprint("tool", vmid), Status: request.Status{
 			Target: op.Target{Guest: &op.Guest{VMID: vmid}}, WaitsFor: need, OverdueAt: now.Add(left), Why: why, Remedy: "help",
 		}}
 	}
-	got := OfOverdue([]Order{
+	got := attention.OfOverdue([]attention.Order{
 		order(100, request.NeedTarget, 0, "list the disks: storage 'nas1' is not online"),
 		order(101, request.NeedObstacle, 0, "its day has come: storage nas1 is not active"),
 		order(102, request.NeedTarget, 0, "list the disks: storage 'nas2' is not online"),
@@ -54,26 +55,26 @@ func TestOverdueOrdersShareOneEntryForEachCause(t *testing.T) {
 func TestOnlyHalfDestroyedGuestIsListedWithAWarning(t *testing.T) {
 	for _, damage := range []*request.Damage{nil, {}} {
 		r := request.Request{Wait: &request.Wait{State: bin.StateStranded}, Status: &request.Status{Damage: damage}}
-		if got := OfBin([]request.Recycled{{Request: r}}, 0, now)[0].Text; strings.Contains(got, "may have lost") != (damage != nil) {
+		if got := attention.OfBin([]request.Recycled{{Request: r}}, 0, now)[0].Text; strings.Contains(got, "may have lost") != (damage != nil) {
 			t.Errorf("damaged: %t, got %q", damage != nil, got)
 		}
 	}
 }
 
 func TestLeftoverDiskRaisesAnAlarm(t *testing.T) {
-	e := OfLeftovers([]leftover.Disk{{Volume: "tank:vm-100-disk-0"}})[0]
-	if e.Notify != WhenFirstSeen || e.Kind.Level() != Problem || !strings.Contains(e.Remedy, "--volume tank:vm-100-disk-0") {
+	e := attention.OfLeftovers([]leftover.Disk{{Volume: "tank:vm-100-disk-0"}})[0]
+	if e.Notify != attention.WhenFirstSeen || e.Kind.Level() != attention.Problem || !strings.Contains(e.Remedy, "--volume tank:vm-100-disk-0") {
 		t.Errorf("got %+v, want a problem with a notice, and the command that deletes the disk", e)
 	}
 }
 
 func TestExpiringTokensNeedAttention(t *testing.T) {
-	token := func(name string, made, expires int) []Entry {
-		return OfCallerToken(name, now.AddDate(0, 0, made), now.AddDate(0, 0, expires), now)
+	token := func(name string, made, expires int) []attention.Entry {
+		return attention.OfCallerToken(name, now.AddDate(0, 0, made), now.AddDate(0, 0, expires), now)
 	}
 	wantEntries(t, slices.Concat(
 		token("soon", -300, 10), token("expired", -300, -1), token("later", -300, 20), token("long ago", -300, -8), token("brief", -2, -1),
-		OfCallerToken("for ever", now, time.Time{}, now),
+		attention.OfCallerToken("for ever", now, time.Time{}, now),
 	), "soon expires on", "expired expired on")
 }
 
@@ -82,7 +83,7 @@ func TestEmptyPolicyNeedsAttention(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantEntries(t, OfApprovers(policy, Pages{}, false, now), "No one can approve")
+	wantEntries(t, attention.OfApprovers(policy, attention.Pages{}, false, now), "No one can approve")
 }
 
 func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
@@ -113,7 +114,7 @@ func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantEntries(t, OfApprovers(policy, Pages{OfKey: func(gate.Key) []string { return nil }}, false, now), c.want...)
+			wantEntries(t, attention.OfApprovers(policy, attention.Pages{OfKey: func(gate.Key) []string { return nil }}, false, now), c.want...)
 		})
 	}
 }

@@ -77,7 +77,7 @@ func TestEventStreams(t *testing.T) {
 		}
 	}
 	name := regexp.MustCompile(`(?:\b\w*(?:Prefix|Stream|Register) += |func \w+Stream\(\w+ string\) string \{ return )"([a-z]+-?)"`)
-	for _, m := range name.FindAllStringSubmatch(sourceText(t), -1) {
+	for _, m := range name.FindAllStringSubmatch(linesWith(sourceText(t), `= "`, `{ return "`), -1) {
 		written[m[1]] = true
 	}
 	delete(written, "writ-") // begins the names of cookies
@@ -108,4 +108,15 @@ func TestCollectorMembers(t *testing.T) {
 	if !slices.Equal(described, sent) {
 		t.Errorf("operations.md describes %q, and writ sends %q", described, sent)
 	}
+}
+
+// linesWith returns the lines that contain one of the parts. A regular expression would take a second for the whole source.
+func linesWith(text string, parts ...string) string {
+	var found strings.Builder
+	for line := range strings.Lines(text) {
+		if slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(line, part) }) {
+			found.WriteString(line)
+		}
+	}
+	return found.String()
 }

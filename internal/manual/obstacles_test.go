@@ -19,7 +19,7 @@ func TestObstaclesAreNotComparedWithEmptyStrings(t *testing.T) {
 			if err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {
 				return err
 			}
-			if found := compared.FindString(readText(t, filepath.Join("..", path))); found != "" {
+			if found := compared.FindString(linesWith(readText(t, filepath.Join("..", path)), `= ""`)); found != "" {
 				t.Errorf("%s has %s: return an error or an op.Obstacle", path, found)
 			}
 			return nil

@@ -1,4 +1,4 @@
-package feed
+package feed_test
 
 import (
 	"reflect"
@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/projections/feed"
 )
 
 func noError(t *testing.T, err error) {
@@ -23,7 +24,7 @@ func noError(t *testing.T, err error) {
 
 // A writ needn't name its guest, and a container has no UUID.
 func TestCollectorsGetObservedGuest(t *testing.T) {
-	s := Ledger{Store: storetest.NewMemory("3f9c2ab41d6e4a70")}
+	s := feed.Ledger{Store: storetest.NewMemory("3f9c2ab41d6e4a70")}
 	header := op.Header{Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 200}}}
 	seen := op.Observed{Found: true, Name: "dns-1", UID: "7f3a", WritID: "9c1e", MACs: []string{"BC:24:11:00:00:01"}}
 	var events []eventstore.Proposed
@@ -52,7 +53,7 @@ func TestCollectorsGetObservedGuest(t *testing.T) {
 }
 
 func TestEventsHaveNoFragments(t *testing.T) {
-	var s Ledger
+	var s feed.Ledger
 	for want, target := range map[string]op.Target{"": {}, "qemu 105": {Guest: &op.Guest{Type: op.QEMU, VMID: 105}}} {
 		data, err := op.Marshal(op.Refused{NonceShort: "00112233…", Intent: op.Intent{Target: target}})
 		if err != nil {
@@ -64,14 +65,14 @@ func TestEventsHaveNoFragments(t *testing.T) {
 		}
 	}
 	call := &change.Call{Params: []change.Param{{Name: strings.Repeat("x", 100)}, {Name: "memory"}}}
-	if e := OfChange(change.Entry{Call: call}, "", ""); !slices.Equal(e.Params, []string{"memory"}) {
+	if e := feed.OfChange(change.Entry{Call: call}, "", ""); !slices.Equal(e.Params, []string{"memory"}) {
 		t.Errorf("got the parameters %q", e.Params)
 	}
 }
 
 func TestCollectorsGetGaps(t *testing.T) {
-	var s Ledger
-	if e := OfChange(change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}, "", ""); e == nil ||
+	var s feed.Ledger
+	if e := feed.OfChange(change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}, "", ""); e == nil ||
 		e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
 		t.Errorf("unrecorded changes: got %+v", e)
 	}
@@ -86,7 +87,7 @@ func TestCollectorsGetGaps(t *testing.T) {
 }
 
 func TestAcceptedRollbackIsAnAlarm(t *testing.T) {
-	var s Ledger
+	var s feed.Ledger
 	data, _ := op.Marshal(op.RollbackAccepted{By: "root", Reason: "disk lost"})
 	rec := eventstore.Recorded{Stream: op.LedgerStream, Type: op.TypeRollbackAccepted, Data: data}
 	if e, err := s.EventOf(t.Context(), rec); err != nil || e == nil || e.Kind != notice.AlarmEvent ||

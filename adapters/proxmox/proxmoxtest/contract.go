@@ -76,6 +76,17 @@ var Contracts = sync.OnceValues(func() ([]contract, error) {
 // Complain returns why the host would refuse a call, or "".
 func (c contract) Complain(got Call) string { return c.check(got).String() }
 
+// Version returns the version of Proxmox VE.
+func (c contract) Version() string { return c.version }
+
+var placeholder = regexp.MustCompile(`\{\w+\}`)
+
+// Describes reports whether the contract has a call. The names of the path's placeholders don't matter.
+func (c contract) Describes(verb, path string) bool {
+	form := func(path string) string { return placeholder.ReplaceAllString(path, "{}") }
+	return slices.ContainsFunc(c.methods, func(m method) bool { return m.Method == verb && form(m.Path) == form(path) })
+}
+
 func (c contract) check(got Call) op.Obstacle {
 	for _, m := range c.methods {
 		if inPath, fits := m.match(got); fits {
@@ -90,7 +101,7 @@ func (c contract) check(got Call) op.Obstacle {
 
 // match returns the parameters in a path that fits the method. Only a volume's name may have slashes.
 func (m method) match(got Call) (inPath map[string]string, fits bool) {
-	if m.Method != got.Method {
+	if fixed, _, _ := strings.Cut(m.Path, "{"); m.Method != got.Method || !strings.HasPrefix(got.Path, fixed) {
 		return nil, false
 	}
 	want, have := strings.Split(m.Path, "/"), strings.Split(got.Path, "/")

@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -53,29 +52,36 @@ func (s *Service) authenticate(n *Node, req *Request, csrf bool) (auth, refusal 
 	return id, ""
 }
 
-var (
-	ticketIn = regexp.MustCompile(`(?:^|\s)PVEAuthCookie(?:=| )([^;]*)`)
-	tokenIn  = regexp.MustCompile(`(?:^|\s)PVEAPIToken(?:=| )([^;]*)`)
+const (
+	ticketName = "PVEAuthCookie"
+	tokenName  = "PVEAPIToken"
 )
 
 // extract finds a value in a header and decodes it.
 // (pve-http-server: AnyEvent.pm#extract_auth_value)
-func extract(form *regexp.Regexp, h http.Header, name string) string {
-	m := form.FindStringSubmatch(strings.Join(h.Values(name), ", "))
-	if m == nil {
-		return ""
+func extract(key string, h http.Header, name string) string {
+	text := " " + strings.Join(h.Values(name), ", ")
+	for {
+		before, after, _ := strings.Cut(text, key)
+		if after == "" {
+			return ""
+		}
+		if beginsWord := strings.TrimRight(before, " \t\n\f\r") != before; beginsWord && (after[0] == '=' || after[0] == ' ') {
+			value, _, _ := strings.Cut(after[1:], ";")
+			return unescape(value)
+		}
+		text = after
 	}
-	return unescape(m[1])
 }
 
 func tokenText(h http.Header) (string, bool) {
-	text := extract(tokenIn, h, "Authorization")
+	text := extract(tokenName, h, "Authorization")
 	return text, text != ""
 }
 
 // ticketOf returns the ticket in the cookie or in the Authorization header.
 func ticketOf(h http.Header) string {
-	return cmp.Or(extract(ticketIn, h, "Cookie"), extract(ticketIn, h, "Authorization"))
+	return cmp.Or(extract(ticketName, h, "Cookie"), extract(ticketName, h, "Authorization"))
 }
 
 // claimed returns the unverified id of the caller.

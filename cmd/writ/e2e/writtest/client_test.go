@@ -1,4 +1,4 @@
-package writtest
+package writtest_test
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 // The server closes each connection at the worst moment, which is when its second request arrives.
@@ -27,7 +29,7 @@ func TestClientLosesNoRequestToClosedConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := Client.Do(r)
+		resp, err := writtest.Client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

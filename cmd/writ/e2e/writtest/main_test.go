@@ -1,4 +1,4 @@
-package writtest
+package writtest_test
 
 import (
 	"testing"

@@ -42,7 +42,7 @@ To end it, click the freeze on the web page, or run:
 			}
 			// The freeze comes first, and also works with a token that may not read the policy.
 			if policy, err := c.Policy(cmd.Context()); err == nil {
-				printUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
+				PrintUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
 			}
 			return nil
 		},
@@ -52,8 +52,8 @@ To end it, click the freeze on the web page, or run:
 	return cmd
 }
 
-// printUnfreezeRoles names the roles that can end a freeze, or warns that there is none.
-func printUnfreezeRoles(w io.Writer, roles []httpapi.PolicyRole) {
+// PrintUnfreezeRoles names the roles that can end a freeze, or warns that there is none.
+func PrintUnfreezeRoles(w io.Writer, roles []httpapi.PolicyRole) {
 	var names []string
 	for _, r := range roles {
 		if r.Unfreezes == nil { // an older service doesn't say

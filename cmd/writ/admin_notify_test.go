@@ -1,4 +1,4 @@
-package admin
+package main
 
 import (
 	"crypto/tls"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -29,7 +30,7 @@ func runNotifyTest(t *testing.T, keys string, files map[string]string) (code int
 			t.Fatal(err)
 		}
 	}
-	return writtest.Run(t, Commands, "notify", "test", "--config", path)
+	return writtest.Run(t, admin.Commands, "notify", "test", "--config", path)
 }
 
 func contentOf(t *testing.T, path string) string {

@@ -1,13 +1,13 @@
-package proxmoxtest
+package proxmox_test
 
 import (
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/executor"
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/class"
@@ -27,20 +27,16 @@ func TestEveryClassHasADriver(t *testing.T) {
 
 // Of each request, Proxmox VE's own description is there to compare with.
 func TestEveryClassHasACallOfTheHost(t *testing.T) {
-	contracts, err := Contracts()
+	contracts, err := proxmoxtest.Contracts()
 	if err != nil {
 		t.Fatal(err)
 	}
-	placeholder := regexp.MustCompile(`\{\w+\}`)
-	form := func(path string) string { return placeholder.ReplaceAllString(path, "{}") }
 	for _, d := range class.All() {
 		for on, r := range d.Requests {
 			for _, contract := range contracts {
-				if !slices.ContainsFunc(contract.methods, func(m method) bool {
-					return m.Method == r.Method && form(m.Path) == form(r.Path)
-				}) {
+				if !contract.Describes(r.Method, r.Path) {
 					t.Errorf("%s of a %s: add %s %s of PVE %s to testdata/contract, as its README.md says",
-						d.Name, on, r.Method, r.Path, contract.version)
+						d.Name, on, r.Method, r.Path, contract.Version())
 				}
 			}
 		}
@@ -49,7 +45,7 @@ func TestEveryClassHasACallOfTheHost(t *testing.T) {
 
 // The simulator implements every call that a class makes.
 func TestEveryClassIsSimulated(t *testing.T) {
-	r := NewRig(t)
+	r := proxmoxtest.NewRig(t)
 	// Nothing of these names is there, so a call that is known does nothing.
 	names := strings.NewReplacer("{node}", "pve1", "{vmid}", "999", "{storage}", "none", "{volume}", "none:999/none.raw")
 	for _, d := range class.All() {
@@ -62,7 +58,7 @@ func TestEveryClassIsSimulated(t *testing.T) {
 			answer := make(chan pvesim.Response, 1)
 			r.Sim.Serve(pvesim.Request{
 				Node: "pve1", Method: q.Method, Path: "/api2/json" + path,
-				Header: http.Header{"Authorization": {"PVEAPIToken=" + Token + "=" + Secret}},
+				Header: http.Header{"Authorization": {"PVEAPIToken=" + proxmoxtest.Token + "=" + proxmoxtest.Secret}},
 			}, func(a pvesim.Response) { answer <- a })
 			if a := <-answer; a.Status == http.StatusNotImplemented {
 				t.Errorf("%s of a %s: write in adapters/pvesim/guest what the host does when it is asked for %s %s",
@@ -90,7 +86,7 @@ func TestAnEffectIsOfTheClassThatItIsFor(t *testing.T) {
 		if tt.class.ActsOnGuest() {
 			in.Target = op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}
 		}
-		if got := Fulfils(tt.kind, in); got != tt.want {
+		if got := proxmoxtest.Fulfils(tt.kind, in); got != tt.want {
 			t.Errorf("%s is what a %s is for: got %t, want %t", tt.kind, tt.class, got, tt.want)
 		}
 	}

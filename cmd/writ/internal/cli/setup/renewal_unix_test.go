@@ -1,6 +1,6 @@
 //go:build unix
 
-package systemd
+package setup
 
 import (
 	"os"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
 )
 
 func TestRenewalTimerNeedsPackageAndSource(t *testing.T) {
@@ -27,9 +28,9 @@ func TestRenewalTimerNeedsPackageAndSource(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := EnableRenewalTimer(t.Context(), c.config, filepath.Join(dir, c.source))
+		err := systemd.EnableRenewalTimer(t.Context(), c.config, filepath.Join(dir, c.source))
 		calls, _ := os.ReadFile(filepath.Join(dir, "systemctl.calls"))
-		if got := strings.Contains(string(calls), "enable --now "+RenewalUnit); err != nil || got != c.want {
+		if got := strings.Contains(string(calls), "enable --now "+systemd.RenewalUnit); err != nil || got != c.want {
 			t.Errorf("%+v: got %v, and the calls %q", c, err, calls)
 		}
 	}
