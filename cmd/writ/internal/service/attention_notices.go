@@ -45,10 +45,14 @@ func (a *attentionWatch) update(ctx context.Context, now time.Time) {
 	a.looking.Lock()
 	defer a.looking.Unlock()
 	var due []notice.Notice
+	led := a.service.Engine.Leadership().Leads
 	for _, o := range a.tracker.Update(look{service: a.service, now: now}.collect(ctx), now) {
-		if o.Kind == attention.Ledger {
+		switch {
+		case o.Kind == attention.Ledger:
 			a.sender.SendUnrecorded(ctx, notice.OfAttention(o))
-		} else {
+		case o.Kind == attention.Overdue && !led:
+			// A standby doesn't know the cause. After a takeover, its notice would repeat the leader's alarm under another id.
+		default:
 			due = append(due, notice.OfAttention(o))
 		}
 	}
