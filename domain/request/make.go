@@ -53,7 +53,8 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		}
 		return d.showIfSameCall(ctx, h, spec)
 	}
-	if err := d.reserveQuota(n, by, spec.In > 0, d.cfg.Clock.Now()); err != nil {
+	// A removal that follows a stop goes into the recycle bin. That stop may have taken the last place for other requests.
+	if err := d.reserveQuota(n, by, spec.In > 0 || spec.after != "", d.cfg.Clock.Now()); err != nil {
 		return Request{}, err
 	}
 	var made, stop *Made
