@@ -112,8 +112,13 @@ func (w waitingTarget) entered(text string) Notice {
 
 // OfKeep returns the notice of a keep that no person chose; nil for others.
 func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
+	return OfKeepWithWarning(e, r, d, "")
+}
+
+// OfKeepWithWarning is OfKeep, but any keep with a warning gets a notice: Proxmox VE shows none to a person who clicks Start.
+func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warning string) *Notice {
 	byAgent := r.ByAgent && e.By == r.AskedBy
-	if e.Cause == bin.KeptByPerson && !byAgent {
+	if e.Cause == bin.KeptByPerson && !byAgent && warning == "" {
 		return nil
 	}
 	n := &Notice{
@@ -122,7 +127,9 @@ func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}
 	n.Details["state"] = string(bin.StateKept)
-	if r.HasLapsed() {
+	if warning != "" {
+		n.Text += "\n" + warning
+	} else if r.HasLapsed() {
 		n.coveredBy = RequestExpired
 	}
 	return n

@@ -52,6 +52,27 @@ func (d *Desk) StoppedByKeep(ctx context.Context, vmid int) (stopped []signedop.
 	return stopped, nil
 }
 
+// KeepWarning is [RotationWarning] for one kept guest. It returns "" after an error, because the tool's next request says the same.
+func (d *Desk) KeepWarning(ctx context.Context, vmid int) string {
+	stopped, _ := d.StoppedByKeep(ctx, vmid)
+	var tools []string
+	var orders []op.Nonce
+	for _, s := range stopped {
+		tools, orders = append(tools, s.Client), append(orders, s.Nonce)
+	}
+	return RotationWarning(tools, orders, vmid)
+}
+
+// RotationWarning names the tools that keeps stop, and the command that lets them go on; "" if there are none.
+func RotationWarning(tools []string, orders []op.Nonce, vmids ...int) string {
+	if len(tools) == 0 {
+		return ""
+	}
+	tools, orders = slices.Sorted(slices.Values(tools)), slices.Sorted(slices.Values(orders))
+	return fmt.Sprintf("A keep also protects snapshots, so %s can't delete old ones, and they pile up. To let the rotation go on: %s",
+		strings.Join(slices.Compact(tools), " and "), CommandToLift(slices.Compact(orders), vmids...))
+}
+
 // stillLifted returns the guests in an order's Kept whose keeps it provably lifts.
 func (d *Desk) stillLifted(ctx context.Context, order signedop.StandingOrder) []signedop.GuestIdentity {
 	return slices.DeleteFunc(slices.Clone(order.Kept), func(guest signedop.GuestIdentity) bool {

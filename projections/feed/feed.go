@@ -22,6 +22,7 @@ type Ledger struct {
 	Agent          string // the service's name
 	Requests       Requests
 	StandingOrders *standing.Book
+	StandingDesk   *standing.Desk // nil: notices don't name the tools that a keep stops
 }
 
 // reader may read all requests.

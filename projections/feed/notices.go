@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -57,7 +58,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		}
 		return f.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
 			if kept, ok := event.(*bin.Kept); ok {
-				return notice.OfKeep(kept, r, d)
+				return notice.OfKeepWithWarning(kept, r, d, f.keepWarning(ctx, d.Target))
 			}
 			return notice.OfWait(r, d, event.Head().At)
 		})
@@ -88,7 +89,11 @@ func (f Ledger) StepOf(ctx context.Context, e eventstore.Recorded) (*notice.Noti
 		return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 	}
 	return f.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
-		return notice.OfStep(event, r, d)
+		n := notice.OfStep(event, r, d)
+		if e.Type == bin.TypeKept {
+			n.Text = strings.TrimSuffix(n.Text+"\n"+f.keepWarning(ctx, d.Target), "\n")
+		}
+		return n
 	})
 }
 
@@ -167,4 +172,11 @@ func (f Ledger) Reminders(ctx context.Context, now time.Time) (all []notice.Noti
 			return all
 		}
 	}
+}
+
+func (f Ledger) keepWarning(ctx context.Context, kept op.Target) string {
+	if f.StandingDesk == nil || kept.Guest == nil {
+		return ""
+	}
+	return f.StandingDesk.KeepWarning(ctx, kept.Guest.VMID)
 }

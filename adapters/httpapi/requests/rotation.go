@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -52,11 +51,5 @@ func RotationWarning(keeps ...*OpRequest) string {
 			tools, orders, vmids = append(tools, s.Client), append(orders, op.Nonce(s.StandingOrder)), append(vmids, r.Target.Guest.VMID)
 		}
 	}
-	if len(tools) == 0 {
-		return ""
-	}
-	slices.Sort(tools)
-	slices.Sort(orders)
-	return fmt.Sprintf("A keep also protects snapshots, so %s can't delete old ones, and they pile up. To let the rotation go on: %s",
-		strings.Join(slices.Compact(tools), " and "), standing.CommandToLift(slices.Compact(orders), slices.Compact(vmids)...))
+	return standing.RotationWarning(tools, orders, slices.Compact(vmids)...)
 }

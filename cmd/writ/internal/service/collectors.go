@@ -126,5 +126,5 @@ func (c collectors) ledgerFor(name string) notice.Source {
 
 // feed returns the source of notices and of the collectors' events.
 func (s *Service) feed() feed.Ledger {
-	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.Desk, StandingOrders: s.standingOrders}
+	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.Desk, StandingOrders: s.standingOrders, StandingDesk: s.StandingDesk}
 }
