@@ -55,7 +55,7 @@ func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.
 		}
 		switch borrowed, err := g.isBorrowedBy(r.Context(), a, guest); {
 		case err != nil:
-			replyTryAgain(w, c, "writ can't check whose disk "+a.Param+" is", err)
+			replyNotDone(w, c, "writ can't check whose disk "+a.Param+" is", err)
 			return true
 		case borrowed:
 			a.Owner = vmid
@@ -99,7 +99,7 @@ func (g *Gateway) refuseDiskOf(w http.ResponseWriter, r *http.Request, c call.Ca
 	}
 	if !isCertain {
 		if isCertain, err = g.leadsToDiskOf(r.Context(), a, waiting); err != nil {
-			replyTryAgain(w, c, "writ can't check whose disk "+a.Param+" is", err)
+			replyNotDone(w, c, "writ can't check whose disk "+a.Param+" is", err)
 			return true
 		}
 	}

@@ -35,7 +35,7 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 	}
 	chosen, err := g.guestsToStart(r.Context(), start)
 	if err != nil {
-		replyTryAgain(w, c, "writ can't see which guests this call starts", err)
+		replyNotDone(w, c, "writ can't see which guests this call starts", err)
 		return true
 	}
 	switch rest := slices.DeleteFunc(slices.Clone(chosen), inBin); len(rest) {

@@ -45,9 +45,17 @@ func (g *Gateway) visibleTask(r *http.Request, t orders.Task) orders.Task {
 	return t
 }
 
+// visibleOrders is visibleTask for the orders of one call.
+func (g *Gateway) visibleOrders(r *http.Request, s sharedOrders) (visible sharedOrders) {
+	for _, t := range s {
+		visible = append(visible, g.visibleTask(r, t))
+	}
+	return visible
+}
+
 // readerOf returns what the sender of a request may see in a task's log. Polling a new task costs no read.
 func (g *Gateway) readerOf(r *http.Request, t orders.Task) orders.Reader {
-	if t.Phase != orders.Ended && !t.IsSlow(g.cfg.Now()) {
+	if t.Phase != orders.Ended && !t.IsSlow(g.cfg.Now()) && !t.NamesOthers() {
 		return orders.Reader{}
 	}
 	return orders.Reader{SeesGuests: g.seesAllGuests(r), SeesJobs: t.Recycled() && g.seesJobs(r)}

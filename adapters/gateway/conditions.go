@@ -46,7 +46,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		ReplyError(w, c.Format, http.StatusInternalServerError, later.Why, nil)
 		return
 	case err != nil:
-		replyTryAgain(w, c, "the guest can't be read", err)
+		replyNotDone(w, c, "the guest can't be read", err)
 		return
 	case c.Params.Has("digest") && l.Seen.Found && c.Params.Get("digest") != l.Seen.Digest:
 		// The name of an unused disk may stand for another volume by now.
@@ -82,7 +82,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	defer cancel()
 	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.forwardRemoval(w, r, c, v, l) })
 	if err != nil {
-		replyTryAgain(w, c, "the protection can't be removed now", err)
+		replyNotDone(w, c, "the protection can't be removed now", err)
 	}
 }
 
@@ -105,7 +105,7 @@ var unusedDisk = regexp.MustCompile(`^unused[0-9]+$`)
 // answer is lost, a later protection or disk of that name doesn't count as the client's.
 func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l orders.Evidence) {
 	if err := g.cfg.Harmless.GiveUp(r.Context(), l); err != nil {
-		replyTryAgain(w, c, "writ can't record what the client removes", err)
+		replyNotDone(w, c, "writ can't record what the client removes", err)
 		return
 	}
 	g.forwardWrite(w, r, c, v, func(a HostAnswer) { //nolint:contextcheck // it is in the request

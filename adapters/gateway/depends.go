@@ -33,7 +33,7 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 	case errors.As(err, &no):
 		ReplyError(w, c.Format, no.Status, no.Text, nil)
 	case err != nil:
-		replyTryAgain(w, c, "writ can't see what this call changes", err)
+		replyNotDone(w, c, "writ can't see what this call changes", err)
 	}
 	return v, err == nil
 }

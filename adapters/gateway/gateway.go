@@ -196,9 +196,9 @@ func refuseCaller(w http.ResponseWriter, c call.Call, err error) {
 	ReplyError(w, c.Format, http.StatusInternalServerError, err.Error()+"; nothing was done", nil)
 }
 
-// replyTryAgain answers a call that failed before the host received it.
-func replyTryAgain(w http.ResponseWriter, c call.Call, what string, err error) {
-	ReplyError(w, c.Format, http.StatusInternalServerError, what+": "+err.Error()+"; nothing was done, try again", nil)
+// replyNotDone answers a call that failed before the host received it. The cause may last, like a halt or an expired token.
+func replyNotDone(w http.ResponseWriter, c call.Call, what string, err error) {
+	ReplyError(w, c.Format, http.StatusInternalServerError, what+": "+err.Error()+"; nothing was done. If this lasts, see writ status", nil)
 }
 
 // orderTime is the timeout for preparing an order.

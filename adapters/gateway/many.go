@@ -118,7 +118,7 @@ func (g *Gateway) withoutGaps(ctx context.Context, vmids []int) ([]int, error) {
 func (g *Gateway) callerWithSharedTask(r *http.Request, c call.Call, who Caller) orders.Caller {
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
-	by := orderCaller(r, who)
+	by := g.callerFor(r, who)
 	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
 	by.OnRefusal = g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	return by
@@ -238,7 +238,7 @@ func (s sharedOrders) task() orders.Task {
 }
 
 // log returns the log of the shared task. It only grows, like that of a single order.
-func (s sharedOrders) log(waitsFor func(t orders.Task) string) (log []string) {
+func (s sharedOrders) log(waitsOf func(t orders.Task) []string) (log []string) {
 	guest := func(t orders.Task, text string) string {
 		if backup := t.Order.Intent.Target.Volume; backup != "" {
 			return fmt.Sprintf("backup %s: %s", backup, text)
@@ -246,7 +246,9 @@ func (s sharedOrders) log(waitsFor func(t orders.Task) string) (log []string) {
 		return fmt.Sprintf("guest %d: %s", t.Order.Intent.Target.Guest.VMID, text)
 	}
 	for _, t := range s {
-		log = append(log, guest(t, waitsFor(t)))
+		for _, line := range waitsOf(t) {
+			log = append(log, guest(t, line))
+		}
 	}
 	ended := slices.DeleteFunc(slices.Clone(s), func(t orders.Task) bool { return t.Phase != orders.Ended })
 	slices.SortStableFunc(ended, func(a, b orders.Task) int { return a.EndAt.Compare(b.EndAt) })

@@ -58,8 +58,7 @@ func (g *Gateway) carryKeep(w http.ResponseWriter, r *http.Request, c call.Call,
 		}
 	}
 	if err != nil {
-		ReplyError(w, c.Format, http.StatusInternalServerError,
-			"writ can't make sure that a keep still covers this guest: "+err.Error()+"; nothing was done, try again", nil)
+		replyNotDone(w, c, "writ can't make sure that a keep still covers this guest", err)
 	}
 	return err == nil
 }

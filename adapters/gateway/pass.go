@@ -116,8 +116,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		g.awaitNewGuest(r.Context(), at.Guest.VMID)
 		changed, err := g.cfg.TaskWatcher.Changes(r.Context(), who.Client, at)
 		if err != nil {
-			ReplyError(w, c.Format, http.StatusInternalServerError,
-				"writ can't record who changes this guest's identity: "+err.Error()+"; nothing was done, try again", nil)
+			replyNotDone(w, c, "writ can't record who changes this guest's identity", err)
 			return
 		}
 		g.forwardIdentityChange(w, r, c, changed, then) //nolint:contextcheck // it is in the request
@@ -128,8 +127,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		return
 	}
 	if err := g.cfg.Orders.BeforeMaking(r.Context(), who.Client, making); err != nil {
-		ReplyError(w, c.Format, http.StatusInternalServerError,
-			"earlier requests for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
+		replyNotDone(w, c, "earlier requests for a guest with this number can't be withdrawn", err)
 		return
 	}
 	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts

@@ -59,7 +59,12 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	orders.Wait()
 	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
 		// Don't return a task for the other backups: it would end with OK, although these aren't deleted.
-		why := fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])
+		why := fmt.Sprintf("%d of %d backups can't be deleted: %s", len(reasons), len(all), reasons[0])
+		if len(reasons) < len(all) { // a refusal would mean that nothing has changed
+			why = "the prune was partly accepted, so some backups are being deleted or wait for approval. " + why
+			ReplyError(w, c.Format, http.StatusInternalServerError, why, nil)
+			return
+		}
 		g.refuse(w, r, c, call.Verdict{Why: why})
 		return
 	}

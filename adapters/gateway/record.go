@@ -49,7 +49,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 	ended, err := g.cfg.Record.Begin(r.Context(), callRecord(r, c, who, old))
 	if err != nil {
-		replyTryAgain(w, c, "writ can't record this change", err)
+		replyNotDone(w, c, "writ can't record this change", err)
 		return
 	}
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call

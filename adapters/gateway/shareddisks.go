@@ -49,8 +49,7 @@ func (g *Gateway) disownAttached(w http.ResponseWriter, r *http.Request, c call.
 			g.awaitNewGuest(r.Context(), disk.owner)
 			err := g.cfg.Book.Disown(r.Context(), disk.owner, func(volid string) bool { return strings.HasSuffix(volid, disk.name) })
 			if err != nil {
-				ReplyError(w, c.Format, http.StatusInternalServerError,
-					"writ can't record that another guest gets "+a.Volume+": "+err.Error()+"; nothing was done, try again", nil)
+				replyNotDone(w, c, "writ can't record that another guest gets "+a.Volume, err)
 				return false
 			}
 		}

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -119,7 +118,9 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 	if err != nil {
 		return nil, err
 	}
-	return s.log(func(t orders.Task) string { return cmp.Or(t.Waits, g.cfg.Orders.WaitsFor(t.Order.Nonce)) }), nil
+	return g.visibleOrders(r, s).log(func(t orders.Task) []string { //nolint:contextcheck // it is in the request
+		return g.cfg.Orders.WaitLog(r.Context(), t, g.readerOf(r, t))
+	}), nil
 }
 
 // findTask looks for a task among the caller's own, then among those of the user in the task's id. The error is a
@@ -130,9 +131,9 @@ func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, er
 		if err != nil {
 			return orders.Task{}, err
 		}
-		return s.task(), nil
+		return g.visibleOrders(r, s).task(), nil
 	}
-	by := orders.Caller{Client: who.Client, AuthID: u.AuthID}
+	by := orders.Caller{Client: who.Client, AuthID: u.AuthID, Limited: g.callerFor(r, who).Limited}
 	t, err := g.cfg.Orders.Follow(r.Context(), by, u.String())
 	if other := g.cfg.Callers.NameOf(u.AuthID); errors.Is(err, orders.ErrNoTask) && other != who.Client {
 		if t, err = g.cfg.Orders.Task(r.Context(), other, u.String()); err == nil { // a colleague's look continues nothing
@@ -276,7 +277,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 			if err != nil || slices.ContainsFunc(rows, func(row taskRow) bool { return row.UPID == s.upid() }) {
 				continue
 			}
-			t = s.task()
+			t = g.visibleOrders(r, s).task()
 			u, _ = ParseUPID(t.Order.UPID)
 		}
 		ended := t.Phase == orders.Ended
@@ -300,7 +301,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		case ended:
 			row.EndTime, row.Status = t.EndAt.Unix(), safeText(g.visibleTask(r, t).Exit)
 		case waits:
-			row.Status = "WARNINGS: " + safeText(t.Waits) // the page shows any other text as an error
+			row.Status = "WARNINGS: " + safeText(g.visibleTask(r, t).Waits) // the page shows any other text as an error
 		case node != "":
 			row.Status = "RUNNING"
 		}

@@ -28,6 +28,8 @@ type Delayed struct {
 	AuthID  string `json:"auth_id"`
 	Address string `json:"address,omitempty"`
 	Page    bool   `json:"page,omitzero"`
+	// Disks are those that its guest had when the call arrived; nil if that is unknown.
+	Disks []string `json:"disks,omitzero"`
 	// Since is when the call arrived. If it repeats an order that was refused, RefusedAt identifies that refusal.
 	Since     time.Time `json:"since"`
 	RefusedAt time.Time `json:"refused_at,omitzero"`
@@ -84,7 +86,7 @@ func (b *Book) Delay(ctx context.Context, o *Order, e Delayed) error {
 			if last.Why == e.Why || len(all) >= maxDelays {
 				return nil, nil
 			}
-			e.Since = last.Since
+			e.Since, e.Disks = last.Since, last.Disks
 		}
 		return &e, nil
 	})

@@ -192,12 +192,41 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 		return ErrKept
 	}
 	if len(seen.NotSeen) > 0 { // a removal with undo doesn't get here: its guest enters the recycle bin, and is held on its day
-		return fmt.Errorf("%w: guests on a node that is off may use its disks. "+
-			"Approve this, or repeat the call after you have started that node or moved its guests", ErrNotCovered)
+		return fmt.Errorf("%w: guests on a node that is off may use its disks", ErrNotCovered)
+	}
+	if err := d.checkOlderThanCall(ctx, w.ClientOp, seen); err != nil {
+		return err
 	}
 	w.Seen = seen
 	if seen.Node != "" {
 		w.Intent.Target.Node = seen.Node
+	}
+	return nil
+}
+
+// A volumeHistory is a host that can tell whether a volume without a creation time may be new.
+type volumeHistory interface {
+	Recreated(ctx context.Context, volume op.Target, since time.Time) (string, error)
+}
+
+var _ volumeHistory = request.Host(nil)
+
+// checkOlderThanCall returns an ErrNotCovered if a delayed call may have meant an earlier snapshot or volume with the same name.
+func (d *Desk) checkOlderThanCall(ctx context.Context, a ClientOp, seen op.Observed) error {
+	if a.CalledAt.IsZero() {
+		return nil
+	}
+	called := a.CalledAt.Unix()
+	newer := (seen.Snapshot != nil && seen.Snapshot.Time > called) || (seen.Volume != nil && seen.Volume.CTime > called)
+	if history, ok := d.cfg.Host.(volumeHistory); ok && seen.Volume != nil && seen.Volume.CTime == 0 {
+		why, err := history.Recreated(ctx, a.Intent.Target, a.CalledAt)
+		if err != nil {
+			return unavailable("the volume's age can't be read: %v; nothing was done", err)
+		}
+		newer = op.Because(why).Exists()
+	}
+	if newer {
+		return fmt.Errorf("%w: the call was delayed, and its snapshot or volume may have been replaced since", ErrNotCovered)
 	}
 	return nil
 }
@@ -367,7 +396,7 @@ func (d *Desk) checkCovered(w candidate, doc signedop.Document, record gate.Stan
 	}
 	// Otherwise the op would fail, and stay counted. The request desk has checked that a removal can begin.
 	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 && w.removal == nil {
-		return &NotReadyError{Why: why.Strings()}
+		return &NotReadyError{Why: why.Strings(), Obstacles: why}
 	}
 	return nil
 }

@@ -61,6 +61,8 @@ type ClientOp struct {
 	OnlyUndo bool
 	// OnlyRotation means that only an order for rotating snapshots may cover the op.
 	OnlyRotation bool
+	// CalledAt is when the client called, if writ is continuing that call later; zero otherwise.
+	CalledAt time.Time
 }
 
 // A Kept is a keep, and the guest that it covers.
@@ -88,7 +90,10 @@ var ErrKept = fmt.Errorf("%w: the guest was kept", ErrNotCovered)
 
 // A NotReadyError says that the client may order the op, but the target's state prevents it, such as
 // a running guest. Nothing was counted or done.
-type NotReadyError struct{ Why []string }
+type NotReadyError struct {
+	Why       []string
+	Obstacles op.Obstacles // the same, with their fields
+}
 
 func (e *NotReadyError) Error() string { return strings.Join(e.Why, "; ") }
 

@@ -92,6 +92,11 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		}
 		log = append(log, s.Damage.String())
 	}
+	if s := r.Status; s != nil && s.GuestKept() && d.cfg.KeepWarning != nil {
+		if warning := d.cfg.KeepWarning(ctx, s.Target.Owner()); warning != "" {
+			log = append(log, warning)
+		}
+	}
 	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
 		log = append(log, "the guest has left the recycle bin since")
 	}

@@ -62,6 +62,9 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	if err == nil {
 		t, err = d.Task(ctx, by.Client, t.Order.UPID)
 	}
+	if t.namesOthers && by.isLimited() {
+		t = t.WithoutOthers()
+	}
 	switch {
 	case err != nil:
 		return "", err

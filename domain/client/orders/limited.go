@@ -2,8 +2,10 @@ package orders
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -50,7 +52,7 @@ func (c Caller) visibleError(in op.Intent, err error) error {
 		return refused("it could take a disk or backup from a guest that uses it, is in the recycle bin, or was kept: " +
 			"ask an administrator who may audit all guests")
 	}
-	return unavailable("can't check whether other guests would lose disks or backups: nothing was done, try again")
+	return unavailable("can't check whether other guests would lose disks or backups: nothing was done; if this lasts, ask an administrator")
 }
 
 // A Reader says what the reader of a task's log may see besides the task's own guest.
@@ -61,20 +63,35 @@ type Reader struct {
 // inUseElsewhere replaces the text of a failure that can name other guests.
 const inUseElsewhere = "nothing was done, because its disks are in use elsewhere, or have changed: ask an administrator"
 
+// hiddenReason replaces the reason of a wait. That is an error of the host, which can name any guest.
+func hiddenReason(n op.Nonce) string {
+	return fmt.Sprintf("an administrator can see why with writ status %.8s", string(n))
+}
+
 // namesOthers reports whether the evidence of a failure has obstacles that can name other guests.
 func namesOthers(kind op.FailureKind, evidence *op.Evidence) bool {
 	if kind != op.KindPrecondition || evidence == nil {
 		return false
 	}
-	return op.DecodeObstacles(evidence.Reasons).Has(op.FieldClones, op.FieldUsers, "target.volume", "target.pool")
+	return canNameOthers(op.DecodeObstacles(evidence.Reasons))
 }
 
-// NamesOthers reports whether a task's exit status can name other guests than its own.
+func canNameOthers(obstacles op.Obstacles) bool {
+	return obstacles.Has(op.FieldClones, op.FieldUsers, "target.volume", "target.pool")
+}
+
+// NamesOthers reports whether a task's exit status or wait can name other guests than its own.
 func (t Task) NamesOthers() bool { return t.namesOthers }
 
 // WithoutOthers returns a task as limited callers see it.
 func (t Task) WithoutOthers() Task {
-	if t.namesOthers {
+	switch {
+	case !t.namesOthers:
+	case t.delayed:
+		t.Waits = "delayed: " + hiddenReason(t.Order.Nonce)
+	case t.untried:
+		t.Exit = whyTimedOut(&client.Delayed{Why: hiddenReason(t.Order.Nonce)})
+	default:
 		t.Exit = inUseElsewhere
 	}
 	return t

@@ -94,6 +94,8 @@ type Config struct {
 	Clock    journal.Clock
 	// Rotations is standing.Desk.RotationsOf. Optional.
 	Rotations func(ctx context.Context, client string) ([]signedop.StandingOrder, error)
+	// KeepWarning is standing.Desk.KeepWarning. Optional.
+	KeepWarning func(ctx context.Context, vmid int) string
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
 	// PeekGuest reads only the configuration of a guest at the target's node. It is required with WithoutApproval.
@@ -181,7 +183,7 @@ const (
 // Order accepts an operation from a client program, and returns the task to follow. Repeating the
 // call returns the same task. The error is ErrNoGuest, a *RefusedError or an *UnavailableError.
 func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error) {
-	if lead := d.cfg.Engine.Leadership(); !lead.Leads {
+	if lead := d.cfg.Engine.Leadership(); !lead.Leads && (lead.Leader != "" || lead.Suspended == nil) {
 		return Task{}, unavailable("this instance of writ is not the leader (%s): nothing was done, so try again there",
 			lead.DescribeLeader())
 	} else if lead.Suspended != nil {
@@ -241,6 +243,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 			return Task{}, refused("%s", call.refusal)
 		}
 		err := d.runOrAsk(ctx, call, t.Order, meaning)
+		if _, temporary := errors.AsType[*UnavailableError](err); temporary && by.isLimited() {
+			err = refused("%s", call.refusal) // the error can name other guests
+		}
 		if err != nil { // the client gets no task, so the order must end here
 			_ = d.recordRefusal(ctx, t.Order, err.Error()) // otherwise it times out
 		}
@@ -309,6 +314,8 @@ type opCall struct {
 	// askedAt is when people were asked for the same, if they are still deciding or have recently refused it. Only
 	// standing orders that were added later can let it run.
 	askedAt time.Time
+	// delayedSince is when the call arrived, if this is a later try.
+	delayedSince time.Time
 	// after is the order that has to stop the guest first; empty if there is none.
 	after op.Nonce
 	// refusal is why people are not asked again yet; empty: they can be.

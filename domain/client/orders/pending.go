@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -19,16 +20,25 @@ const (
 	ReconcileEvery = 5 * time.Second
 	// longestPause lets a call go on within a minute after its cause is gone.
 	longestPause = 30 * time.Second
+	// pollTimeout is how long after its last poll a client still counts as waiting.
+	pollTimeout = 2 * time.Minute
 	// slowAfter is how long an order may wait before its task's log says so.
 	slowAfter = 20 * time.Second
 )
 
 // A pendingCall tells the leader when to look at an order again. The order's streams decide what happens then.
 type pendingCall struct {
-	order   *client.Order
-	by      Caller    // zero if it is unknown whether the client got its task
-	since   time.Time // when the call arrived
-	retryAt time.Time
+	order    *client.Order
+	by       Caller    // zero if it is unknown whether the client got its task
+	since    time.Time // when the call arrived
+	disks    []string  // see client.Delayed
+	retryAt  time.Time
+	polledAt time.Time // when its client last asked for its task
+}
+
+// isAwaited reports whether the client has called or polled so recently that the op would be no surprise.
+func (pending pendingCall) isAwaited(now time.Time) bool {
+	return now.Sub(pending.since) < client.CallTimeout || now.Sub(pending.polledAt) < pollTimeout
 }
 
 // schedule plans the next look at a call. The pauses grow with its age.
@@ -37,16 +47,24 @@ func (d *Desk) schedule(pending pendingCall) {
 	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(pending.since)/4)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	pending.polledAt = d.pending[pending.order.Nonce].polledAt
 	d.pending[pending.order.Nonce] = pending
 }
 
-func (d *Desk) pendingCallOf(o *client.Order) pendingCall {
+// notePoll returns the call whose task its client is asking for. A look at a task that the client has abandoned doesn't count.
+func (d *Desk) notePoll(o *client.Order) pendingCall {
+	now := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if pending, known := d.pending[o.Nonce]; known {
-		return pending
+	pending, known := d.pending[o.Nonce]
+	if !known {
+		return pendingCall{order: o, since: o.At}
 	}
-	return pendingCall{order: o, since: o.At}
+	if pending.isAwaited(now) {
+		pending.polledAt = now
+		d.pending[o.Nonce] = pending
+	}
+	return pending
 }
 
 // Reconcile continues the calls that are delayed, and ends those whose time is up. It does nothing while another instance leads.
@@ -100,9 +118,8 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	case busy:
 	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < client.CallTimeout:
 		// Its client may have got an error, so it only goes on if the client polls or repeats it.
-	case p.task.Phase == Preparing, p.task.clientView().unread && age < client.CallTimeout:
+	case p.task.Phase == Preparing, p.task.clientView().unread && pending.isAwaited(d.cfg.Clock.Now()):
 		d.resume(pending) //nolint:contextcheck // it outlives this call
-	case p.task.clientView().unread && d.cfg.Clock.Now().Before(pending.retryAt): // the entry paces the tries of Follow
 	default:
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -114,11 +131,11 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 }
 
 // Follow is Task for the client that was given the task. It also continues a call that is delayed, or that went to people because
-// a node was off: its client is evidently still waiting.
+// a node was off, for as long as its client keeps waiting.
 func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error) {
 	t, err := d.Task(ctx, by.Client, upid)
 	if err == nil && (t.Phase == Preparing || t.unread) {
-		pending := d.pendingCallOf(t.Order)
+		pending := d.notePoll(t.Order)
 		if pending.by.Client == "" && !t.delayed {
 			pending.by = by
 		}
@@ -141,6 +158,8 @@ func (d *Desk) resume(pending pendingCall) {
 		pending = pending.withRecord(o, p.delay)
 		left := pending.since.Add(client.CallTimeout).Sub(d.cfg.Clock.Now())
 		switch {
+		case p.task.unread && !pending.isAwaited(d.cfg.Clock.Now()):
+			return nil
 		case p.task.unread:
 			left, pending.by.OnRefusal = prepareTime, nil // its request stays open, whatever this try finds
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
@@ -166,7 +185,7 @@ func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pe
 	if pending.order = o; delay == nil {
 		return pending
 	}
-	pending.since = delay.Since
+	pending.since, pending.disks = delay.Since, delay.Disks
 	if pending.by.Client == "" {
 		rightsUnknown := func() bool { return true }
 		pending.by = Caller{Client: o.Client, AuthID: delay.AuthID, Address: delay.Address, Page: delay.Page, Limited: rightsUnknown}
@@ -179,7 +198,7 @@ func whyTimedOut(last *client.Delayed) string {
 	if last != nil {
 		why = last.Why
 	}
-	return fmt.Sprintf("writ gave up on this call after %s, and it won't run later: %s", text.DurationInWords(client.CallTimeout), why)
+	return journal.FitText(fmt.Sprintf("writ gave up on this call after %s, and it won't run later: %s", text.DurationInWords(client.CallTimeout), why))
 }
 
 // reread returns an order and its progress as they are on record now.
@@ -198,7 +217,9 @@ func (d *Desk) recordDelay(ctx context.Context, pending pendingCall, why string)
 	}
 	// This names the order as the try found it. If the order has been refused since, the delay doesn't reopen it.
 	by := pending.by
-	return d.cfg.Book.Delay(ctx, pending.order, client.Delayed{Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Since: pending.since.UTC()})
+	return d.cfg.Book.Delay(ctx, pending.order, client.Delayed{
+		Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Disks: pending.disks, Since: pending.since.UTC(),
+	})
 }
 
 // stopPreparation ends a call that is being prepared, unless its present try gets it to people or a standing order.

@@ -87,7 +87,7 @@ func (d *Desk) inBackground(o *client.Order, work func(ctx context.Context) erro
 // prepareCall prepares the order of a call that has just arrived.
 func (d *Desk) prepareCall(o *client.Order, call opCall, m client.Meaning) {
 	d.inBackground(o, func(ctx context.Context) error {
-		pending := pendingCall{order: o, by: call.by, since: d.cfg.Clock.Now()}
+		pending := pendingCall{order: o, by: call.by, since: d.cfg.Clock.Now(), disks: append([]string{}, call.seen.Volumes...)}
 		return d.try(ctx, pending, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, call, o, m) })
 	})
 }
@@ -119,7 +119,7 @@ func (d *Desk) refuse(ctx context.Context, pending pendingCall, why string) erro
 // rereadCall rebuilds the call of a recorded order. Minutes may have passed, so it refuses a call that no longer fits its guest.
 func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall, m client.Meaning, err error) {
 	o := pending.order
-	call = opCall{by: pending.by, in: o.Intent, guest: o.Guest}
+	call = opCall{by: pending.by, in: o.Intent, guest: o.Guest, delayedSince: pending.since}
 	if o.Guest != nil {
 		if call.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
 			return call, m, unavailable("the guest can't be read: %v", err)
@@ -128,8 +128,8 @@ func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall
 			return call, m, replacedSince(o)
 		}
 		call.guest = new(client.GuestOf(call.seen))
-		if startedAfter(call.seen, pending.since, d.cfg.Clock.Now()) && o.Intent.About().Takes != class.TakesSnapshot {
-			return call, m, refused("guest %d has been started since this call: repeat the call if it is still wanted", o.Guest.VMID)
+		if change := pending.changeIn(call.seen, d.cfg.Clock.Now()); change != "" && o.Intent.About().Takes != class.TakesSnapshot {
+			return call, m, refused("guest %d %s since this call: repeat the call if it is still wanted", o.Guest.VMID, change)
 		}
 	}
 	if call.kept, err = d.keepOf(ctx, call); err != nil {
@@ -153,6 +153,18 @@ func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall
 		return call, m, replacedSince(o)
 	}
 	return call, m, err
+}
+
+// changeIn says why a guest has more to lose than when the call arrived; "" if nothing shows that.
+func (pending pendingCall) changeIn(seen op.Observed, now time.Time) string {
+	isNew := func(disk string) bool { return !slices.Contains(pending.disks, disk) }
+	switch {
+	case startedAfter(seen, pending.since, now):
+		return "has been started"
+	case pending.disks != nil && slices.ContainsFunc(seen.Volumes, isNew):
+		return "has got another disk"
+	}
+	return ""
 }
 
 func replacedSince(o *client.Order) error {

@@ -60,8 +60,8 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	in.Call = &call
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
-	if p.delay = in.Delays.Current(o); p.delay != nil {
-		p.task.delayed, p.task.Waits = true, "delayed: "+p.delay.Why
+	if p.delay = in.Delays.Current(o); p.delay != nil && p.task.untried {
+		p.task.delayed, p.task.namesOthers, p.task.Waits = true, true, "delayed: "+p.delay.Why
 	}
 	if p.task.Phase == Waiting && s.StandingOrder == "" {
 		p.task.unread = in.Request.Made != nil && host.HasOfflineGuests(in.Request.Made.Plan)
@@ -109,7 +109,7 @@ func (d *Desk) addWaits(ctx context.Context, t *Task) error {
 // taskOf converts an order's status to a task like those of Proxmox VE.
 func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 	doc, at := in.Request.Order, cmp.Or(s.EndedAt, in.Op.Since, in.Wait.At)
-	t := Task{Order: o, untried: !o.Needless && in.Request.State == "" && in.Op.State == op.Absent}
+	t := Task{Order: o, asked: in.Request.State != "", untried: !o.Needless && in.Request.State == "" && in.Op.State == op.Absent}
 	if !s.RecycledAt.IsZero() && !doc.AtOnce {
 		t.recycledAt = slices.MaxFunc([]time.Time{s.RecycledAt, o.At}, time.Time.Compare) // it may have been there already
 	}
@@ -139,6 +139,8 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 	case t.untried:
 		t.end(s.Why, at)
 		t.Until = o.Refused.Until
+		// A call that has timed out ends with the reason of its delay.
+		t.namesOthers = len(in.Delays) > 0 && s.Why == whyTimedOut(in.Delays[len(in.Delays)-1])
 	case s.Outcome == request.OutcomeExpired, timedOut:
 		t.end("it was not approved in time", at)
 	case s.EndedBy == o.Client: // the client may order again

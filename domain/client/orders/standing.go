@@ -57,7 +57,7 @@ func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, 
 func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (verdict, error) {
 	a := standing.ClientOp{
 		Client: call.by.Client, Address: call.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: call.seen, Since: call.askedAt, Keeps: keeps,
-		Click: call.by.clicks() && call.in.Class == op.GuestDestroy,
+		Click: call.by.clicks() && call.in.Class == op.GuestDestroy, CalledAt: call.delayedSince,
 	}
 	warning, inDoubt := "", m.Verdict != client.Means
 	if call.guest != nil {
@@ -115,6 +115,8 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:
 		return verdict{why: op.Because("No standing order covers force, which this deletion needs: " + notReady.Error())}, nil
+	case errors.As(err, &notReady) && canNameOthers(notReady.Obstacles) && call.by.isLimited():
+		return verdict{}, refused("%s", inUseElsewhere)
 	case errors.As(err, &notReady):
 		return verdict{}, refused("%v", notReady)
 	case err != nil:

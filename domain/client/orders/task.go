@@ -54,6 +54,8 @@ type Task struct {
 	unread bool
 	// untried: it has reached neither people nor a standing order.
 	untried bool
+	// asked: it has a request.
+	asked bool
 	// delayed: it is untried, and the reason is on record.
 	delayed bool
 	// namesOthers: see NamesOthers.

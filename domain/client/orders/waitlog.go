@@ -24,10 +24,20 @@ func waitText(s request.Status) string { return strings.TrimSuffix(s.WaitText()+
 // IsSlow reports whether a task is so old that its log may say what it waits for.
 func (t Task) IsSlow(now time.Time) bool { return t.Order != nil && now.Sub(t.Order.At) >= slowAfter }
 
+// WaitLog returns what an order has waited for, for the log of a task that several orders share.
+func (d *Desk) WaitLog(ctx context.Context, t Task, reader Reader) []string {
+	t.delayed = false // that log has no other lines for delays
+	first := "received"
+	if t.asked {
+		first = d.WaitsFor(t.Order.Nonce)
+	}
+	return append([]string{first}, d.withWaits(ctx, nil, t, reader)...)
+}
+
 // withWaits adds the order's present and earlier waits to a log.
 func (d *Desk) withWaits(ctx context.Context, log []string, t Task, reader Reader) []string {
 	end := len(log)
-	if t.Phase == Ended {
+	if t.Phase == Ended && end > 0 {
 		end-- // the exit status stays last
 	}
 	present, waits := d.lastingWait(ctx, t)
@@ -42,8 +52,8 @@ func (d *Desk) withWaits(ctx context.Context, log []string, t Task, reader Reade
 		d.waitLines[t.Order.Nonce] = lines
 	}
 	for _, line := range slices.Backward(lines) {
-		if !reader.SeesGuests { // the reason can name other guests
-			line.status.Why = ""
+		if !reader.SeesGuests && line.status.Why != "" {
+			line.status.Why = hiddenReason(t.Order.Nonce)
 		}
 		log = slices.Insert(log, min(line.after, end), waitText(line.status))
 	}

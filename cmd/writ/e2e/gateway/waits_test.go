@@ -115,22 +115,19 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 
 func TestCallGoesOnWhenTheNodeIsBack(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for away, opsWithoutPoll := range map[time.Duration]int{time.Minute: 1, 20 * time.Minute: 0} {
+	for _, polls := range []int{0, 20} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := newDelayWorld(t)
-			setUp := func(up bool) {
-				if err := w.Sim.Node("pve2", pvesim.NodeControl{Up: &up}); err != nil {
-					t.Fatal(err)
-				}
-			}
-			setUp(false)
+			setSecondNode(w.World, false)
 			upid := w.prune()
-			clocktest.Pass(away)
+			clocktest.Pass(time.Minute)
+			for range polls {
+				w.want(upid, 0, "running")
+			}
 			if len(w.Requests()) != 1 || w.count(op.TypeRefused) > 0 {
 				t.Fatalf("got the requests %+v, and %d refusals", w.Requests(), w.count(op.TypeRefused))
 			}
-			setUp(true)
-			w.want(upid, opsWithoutPoll, "")
+			setSecondNode(w.World, true)
 			w.want(upid, 1, "OK")
 		})
 	}

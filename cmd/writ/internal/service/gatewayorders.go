@@ -36,6 +36,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Host:            s.Host,
 		Requests:        s.Desk,
 		Standing:        s.StandingDesk,
+		KeepWarning:     s.StandingDesk.KeepWarning,
 		Rotations:       s.StandingDesk.RotationsOf,
 		Clock:           clock.System{},
 		Random:          newClaim,
