@@ -241,18 +241,18 @@ func (w *four) shutDownFirst(t *testing.T) {
 
 // checksWithOpenSSH has stock OpenSSH check every signature on a request.
 func (s *site) checksWithOpenSSH(n op.Nonce, want int) {
-	s.t.Helper()
-	h, err := request.Load(s.t.Context(), s.Service.Store, n)
+	s.T.Helper()
+	h, err := request.Load(s.T.Context(), s.Service.Store, n)
 	s.must(err)
 	writ, err := h.Envelope()
 	s.must(err)
 	pae, err := signedop.PAEOf(writ)
 	s.must(err)
 	if len(h.Approvals) != want {
-		s.t.Errorf("%d signatures are on record, want %d", len(h.Approvals), want)
+		s.T.Errorf("%d signatures are on record, want %d", len(h.Approvals), want)
 	}
 	for _, a := range h.Approvals {
-		opensshAccepts(s.t, a.Person, s.keyOf(a.Key), signedop.SSHNamespace, pae, a.Signature)
+		opensshAccepts(s.T, a.Person, s.keyOf(a.Key), signedop.SSHNamespace, pae, a.Signature)
 	}
 }
 

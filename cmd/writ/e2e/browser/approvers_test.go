@@ -39,7 +39,7 @@ func TestWhatApproversRead(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		return []string{
 			"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
-			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n"),
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.Sim)+"\n"),
 		}
 	}, policyForEverything())
 	reader := newPerson(t, s.url)
@@ -114,49 +114,49 @@ func (c hostClick) login() string {
 func (s *site) furnish() []hostClick {
 	s.Behind.Store(int64(time.Minute)) // so that the cluster's list knows which guests are running
 	defer s.Behind.Store(0)
-	s.sim.AddUser("alice@pve", "")
-	s.sim.Grant("/", "alice@pve", "Administrator", true)
-	s.sim.AddUser("dave@pve", "")
-	s.sim.Grant("/vms", "dave@pve", "PVEVMAdmin", true)
-	s.sim.Grant("/storage", "dave@pve", "PVEDatastoreUser", true)
-	s.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}, PruneBackups: "keep-last=1"})
-	s.sim.SetOption("next-id", "unique=1")
+	s.Sim.AddUser("alice@pve", "")
+	s.Sim.Grant("/", "alice@pve", "Administrator", true)
+	s.Sim.AddUser("dave@pve", "")
+	s.Sim.Grant("/vms", "dave@pve", "PVEVMAdmin", true)
+	s.Sim.Grant("/storage", "dave@pve", "PVEDatastoreUser", true)
+	s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}, PruneBackups: "keep-last=1"})
+	s.Sim.SetOption("next-id", "unique=1")
 	guest := func(kind pvesim.Kind, vmid int, name string, running bool, disks ...string) {
 		s.addGuest(pvesim.Guest{Kind: kind, VMID: vmid, Name: name, Disks: disks, MACs: []string{""}, Running: running})
 	}
 	backUp := func(vmid int) string {
-		v, err := s.sim.AddBackup(vmid, "nas")
+		v, err := s.Sim.AddBackup(vmid, "nas")
 		s.must(err)
 		return v.VolID
 	}
 	guest(pvesim.QEMU, 100, "stopped-in-ha", false, "local-lvm:4")
-	s.sim.SetHA(100, "stopped")
+	s.Sim.SetHA(100, "stopped")
 	guest(pvesim.QEMU, 110, "backed-up", false, "local-lvm:4")
 	complete := backUp(110)
-	s.sim.AddSnapshot(110, "before", "")
+	s.Sim.AddSnapshot(110, "before", "")
 	guest(pvesim.QEMU, 111, "shop", true, "local-lvm:4")
-	s.sim.AddSnapshot(111, "monday", "")
-	s.sim.EditGuest(111, map[string]string{"protection": "1"})
-	job := s.sim.AddBackupJob(110)
+	s.Sim.AddSnapshot(111, "monday", "")
+	s.Sim.EditGuest(111, map[string]string{"protection": "1"})
+	job := s.Sim.AddBackupJob(110)
 	guest(pvesim.LXC, 112, "photos", false, "local-lvm:4", "local-lvm:500", "local-lvm:8")
-	s.sim.EditGuest(112, map[string]string{
+	s.Sim.EditGuest(112, map[string]string{
 		"mp0": "local-lvm:vm-112-disk-1,mp=/photos,size=500G", "mp1": "", "unused0": "local-lvm:vm-112-disk-2",
 	})
 	withoutPhotos := backUp(112)
 	guest(pvesim.QEMU, 113, "two-disks", false, "local-lvm:4", "local-lvm:32")
-	s.sim.EditGuest(113, map[string]string{"scsi1": "local-lvm:vm-113-disk-1,size=32G,backup=0"})
+	s.Sim.EditGuest(113, map[string]string{"scsi1": "local-lvm:vm-113-disk-1,size=32G,backup=0"})
 	withoutDisk := backUp(113)
 	guest(pvesim.LXC, 114, "proxy", true, "local-lvm:4")
-	s.must(s.sim.AddVolume(pvesim.Volume{VolID: "local:iso/cloud.img", Node: "pve1", Size: 1 << 20, Content: "iso"}))
-	s.must(s.sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdz", Size: 1 << 40, Serial: "Z1"}))
-	s.must(s.sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40, Members: []string{"/dev/sdz"}}))
-	s.sim.AddRole("Wipe", "Sys.Modify", "Permissions.Modify")
-	s.sim.Grant("/", simcluster.ServiceUser, "Wipe", false)
+	s.must(s.Sim.AddVolume(pvesim.Volume{VolID: "local:iso/cloud.img", Node: "pve1", Size: 1 << 20, Content: "iso"}))
+	s.must(s.Sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdz", Size: 1 << 40, Serial: "Z1"}))
+	s.must(s.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40, Members: []string{"/dev/sdz"}}))
+	s.Sim.AddRole("Wipe", "Sys.Modify", "Permissions.Modify")
+	s.Sim.Grant("/", simcluster.ServiceUser, "Wipe", false)
 	for path, data := range map[string]string{ // this cluster has neither Ceph nor a second node
 		"/nodes/pve1/ceph/pool/rbd/status": `{"size":3,"min_size":2,"crush_rule":"replicated_rule"}`,
 		"/cluster/replication/199-0":       `{"target":"pve2"}`,
 	} {
-		_, err := s.sim.Inject(cluster.Fault{
+		_, err := s.Sim.Inject(cluster.Fault{
 			Kind: cluster.FaultAnswer, Method: "GET", Path: path, Status: 200, Body: `{"data":` + data + `}`, Times: -1,
 		})
 		s.must(err)
@@ -197,11 +197,11 @@ func (s *site) furnish() []hostClick {
 
 // requestBy sends a click to the gateway, and returns the request that it becomes.
 func (s *site) requestBy(c hostClick) requests.OpRequest {
-	s.t.Helper()
+	s.T.Helper()
 	send := func(method, path, form string) string {
-		r, err := http.NewRequestWithContext(s.t.Context(), method, s.Gateway+"/api2/extjs"+path, strings.NewReader(form))
+		r, err := http.NewRequestWithContext(s.T.Context(), method, s.Gateway+"/api2/extjs"+path, strings.NewReader(form))
 		s.must(err)
-		ticket, csrf := s.sim.Ticket(c.login())
+		ticket, csrf := s.Sim.Ticket(c.login())
 		r.Header = http.Header{
 			"X-Requested-With": {"XMLHttpRequest"}, "Content-Type": {"application/x-www-form-urlencoded"},
 			"Cookie": {"PVEAuthCookie=" + url.QueryEscape(ticket)}, "Csrfpreventiontoken": {csrf},
@@ -216,7 +216,7 @@ func (s *site) requestBy(c hostClick) requests.OpRequest {
 	method, path, _ := strings.Cut(c.call, " ")
 	said := send(method, path, c.form)
 	upid := regexp.MustCompile(`UPID:[^"]+`).FindString(said)
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(s.T.Context(), time.Minute)
 	defer cancel()
 	for ; ; s.must((clock.System{}).Wait(ctx, 10*time.Millisecond)) {
 		var open requests.OpRequestList
@@ -232,18 +232,18 @@ func (s *site) requestBy(c hostClick) requests.OpRequest {
 			said = send("GET", "/nodes/pve1/tasks/"+url.PathEscape(upid)+"/status", "")
 		}
 		if !strings.Contains(said, `"running"`) && !strings.Contains(said, "waits for approval") {
-			s.t.Fatalf("got %s, want a request", said)
+			s.T.Fatalf("got %s, want a request", said)
 		}
 	}
 }
 
 // run runs a command of the terminal against the site, and returns its output.
 func (s *site) run(args ...string) string {
-	s.t.Helper()
+	s.T.Helper()
 	commands := func(c *console.Console) []*cobra.Command { return cli.Commands(c, "test") }
-	code, said := writtest.Run(s.t, commands, append(args, "--url", s.url)...)
+	code, said := writtest.Run(s.T, commands, append(args, "--url", s.url)...)
 	if code != console.ExitOK {
-		s.t.Fatalf("writ %s: exit code %d: %s", args, code, said)
+		s.T.Fatalf("writ %s: exit code %d: %s", args, code, said)
 	}
 	return said
 }

@@ -29,7 +29,7 @@ const withUndo = `roles:
 // People regret a destroy on the page, and another one happens on its day.
 func TestTheRecycleBin(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := simcluster.AddServiceUser(s.sim)
+		password := simcluster.AddServiceUser(s.Sim)
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"), "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
@@ -40,7 +40,7 @@ func TestTheRecycleBin(t *testing.T) {
 			Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}, Running: vmid == 107,
 		})
 	}
-	_, err := s.sim.AddBackup(106, "local")
+	_, err := s.Sim.AddBackup(106, "local")
 	s.must(err)
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
 	alice.open("/")
@@ -76,7 +76,7 @@ func TestTheRecycleBin(t *testing.T) {
 	alice.looks("bin")
 	alice.clicks("Keep it")
 	alice.sees("old-shop was kept", "One guest can still be kept")
-	if g, there := s.sim.Guest(105); !there || g.Protection {
+	if g, there := s.Sim.Guest(105); !there || g.Protection {
 		t.Errorf("the host has %+v", g)
 	}
 	bob.sees("old-shop was kept", "alice kept it")
@@ -163,15 +163,15 @@ func (s *site) changesAreShown(t *testing.T, p *person) {
 
 // keeps clicks once, and stays on the page.
 func (s *site) keeps(p *person, vmid int, name string) {
-	s.t.Helper()
+	s.T.Helper()
 	before := get[string](p, `location.hash`)
 	p.clicks("Keep it")
 	p.sees(name + " was kept.")
-	if g, there := s.sim.Guest(vmid); !there || g.Protection {
-		s.t.Errorf("the host has %+v", g)
+	if g, there := s.Sim.Guest(vmid); !there || g.Protection {
+		s.T.Errorf("the host has %+v", g)
 	}
 	if now := get[string](p, `location.hash`); now != before {
-		s.t.Errorf("to keep %s, the page went from %s to %s", name, before, now)
+		s.T.Errorf("to keep %s, the page went from %s to %s", name, before, now)
 	}
 }
 
@@ -214,7 +214,7 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 
 func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := simcluster.AddServiceUser(s.sim)
+		password := simcluster.AddServiceUser(s.Sim)
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
@@ -287,7 +287,7 @@ func (p *person) seesNoDayIfUnknownOrHeld() {
 
 func TestRequestingAStrandedGuestAgain(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := simcluster.AddServiceUser(s.sim)
+		password := simcluster.AddServiceUser(s.Sim)
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
@@ -310,7 +310,7 @@ func TestRequestingAStrandedGuestAgain(t *testing.T) {
 		post := `fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
 			intent: {class: 'guest-destroy', target: {guest: {type: 'qemu', vmid: %d}}}, reason: 'OPS-130', %s})}).then(a => a.json())`
 		first := get[string](alice, "(await "+fmt.Sprintf(post, c.vmid, c.wait)+").nonce")
-		s.sim.EditGuest(c.vmid, map[string]string{"cores": "7"})
+		s.Sim.EditGuest(c.vmid, map[string]string{"cores": "7"})
 		// Any request makes writ look at the guest, even one that it refuses.
 		get[bool](alice, "Boolean(await "+fmt.Sprintf(post, c.vmid, "role: 'none'")+")")
 		alice.goes(strings.Replace(c.page, "its request", "#/request/"+first, 1))

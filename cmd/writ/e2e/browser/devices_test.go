@@ -28,7 +28,7 @@ const teamRoles = `roles:
 
 func TestPeopleAndTheirDevices(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := simcluster.AddServiceUser(s.sim)
+		password := simcluster.AddServiceUser(s.Sim)
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),

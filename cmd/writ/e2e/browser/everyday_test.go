@@ -35,7 +35,7 @@ func TestEverydayWorkOnAPhone(t *testing.T) {
 
 // Decline stands next to Sign on a phone's first screen, and needs no reason.
 func (s *site) sayingNoIsEasy(bob *person) {
-	t := s.t
+	t := s.T
 	var asked []string
 	for i := range 4 {
 		s.addVM(180+i, fmt.Sprint("runner-", i))
@@ -73,10 +73,10 @@ func (s *site) sayingNoIsEasy(bob *person) {
 
 // Activity has refused attempts, and its first rows are on a phone's first screen.
 func (s *site) activityShowsRefusedAttempts(bob *person) {
-	t := s.t
-	s.sim.AddUser("ben@pve", "")
-	s.sim.Grant("/", "ben@pve", "PVEAuditor", true)
-	_, err := s.sim.AddToken("ben@pve!ci", pvesim.Token{Secret: "secret"})
+	t := s.T
+	s.Sim.AddUser("ben@pve", "")
+	s.Sim.Grant("/", "ben@pve", "PVEAuditor", true)
+	_, err := s.Sim.AddToken("ben@pve!ci", pvesim.Token{Secret: "secret"})
 	s.must(err)
 	for _, token := range []string{"nobody@pve!ci=secret", "ben@pve!ci=secret"} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, s.Gateway+"/api2/json/nodes/pve1/qemu/180", nil)

@@ -31,39 +31,37 @@ var (
 	openRequests = flag.Int("requests", 0, "measure the page while so many requests are open")
 )
 
-// A measured site has its service in a process of its own, built as for a release.
-type measured struct{ *site }
-
-func startMeasured(t *testing.T) *measured {
+// startMeasured runs the service in a process of its own, built as for a release.
+func startMeasured(t *testing.T) *site {
 	t.Helper()
 	dir := t.TempDir()
-	m := &measured{newSite(t)}
-	program, conf := filepath.Join(dir, "writ"), sitetest.New(t, m.Dir())
-	m.writePolicy(`version: 1
+	s := newSite(t)
+	program, conf := filepath.Join(dir, "writ"), sitetest.New(t, s.Dir())
+	s.writePolicy(`version: 1
 people: {dave: {keys: [{key: ` + offWebKey + `, format: ssh}]}}
 roles: {operator: {holders: [dave], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]}}
 `)
-	host := m.AddServiceToken()
-	m.addVM(105, "web-3")
+	host := s.AddServiceToken()
+	s.addVM(105, "web-3")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../..")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the service: %v\n%s", err, text)
 	}
 	addr := porttest.Free(t)
-	m.url = "http://localhost" + addr[strings.LastIndex(addr, ":"):]
+	s.url = "http://localhost" + addr[strings.LastIndex(addr, ":"):]
 	serve := exec.CommandContext(t.Context(), program, "serve", "--config", conf)
 	serve.Cancel = func() error { return serve.Process.Signal(syscall.SIGTERM) }
 	serve.Env = append(host, "PATH="+os.Getenv("PATH"), "WRIT_LISTEN="+addr, "WRIT_INSTANCE=measured", "WRIT_LOG_LEVEL=warn",
 		fmt.Sprintf("WRIT_LIMITS_OPEN_REQUESTS_PER_CALLER=%d", max(100, *openRequests)))
 	serve.Stderr = os.Stderr
-	m.must(serve.Start())
+	s.must(serve.Start())
 	t.Cleanup(func() { _ = serve.Wait() })
 	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		if answer, err := http.Get(m.url + "/readyz"); err == nil {
+		if answer, err := http.Get(s.url + "/readyz"); err == nil {
 			_ = answer.Body.Close()
 			if answer.StatusCode == http.StatusOK {
-				return m
+				return s
 			}
 		}
 		if time.Since(began) > time.Minute {
@@ -73,29 +71,29 @@ roles: {operator: {holders: [dave], quorum: 1, requester_counts: true, max_lifet
 }
 
 // ask sends a request, and returns how long the whole response took.
-func (m *measured) ask(method, path, body string) (answer string, took time.Duration) {
-	m.t.Helper()
+func (s *site) ask(method, path, body string) (answer string, took time.Duration) {
+	s.T.Helper()
 	began := time.Now()
-	r, err := http.NewRequestWithContext(m.t.Context(), method, m.url+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(s.T.Context(), method, s.url+path, strings.NewReader(body))
 	if err != nil {
-		m.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	r.Header.Set("Content-Type", "application/json")
 	resp, err := writtest.Client.Do(r)
 	if err != nil {
-		m.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	defer resp.Body.Close()
 	var text bytes.Buffer
 	if _, err := io.Copy(&text, resp.Body); err != nil || resp.StatusCode >= 300 {
-		m.t.Fatalf("%s %s: %d %v %s", method, path, resp.StatusCode, err, text.String())
+		s.T.Fatalf("%s %s: %d %v %s", method, path, resp.StatusCode, err, text.String())
 	}
 	return text.String(), time.Since(began)
 }
 
-func (m *measured) request() {
-	m.t.Helper()
-	m.ask(http.MethodPost, "/v1/requests",
+func (s *site) request() {
+	s.T.Helper()
+	s.ask(http.MethodPost, "/v1/requests",
 		`{"intent": {"class": "guest-destroy", "target": {"guest": {"type": "qemu", "vmid": 105}}}, "reason": "OPS-123: not needed any more"}`)
 }
 
@@ -107,14 +105,14 @@ type account struct {
 
 var figure = regexp.MustCompile(`(?m)^(writ_http_request_seconds_count|process_cpu_seconds_total|process_resident_memory_bytes)(?:\{.*\})? (\S+)$`)
 
-func (m *measured) read() account {
-	m.t.Helper()
-	text, _ := m.ask(http.MethodGet, "/metrics", "")
+func (s *site) read() account {
+	s.T.Helper()
+	text, _ := s.ask(http.MethodGet, "/metrics", "")
 	r := account{at: time.Now()}
 	for _, f := range figure.FindAllStringSubmatch(text, -1) {
 		value, err := strconv.ParseFloat(f[2], 64)
 		if err != nil {
-			m.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		switch f[1] {
 		case "writ_http_request_seconds_count":
@@ -128,9 +126,9 @@ func (m *measured) read() account {
 	return r
 }
 
-func (m *measured) say(what string, from, to account) {
+func (s *site) say(what string, from, to account) {
 	seconds := to.at.Sub(from.at).Seconds()
-	m.t.Logf("%s: %.1f requests/s, %.1f %% of a processor, %.0f MiB resident", what, (to.requests-from.requests)/seconds,
+	s.T.Logf("%s: %.1f requests/s, %.1f %% of a processor, %.0f MiB resident", what, (to.requests-from.requests)/seconds,
 		100*(to.cpu-from.cpu)/seconds, to.resident/(1<<20))
 }
 

@@ -24,13 +24,13 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		return []string{
 			"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
-			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n"),
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.Sim)+"\n"),
 		}
 	}, emptyPolicy, "bob")
-	s.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}, PruneBackups: "keep-last=9"})
-	s.sim.AddUser("alice@pve", "")
-	s.sim.Grant("/", "alice@pve", "Administrator", true)
-	_, err := s.sim.AddToken("alice@pve!laptop", pvesim.Token{Secret: "secret"})
+	s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}, PruneBackups: "keep-last=9"})
+	s.Sim.AddUser("alice@pve", "")
+	s.Sim.Grant("/", "alice@pve", "Administrator", true)
+	_, err := s.Sim.AddToken("alice@pve!laptop", pvesim.Token{Secret: "secret"})
 	s.must(err)
 	bob := s.signsIn("bob")
 	s.enforce(people(bob.enrols()) + oneSignsCalls)

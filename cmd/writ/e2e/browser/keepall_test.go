@@ -13,7 +13,7 @@ import (
 
 func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim))
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
 		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
 	}, emptyPolicy, "alice", "bob")
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
@@ -34,7 +34,7 @@ func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 	alice.sees("3 guests were kept", "One guest can still be kept")
 	alice.seesNo("Keep all")
 	for vmid := 104; vmid <= 107; vmid++ {
-		if g, there := s.sim.Guest(vmid); !there || g.Protection != (vmid == 107) {
+		if g, there := s.Sim.Guest(vmid); !there || g.Protection != (vmid == 107) {
 			t.Errorf("the host has %+v", g)
 		}
 	}

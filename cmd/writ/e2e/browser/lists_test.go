@@ -26,7 +26,7 @@ func (p *person) seesOnFirstScreen(width, height int64, selector string, least i
 
 func TestListsShowTheirRowsOnTheFirstScreen(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim))
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",

@@ -49,9 +49,9 @@ roles: {operator: {holders: [dave], quorum: 1, max_lifetime: 24h, allow: [{class
 
 // signs has dave sign a request, and another person submit the signature.
 func (d aTerminal) signs(address string, by *person) op.Nonce {
-	d.t.Helper()
+	d.T.Helper()
 	n := op.Nonce(strings.TrimPrefix(address, "#/request/"))
-	h, err := request.Load(d.t.Context(), d.Service.Store, n)
+	h, err := request.Load(d.T.Context(), d.Service.Store, n)
 	d.must(err)
 	writ, err := signedop.Assemble(h.Made.Document)
 	d.must(err)
@@ -65,7 +65,7 @@ func (d aTerminal) signs(address string, by *person) op.Nonce {
 		fmt.Sprintf(`await fetch('/v1/requests/%s/signatures', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: %s}).then(a => a.ok ? '' : a.text())`,
 			string(n), quoted(string(body))))
 	if refused != "" {
-		d.t.Fatalf("dave's signature is refused: %s", refused)
+		d.T.Fatalf("dave's signature is refused: %s", refused)
 	}
 	return n
 }

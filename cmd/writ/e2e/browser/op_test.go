@@ -13,7 +13,7 @@ import (
 func TestAnOpTellsItsStory(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
 	alice := s.signsIn("alice")
-	held, err := s.sim.Inject(cluster.Fault{Kind: cluster.TaskHold, VMID: 105})
+	held, err := s.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, VMID: 105})
 	s.must(err)
 	nonce := string(s.signs(alice.asksWhy(105, "OPS-123: <i>retire</i> web-3"), alice))
 	alice.sees("Running", "web-3 is being destroyed", "Waiting for the end of its task")

@@ -15,9 +15,9 @@ import (
 
 // reuses destroys a guest behind writ's back, and makes another one with its number.
 func (s *site) reuses(vmid int, name string) {
-	s.t.Helper()
-	if !s.sim.DestroyGuest(vmid) {
-		s.t.Fatalf("there is no guest %d", vmid)
+	s.T.Helper()
+	if !s.Sim.DestroyGuest(vmid) {
+		s.T.Fatalf("there is no guest %d", vmid)
 	}
 	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:8"}, MACs: []string{""}})
 }
@@ -35,7 +35,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s.reuses(107, "payments-db")
 	blocked := s.signs(reused, alice)
 	locked := alice.asksWhy(110, "OPS-127")
-	s.sim.EditGuest(110, map[string]string{"lock": "backup"})
+	s.Sim.EditGuest(110, map[string]string{"lock": "backup"})
 	s.signs(locked, alice)
 	alice.open("/" + alice.asksWhy(111, "OPS-128"))
 	alice.clicks("Decline")

@@ -34,7 +34,7 @@ func TestRequestOnAPhone(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
 		return []string{
 			"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
-			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n"),
+			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(s.Sim)+"\n"),
 		}
 	}, emptyPolicy, "alice", "bob")
 	s.Behind.Store(int64(time.Minute)) // so that the cluster's list knows the guests
@@ -45,12 +45,12 @@ func TestRequestOnAPhone(t *testing.T) {
 	}
 	s.Behind.Store(0)
 	for _, vmid := range []int{102, 112} {
-		_, err := s.sim.AddBackup(vmid, "local")
+		_, err := s.Sim.AddBackup(vmid, "local")
 		s.must(err)
 	}
-	s.sim.AddSnapshot(111, "before", "")
-	s.sim.AddUser("ben@pve", nodePassword)
-	s.sim.Grant("/", "ben@pve", "Administrator", true)
+	s.Sim.AddSnapshot(111, "before", "")
+	s.Sim.AddUser("ben@pve", nodePassword)
+	s.Sim.Grant("/", "ben@pve", "Administrator", true)
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
 	s.enforce(people(bob.enrols()) + binOrNoBin)
 
@@ -148,7 +148,7 @@ func (s *site) warnsOfSuccessor(alice, bob *person) {
 	const net = "virtio=BC:24:11:00:00:05,bridge=vnet1"
 	s.addVM(120, "next")
 	for _, vmid := range []int{105, 120} {
-		s.sim.EditGuest(vmid, map[string]string{"net0": net})
+		s.Sim.EditGuest(vmid, map[string]string{"net0": net})
 	}
 	nonces := []string{alice.requestsDestroy(105, false), alice.requestsDestroy(106, false)}
 	const warning = "next (qemu 120) has the same MAC address (BC:24:11:00:00:05) on vnet1"

@@ -33,7 +33,7 @@ func TestReadmePictures(t *testing.T) {
 		t.Skip("pictures: -pictures DIR")
 	}
 	s := startSiteWith(t, func(s *site) []string {
-		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n")
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim)+"\n")
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
@@ -42,8 +42,8 @@ func TestReadmePictures(t *testing.T) {
 	s.addGuest(pvesim.Guest{
 		Kind: pvesim.QEMU, VMID: 105, Name: "web-1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""},
 	})
-	s.sim.AddUser("ben@pve", nodePassword)
-	s.sim.Grant("/", "ben@pve", "Administrator", true)
+	s.Sim.AddUser("ben@pve", nodePassword)
+	s.Sim.Grant("/", "ben@pve", "Administrator", true)
 	alice := s.signsIn("alice")
 	s.enforce(people(alice.enrols()) + `roles:
   operator:

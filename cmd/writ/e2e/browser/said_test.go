@@ -22,9 +22,9 @@ import (
 // The browser's dialog never shows the order, so the page says all of it. The frame holds everything that
 // is signed, and nothing else.
 func (w *four) theFrameIsWhatIsSigned(t *testing.T) {
-	_, err := w.sim.AddBackup(107, "local")
+	_, err := w.Sim.AddBackup(107, "local")
 	w.must(err)
-	w.sim.AddSnapshot(107, "before", "")
+	w.Sim.AddSnapshot(107, "before", "")
 	address := w.alice.asks("guest-destroy", 107, time.Hour)
 	w.bob.open("/" + address)
 	w.bob.sees("Approve: destroy web-107", "Not part of what you sign")
@@ -33,7 +33,7 @@ func (w *four) theFrameIsWhatIsSigned(t *testing.T) {
 
 // frameIsSigned checks that the frame on a request's page shows all that is signed, and nothing else.
 func (s *site) frameIsSigned(p *person, address string) {
-	t := s.t
+	t := s.T
 	t.Helper()
 	h, err := request.Load(t.Context(), s.Service.Store, op.Nonce(strings.TrimPrefix(address, "#/request/")))
 	s.must(err)
@@ -134,8 +134,8 @@ func (w *four) theDecisionComesFirst(t *testing.T) {
 	w.bob.looks("warned")
 
 	// The page checks again automatically.
-	w.sim.PowerGuest(110, false)
-	w.sim.EditGuest(111, map[string]string{"scsi7": ""})
+	w.Sim.PowerGuest(110, false)
+	w.Sim.EditGuest(111, map[string]string{"scsi7": ""})
 	w.alice.asksWhy(111, "OPS-131: the old shop is gone") // each change of the record has the page look again
 	w.bob.until("sees no obstacle", `() => !read().includes('still running') && !read().includes('other guests use')`)
 }

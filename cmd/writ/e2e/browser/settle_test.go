@@ -15,7 +15,7 @@ import (
 // oneIsLost has the host lose the request to destroy 108, so that nothing can tell whether it will act. writ tries to find
 // out for half a minute.
 func (w *four) oneIsLost() (address string) {
-	w.t.Helper()
+	w.T.Helper()
 	address = w.alice.asks("guest-destroy", 108, time.Hour)
 	w.losesRequests("108")
 	for _, p := range []*person{w.bob, w.carol} {
@@ -26,7 +26,7 @@ func (w *four) oneIsLost() (address string) {
 
 // Two people look what became of a lost request, and settle the op by what they sign on the page.
 func (w *four) twoSettle(address string) {
-	t, s, alice, bob, carol := w.t, w.site, w.alice, w.bob, w.carol
+	t, s, alice, bob, carol := w.T, w.site, w.alice, w.bob, w.carol
 	// Urgent first: unknown outcomes, then what expires soon.
 	alice.asksWhy(109, "it has a day")
 	bob.goes("#/")

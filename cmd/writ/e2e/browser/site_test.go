@@ -22,20 +22,18 @@ import (
 type site struct {
 	*servicetest.World
 
-	t       *testing.T
 	url     string // http://localhost:PORT
 	config  string // the file
 	environ []string
-	sim     *pvesim.Sim
 	links   map[string]string // by person; each is good once
 	people  []*person
 }
 
 // part runs a part of a test on the site that it has, with the same people.
 func (s *site) part(name string, f func(t *testing.T)) {
-	whole := s.t
+	whole := s.T
 	reportTo := func(t *testing.T) {
-		s.t, s.T = t, t
+		s.T = t
 		for _, p := range s.people {
 			p.t = t
 		}
@@ -103,7 +101,7 @@ func startSiteWith(t *testing.T, more func(*site) (environ []string), policy str
 func newSite(t *testing.T) *site {
 	t.Helper()
 	w := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
-	s := &site{World: w, t: t, sim: w.Sim, links: make(map[string]string)}
+	s := &site{World: w, links: make(map[string]string)}
 	// The host's list of guests is up to 10 s old, so only an older guest has its name there at once.
 	s.Behind.Store(int64(time.Minute))
 	s.addVM(199, "long-ago")
@@ -112,29 +110,29 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) writePolicy(policy string) {
-	s.t.Helper()
+	s.T.Helper()
 	s.must(os.WriteFile(s.Path("policy.yaml"), []byte(strings.ReplaceAll(policy, "ORIGIN", s.url)), 0o600))
 }
 
 // enforce puts another policy in force.
 func (s *site) enforce(policy string) {
-	s.t.Helper()
+	s.T.Helper()
 	s.writePolicy(policy)
-	_, err := s.Service.ReloadPolicy(s.t.Context())
+	_, err := s.Service.ReloadPolicy(s.T.Context())
 	s.must(err)
 }
 
 func (s *site) must(err error) {
-	s.t.Helper()
+	s.T.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
 // signsIn opens a browser for a person, and signs them in with their link.
 func (s *site) signsIn(name string) *person {
-	s.t.Helper()
-	p := newPerson(s.t, s.url)
+	s.T.Helper()
+	p := newPerson(s.T, s.url)
 	s.usesLink(p, name)
 	p.until("is signed in", `() => document.querySelector('#who').innerText === `+quoted(name))
 	s.people = append(s.people, p)
@@ -143,45 +141,45 @@ func (s *site) signsIn(name string) *person {
 
 // usesLink signs in with the link of the named person.
 func (s *site) usesLink(p *person, name string) {
-	s.t.Helper()
+	s.T.Helper()
 	p.open(strings.TrimPrefix(s.links[name], s.url))
 	p.clicks("Sign in")
 }
 
 // addVM adds a stopped virtual machine with one disk.
 func (s *site) addVM(vmid int, name string) {
-	s.t.Helper()
+	s.T.Helper()
 	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}})
 }
 
 func (s *site) addGuest(g pvesim.Guest) {
-	s.t.Helper()
-	_, err := s.sim.AddGuest(g)
+	s.T.Helper()
+	_, err := s.Sim.AddGuest(g)
 	s.must(err)
 }
 
 // losesRequests has the host lose requests about a guest, or about all with *. They may still act later.
 func (s *site) losesRequests(vmid string) {
-	s.t.Helper()
+	s.T.Helper()
 	path := "/nodes/*/qemu/" + vmid
 	for _, f := range []cluster.Fault{
 		{Kind: cluster.FaultHold, Method: "DELETE", Path: path, Point: cluster.PointQueue, ClientGone: true},
 		{Kind: cluster.FaultHold, Method: "PUT", Path: path + "/config", Point: cluster.PointQueue, Status: 596, Times: -1},
 	} {
-		_, err := s.sim.Inject(f)
+		_, err := s.Sim.Inject(f)
 		s.must(err)
 	}
 }
 
 // hasGuest reports whether the host still has a guest.
 func (s *site) hasGuest(vmid int) bool {
-	_, there := s.sim.Guest(vmid)
+	_, there := s.Sim.Guest(vmid)
 	return there
 }
 
 // keyOf returns the line of an enrolled key.
 func (s *site) keyOf(fingerprint string) string {
-	s.t.Helper()
+	s.T.Helper()
 	file, err := config.ReadPolicy(s.Path("policy.yaml"))
 	s.must(err)
 	for _, person := range file.Document.People {
@@ -191,6 +189,6 @@ func (s *site) keyOf(fingerprint string) string {
 			}
 		}
 	}
-	s.t.Fatalf("no key %s is enrolled", fingerprint)
+	s.T.Fatalf("no key %s is enrolled", fingerprint)
 	return ""
 }

@@ -28,7 +28,7 @@ const withStandingUndo = `roles:
 
 func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	s := startSiteWith(t, func(s *site) []string {
-		password := simcluster.AddServiceUser(s.sim)
+		password := simcluster.AddServiceUser(s.Sim)
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"), "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
@@ -72,21 +72,21 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	bob.looks("request")
 	bob.clicks("Keep it")
 	bob.sees("photos was kept")
-	if g, there := s.sim.Guest(105); !there || g.Protection {
+	if g, there := s.Sim.Guest(105); !there || g.Protection {
 		t.Errorf("the host has %+v", g)
 	}
 }
 
 // toolCalls sends a call without parameters to the gateway.
 func (s *site) toolCalls(method, path string) {
-	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), method, s.Gateway+"/api2/json"+path, nil)
+	s.T.Helper()
+	r, err := http.NewRequestWithContext(s.T.Context(), method, s.Gateway+"/api2/json"+path, nil)
 	s.must(err)
 	r.Header.Set("Authorization", "PVEAPIToken=writ@pve!writ=secret")
 	answer, err := writtest.Client.Do(r)
 	s.must(err)
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		s.t.Fatal(answer.Status)
+		s.T.Fatal(answer.Status)
 	}
 }

@@ -28,20 +28,20 @@ func setSecondNode(w *servicetest.World, up bool) {
 
 func TestLateCallSparesNewerSnapshotWithItsName(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for name, hold := range map[string]func(w delayWorld, held bool){
-		"storage is off": delayWorld.setOffline,
-		"node is off":    func(w delayWorld, held bool) { setSecondNode(w.World, !held) },
+	for name, hold := range map[string]func(w *gatewayWorld, held bool){
+		"storage is off": (*gatewayWorld).setOffline,
+		"node is off":    func(w *gatewayWorld, held bool) { setSecondNode(w.World, !held) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newDelayWorld(t)
 				hold(w, true)
 				upid := w.prune()
-				w.want(upid, 0, "running")
+				w.wantOpsAndTask(upid, 0, "running")
 				w.Sim.DropSnapshot(400, "old")
 				w.Sim.AddSnapshot(400, "old", "")
 				hold(w, false)
-				w.want(upid, 0, "")
+				w.wantOpsAndTask(upid, 0, "")
 			})
 		})
 	}
@@ -54,12 +54,12 @@ func TestLateCallSparesNewerDisk(t *testing.T) {
 		w.Allow(signedop.On{VMIDs: []string{"400"}}, signedop.Only{}, 5, op.GuestDestroy)
 		w.setOffline(true)
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/400?destroy-unreferenced-disks=1").Text()
-		w.want(upid, 0, "running")
+		w.wantOpsAndTask(upid, 0, "running")
 		w.Stop()
 		w.setOffline(false)
 		w.Call(w.Host, "PUT", "/nodes/pve1/qemu/400/config", "scsi5=local-lvm:2")
 		w.Start()
-		w.want(upid, 0, "since this call")
+		w.wantOpsAndTask(upid, 0, "since this call")
 	})
 }
 
@@ -72,7 +72,7 @@ func TestLookAtAbandonedTaskRunsNothing(t *testing.T) {
 		clocktest.Pass(client.CallTimeout + time.Minute)
 		setSecondNode(w.World, true)
 		for range 3 {
-			w.want(upid, 0, "running")
+			w.wantOpsAndTask(upid, 0, "running")
 		}
 	})
 }
@@ -189,7 +189,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for replaced, ops := range map[bool]int{false: 1, true: 0} {
 		bubbletest.Run(t, func(t *testing.T) {
-			w := delayWorld{servicetest.NewRecyclingWorld(t)}
+			w := &gatewayWorld{servicetest.NewRecyclingWorld(t)}
 			const content, disk = "/nodes/pve1/storage/local-lvm/content", "vm-777-disk-0"
 			create := func() {
 				v := pvesim.Volume{Node: "pve1", VolID: "local-lvm:" + disk, VMID: 777, Content: "images", Format: "raw", Size: 1 << 30}
@@ -203,7 +203,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 			clocktest.Pass(20 * time.Minute)
 			setOffline(true)
 			upid := w.Call(w.Gateway, "DELETE", content+"/local-lvm:"+disk).Text()
-			w.want(upid, 0, "running")
+			w.wantOpsAndTask(upid, 0, "running")
 			w.Stop()
 			if setOffline(false); replaced {
 				w.Call(w.Host, "DELETE", content+"/local-lvm:"+disk)
@@ -211,7 +211,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 				create()
 			}
 			w.Start()
-			w.want(upid, ops, "")
+			w.wantOpsAndTask(upid, ops, "")
 			if all := w.Requests(); replaced && (len(all) != 1 || !strings.Contains(string(all[0].Document), "replaced since")) {
 				t.Errorf("got %d requests, want one that says why people are asked", len(all))
 			}

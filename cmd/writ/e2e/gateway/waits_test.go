@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -16,12 +15,10 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A delayWorld has a guest on a NAS, whose snapshot a standing order lets the tool delete.
-type delayWorld struct{ *servicetest.World }
-
-func newDelayWorld(t *testing.T) delayWorld {
+// newDelayWorld has a guest on a NAS, whose snapshot a standing order lets the tool delete.
+func newDelayWorld(t *testing.T) *gatewayWorld {
 	t.Helper()
-	w := delayWorld{servicetest.NewWorld(t, "pve1", "pve2", "pve3")}
+	w := newGatewayWorld(t, "pve1", "pve2", "pve3")
 	w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "rbd", Shared: true, Content: []string{"images"}})
 	for vmid, node := range map[int]string{400: "pve1", 401: "pve2"} {
 		if _, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Node: node, Name: "db", Disks: []string{"nas:1"}}); err != nil {
@@ -34,15 +31,15 @@ func newDelayWorld(t *testing.T) delayWorld {
 	return w
 }
 
-func (w delayWorld) setOffline(off bool) {
+func (w *gatewayWorld) setOffline(off bool) {
 	w.Sim.EditStorage("nas", func(s *pvesim.Storage) { s.Offline = off })
 }
 
-func (w delayWorld) prune() string {
+func (w *gatewayWorld) prune() string {
 	return w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/400/snapshot/old").Text()
 }
 
-func (w delayWorld) count(eventType string) (n int) {
+func (w *gatewayWorld) count(eventType string) (n int) {
 	for e, err := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err == nil && e.Type == eventType {
 			n++
@@ -51,8 +48,8 @@ func (w delayWorld) count(eventType string) (n int) {
 	return n
 }
 
-// want waits a minute without polling, and then checks the ops that have run, and the task.
-func (w delayWorld) want(upid string, ops int, exit string) {
+// wantOpsAndTask waits a minute without polling, and then checks the ops that have run, and the task.
+func (w *gatewayWorld) wantOpsAndTask(upid string, ops int, exit string) {
 	w.T.Helper()
 	clocktest.Pass(time.Minute)
 	if ran, got := w.count(op.TypeLaunching), w.Task(upid); ran != ops || !strings.Contains(got, exit) {
@@ -65,7 +62,7 @@ func TestDelayedCallNamesItsCauseAndGoesOn(t *testing.T) {
 		w := newDelayWorld(t)
 		w.setOffline(true)
 		upid := w.prune()
-		w.want(upid, 0, "running")
+		w.wantOpsAndTask(upid, 0, "running")
 		log := string(w.Call(w.Gateway, "GET", "/nodes/pve1/tasks/"+upid+"/log").Data)
 		if reasons := w.count(client.TypeDelayed); reasons != 1 || !strings.Contains(log, "nas") || !strings.Contains(log, " since ") {
 			t.Errorf("got %d recorded reasons and the log %s", reasons, log)
@@ -73,24 +70,24 @@ func TestDelayedCallNamesItsCauseAndGoesOn(t *testing.T) {
 		w.Stop()
 		w.setOffline(false)
 		w.Start()
-		w.want(upid, 1, "OK")
+		w.wantOpsAndTask(upid, 1, "OK")
 	})
 }
 
 func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
-		then func(w delayWorld, upid string)
+		then func(w *gatewayWorld, upid string)
 		exit string
 	}{
-		"its time is up": {func(delayWorld, string) { clocktest.Pass(client.CallTimeout) }, "storage 'nas'"},
-		"writ was down": {func(w delayWorld, _ string) {
+		"its time is up": {func(*gatewayWorld, string) { clocktest.Pass(client.CallTimeout) }, "storage 'nas'"},
+		"writ was down": {func(w *gatewayWorld, _ string) {
 			w.Stop()
 			clocktest.Pass(client.CallTimeout)
 			w.Start()
 		}, "gave up"},
-		"its task was stopped":  {func(w delayWorld, upid string) { w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid) }, "stopped the task"},
-		"its guest was started": {func(w delayWorld, _ string) { w.Sim.PowerGuest(400, true) }, "has been started"},
+		"its task was stopped":  {func(w *gatewayWorld, upid string) { w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid) }, "stopped the task"},
+		"its guest was started": {func(w *gatewayWorld, _ string) { w.Sim.PowerGuest(400, true) }, "has been started"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -98,16 +95,16 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 				rollBack := func() string { return w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/400/snapshot/old/rollback").Text() }
 				w.setOffline(true)
 				upid := rollBack()
-				w.want(upid, 0, "running")
+				w.wantOpsAndTask(upid, 0, "running")
 				c.then(w, upid)
 				w.setOffline(false)
-				w.want(upid, 0, c.exit)
+				w.wantOpsAndTask(upid, 0, c.exit)
 
 				w.setOffline(true) // a repeated call has its own 15 minutes
 				upid = rollBack()
-				w.want(upid, 0, "running")
+				w.wantOpsAndTask(upid, 0, "running")
 				w.setOffline(false)
-				w.want(upid, 1, "OK")
+				w.wantOpsAndTask(upid, 1, "OK")
 			})
 		})
 	}
@@ -122,13 +119,13 @@ func TestCallGoesOnWhenTheNodeIsBack(t *testing.T) {
 			upid := w.prune()
 			clocktest.Pass(time.Minute)
 			for range polls {
-				w.want(upid, 0, "running")
+				w.wantOpsAndTask(upid, 0, "running")
 			}
 			if len(w.Requests()) != 1 || w.count(op.TypeRefused) > 0 {
 				t.Fatalf("got the requests %+v, and %d refusals", w.Requests(), w.count(op.TypeRefused))
 			}
 			setSecondNode(w.World, true)
-			w.want(upid, 1, "OK")
+			w.wantOpsAndTask(upid, 1, "OK")
 		})
 	}
 }

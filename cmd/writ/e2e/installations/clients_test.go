@@ -28,7 +28,7 @@ func (w *world) call(client, method, path, form string, data any) error {
 }
 
 func (w *world) callAt(address, client, method, path, form string, data any) error {
-	r, err := http.NewRequestWithContext(w.t.Context(), method, address+"/api2/json"+path, strings.NewReader(form))
+	r, err := http.NewRequestWithContext(w.T.Context(), method, address+"/api2/json"+path, strings.NewReader(form))
 	w.must(err)
 	if form != "" {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -36,7 +36,7 @@ func (w *world) callAt(address, client, method, path, form string, data any) err
 	if client == tool {
 		r.Header.Set("Authorization", "PVEAPIToken="+toolToken+"="+toolSecret)
 	} else {
-		ticket, csrf := w.sim.Ticket(client)
+		ticket, csrf := w.Sim.Ticket(client)
 		r.Header.Set("Cookie", "PVEAuthCookie="+ticket)
 		r.Header.Set("CSRFPreventionToken", csrf)
 	}
@@ -131,7 +131,7 @@ func (w *world) create(*dice) bool {
 	err := w.call(tool, http.MethodPost, "/nodes/pve1/qemu", form, nil)
 	w.say("%s creates guest %d%s", tool, vmid, outcome(err))
 	clocktest.Pass(time.Second)
-	if g, made := w.sim.Guest(vmid); made {
+	if g, made := w.Sim.Guest(vmid); made {
 		w.guests = append(w.guests, &guest{Guest: g, isTools: true})
 	}
 	return true
@@ -185,9 +185,9 @@ func (w *world) clickStart(d *dice) bool {
 	err := w.call(clicker, http.MethodPost, g.path()+"/status/start", "", nil)
 	w.say("%s starts %s%s", clicker, g, outcome(err))
 	clocktest.Pass(settling)
-	if now, _ := w.sim.Guest(g.VMID); now.Running {
+	if now, _ := w.Sim.Guest(g.VMID); now.Running {
 		w.kept(g)
-		w.sim.PowerGuest(g.VMID, false)
+		w.Sim.PowerGuest(g.VMID, false)
 	}
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -39,21 +40,20 @@ func (t *troubles) onlyOtherNodeIsOff(g *guest) bool {
 	return t.nodeIsOff && len(t.repairs) == 1 && g.Node != secondNode
 }
 
-func (w *world) startCluster() {
-	w.World = servicetest.NewStockSite(w.t, pvesim.Options{
+func (w *world) startCluster(t *testing.T) {
+	w.World = servicetest.NewStockSite(t, pvesim.Options{
 		Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
 		OnRequest: func(pvesim.Request) { w.hostCalls.Add(1) },
 		AuthDelay: 3 * time.Second, // as on real nodes
 	}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
-	w.sim = w.Sim
 	toolUser, _, _ := strings.Cut(toolToken, "!")
 	for _, user := range []string{toolUser, driver} {
-		w.sim.AddUser(user, "")
-		w.sim.Grant("/", user, "Administrator", true)
+		w.Sim.AddUser(user, "")
+		w.Sim.Grant("/", user, "Administrator", true)
 	}
-	_, err := w.sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
+	_, err := w.Sim.AddToken(toolToken, pvesim.Token{Secret: toolSecret})
 	w.must(err)
-	w.sim.AddStorage(pvesim.Storage{ID: sharedStorage, Type: "nfs", Shared: true, Content: []string{"images", "rootdir"}})
+	w.Sim.AddStorage(pvesim.Storage{ID: sharedStorage, Type: "nfs", Shared: true, Content: []string{"images", "rootdir"}})
 	for i, name := range []string{"alder", "birch", "cedar", "elm", "fir", "hazel"} {
 		g := pvesim.Guest{Kind: pvesim.LXC, VMID: firstVMID + i, Node: "pve1", Name: name, Disks: []string{storage + ":1"}, MACs: []string{""}}
 		if i >= 4 {
@@ -63,10 +63,10 @@ func (w *world) startCluster() {
 		}
 		if i%2 == 0 { // a worker of Kubernetes, with a volume of its storage driver
 			volume := fmt.Sprintf("%s:vm-9999-pvc-%d", storage, i)
-			w.must(w.sim.AddVolume(pvesim.Volume{Node: g.Node, VolID: volume, VMID: 9999, Content: "images", Format: "raw", Size: 1 << 30}))
+			w.must(w.Sim.AddVolume(pvesim.Volume{Node: g.Node, VolID: volume, VMID: 9999, Content: "images", Format: "raw", Size: 1 << 30}))
 			g.Kind, g.Config = pvesim.QEMU, map[string]string{"scsi1": volume + ",size=1G"}
 		}
-		g, err = w.sim.AddGuest(g)
+		g, err = w.Sim.AddGuest(g)
 		w.must(err)
 		w.guests = append(w.guests, &guest{Guest: g, hasVolume: g.Kind == pvesim.QEMU})
 	}
@@ -86,8 +86,8 @@ func (w *world) hostFails(d *dice) bool {
 				g.touch(failedDestroy) // its task dies half done, so people must decide
 			}
 		}
-		w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
-		w.trouble(func() { w.must(w.sim.Node(secondNode, pvesim.NodeControl{Up: new(true)})) })
+		w.must(w.Sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
+		w.trouble(func() { w.must(w.Sim.Node(secondNode, pvesim.NodeControl{Up: new(true)})) })
 		return true
 	}
 	w.say("The host stops answering.")
@@ -103,8 +103,8 @@ func (w *world) tokenExpires(*dice) bool {
 	}
 	w.say("The token of %s expires.", tool)
 	w.expiredAt = time.Now()
-	w.sim.ExpireToken(toolToken, w.expiredAt.Unix())
-	w.trouble(func() { w.sim.ExpireToken(toolToken, 0) })
+	w.Sim.ExpireToken(toolToken, w.expiredAt.Unix())
+	w.trouble(func() { w.Sim.ExpireToken(toolToken, 0) })
 	return true
 }
 
@@ -132,7 +132,7 @@ func (w *world) writesFail(d *dice) bool {
 
 func (w *world) inject(f cluster.Fault) (remove func()) {
 	f.Times = -1
-	injected, err := w.sim.Inject(f)
+	injected, err := w.Sim.Inject(f)
 	w.must(err)
 	return injected.Remove
 }
@@ -143,13 +143,13 @@ func (w *world) storageFails(d *dice) bool {
 	}
 	if d.roll(2) == 0 {
 		w.say("Storage %s is away.", storage)
-		w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline = true })
+		w.Sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline = true })
 	} else {
 		w.say("Storage %s is disabled.", storage)
-		w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Disabled = true })
+		w.Sim.EditStorage(storage, func(s *pvesim.Storage) { s.Disabled = true })
 		w.disabledAt = time.Now()
 	}
-	w.trouble(func() { w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline, s.Disabled = false, false }) })
+	w.trouble(func() { w.Sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline, s.Disabled = false, false }) })
 	return true
 }
 
@@ -191,10 +191,10 @@ func (w *world) meddle(d *dice) bool {
 	g.touch(changedGuest)
 	if d.roll(2) == 0 {
 		w.say("A script on the node gives %s more memory.", g)
-		w.sim.EditGuest(g.VMID, map[string]string{"memory": fmt.Sprint(1024 + w.step)})
+		w.Sim.EditGuest(g.VMID, map[string]string{"memory": fmt.Sprint(1024 + w.step)})
 	} else {
 		w.say("A script on the node removes the protection of %s.", g)
-		w.sim.EditGuest(g.VMID, map[string]string{"protection": "0"})
+		w.Sim.EditGuest(g.VMID, map[string]string{"protection": "0"})
 	}
 	return true
 }
@@ -205,7 +205,7 @@ func (w *world) backUpGuest(d *dice) bool {
 		return false
 	}
 	w.say("The host backs %s up.", g)
-	_, err := w.sim.AddBackup(g.VMID, "local")
+	_, err := w.Sim.AddBackup(g.VMID, "local")
 	w.must(err)
 	g.backedUp = true
 	return true
@@ -215,7 +215,7 @@ var traceToken = regexp.MustCompile(`(?m)^token:([^!]+)!([kn]-[^:]+):`)
 
 // tidy deletes writ's traces, which look like any expired token. writ then has a minute to write them again.
 func (w *world) tidy(d *dice) bool {
-	traces := traceToken.FindAllStringSubmatch(w.sim.UserConfig(), -1)
+	traces := traceToken.FindAllStringSubmatch(w.Sim.UserConfig(), -1)
 	if len(traces) == 0 || !w.healthy() || !w.leads {
 		return false
 	}
@@ -235,7 +235,7 @@ const neighboursVMID = 8100
 // neighbourRemoves puts a guest into the recycle bin of another installation. Its marks are those that this one has written.
 func (w *world) neighbourRemoves(d *dice) bool {
 	g := w.pickGuest(d, (*guest).isMarked)
-	if _, exists := w.sim.Guest(neighboursVMID); exists || g == nil || !w.healthy() {
+	if _, exists := w.Sim.Guest(neighboursVMID); exists || g == nil || !w.healthy() {
 		return false
 	}
 	var config struct{ Description string }
@@ -243,8 +243,8 @@ func (w *world) neighbourRemoves(d *dice) bool {
 		return false
 	}
 	w.say("Another installation removes guest %d.", neighboursVMID)
-	_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: neighboursVMID, Node: secondNode, Name: "neighbour", Protection: true})
+	_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: neighboursVMID, Node: secondNode, Name: "neighbour", Protection: true})
 	w.must(err)
-	w.sim.EditGuest(neighboursVMID, map[string]string{"description": strings.ReplaceAll(config.Description, "@pve", "-other@pve")})
+	w.Sim.EditGuest(neighboursVMID, map[string]string{"description": strings.ReplaceAll(config.Description, "@pve", "-other@pve")})
 	return true
 }

@@ -32,7 +32,7 @@ func (w *world) share(d *dice) bool {
 		return false
 	}
 	w.say("An administrator attaches the disk of %s to %s.", g, user)
-	w.sim.EditGuest(user.VMID, map[string]string{fmt.Sprint("scsi", g.VMID-firstVMID): g.disk() + ",size=1G"})
+	w.Sim.EditGuest(user.VMID, map[string]string{fmt.Sprint("scsi", g.VMID-firstVMID): g.disk() + ",size=1G"})
 	g.sharer = user
 	g.touch(diskInUse)
 	user.touch(changedGuest)
@@ -65,7 +65,7 @@ func (w *world) snapGuest(d *dice) bool {
 		w.say("%s takes the snapshot %s of %s%s", tool, s.name, g, outcome(err))
 	} else {
 		w.say("An administrator takes the snapshot %s of %s.", s.name, g)
-		w.sim.AddSnapshot(g.VMID, s.name, "")
+		w.Sim.AddSnapshot(g.VMID, s.name, "")
 	}
 	g.snapshots = append(g.snapshots, s)
 	return true
@@ -134,11 +134,11 @@ func (w *world) reuse(d *dice) bool {
 	old := oneOf(d, free...)
 	if old.replaced = true; old.goneAt.IsZero() {
 		w.say("An administrator destroys %s on its node.", old)
-		w.sim.DestroyGuest(old.VMID)
+		w.Sim.DestroyGuest(old.VMID)
 		old.goneAt, old.row, old.lostOnNode = time.Now(), nil, true
 	}
 	clocktest.Pass(time.Second)
-	made, err := w.sim.AddGuest(pvesim.Guest{
+	made, err := w.Sim.AddGuest(pvesim.Guest{
 		Kind: old.Kind, VMID: old.VMID, Node: old.Node, Name: fmt.Sprint("heir", w.step), Disks: []string{storage + ":1"}, MACs: []string{""},
 	})
 	w.must(err)

@@ -86,13 +86,13 @@ func (w *world) wantLevel(when string, runPeriod func(), perDay usage) {
 		{"bytes of user.cfg", settled.userConfig, end.userConfig, 0, 1000},
 		{"calls to the host", settled.calls, end.calls, min(perDay.calls, 1.1*(settled.calls-start.calls)/days), 0},
 	} {
-		w.t.Logf("%s: %.0f %s, %+.0f a day", when, m.after, m.what, (m.after-m.before)/days)
+		w.T.Logf("%s: %.0f %s, %+.0f a day", when, m.after, m.what, (m.after-m.before)/days)
 		if most := m.perDay*days + m.noise; m.after-m.before > most {
-			w.t.Errorf("%s, %s added %.0f %s; want at most %.0f", when, *period, m.after-m.before, m.what, most)
+			w.T.Errorf("%s, %s added %.0f %s; want at most %.0f", when, *period, m.after-m.before, m.what, most)
 		}
 	}
 	if end.userConfig > 100e3 {
-		w.t.Errorf("%s, user.cfg has %.0f bytes", when, end.userConfig)
+		w.T.Errorf("%s, user.cfg has %.0f bytes", when, end.userConfig)
 	}
 	w.mustRun("status")
 }
@@ -100,7 +100,7 @@ func (w *world) wantLevel(when string, runPeriod func(), perDay usage) {
 // removeSteadily lets the tool make and remove guests for a period, and checks that they are destroyed.
 func (w *world) removeSteadily() {
 	const every = wholeDay / removalsPerDay
-	before := len(w.sim.Guests())
+	before := len(w.Sim.Guests())
 	for range *period / every {
 		w.files++
 		vmid := 20000 + w.files
@@ -109,8 +109,8 @@ func (w *world) removeSteadily() {
 		w.must(w.call(tool, http.MethodDelete, fmt.Sprint("/nodes/pve1/qemu/", vmid), "", nil))
 		clocktest.Pass(every - time.Minute)
 	}
-	if left := len(w.sim.Guests()) - before; left > 2 {
-		w.t.Fatalf("%d guests weren't destroyed: %s", left, w.execute(alice, "bin").text)
+	if left := len(w.Sim.Guests()) - before; left > 2 {
+		w.T.Fatalf("%d guests weren't destroyed: %s", left, w.execute(alice, "bin").text)
 	}
 }
 
@@ -121,9 +121,9 @@ func (w *world) usage() usage {
 	synctest.Wait()
 	u := usage{
 		memory: memoryOfWrit(), goroutines: float64(runtime.NumGoroutine()),
-		userConfig: float64(w.sim.UserConfigSize()), calls: float64(w.hostCalls.Load()),
+		userConfig: float64(w.Sim.UserConfigSize()), calls: float64(w.hostCalls.Load()),
 	}
-	for _, err := range w.at.Service.Store.ReadAll(w.t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for _, err := range w.at.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		w.must(err)
 		u.events++
 	}
@@ -178,15 +178,15 @@ func TestStartAndCommandsDoNotSearchOldEvents(t *testing.T) {
 		alive := journal.NewAppender(w.at.Service.Store, op.AliveStream(w.at.Conf.Agent))
 		beat := op.Alive{Agent: w.at.Conf.Agent, Instance: w.at.name, Epoch: w.at.Service.Engine.Leadership().Epoch, At: time.Now()}
 		for range heartbeats {
-			_, err := alive.Append(w.t.Context(), beat.Agent, op.TypeAlive, func(uint64) ([]byte, error) { return op.Marshal(beat) })
+			_, err := alive.Append(w.T.Context(), beat.Agent, op.TypeAlive, func(uint64) ([]byte, error) { return op.Marshal(beat) })
 			w.must(err)
 		}
 		clocktest.Pass(wholeDay / 24)
 		w.stopAll()
 		wantFew := func(what string) {
 			n := searched.Swap(0)
-			if w.t.Logf("%s: %d events searched", what, n); n > heartbeats/4 {
-				w.t.Errorf("%s has searched %d events", what, n)
+			if w.T.Logf("%s: %d events searched", what, n); n > heartbeats/4 {
+				w.T.Errorf("%s has searched %d events", what, n)
 			}
 		}
 		w.start(w.at)
@@ -247,12 +247,12 @@ func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 
 func TestStatusWarnsBeforeUserConfigStopsLaunching(t *testing.T) {
 	inOwnProcess(t, 1, func(w *world) {
-		w.sim.FillUserConfig(450_000)
+		w.Sim.FillUserConfig(450_000)
 		clocktest.Pass(20 * time.Minute)
 		if a := w.execute(alice, "status"); a.ok() || !strings.Contains(a.text, "user.cfg") || w.at.Service.Engine.Suspended() != nil {
-			w.t.Errorf("got exit code %d, want a warning while ops still start: %s", a.code, a.text)
+			w.T.Errorf("got exit code %d, want a warning while ops still start: %s", a.code, a.text)
 		}
-		w.sim.FillUserConfig(1_000_000)
+		w.Sim.FillUserConfig(1_000_000)
 		clocktest.Pass(2 * time.Minute)
 		w.mustRun("status")
 	})

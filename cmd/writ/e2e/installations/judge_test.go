@@ -284,7 +284,7 @@ func (w *world) readOrders() {
 
 func (w *world) readHost() {
 	for _, g := range w.guests {
-		if now, exists := w.sim.Guest(g.VMID); exists && now.Name != "" && now.Instance == g.Instance && len(now.Disks) > 0 {
+		if now, exists := w.Sim.Guest(g.VMID); exists && now.Name != "" && now.Instance == g.Instance && len(now.Disks) > 0 {
 			g.Guest = now
 		}
 		if !slices.Contains(g.names, g.Name) {
@@ -294,7 +294,7 @@ func (w *world) readHost() {
 			g.protectedAt = time.Now()
 		}
 	}
-	for _, e := range w.sim.EffectsAfter(w.effects) {
+	for _, e := range w.Sim.EffectsAfter(w.effects) {
 		w.effects = e.Seq
 		i := slices.IndexFunc(w.guests, func(g *guest) bool { return g.Instance == e.Instance })
 		var g *guest

@@ -58,7 +58,7 @@ func (w *world) judgeTakeover(wasWell bool) {
 }
 
 func (w *world) hasLeftover(g *guest) bool {
-	return !g.goneAt.IsZero() && !g.replaced && slices.ContainsFunc(w.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == g.disk() })
+	return !g.goneAt.IsZero() && !g.replaced && slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == g.disk() })
 }
 
 func (w *world) judgeLeftovers() {

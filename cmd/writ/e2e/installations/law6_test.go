@@ -167,7 +167,7 @@ func (w *world) askPreview(says map[string]orderStatus, want orderStatus) {
 	}
 	preview, _ := apiclient.Post[struct {
 		Orders []change `json:"orders"`
-	}](w.t.Context(), w.client(w.at), "/v1/policy/preview", inForce, "")
+	}](w.T.Context(), w.client(w.at), "/v1/policy/preview", inForce, "")
 	var got change
 	if preview != nil {
 		if i := slices.IndexFunc(preview.Orders, func(c change) bool { return c.After.Nonce == want.Nonce }); i >= 0 {
@@ -257,7 +257,7 @@ func (w *world) judgeTask(g *guest) {
 func (w *world) isQuiet() bool { return w.actedAt.Before(w.predictedAt) }
 
 func (w *world) judgeChange(g *guest, before, now orderStatus) {
-	onHost, _ := w.sim.Guest(g.VMID)
+	onHost, _ := w.Sim.Guest(g.VMID)
 	exists := onHost.Instance == g.Instance
 	switch {
 	case before.Outcome != "" && before.Outcome != "failed" && now.Outcome != before.Outcome:

@@ -43,12 +43,12 @@ type seenWait struct {
 
 // order sends a destructive call about a guest to the gateway. The judge follows its task, or checks its refusal.
 func (w *world) order(client string, vmid int, method, path, form string) (upid string, _ error) {
-	before, _ := w.sim.Guest(vmid)
+	before, _ := w.Sim.Guest(vmid)
 	err := w.call(client, method, path, form, &upid)
 	if upid != "" {
 		w.calls = append(slices.DeleteFunc(w.calls, func(c sentCall) bool { return c.upid == upid }), sentCall{client, upid, time.Now()})
 	}
-	after, _ := w.sim.Guest(vmid)
+	after, _ := w.Sim.Guest(vmid)
 	changed := before.Running != after.Running || before.Protection != after.Protection || len(before.Disks) != len(after.Disks)
 	if err != nil && strings.HasPrefix(err.Error(), "400") && changed {
 		w.breach("law 7, refusal", "%s %s was refused, but has changed guest %d", method, path, vmid)
@@ -145,7 +145,7 @@ func (w *world) judgeCall(c sentCall, before map[string]seenWait) (done bool) {
 
 // nonceOf finds a task's order as a subscriber would.
 func (w *world) nonceOf(c sentCall) string {
-	for e, err := range w.at.Service.Store.ReadStream(w.t.Context(), eventstore.StreamID("client-"+c.client), 0) {
+	for e, err := range w.at.Service.Store.ReadStream(w.T.Context(), eventstore.StreamID("client-"+c.client), 0) {
 		var ordered struct{ Nonce, UPID string }
 		if err == nil && json.Unmarshal(e.Data, &ordered) == nil && ordered.UPID == c.upid {
 			return ordered.Nonce

@@ -42,7 +42,7 @@ func (w *world) install(instances int, notify string) {
 	w.write(a.Path("hook-address"), "http://"+recipientAddress+"/hook")
 	w.write(a.Path("hook-secret"), "whsec_"+strings.Repeat("abcd", 8))
 	w.keys = map[string]string{}
-	w.t.Setenv("WRIT_LIMITS_DISK_RESERVE", "1MiB")
+	w.T.Setenv("WRIT_LIMITS_DISK_RESERVE", "1MiB")
 	w.mustRun("setup --no-guest --yes --person alice --empty-bin no --approve-stop no "+
 		"--notices none --certificate none --page-port 7421 --gateway-port 8011",
 		"--admin-password-file", servicetest.RootPasswordFile, "--url", w.Host, "--key", w.newKey(alice)+".pub", "--recycle-bin", "10m")
@@ -58,7 +58,7 @@ func (w *world) install(instances int, notify string) {
 	if instances == 2 {
 		w.addStandby(a)
 	}
-	w.t.Cleanup(w.stopAll)
+	w.T.Cleanup(w.stopAll)
 	for _, in := range w.instances {
 		w.start(in)
 	}
@@ -68,7 +68,7 @@ func (w *world) install(instances int, notify string) {
 func (w *world) addStandby(a *instance) {
 	embedded, err := ledger.OpenWhole(a.Path("ledger"))
 	w.must(err)
-	connection := bubbletest.ShareDatabase(w.t, embedded.LedgerID())
+	connection := bubbletest.ShareDatabase(w.T, embedded.LedgerID())
 	w.must(embedded.Close())
 	w.must(os.RemoveAll(a.Path("ledger")))
 	text := regexp.MustCompile(`(?m)^store:.*\n( .*\n)+`).ReplaceAllString(w.read(a.Path("writ.yaml")),
@@ -301,7 +301,7 @@ func (w *world) restore(d *dice) bool {
 	w.stayOff(20 * time.Minute)
 	a := w.run(alice, "restore --yes --within none", w.backup)
 	if !a.ok() {
-		w.t.Fatalf("the restore failed: %s", a.text)
+		w.T.Fatalf("the restore failed: %s", a.text)
 	}
 	w.ledgerReplaced()
 	w.oldCopyAccepted()

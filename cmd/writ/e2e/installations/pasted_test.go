@@ -28,7 +28,7 @@ func (w *world) destroyOneGuest() string {
 	clocktest.Pass(shortUndo + 2*time.Minute)
 	var list struct{ Ops []struct{ Nonce string } }
 	if w.ask(&list, "ops --state succeeded --class guest-destroy"); len(list.Ops) != 1 {
-		w.t.Fatalf("no guest was destroyed: %s", w.execute(alice, "bin").text)
+		w.T.Fatalf("no guest was destroyed: %s", w.execute(alice, "bin").text)
 	}
 	return list.Ops[0].Nonce
 }
@@ -38,7 +38,7 @@ func (w *world) found(pattern string, commands ...string) (all []string) {
 	for _, command := range commands {
 		matches := regexp.MustCompile(pattern).FindAllString(w.execute(alice, command).text, -1)
 		if all = append(all, matches...); len(matches) == 0 {
-			w.t.Errorf("writ %s shows nothing like %s", command, pattern)
+			w.T.Errorf("writ %s shows nothing like %s", command, pattern)
 		}
 	}
 	slices.Sort(all)
@@ -47,8 +47,8 @@ func (w *world) found(pattern string, commands ...string) (all []string) {
 
 func (w *world) mustGet(path string) string {
 	var answer json.RawMessage
-	if err := w.client(w.at).Get(w.t.Context(), path, &answer); err != nil {
-		w.t.Errorf("GET %s: %v", path, err)
+	if err := w.client(w.at).Get(w.T.Context(), path, &answer); err != nil {
+		w.T.Errorf("GET %s: %v", path, err)
 	}
 	return string(answer)
 }
@@ -87,7 +87,7 @@ func (w *world) feedTime(typed string, began time.Time) {
 	}
 	w.mustRun("audit report --out "+w.newFile("report")+" --until", typed)
 	if a := w.execute(alice, "keep --removed-by nobody --since", typed); a.code == console.ExitUsage {
-		w.t.Errorf("writ keep: %s", a.text)
+		w.T.Errorf("writ keep: %s", a.text)
 	}
 	for _, list := range []string{"ops", "requests", "applied", "activity"} {
 		w.mustGet("/v1/" + list + "?from=" + url.QueryEscape(typed))
@@ -95,14 +95,14 @@ func (w *world) feedTime(typed string, began time.Time) {
 	a := w.execute(alice, "--json sign --unfreeze 1 --role operator --reason test --yes --requested-by alice --key "+w.keys[alice]+
 		" --config one/writ.yaml --out "+w.newFile("writ")+" --not-before", typed)
 	if !a.ok() {
-		w.t.Errorf("writ sign: %s", a.text)
+		w.T.Errorf("writ sign: %s", a.text)
 	}
 	var answer struct{ Moment struct{ Time time.Time } }
 	a = w.execute(alice, "--json bin --as-of", typed)
 	_ = json.Unmarshal(a.out, &answer) // an error leaves the time zero
 	isOfToday := strings.Contains(typed, "2026-11-23") || strings.Contains(typed, "23 November 2026")
 	if isOfToday && !answer.Moment.Time.After(began) && !strings.Contains(a.text, "of the same") {
-		w.t.Errorf("--as-of %q: %s", typed, a.text)
+		w.T.Errorf("--as-of %q: %s", typed, a.text)
 	}
 }
 
@@ -115,10 +115,10 @@ func (w *world) wantWarningsOfSameTime(order string) {
 		said := w.execute(alice, command, typed).text
 		advice := regexp.MustCompile(`Warning: .* use --\S+ (\S+)`).FindStringSubmatch(said)
 		if advice == nil || strings.Contains(said, "succeeded") {
-			w.t.Fatalf("writ %s %q gives no warning: %s", command, typed, said)
+			w.T.Fatalf("writ %s %q gives no warning: %s", command, typed, said)
 		}
 		if said = w.execute(alice, command, advice[1]).text; !strings.Contains(said, "succeeded") {
-			w.t.Errorf("writ %s %s: %s", command, advice[1], said)
+			w.T.Errorf("writ %s %s: %s", command, advice[1], said)
 		}
 	}
 }
@@ -133,15 +133,15 @@ func TestEveryShownIDIsAccepted(t *testing.T) {
 		for _, id := range ids {
 			for _, command := range []string{"status", "ops show", "requests show", "audit why"} {
 				if a := w.execute(alice, command, id); !a.ok() || !strings.Contains(a.text, "runner") {
-					w.t.Errorf("writ %s %s: %s", command, id, a.text)
+					w.T.Errorf("writ %s %s: %s", command, id, a.text)
 				}
 			}
 			if a := w.execute(alice, "void --reason test", id); !strings.Contains(a.text, "spent") {
-				w.t.Errorf("writ void %s: %s", id, a.text)
+				w.T.Errorf("writ void %s: %s", id, a.text)
 			}
 			for _, path := range []string{"orders/", "ops/", "requests/", "applied/", "ops?id=", "requests?id=", "applied?id="} {
 				if got := w.mustGet("/v1/" + path + url.PathEscape(id)); !strings.Contains(got, order[:8]) {
-					w.t.Errorf("GET /v1/%s%s: %s", path, id, got)
+					w.T.Errorf("GET /v1/%s%s: %s", path, id, got)
 				}
 			}
 		}
@@ -186,7 +186,7 @@ func TestExportGivesTheSameResultHoweverItWasSaved(t *testing.T) {
 			} {
 				w.write(file, c.text)
 				if got := verify(); got.code != c.code || !strings.Contains(got.text, c.says) {
-					w.t.Errorf("%s, %s: got exit code %d: %s", file, how, got.code, got.text)
+					w.T.Errorf("%s, %s: got exit code %d: %s", file, how, got.code, got.text)
 				}
 			}
 			w.write(file, written)
@@ -196,7 +196,7 @@ func TestExportGivesTheSameResultHoweverItWasSaved(t *testing.T) {
 			w.must(os.Remove(file))
 		}
 		if got := w.execute(alice, "audit verify --export x.gz"); !bytes.Equal(got.out, want.out) {
-			w.t.Errorf("after gzip x*: %s", got.text)
+			w.T.Errorf("after gzip x*: %s", got.text)
 		}
 	})
 }

@@ -109,7 +109,7 @@ func (w *world) confirmPasskey(d *dice) bool {
 	w.must(err)
 	signature, err := phone.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
 	w.must(err)
-	reply, err := w.client(w.at).Do(w.t.Context(), http.MethodPost, "/v1/passkeys",
+	reply, err := w.client(w.at).Do(w.T.Context(), http.MethodPost, "/v1/passkeys",
 		map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature})
 	w.must(err)
 	var made struct{ Person, Number string }
@@ -154,7 +154,7 @@ func (w *world) editPolicy(d *dice) bool {
 		return true
 	}
 	if reloads {
-		_, err := w.at.Service.ReloadPolicy(w.t.Context()) // as on SIGHUP
+		_, err := w.at.Service.ReloadPolicy(w.T.Context()) // as on SIGHUP
 		w.say("alice reloads the service%s", outcome(err))
 		if err == nil {
 			for _, g := range w.releasedBy(doc) {

@@ -43,7 +43,7 @@ func TestProgramSignsItsOwnDocument(t *testing.T) {
 		w.must(err)
 		w.mustRun("people add-key alice --raw --yes", string(ssh.MarshalAuthorizedKey(public)))
 		w.mustRun("token create robot --scope submit --out robot.token")
-		w.sim.AddSnapshot(firstVMID, "old", "")
+		w.Sim.AddSnapshot(firstVMID, "old", "")
 		clocktest.Pass(time.Minute)
 
 		var session, plan, order object
@@ -66,7 +66,7 @@ func TestProgramSignsItsOwnDocument(t *testing.T) {
 		w.must(err)
 
 		c := w.client(w.at)
-		submit, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, c.Base+"/v1/ops", bytes.NewReader(envelope))
+		submit, err := http.NewRequestWithContext(w.T.Context(), http.MethodPost, c.Base+"/v1/ops", bytes.NewReader(envelope))
 		w.must(err)
 		submit.Header.Set("Content-Type", "application/vnd.writ+json")
 		submit.Header.Set("Authorization", "Bearer "+strings.TrimSpace(w.read("robot.token")))
@@ -74,15 +74,15 @@ func TestProgramSignsItsOwnDocument(t *testing.T) {
 		w.must(err)
 		defer reply.Body.Close()
 		if body, _ := io.ReadAll(reply.Body); reply.StatusCode != http.StatusAccepted {
-			w.t.Fatalf("got %s: %s", reply.Status, body)
+			w.T.Fatalf("got %s: %s", reply.Status, body)
 		}
 		if w.get(w.at, reply.Header.Get("Location")+"?wait=20s", &order); order["outcome"] != "succeeded" {
-			w.t.Fatalf("the status at %q is %v", reply.Header.Get("Location"), order)
+			w.T.Fatalf("the status at %q is %v", reply.Header.Get("Location"), order)
 		}
 
 		order["from_a_later_version"], document["from_a_later_version"] = 1, 1
 		if answer, signed := w.validate("Order", order), w.validate("Document", document); answer != nil || signed == nil {
-			w.t.Errorf("want an unknown member accepted in an answer (%v), and rejected in a document (%v)", answer, signed)
+			w.T.Errorf("want an unknown member accepted in an answer (%v), and rejected in a document (%v)", answer, signed)
 		}
 	})
 }

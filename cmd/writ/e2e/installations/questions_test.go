@@ -20,7 +20,7 @@ func (w *world) auditedQuarter() (moment time.Time, carols string) {
 		a := w.execute(alice, command+" --reason unused")
 		m := regexp.MustCompile(`nonce +(\w{8})`).FindStringSubmatch(a.text)
 		if m == nil {
-			w.t.Fatalf("writ %s: %s", command, a.text)
+			w.T.Fatalf("writ %s: %s", command, a.text)
 		}
 		pass()
 		w.mustRun("approve --yes --key", key, m[1])
@@ -55,10 +55,10 @@ func (w *world) auditedQuarter() (moment time.Time, carols string) {
 
 // wantAnswer runs a command, whose output must match one pattern and not the other.
 func (w *world) wantAnswer(command, want, not string) {
-	w.t.Helper()
+	w.T.Helper()
 	a := w.execute(alice, command)
 	if !a.ok() || !regexp.MustCompile(want).MatchString(a.text) || (not != "" && regexp.MustCompile(not).MatchString(a.text)) {
-		w.t.Errorf("writ %s: want %q and not %q, got exit code %d and\n%s", command, want, not, a.code, a.text)
+		w.T.Errorf("writ %s: want %q and not %q, got exit code %d and\n%s", command, want, not, a.code, a.text)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestExportAnswersTheAuditorsQuestions(t *testing.T) {
 		page := w.read("q4/report.html")
 		if !regexp.MustCompile(`(?s)"without-order".*"skipped-wait".*would have waited.*"new-key".*has been gone`).MatchString(page) ||
 			regexp.MustCompile(`None in this report.*alarms`).MatchString(page) {
-			w.t.Errorf("the report doesn't begin with the worst, or denies the alarm:\n%s", page[strings.Index(page, "<main>"):])
+			w.T.Errorf("the report doesn't begin with the worst, or denies the alarm:\n%s", page[strings.Index(page, "<main>"):])
 		}
 		began := w.found(`\d{4}-\d\d-\d\dT\d\d:\d\d`, "--json ops --class guest-destroy --state succeeded")
 		w.wantAnswer("audit report --out part --until "+began[len(began)-1]+"Z", "Warning: .*--until", "")
@@ -108,7 +108,7 @@ func TestExportAnswersTheAuditorsQuestions(t *testing.T) {
 		w.write("ledger.ndjson-changes", strings.Replace(w.read("ledger.ndjson-changes"), "db-2", "db-3", 1))
 		for _, command := range []string{"changes", "audit why 301"} {
 			if a := w.execute(alice, command+export); a.code != console.ExitUnsound {
-				w.t.Errorf("writ %s with an altered change: exit code %d: %s", command, a.code, a.text)
+				w.T.Errorf("writ %s with an altered change: exit code %d: %s", command, a.code, a.text)
 			}
 		}
 	})

@@ -71,24 +71,24 @@ func (r *rotator) prune() error {
 
 // pruneWhileLocked lets a deletion time out on the guest's lock.
 func (r *rotator) pruneWhileLocked() {
-	release, _ := r.sim.HoldConfigLock("pve1", r.guest.Kind, r.guest.VMID)
+	release, _ := r.Sim.HoldConfigLock("pve1", r.guest.Kind, r.guest.VMID)
 	defer release()
 	if err := r.prune(); err == nil || !strings.Contains(err.Error(), "lock") {
-		r.t.Fatalf("got %v, want a lock timeout", err)
+		r.T.Fatalf("got %v, want a lock timeout", err)
 	}
 }
 
-func (r *rotator) onHost() []string { return r.sim.VolumeSnapshots("pve1", r.guest.disk()) }
+func (r *rotator) onHost() []string { return r.Sim.VolumeSnapshots("pve1", r.guest.disk()) }
 
 func (r *rotator) addOlder(count int) {
 	for i := range count {
 		r.names = append(r.names, fmt.Sprintf("autohourly%012d", i))
-		r.sim.AddSnapshot(r.guest.VMID, r.names[i], "")
+		r.Sim.AddSnapshot(r.guest.VMID, r.names[i], "")
 	}
 }
 
 func (w *world) newRotator(kind pvesim.Kind, vmid int, reads bool) *rotator {
-	g, err := w.sim.AddGuest(pvesim.Guest{Kind: kind, VMID: vmid, Node: "pve1", Name: "shop", Disks: []string{storage + ":1"}, MACs: []string{""}})
+	g, err := w.Sim.AddGuest(pvesim.Guest{Kind: kind, VMID: vmid, Node: "pve1", Name: "shop", Disks: []string{storage + ":1"}, MACs: []string{""}})
 	w.must(err)
 	return &rotator{world: w, guest: &guest{Guest: g}, reads: reads}
 }
@@ -98,9 +98,9 @@ func (w *world) allowRotation(flags string) answer {
 }
 
 func (w *world) wantRequests(count int) {
-	w.t.Helper()
+	w.T.Helper()
 	if all := w.mustGet("/v1/requests"); strings.Count(all, `"asked_by"`) != count {
-		w.t.Errorf("got %s, want %d requests", all, count)
+		w.T.Errorf("got %s, want %d requests", all, count)
 	}
 }
 
@@ -109,27 +109,27 @@ func TestSnapshotsRotateForAMonthWithoutApproval(t *testing.T) {
 		tools := []*rotator{w.newRotator(pvesim.LXC, 300, true), w.newRotator(pvesim.QEMU, 301, false)}
 		for _, r := range tools {
 			r.addOlder(24)
-			w.sim.AddSnapshot(r.guest.VMID, "before-upgrade", "")
+			w.Sim.AddSnapshot(r.guest.VMID, "before-upgrade", "")
 		}
-		w.sim.AddSnapshot(300, "automation-test", "")
+		w.Sim.AddSnapshot(300, "automation-test", "")
 		shown := w.allowRotation("--snapshots auto*").text
 		for _, want := range []string{"Anyone's snapshot named auto*", "49 existing", "48 from autohourly", "automation-test of guest 300"} {
 			if !strings.Contains(shown, want) || strings.Contains(shown, "before-upgrade") {
-				w.t.Fatalf("the signer didn't read %q:\n%s", want, shown)
+				w.T.Fatalf("the signer didn't read %q:\n%s", want, shown)
 			}
 		}
 		if low := w.allowRotation("--snapshots autohourly* --per-day 5").text; !strings.Contains(low, "--per-day 96") {
-			w.t.Errorf("got no warning about the limit:\n%s", low)
+			w.T.Errorf("got no warning about the limit:\n%s", low)
 		}
-		w.sim.DropSnapshot(300, "automation-test")
+		w.Sim.DropSnapshot(300, "automation-test")
 		rounds, pause := 3, time.Second
 		if *hourly {
 			rounds, pause = 24, time.Hour
 		}
 		for day := range 31 {
 			began := time.Now()
-			w.sim.EditGuest(300, map[string]string{"hostname": fmt.Sprint("shop-", day/10)})
-			w.sim.EditGuest(301, map[string]string{"name": fmt.Sprint("db-", day/10)})
+			w.Sim.EditGuest(300, map[string]string{"hostname": fmt.Sprint("shop-", day/10)})
+			w.Sim.EditGuest(301, map[string]string{"name": fmt.Sprint("db-", day/10)})
 			for round := range rounds {
 				for _, r := range tools {
 					if w.must(r.snap()); round == 1 && day%3 == 0 {
@@ -153,7 +153,7 @@ func TestSnapshotsRotateForAMonthWithoutApproval(t *testing.T) {
 		w.wantRequests(0)
 		for _, r := range tools {
 			if r.runTask(http.MethodDelete, "/snapshot/before-upgrade", "") == nil || len(r.onHost()) != snapshotsToKeep+1 {
-				w.t.Errorf("got %v, want the tool's newest snapshots and the person's", r.onHost())
+				w.T.Errorf("got %v, want the tool's newest snapshots and the person's", r.onHost())
 			}
 		}
 		w.wantRequests(2)
@@ -185,20 +185,20 @@ func TestSnapshotOnlyShowsWhichGuestARotationMeans(t *testing.T) {
 		w.signAndAdd(alice, terms{client: tool, snapshots: true, limit: 20, validFor: year})
 		const vmid = firstVMID + 10
 		w.must(w.newRotator(pvesim.QEMU, vmid, true).snap())
-		w.sim.DestroyGuest(vmid)
+		w.Sim.DestroyGuest(vmid)
 		heir := w.newRotator(pvesim.QEMU, vmid, false)
 		heir.addOlder(snapshotsToKeep + 1)
-		w.sim.AddSnapshot(vmid, "manual", "")
+		w.Sim.AddSnapshot(vmid, "manual", "")
 		if heir.prune() == nil {
-			w.t.Error("a snapshot of the earlier guest has counted for its successor")
+			w.T.Error("a snapshot of the earlier guest has counted for its successor")
 		}
 		w.must(heir.snap())
 		w.must(heir.prune())
 		if heir.runTask(http.MethodDelete, "/snapshot/manual", "") == nil || !slices.Contains(heir.onHost(), "manual") {
-			w.t.Error("the snapshot has counted under an order that is no rotation")
+			w.T.Error("the snapshot has counted under an order that is no rotation")
 		}
 		if err := heir.runTask(http.MethodDelete, "", ""); err == nil || !strings.Contains(err.Error(), "now belongs to") {
-			w.t.Errorf("got %v, want the destroy refused", err)
+			w.T.Errorf("got %v, want the destroy refused", err)
 		}
 	})
 }
@@ -215,12 +215,12 @@ func TestKeepSaysHowRotationGoesOn(t *testing.T) {
 			w.execute(alice, "approve --yes", open.Requests[0].Nonce, "--key", w.keys[alice])
 			clocktest.Pass(time.Minute)
 			if err := r.snap(); err == nil || !strings.Contains(err.Error(), "pile up") {
-				w.t.Fatalf("got %v, want the waiting guest's snapshot refused", err)
+				w.T.Fatalf("got %v, want the waiting guest's snapshot refused", err)
 			}
 			said := w.execute(alice, "keep", strconv.Itoa(r.guest.VMID)).text
 			command := regexp.MustCompile(tool + `.* writ (standing renew .*)`).FindStringSubmatch(said)
 			if command == nil {
-				w.t.Fatalf("the keep doesn't name the tool and a command: %s", said)
+				w.T.Fatalf("the keep doesn't name the tool and a command: %s", said)
 			}
 			return command[1]
 		}
@@ -231,20 +231,20 @@ func TestKeepSaysHowRotationGoesOn(t *testing.T) {
 
 		command := removeAndKeep(first)
 		if rotates(first) || !strings.Contains(w.mustGet("/v1/requests"), command) {
-			w.t.Errorf("want a request that names %q: %s", command, w.mustGet("/v1/requests"))
+			w.T.Errorf("want a request that names %q: %s", command, w.mustGet("/v1/requests"))
 		}
-		w.sim.PowerGuest(300, true)
+		w.Sim.PowerGuest(300, true)
 		w.mustRun(command, "--yes", "--key", w.keys[alice])
-		w.sim.PowerGuest(300, false)
+		w.Sim.PowerGuest(300, false)
 		w.mustRun(removeAndKeep(second), "--yes", "--key", w.keys[alice])
 		if !rotates(first) || !rotates(second) {
-			w.t.Fatal("the renewals don't cover both guests")
+			w.T.Fatal("the renewals don't cover both guests")
 		}
 		clocktest.Pass(time.Hour) // until then, the keep refuses another removal
 		plainRenewal, _, _ := strings.Cut(removeAndKeep(first), " --kept")
 		clocktest.Pass(time.Minute)
 		if w.mustRun(plainRenewal, "--yes", "--key", w.keys[alice]); rotates(first) || !rotates(second) {
-			w.t.Error("a renewal must carry over the lifted keep, and not lift the new one")
+			w.T.Error("a renewal must carry over the lifted keep, and not lift the new one")
 		}
 		w.mustRun("audit verify")
 	})

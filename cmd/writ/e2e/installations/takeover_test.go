@@ -20,7 +20,7 @@ func TestOverdueOrderRaisesOneAlarmDespiteTakeover(t *testing.T) {
 		w.ask(&open, "requests --guest 300")
 		w.execute(alice, "approve --yes", open.Requests[0].Nonce, "--key", w.keys[alice])
 		clocktest.Pass(time.Minute)
-		w.sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline = true })
+		w.Sim.EditStorage(storage, func(s *pvesim.Storage) { s.Offline = true })
 		clocktest.Pass(shortUndo + 10*time.Minute)
 		w.kill(w.at)
 		w.startAll()
@@ -34,7 +34,7 @@ func TestOverdueOrderRaisesOneAlarmDespiteTakeover(t *testing.T) {
 			}
 		}
 		if len(heard) != 1 {
-			w.t.Errorf("got %q, want one alarm and no all-clear", heard)
+			w.T.Errorf("got %q, want one alarm and no all-clear", heard)
 		}
 	})
 }

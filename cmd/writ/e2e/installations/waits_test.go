@@ -24,7 +24,7 @@ func (w *world) tasksHang(d *dice) bool {
 	}
 	w.say("Destroys hang.")
 	for _, task := range []string{"qmdestroy", "vzdestroy"} {
-		held, err := w.sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: task, Times: -1})
+		held, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: task, Times: -1})
 		w.must(err)
 		w.trouble(func() {
 			held.Release()
@@ -114,20 +114,20 @@ func (w *world) callsWhileOff(d *dice) bool {
 	}
 	vmid := 8200 + 2*w.step
 	for _, id := range []int{vmid, vmid + 1} {
-		_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: id, Node: "pve1", Name: "spare", Disks: []string{storage + ":1"}, Running: id > vmid})
+		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: id, Node: "pve1", Name: "spare", Disks: []string{storage + ":1"}, Running: id > vmid})
 		w.must(err)
 	}
-	w.sim.AddSnapshot(vmid+1, "one", "")
-	backup, err := w.sim.AddBackup(vmid, "local")
+	w.Sim.AddSnapshot(vmid+1, "one", "")
+	backup, err := w.Sim.AddBackup(vmid, "local")
 	w.must(err)
 	volume := fmt.Sprintf("%s:vm-9998-disk-%d", storage, w.step)
-	w.must(w.sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: volume, VMID: 9998, Content: "images", Format: "raw", Size: 1 << 30}))
+	w.must(w.Sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: volume, VMID: 9998, Content: "images", Format: "raw", Size: 1 << 30}))
 	pool := fmt.Sprint("spare", vmid)
-	w.must(w.sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: pool, Size: 1 << 30}))
+	w.must(w.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: pool, Size: 1 << 30}))
 	w.say("The storages of pve1 are away.")
 	for _, id := range []string{storage, "local"} {
-		w.sim.EditStorage(id, func(s *pvesim.Storage) { s.Offline = true })
-		w.trouble(func() { w.sim.EditStorage(id, func(s *pvesim.Storage) { s.Offline = false }) })
+		w.Sim.EditStorage(id, func(s *pvesim.Storage) { s.Offline = true })
+		w.trouble(func() { w.Sim.EditStorage(id, func(s *pvesim.Storage) { s.Offline = false }) })
 	}
 	running := fmt.Sprint("/qemu/", vmid+1)
 	for _, c := range [][3]string{

@@ -19,7 +19,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
@@ -50,8 +49,6 @@ type world struct {
 	knowledge
 	troubles
 
-	t         *testing.T
-	sim       *pvesim.Sim
 	instances []*instance
 	at        *instance // where people and tools go: the leader, if there is one
 	backup    string    // the newest file of writ backup
@@ -72,14 +69,14 @@ type message struct {
 }
 
 func newWorld(t *testing.T, instances int) *world {
-	w := &world{t: t, hooked: map[string]orderStatus{}}
+	w := &world{hooked: map[string]orderStatus{}}
 	w.removalsBy, w.result.Excuses = map[string]int{}, map[excuse]bool{}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(strings.Join(w.result.Story, "\n"))
 		}
 	})
-	w.startCluster()
+	w.startCluster(t)
 	notify := w.startRecipient()
 	t.Chdir(w.Dir())
 	w.install(instances, notify)
@@ -96,7 +93,7 @@ func newWorld(t *testing.T, instances int) *world {
 
 // startRecipient starts the recipient of the manual's example and a webhook, and returns their configuration.
 func (w *world) startRecipient() string {
-	l, err := machine.Listen(w.t.Context(), "tcp", recipientAddress)
+	l, err := machine.Listen(w.T.Context(), "tcp", recipientAddress)
 	w.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -110,7 +107,7 @@ func (w *world) startRecipient() string {
 		w.notices = append(w.notices, message{time.Now(), strings.ReplaceAll(string(body), `\n`, "\n")})
 	})}
 	go server.Serve(l) //nolint:errcheck // it ends with Close
-	w.t.Cleanup(func() { server.Close() })
+	w.T.Cleanup(func() { server.Close() })
 	example := regexp.MustCompile(`notify:\n  - .*\n(    .*\n)+`).FindString(w.read("../../../../docs/configuration.md"))
 	return strings.NewReplacer("credentials/", "", "bob", ben).Replace(example) +
 		"  - {name: hook, type: webhook, url_file: hook-address, secret_file: hook-secret}\n"
@@ -124,7 +121,7 @@ func (w *world) receiveWebhook(body []byte) {
 		}
 	}
 	if err := json.Unmarshal(body, &hook); err != nil {
-		w.t.Errorf("webhook %s: %v", body, err)
+		w.T.Errorf("webhook %s: %v", body, err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,8 +141,8 @@ func (a answer) ok() bool { return a.code == console.ExitOK }
 
 // execute runs writ with sudo on the machine where people are. command is split at its spaces.
 func (w *world) execute(person, command string, args ...string) answer {
-	w.t.Setenv(config.PathVariable, w.at.Path("writ.yaml"))
-	w.t.Setenv("SUDO_USER", person)
+	w.T.Setenv(config.PathVariable, w.at.Path("writ.yaml"))
+	w.T.Setenv("SUDO_USER", person)
 	var out, errs bytes.Buffer
 	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
@@ -156,11 +153,11 @@ func (w *world) execute(person, command string, args ...string) answer {
 	)...)
 	console.Strict(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		w.t.Fatalf("writ %s: %v", command, err)
+		w.T.Fatalf("writ %s: %v", command, err)
 		return err
 	})
 	root.SetArgs(append(strings.Fields(command), args...))
-	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(w.T.Context(), 2*time.Minute)
 	defer cancel()
 	code := console.ExitOK
 	if err := root.ExecuteContext(ctx); err != nil {
@@ -185,7 +182,7 @@ func (w *world) run(person, command string, args ...string) answer {
 
 func (w *world) mustRun(command string, args ...string) {
 	if a := w.execute(alice, command, args...); !a.ok() {
-		w.t.Fatalf("writ %s: %s", command, a.text)
+		w.T.Fatalf("writ %s: %s", command, a.text)
 	}
 }
 
@@ -196,7 +193,7 @@ func (w *world) ask(into any, command string, args ...string) bool {
 
 // get reads from an instance's HTTP API, and reports whether that worked.
 func (w *world) get(in *instance, path string, into any) bool {
-	return w.client(in).Get(w.t.Context(), path, into) == nil
+	return w.client(in).Get(w.T.Context(), path, into) == nil
 }
 
 func (w *world) client(in *instance) *apiclient.Client {
@@ -243,8 +240,8 @@ func (w *world) write(path, text string) {
 }
 
 func (w *world) must(err error) {
-	w.t.Helper()
+	w.T.Helper()
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 }
