@@ -236,6 +236,14 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 	return s
 }
 
+// in lends the site to a subtest. A new site for each row of a table would spend most of its time on the API's schemas.
+func (s *site) in(t *testing.T) *site {
+	whole := s.t
+	s.t = t
+	t.Cleanup(func() { s.t = whole })
+	return s
+}
+
 func withToken(scopes ...route.Scope) func(*httpapi.Config) {
 	return func(c *httpapi.Config) {
 		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes})

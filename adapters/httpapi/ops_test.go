@@ -153,13 +153,14 @@ func TestUnknownNonce(t *testing.T) {
 }
 
 func TestInvalidNoncesAreRejected(t *testing.T) {
+	shared := newSite(t)
 	for name, n := range map[string]string{
 		"short": "6f1c9a0e", "capitals": strings.ToUpper(string(nonce)), "odd": string(nonce) + "a", "not hex": strings.Repeat("g", 32),
 		"too long": strings.Repeat("ab", 65), "a stream": "op-" + string(nonce),
 		"a space": "%20" + string(nonce), "enormous": strings.Repeat("a", 8000),
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := shared.in(t)
 			for _, path := range []string{"/v1/ops/", "/v1/applied/"} {
 				w := s.do(get(path + n))
 				wantStatus(t, w, 422)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -158,6 +159,8 @@ func TestCountsUseListFilters(t *testing.T) {
 }
 
 func TestListRejectsInvalidQueries(t *testing.T) {
+	shared := newSite(t)
+	viewtest.NewStory(t, shared.store, nonce).Started()
 	cursor := "v1-" + strings.Repeat("7f", 16)
 	tests := []struct {
 		name, query string
@@ -184,8 +187,7 @@ func TestListRejectsInvalidQueries(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newSite(t)
-			viewtest.NewStory(t, s.store, nonce).Started()
+			s := shared.in(t)
 			w := s.do(get("/v1/ops" + tt.query))
 			wantStatus(t, w, tt.status)
 			if p := problemOf(t, w); p.Reason != tt.reason {
@@ -328,5 +330,13 @@ func TestRebuildView(t *testing.T) {
 				t.Errorf("built again: got %q, want %q", got, tt.view)
 			}
 		})
+	}
+}
+
+func TestListedHostCallHasItsValues(t *testing.T) {
+	s, values := newSite(t), []string{`enabled: "0" becomes "1"`}
+	s.status.page.Ops = []status.Op{{Nonce: nonce, Class: op.HostCall, Last: op.StateSucceeded, Outcome: status.Done, Values: values}}
+	if got := decode[ops.OpList](t, s.do(get("/v1/ops"))).Ops; len(got) != 1 || !slices.Equal(got[0].Values, values) {
+		t.Errorf("got %+v, want the values %q", got, values)
 	}
 }

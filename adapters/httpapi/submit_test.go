@@ -49,6 +49,7 @@ func refusedLate(r gate.Reason) job.Answer {
 }
 
 func TestSubmitStatusCodes(t *testing.T) {
+	shared := newSite(t)
 	refused := func(r gate.Reason) job.Answer {
 		return job.Answer{Outcome: job.RefusedByGate, Reason: r, Nonce: nonce, State: op.Absent, Detail: "because"}
 	}
@@ -90,7 +91,7 @@ func TestSubmitStatusCodes(t *testing.T) {
 		"no outcome at all":        {job.Answer{}, 500, "corrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := shared.in(t)
 			s.engine.run = func(context.Context, job.Submission) job.Answer { return c.answer }
 			w := s.submit("")
 			wantStatus(t, w, c.status)
@@ -124,12 +125,13 @@ func TestSubmitStatusCodes(t *testing.T) {
 }
 
 func TestEveryReasonOfTheGateHasAStatus(t *testing.T) {
+	shared := newSite(t)
 	for _, r := range gate.Reasons() {
 		if r == gate.Benign || r == gate.Signed {
 			continue
 		}
 		t.Run(string(r), func(t *testing.T) {
-			s := newSite(t)
+			s := shared.in(t)
 			s.engine.run = func(context.Context, job.Submission) job.Answer {
 				return job.Answer{Outcome: job.RefusedByGate, Reason: r, Detail: "because"}
 			}
@@ -170,6 +172,7 @@ func TestEngineGetsExactBytes(t *testing.T) {
 }
 
 func TestBadSubmissionsNeverReachTheEngine(t *testing.T) {
+	shared := newSite(t)
 	intent := `{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"qemu","vmid":105}}}`
 	with := func(intent, envelope string) string { return `{"intent":` + intent + `,"envelope":` + envelope + `}` }
 	post := func(body string) call { return call{method: "POST", path: "/v1/ops", body: body} }
@@ -248,7 +251,7 @@ func TestBadSubmissionsNeverReachTheEngine(t *testing.T) {
 		"another host":         {call{method: "POST", path: "/v1/ops", body: submission, host: "evil.example:7420"}, 421, "loopback"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t)
+			s := shared.in(t)
 			w := s.do(c.call)
 			wantStatus(t, w, c.status)
 			problemOf(t, w)

@@ -189,7 +189,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for replaced, ops := range map[bool]int{false: 1, true: 0} {
 		bubbletest.Run(t, func(t *testing.T) {
-			w := &gatewayWorld{servicetest.NewRecyclingWorld(t)}
+			w := newRecyclingWorld(t)
 			const content, disk = "/nodes/pve1/storage/local-lvm/content", "vm-777-disk-0"
 			create := func() {
 				v := pvesim.Volume{Node: "pve1", VolID: "local-lvm:" + disk, VMID: 777, Content: "images", Format: "raw", Size: 1 << 30}

@@ -1,4 +1,4 @@
-package readers_test
+package main_test
 
 import (
 	"strings"

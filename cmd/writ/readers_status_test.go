@@ -1,6 +1,4 @@
-// Package readers_test checks that the HTTP API, the terminal and webhooks report the same status for an order, and that
-// --as-of later repeats what they said.
-package readers_test
+package main_test
 
 import (
 	"encoding/json"
@@ -13,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
@@ -31,10 +28,8 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-func TestMain(m *testing.M) {
-	machinetest.Isolate()
-	m.Run()
-}
+// The files readers_*_test.go check that the HTTP API, the terminal and webhooks report the same status for an order, and that
+// --as-of later repeats what they said.
 
 func run(w *servicetest.World, line string, code int, want string) {
 	w.T.Helper()

@@ -1,4 +1,4 @@
-package readers_test
+package main_test
 
 import (
 	"bytes"
@@ -41,7 +41,7 @@ func want(t *testing.T, code int, text string, args ...string) string {
 	return said
 }
 
-const sample = "../../../../projections/audit/testdata/export.ndjson"
+const sample = "../../projections/audit/testdata/export.ndjson"
 
 const ledgerID = "3f9c2ab41d6e4a70"
 
