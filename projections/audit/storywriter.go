@@ -349,7 +349,7 @@ func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, 
 			}
 			headline = "it was requested and submitted"
 		case *request.Withdrawn:
-			text = fmt.Sprintf("%s ended the request (%s): %s", ev.By, t.ended, ev.Reason)
+			text = fmt.Sprintf("The outcome is %q. The request was withdrawn by %s: %s", t.ended, ev.By, ev.Reason)
 			if ev.By == "" {
 				text = fmt.Sprintf("The service ended the request (%s): %s", t.ended, ev.Reason)
 			}

@@ -102,7 +102,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return a.showRequest(requestOutcome{Request: &r}, approvedText)
 	case !r.IsOpen():
 		fmt.Fprintln(a.Err)
-		return a.showRequest(requestOutcome{Request: &r, Failure: apiclient.Failure{Code: console.ExitRefused}}, endedText)
+		return a.showRequest(requestOutcome{Request: &r, Failure: apiclient.Failure{Code: console.ExitRefused}}, recordedEndText)
 	case v.order.StandingOrder != "":
 		fmt.Fprintf(a.Err, "\nIt needs no approval, so nothing is signed. To keep the guest: writ keep %d\n", v.order.Target.Owner())
 		return a.showRequest(requestOutcome{Request: &r}, func(io.Writer, *requests.OpRequest) {})

@@ -186,7 +186,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body requestBody) err
 		return fmt.Errorf("can't wait for the request, which stays open: %w", err)
 	}
 	end := requestOutcome{Request: r, Failure: apiclient.Failure{Code: opOf(r).Code}}
-	return a.showRequest(end, endedText)
+	return a.showRequest(end, recordedEndText)
 }
 
 // requestSeveral makes a request for each guest.
@@ -254,15 +254,29 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 }
 
 // endedText prints how a request and its operation have ended.
-func endedText(w io.Writer, r *requests.OpRequest) {
+func endedText(w io.Writer, r *requests.OpRequest) { endText(w, r, r.Word()) }
+
+// recordedEndText is endedText for the commands whose first word released scripts read. That word is the state on record.
+func recordedEndText(w io.Writer, r *requests.OpRequest) {
+	if r.IsOpen() { // it is stranded
+		endedText(w, r)
+	} else {
+		endText(w, r, r.State)
+	}
+}
+
+func endText(w io.Writer, r *requests.OpRequest, word string) {
 	if r.Op != nil {
 		requestedOpText(w, r)
 		return
 	}
-	word := r.Word()
-	if by := r.OrderStatus().EndedBy; by != "" {
-		word += " by " + by
+	by := ""
+	if r.EndedBy != "" {
+		by = " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s: %s\n", word, console.Plain(r.Why))
+	fmt.Fprintf(w, "%s%s: %s\n", word, by, console.Plain(r.Why))
+	if word != r.Word() {
+		fmt.Fprintf(w, "  outcome   %s\n", r.Word())
+	}
 	guestText(w, r)
 }

@@ -158,7 +158,7 @@ Exit codes:
 					return console.ExitWith(o.Code)
 				}
 			}
-			return a.showRequest(o, endedText)
+			return a.showRequest(o, recordedEndText)
 		},
 	}
 	f.Register(cmd)
