@@ -154,12 +154,8 @@ func tree(all []*spans.Span, root *spans.Span) string {
 	return b.String()
 }
 
-// A tracedSite is a configuration with a simulated host, and a record of their HTTP traffic.
-type tracedSite struct {
-	conf *config.Config
-	bob  signedop.Signer
-	sim  *pvesim.Sim
-
+// hostTraffic records what a service and its host exchange.
+type hostTraffic struct {
 	mu      sync.Mutex // guards what follows
 	headers []http.Header
 	secrets []string // in the host's responses
@@ -167,18 +163,12 @@ type tracedSite struct {
 
 var secretForm = regexp.MustCompile(`"(?:value|ticket|CSRFPreventionToken)":"([^"]{16,})"`)
 
-func newTracedSite(t *testing.T, environ ...string) *tracedSite {
+func recordTraffic(t *testing.T, conf *config.Config, sim *pvesim.Sim) *hostTraffic {
 	t.Helper()
-	s := &tracedSite{}
-	s.conf, s.bob, s.sim = sitetest.OneSignerSimulated(t, pvesim.Options{}, append(environ,
-		"WRIT_HOST_PROXMOX_USER=launch@pve", "WRIT_HOST_PROXMOX_PASSWORD_FILE="+writtest.File(t, "password", "correct horse\n"))...)
-	s.sim.AddUser("launch@pve", "correct horse")
-	s.sim.AddRole("WritAttempt", "VM.Allocate")
-	s.sim.AddRole("WritService", "VM.Allocate", "VM.Config.Options")
-	s.sim.Grant("/vms", "launch@pve", "WritService", true)
+	s := &hostTraffic{}
 	host := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
-		s.sim.Handler().ServeHTTP(answer, r)
+		sim.Handler().ServeHTTP(answer, r)
 		s.mu.Lock()
 		s.headers = append(s.headers, r.Header)
 		for _, m := range secretForm.FindAllStringSubmatch(answer.Body.String(), -1) {
@@ -191,12 +181,12 @@ func newTracedSite(t *testing.T, environ ...string) *tracedSite {
 		w.WriteHeader(answer.Code)
 		_, _ = w.Write(answer.Body.Bytes())
 	}))
-	s.conf.Host.Proxmox.URL = host.URL
+	conf.Host.Proxmox.URL = host.URL
 	return s
 }
 
-// order signs a writ to destroy guest 105.
-func (s *tracedSite) order(t *testing.T, service *Service) (signedop.Document, []byte) {
+// signDestroy signs a writ to destroy guest 105.
+func signDestroy(t *testing.T, service *Service, bob signedop.Signer) (signedop.Document, []byte) {
 	t.Helper()
 	r, err := service.Desk.Make(t.Context(), request.Caller{Name: "agent"}, sitetest.Destroy105())
 	if err != nil {
@@ -212,7 +202,7 @@ func (s *tracedSite) order(t *testing.T, service *Service) (signedop.Document, [
 	}
 	d := u.UnverifiedDocument()
 	d.Nonce = op.NonceOf(newClaim())
-	writ, err := signedop.Seal(d, s.bob)
+	writ, err := signedop.Seal(d, bob)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,16 +243,22 @@ func TestTraceOfOp(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "x-stray=stray-header")
 	t.Setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "none")
 	t.Setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", strayAuthority)
-	site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL,
-		"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"))
+	conf, bob, sim := sitetest.OneSignerSimulated(t, pvesim.Options{}, "WRIT_TRACING_ENDPOINT="+c.URL,
+		"WRIT_TRACING_HEADERS_FILE="+writtest.File(t, "headers", "X-Scope-OrgID: lab\n"),
+		"WRIT_HOST_PROXMOX_USER=launch@pve", "WRIT_HOST_PROXMOX_PASSWORD_FILE="+writtest.File(t, "password", "correct horse\n"))
+	sim.AddUser("launch@pve", "correct horse")
+	sim.AddRole("WritAttempt", "VM.Allocate")
+	sim.AddRole("WritService", "VM.Allocate", "VM.Config.Options")
+	sim.Grant("/vms", "launch@pve", "WritService", true)
+	traffic := recordTraffic(t, conf, sim)
 	token := "let-me-in-let-me-in-let-me-in-let-me-in"
-	site.conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
-	s, err := startTest(t, site.conf)
+	conf.Tokens = []config.Token{{Name: "ci", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}
+	s, err := startTest(t, conf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer sitetest.Stop(t, s)
-	doc, writ := site.order(t, s)
+	doc, writ := signDestroy(t, s, bob)
 	if a := submit(t, s, token, writ); !strings.Contains(a, `"succeeded"`) {
 		t.Fatalf("got %s", a)
 	}
@@ -279,21 +275,21 @@ func TestTraceOfOp(t *testing.T) {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	site.mu.Lock()
-	defer site.mu.Unlock()
+	traffic.mu.Lock()
+	defer traffic.mu.Unlock()
 	if !bytes.Contains(c.raw, []byte("X-Scope-Orgid:[lab]")) {
 		t.Error("the collector did not receive the configured header")
 	}
-	if len(site.secrets) < 2 {
-		t.Errorf("got %d secrets from the host, want a ticket and a token", len(site.secrets))
+	if len(traffic.secrets) < 2 {
+		t.Errorf("got %d secrets from the host, want a ticket and a token", len(traffic.secrets))
 	}
-	for _, secret := range append(site.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
-		doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", site.bob.Key().Fingerprint) {
+	for _, secret := range append(traffic.secrets, token, "correct horse", "secret", doc.Reason, string(doc.Nonce),
+		doc.Expect.SMBIOSUUID, string(writ), "signatures", "stray-header", bob.Key().Fingerprint) {
 		if bytes.Contains(c.raw, []byte(secret)) {
 			t.Errorf("the collector was sent %q", secret)
 		}
 	}
-	for _, h := range site.headers {
+	for _, h := range traffic.headers {
 		if h.Get("traceparent") != "" || h.Get("tracestate") != "" || h.Get("baggage") != "" {
 			t.Errorf("the host was sent %v", h)
 		}
@@ -306,12 +302,12 @@ func TestNoTracesWithoutEndpoint(t *testing.T) {
 		c := newCollector(t)
 		t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", c.URL)
 		t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", c.URL+"/v1/traces")
-		site := newTracedSite(t)
-		s, err := startTest(t, site.conf)
+		conf, bob, _ := sitetest.OneSignerSimulated(t, pvesim.Options{})
+		s, err := startTest(t, conf)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, writ := site.order(t, s)
+		_, writ := signDestroy(t, s, bob)
 		if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
 			t.Errorf("got %s", a)
 		}
@@ -334,12 +330,12 @@ func TestRejectedTracesAreCounted(t *testing.T) {
 			asked.Add(1)
 			w.WriteHeader(http.StatusUnauthorized)
 		}))
-		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-		s, err := startTest(t, site.conf)
+		conf, bob, _ := sitetest.OneSignerSimulated(t, pvesim.Options{}, "WRIT_TRACING_ENDPOINT="+c.URL)
+		s, err := startTest(t, conf)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, writ := site.order(t, s)
+		_, writ := signDestroy(t, s, bob)
 		if a := submit(t, s, "", writ); !strings.Contains(a, `"succeeded"`) {
 			t.Errorf("got %s", a)
 		}
@@ -360,15 +356,15 @@ func TestRejectedTracesAreCounted(t *testing.T) {
 func TestTraceOfRefusal(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		c := newCollector(t)
-		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-		s, err := startTest(t, site.conf)
+		conf, bob, _ := sitetest.OneSignerSimulated(t, pvesim.Options{}, "WRIT_TRACING_ENDPOINT="+c.URL)
+		s, err := startTest(t, conf)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer sitetest.Stop(t, s)
-		d, _ := site.order(t, s)
+		d, _ := signDestroy(t, s, bob)
 		d.Role = "role-without-holders"
-		writ, err := signedop.Seal(d, site.bob)
+		writ, err := signedop.Seal(d, bob)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -395,8 +391,8 @@ func TestTraceOfRefusal(t *testing.T) {
 func TestTraceOfRecovery(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		c := newCollector(t)
-		site := newTracedSite(t, "WRIT_TRACING_ENDPOINT="+c.URL)
-		store, err := pebblestore.Open(site.conf.Store.Embedded.Path, pebblestore.Options{})
+		conf, _, _ := sitetest.OneSignerSimulated(t, pvesim.Options{}, "WRIT_TRACING_ENDPOINT="+c.URL)
+		store, err := pebblestore.Open(conf.Store.Embedded.Path, pebblestore.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -405,7 +401,7 @@ func TestTraceOfRecovery(t *testing.T) {
 		if err := store.Close(); err != nil {
 			t.Fatal(err)
 		}
-		s, err := startTest(t, site.conf)
+		s, err := startTest(t, conf)
 		if err != nil {
 			t.Fatal(err)
 		}
