@@ -255,6 +255,10 @@ linters:
       # Tests use their own files and random numbers.
       - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
         linters: [gosec]
+      # An example calls the address that its user gives it.
+      - path: ^docs/examples/
+        linters: [gosec]
+        text: G704
       # Packages that tests share count as tests.
       - path: /(proxmoxtest|servicetest|sitetest)/
         linters: [revive]
