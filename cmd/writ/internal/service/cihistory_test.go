@@ -153,11 +153,19 @@ func (h *ciHistory) finish(made []request.Request) {
 	h.tb.Helper()
 	ctx := h.tb.Context()
 	h.skip(ciUndo + 2*time.Second)
-	h.must(h.requests.Reconcile(ctx))
-	for i := range made {
-		if a := h.engine.Wait(ctx, made[i].Nonce); a.Outcome != job.Succeeded {
-			h.tb.Fatalf("%s: got %v: %s", made[i].Plan.Target, a.Outcome, a.Detail)
-		}
+	// A storage destroys one guest at a time, so it takes several passes.
+	for passes := 3 * len(made); len(made) > 0; passes-- {
+		h.must(h.requests.Reconcile(ctx))
+		made = slices.DeleteFunc(made, func(r request.Request) bool {
+			a := h.engine.Wait(ctx, r.Nonce)
+			if a.Outcome != job.Succeeded && passes == 0 {
+				h.tb.Fatalf("%s: got %v: %s", r.Plan.Target, a.Outcome, a.Detail)
+			}
+			if a.Outcome == job.Succeeded && len(made) > 1 {
+				h.must(h.requests.Refresh(ctx, r.Plan.Target.Owner())) // which frees its storage
+			}
+			return a.Outcome == job.Succeeded
+		})
 	}
 	h.skip(ciRound - ciUndo - 2*time.Second)
 	for range 2 { // the guests end, and then their requests
