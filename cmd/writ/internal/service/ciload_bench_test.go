@@ -22,7 +22,7 @@ import (
 var ciShrink = flag.Int("ci-shrink", 1, "BenchmarkCILoad divides its sizes by this, such as 10 for a profile")
 
 // BenchmarkCILoad measures a CI system's use of a standing order with undo. Each result is a multiple of its baseline.
-// docs/performance.md has the goals. Run it with -benchtime 1x.
+// The goals are 0.7 for burst, 2.5 for in-a-row and 2 for full-bin. Run it with -benchtime 1x.
 func BenchmarkCILoad(b *testing.B) {
 	b.Run("burst", func(b *testing.B) {
 		benchRemovals(b, 200 / *ciShrink, 1000 / *ciShrink, 2*time.Second, ciTool.removeAll)

@@ -193,7 +193,10 @@ func TestRemovalsUnderStandingOrderKeepUpWithHost(t *testing.T) {
 
 func removeInSimulatedTime(t *testing.T, removals, guests int) {
 	t.Helper()
-	const callsEach = 40
+	callsEach := 40
+	if guests > 200 {
+		callsEach += 3 // short reads of rights replace the list of all rights, which grows with the guests
+	}
 	s := newCISite(t, guests)
 	s.inBubble(t, func(t *testing.T) {
 		s.sim.SetLoad(ciLoad)
