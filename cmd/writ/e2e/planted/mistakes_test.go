@@ -233,7 +233,7 @@ var mistakes = []mistake{
 	{
 		is:   "request does not show the recorded state",
 		cost: "people believe that a stranded guest will be destroyed, or miss that its day has moved",
-		in:   "request.showWith", change: alwaysTrue("Request", "Nonce"),
+		in:   "request.showWith", change: alwaysFalse("Request", "Nonce"),
 		test: "TestDayThatMovesPastTheExpiryStrandsTheGuest",
 	},
 	{
@@ -370,36 +370,36 @@ var mistakes = []mistake{
 		is:   "freeze leaves no trace on the host",
 		cost: "a rollback of writ's machine ends a freeze",
 		in:   "trace.kindOf", change: replacedName("TypeFrozen", "TypeUnfrozen"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/freeze_survives_a_rollback",
 	},
 	{
 		is:   "takeover loads a file that brings a person back",
 		cost: "a removed person destroys guests",
 		in:   "service.readForTakeover", change: ignoredError("CheckLoad"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/removed_person_stays_out",
 	},
 	{
 		is:   "keep does not follow a new name",
 		cost: "a standing order destroys a guest that people have kept",
 		in:   "bin.KeepToCarry", change: alwaysTrue("Found"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/keep_survives_a_new_name",
 	},
 	{
 		is:   "voided order hands its guests to an older one",
 		cost: "after people void the order of a runaway tool, it destroys guests at once",
 		in:   "standing.ordersNamingGuest", change: replacedCall("hasUndo", "(h.hasUndo() && h.Voided == nil)"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/void_hands_no_guest_to_an_older_order",
 	},
 	{
 		is:   "rule for a tool drops the backup",
 		cost: "a guest is destroyed without the backup that the policy demands",
 		in:   "gate.withBackups", change: alwaysFalse("standingUndo"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/rule_for_a_tool_drops_no_backup",
 	},
 	{
 		is:   "end of a freeze gives no notice",
 		cost: "overdue guests are destroyed before people can keep them",
 		in:   "bin.laterDay", change: skipped("UnfrozenAt"),
-		test: "TestLawsHoldInKnownHistories",
+		test: "TestLawsHoldInKnownHistories/unfreeze_gives_notice",
 	},
 }

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -145,6 +146,7 @@ func (m *module) compiles(at place, name, text string) error {
 // packageOf returns the package whose test is to notice a mistake: the one that the mistake
 // is in, or the only one that has a test of this name.
 func (m *module) packageOf(test string, at place) (*pkg, error) {
+	test, _, _ = strings.Cut(test, "/")
 	if at.in.tests[test] {
 		return at.in, nil
 	}
