@@ -122,8 +122,9 @@ type Entry struct {
 	// NeedsHost leaves the entry out while the host doesn't answer or has no quorum, because that explains it.
 	NeedsHost bool
 
-	unread       bool // it stands for a source that has failed
-	onlyExplains bool // it is no problem by itself
+	unread       bool     // it stands for a source that has failed
+	orders       []string // the nonces of an overdue entry
+	onlyExplains bool     // it is no problem by itself
 }
 
 // A Source finds the entries about one topic.

@@ -56,7 +56,7 @@ func overdueEntry(cause string, orders []*Order, now time.Time) Entry {
 	for _, o := range orders {
 		// A caller that only sees its own orders must not learn of the others.
 		e.Requesters = slices.DeleteFunc(e.Requesters, func(name string) bool { return name == "" || (name != o.AskedBy && name != o.RequestedBy) })
-		names = append(names, o.targetName())
+		names, e.orders = append(names, o.targetName()), append(e.orders, string(o.Nonce))
 	}
 	if others := names[1:]; len(others) > 0 {
 		e.Text += fmt.Sprintf(". %s the same cause: %s", count(len(others), "other order has", "other orders have"),

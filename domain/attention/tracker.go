@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,6 +45,7 @@ type Tracker struct {
 	mu       sync.Mutex
 	since    map[string]time.Time
 	listed   map[Topic]sighting
+	alarms   map[string]string // the subject of each overdue order's alarm, by nonce
 	updated  time.Time
 	began    time.Time // since when this instance has been doing all background work
 	obscured time.Time // when the list was last incomplete
@@ -60,11 +62,21 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.noteCoverage(entries, now)
-	before := t.since
-	t.since = make(map[string]time.Time, len(entries))
+	before, alarms := t.since, t.alarms
+	t.since, t.alarms = make(map[string]time.Time, len(entries)), make(map[string]string)
 	for _, e := range entries {
+		// An order keeps its alarm if its cause changes. Otherwise people would get a false all-clear, and then a second alarm.
+		for _, n := range slices.Backward(e.orders) {
+			if subject, alarmed := alarms[n]; alarmed {
+				e.Subject, t.alarms[n] = subject, subject
+				t.listed[e.Topic()] = sighting{now, e.Text}
+			}
+		}
 		t.listed[e.Topic()] = sighting{now, e.Text}
 		key := string(e.Kind) + " " + e.Subject + e.Edition
+		if _, split := t.since[key]; split && e.Kind == Overdue {
+			continue
+		}
 		since, known := before[key]
 		if !known {
 			since = now
@@ -73,6 +85,9 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		switch {
 		case e.Notify == WhenFirstSeen, e.Notify == OnceIfLasting && now.Sub(since) >= GracePeriod:
 			due = append(due, Occurrence{e, key, since})
+			for _, n := range e.orders {
+				t.alarms[n] = cmp.Or(t.alarms[n], e.Subject)
+			}
 		case e.Notify == IfLasting && now.Sub(since) >= GracePeriod:
 			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})
 		}

@@ -32,6 +32,8 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"disabled storage holds its guest", "1 sign:0 remove:0 storage-fails:1 wait:3 repair:0 wait-out:0"},
 		{"bin empties despite nights", "1 sign:0 remove:0 nights:3"},
 		{"unprotected guest is listed", "1 sign:0 remove:0 writes-fail:1 detach:0 wait:2"},
+		{"overdue order keeps its alarm when its cause changes", "1 sign:103863 remove:633797 remove:201725 remove:911960 " +
+			"locks-time-out:815393 share:191822 host-fails:827788 remove-kept:102937 wait-out:503005"},
 		{"restart loads a stricter file", "1 edit:1 edit:1 edit:0 restart:0 request:0 approve:0 wait-out:0"},
 		{"signer learns of an older order for snapshots", "1 sign-snaps:0 sign-snaps:1 snap-guest:0 prune:0"},
 		{"order with undo survives a rollback", "1 sign:60 snapshot:0 sign:0 roll-back:0 remove:0"},
