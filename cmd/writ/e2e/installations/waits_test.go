@@ -100,7 +100,7 @@ func (w *world) keepAtHalt(d *dice) bool {
 	g.did("kept", alice, false)
 	w.judgeKeep(g, a)
 	w.afterKeep(g, a)
-	if said := fmt.Sprint(w.status.Attention); strings.Contains(said, "newest copy") && strings.Contains(said, "don't restore") {
+	if said := fmt.Sprint(w.status.Attention); strings.Contains(said, "accept-rollback") && strings.Contains(said, "don't restore") {
 		w.breach("law 7, remedy", "the remedies contradict each other: %s", said)
 	}
 	return true
