@@ -92,6 +92,9 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})
 		}
 	}
+	if now.Sub(t.began) < GracePeriod {
+		clear(t.alarms) // a standby doesn't know the causes, so its subjects aren't those of the leader's alarms
+	}
 	return due
 }
 
