@@ -204,7 +204,7 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	return nil
 }
 
-// A volumeHistory is a host that can tell whether a volume without a creation time may be new.
+// A volumeHistory is a host that reports whether a volume without a creation time may be new.
 type volumeHistory interface {
 	Recreated(ctx context.Context, volume op.Target, since time.Time) (string, error)
 }

@@ -101,7 +101,7 @@ func NewSite(t *testing.T, nodes ...string) *World {
 	return w
 }
 
-// addClock gives a cluster a clock that tests can set back.
+// addClock adds a clock to a cluster's options. Tests can set that clock back.
 func addClock(o *pvesim.Options) (behind *atomic.Int64) {
 	behind = new(atomic.Int64)
 	o.Now = func() time.Time { return time.Now().Add(-time.Duration(behind.Load())) }

@@ -20,7 +20,7 @@ type Table struct {
 	blocked map[string]map[string]string // why targets are blocked, by target and op or task
 }
 
-// NewTable returns locks that let so many ops run in parallel.
+// NewTable returns an empty table. At most parallel ops run at a time.
 func NewTable(parallel int) *Table {
 	return &Table{
 		slots: make(chan struct{}, parallel), queues: make(map[string][]*Lock),
