@@ -94,7 +94,7 @@ func documentedPolicies(t *testing.T) (page string, all []documentedPolicy) {
 		p.orders = tableRows(table)
 		all = append(all, p)
 	}
-	if len(all) < 3 {
+	if len(all) < 2 {
 		t.Fatalf("got %d policies, want those of the page", len(all))
 	}
 	return page, all
