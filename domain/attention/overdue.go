@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -68,18 +69,14 @@ func overdueEntry(cause string, orders []*Order, now time.Time) Entry {
 	return e
 }
 
-var (
-	// storageInError matches how errors and obstacles name a storage that can't be used.
-	storageInError = regexp.MustCompile(`storage (?:'([^']+)'|(\S+) is (?:not active|disabled))`)
-	// particulars matches the words that differ between orders with one cause: VMIDs, volumes, paths, ids and times.
-	particulars = regexp.MustCompile(`\S*\d\S*`)
-)
+// particulars matches the words that differ between orders with one cause: VMIDs, volumes, paths, ids and times.
+var particulars = regexp.MustCompile(`\S*\d\S*`)
 
 // cause returns a key that orders with one cause share. The host's errors are only texts, so it compares those. A wrong key only
 // splits or merges entries.
 func (o *Order) cause() string {
-	if m := storageInError.FindStringSubmatch(o.Why); m != nil {
-		return "storage " + m[1] + m[2]
+	if storage := host.StorageIn(o.Why); storage != "" {
+		return "storage " + storage
 	}
 	switch o.WaitsFor { //nolint:exhaustive // the others go by their reason
 	case request.NeedTask:

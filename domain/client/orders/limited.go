@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -63,9 +64,14 @@ type Reader struct {
 // inUseElsewhere replaces the text of a failure that can name other guests.
 const inUseElsewhere = "nothing was done, because its disks are in use elsewhere, or have changed: ask an administrator"
 
-// hiddenReason replaces the reason of a wait. That is an error of the host, which can name any guest.
-func hiddenReason(n op.Nonce) string {
-	return fmt.Sprintf("an administrator can see why with writ status %.8s", string(n))
+// hiddenReason replaces the reason of a wait. That is an error of the host, which can name any guest. Its storage stays, because
+// the host's own task would name that, too.
+func hiddenReason(n op.Nonce, why string) string {
+	ask := fmt.Sprintf("an administrator can see why with writ status %.8s", string(n))
+	if storage := host.StorageIn(why); storage != "" {
+		return fmt.Sprintf("storage '%s' can't be used, and %s", storage, ask)
+	}
+	return ask
 }
 
 // namesOthers reports whether the evidence of a failure has obstacles that can name other guests.
@@ -88,9 +94,9 @@ func (t Task) WithoutOthers() Task {
 	switch {
 	case !t.namesOthers:
 	case t.delayed:
-		t.Waits = "delayed: " + hiddenReason(t.Order.Nonce)
+		t.Waits = "delayed: " + hiddenReason(t.Order.Nonce, t.Waits)
 	case t.untried:
-		t.Exit = whyTimedOut(&client.Delayed{Why: hiddenReason(t.Order.Nonce)})
+		t.Exit = whyTimedOut(&client.Delayed{Why: hiddenReason(t.Order.Nonce, t.Exit)})
 	default:
 		t.Exit = inUseElsewhere
 	}

@@ -24,7 +24,7 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 	}
 	for _, e := range delays {
 		if !reader.SeesGuests {
-			e.Why = hiddenReason(e.Nonce)
+			e.Why = hiddenReason(e.Nonce, e.Why)
 		}
 		call := request.Streams{Op: op.New("", e.Nonce), Call: &client.Order{}, Delays: client.Delays{{Why: e.Why, Since: e.Since}}}
 		log = append(log, waitText(request.StatusOf(call, nil, e.At)))

@@ -53,7 +53,7 @@ func (d *Desk) withWaits(ctx context.Context, log []string, t Task, reader Reade
 	}
 	for _, line := range slices.Backward(lines) {
 		if !reader.SeesGuests && line.status.Why != "" {
-			line.status.Why = hiddenReason(t.Order.Nonce)
+			line.status.Why = hiddenReason(t.Order.Nonce, line.status.Why)
 		}
 		log = slices.Insert(log, min(line.after, end), waitText(line.status))
 	}
