@@ -47,7 +47,7 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 		return
 	}
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
-	passing := make([]int, len(v.Many))
+	passing, unread := make([]int, len(v.Many)), make([]string, len(v.Many))
 	slots := make(chan struct{}, guestsAtOnce)
 	var all sync.WaitGroup
 	for i, vmid := range v.Many {
@@ -57,6 +57,9 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 			switch upid, err := g.orderOne(ctx, r, who, by, v, vmid); {
 			case err != nil:
 				reasons[i] = fmt.Sprintf("guest %d: %v", vmid, err)
+				if _, failed := errors.AsType[*orders.UnavailableError](err); failed {
+					unread[i] = reasons[i]
+				}
 			case upid == "":
 				passing[i] = vmid
 			default:
@@ -74,8 +77,9 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	if len(reasons) > 0 && len(passing)+len(upids) > 0 {
 		noteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
 	}
+	unread = slices.DeleteFunc(unread, none)
 	switch {
-	case len(passing) > 0 && len(upids) == 0:
+	case len(passing) > 0 && len(upids) == 0 && len(unread) == 0:
 		g.passSome(w, r, c, passing)
 		return
 	case len(passing) > 0:
@@ -90,6 +94,12 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	case len(upids) == 0:
 		why := strings.Join(reasons, "; ")
 		ReplyError(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
+		return
+	}
+	if len(unread) > 0 { // a task would end with OK, although these guests are still running
+		why := fmt.Sprintf("the shutdown was partly accepted, so some guests are shutting down or wait for approval. "+
+			"%d of %d guests can't be checked: %s", len(unread), len(v.Many), unread[0])
+		ReplyError(w, c.Format, http.StatusInternalServerError, why, nil)
 		return
 	}
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
@@ -148,7 +158,7 @@ func (g *Gateway) orderOne(
 	at, found, err := g.cfg.FindGuest(ctx, vmid)
 	switch {
 	case err != nil:
-		return "", err
+		return "", &orders.UnavailableError{Why: err.Error()}
 	case !found, v.Intent.Target.Node != "" && at.Node != v.Intent.Target.Node:
 		return "", errors.New("it is not there")
 	}
@@ -161,7 +171,7 @@ func (g *Gateway) orderOne(
 	seen, err := g.cfg.PeekGuest(ctx, at)
 	switch own := seen.Config.ShutdownTimeout; {
 	case err != nil:
-		return "", err
+		return "", &orders.UnavailableError{Why: err.Error()}
 	case !seen.Found:
 		return "", errors.New("it is not there")
 	case own != nil:

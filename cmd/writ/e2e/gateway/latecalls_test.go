@@ -83,7 +83,8 @@ func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 		w := newGatewayWorld(t)
 		alice, owner := w.page("alice"), w.pageWith("owner", "PVEVMAdmin", "/vms/911")
 		w.fault(cluster.Fault{
-			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local-lvm/content", Status: 500, Reason: "can't open vm-100-disk-0", Times: -1,
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local-lvm/content", Status: 500, Times: -1,
+			Reason: "storage 'local-lvm': can't open vm-100-disk-0",
 		})
 		upid := owner.call("DELETE", "/nodes/pve1/qemu/911", "").Text()
 		for _, pause := range []time.Duration{15 * time.Second, time.Minute, client.CallTimeout} {
@@ -92,7 +93,7 @@ func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 			for _, path := range []string{"/nodes/pve1/tasks/" + upid + "/status", "/cluster/tasks"} {
 				got += fmt.Sprintf("\n%s", owner.call("GET", path, "").Body)
 			}
-			if strings.Contains(got, "vm-100") || !strings.Contains(got, "writ status") {
+			if strings.Contains(got, "vm-100") || !strings.Contains(got, "writ status") || !strings.Contains(got, "local-lvm") {
 				t.Errorf("after %s, a limited user reads %s", pause, got)
 			}
 			if got := strings.Join(alice.log(upid), "\n"); !strings.Contains(got, "vm-100") {
@@ -113,6 +114,20 @@ func TestBulkTaskSaysWhatItWaitsFor(t *testing.T) {
 		clocktest.Pass(time.Minute)
 		if log := w.log(upid); !strings.Contains(log, "guest 911: waiting for Proxmox VE to finish it since") {
 			t.Errorf("got the log %s", log)
+		}
+	})
+}
+
+func TestBulkShutdownNamesGuestThatItCannotRead(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newGatewayWorld(t)
+		w.Sim.PowerGuest(105, true)
+		w.Sim.PowerGuest(911, true)
+		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/qemu/105/**", Status: 500, Reason: "timeout", Times: -1})
+		a := w.Call(w.Gateway, "POST", "/nodes/pve1/stopall", "vms=105,911")
+		if len(w.Requests()) != 1 || !strings.HasPrefix(a.Status, "500") || !strings.Contains(a.Status, "guest 105") {
+			t.Errorf("got %+v and %d requests", a, len(w.Requests()))
 		}
 	})
 }
