@@ -199,3 +199,14 @@ func Redacted(n op.Nonce, err error) string {
 	}
 	return strings.ReplaceAll(err.Error(), string(n), n.Short())
 }
+
+// Redact is [Redacted] for callers that pass the error on. The result wraps it.
+func Redact(n op.Nonce, err error) error { return redactedError{n, err} }
+
+type redactedError struct {
+	nonce op.Nonce
+	cause error
+}
+
+func (e redactedError) Error() string { return Redacted(e.nonce, e.cause) }
+func (e redactedError) Unwrap() error { return e.cause }

@@ -209,6 +209,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		if w.follow(e) {
 			decode[client.Delayed](w.tally, e, client.TypeDelayed)
 		}
+	case strings.HasPrefix(stream, journal.ObstaclePrefix):
+		if w.follow(e) {
+			decode[journal.ObstacleFound](w.tally, e, journal.TypeObstacleFound)
+		}
 	case strings.HasPrefix(stream, bin.DisksPrefix):
 		if w.follow(e) {
 			decode[bin.DisksListed](w.tally, e, bin.TypeDisksListed)
@@ -244,7 +248,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		op.TypeHeartbeatsRequested, client.TypeDelayed,
+		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut, bin.TypeMarksFound:
 		return true

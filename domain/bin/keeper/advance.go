@@ -75,7 +75,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
 	a.looks.offered = host.HandedOn(ctx)
 	if err = a.run(host.HandOn(ctx, nil)); err != nil {
-		a.backOff(bin.Step{Why: err.Error()})
+		a.hold(ctx, bin.Step{Why: err.Error()})
 	}
 	k.updateQueue(ctx, a.guest)
 	a.witness(ctx)
@@ -116,7 +116,7 @@ func (a *advance) run(ctx context.Context) error {
 			return nil
 		case step.Do == bin.Hold:
 			step.At = cmp.Or(step.At, a.guest.Order.ExpiresAt.Add(-lastChance))
-			a.backOff(step)
+			a.hold(ctx, step)
 			return nil
 		}
 		if err := a.carryOut(a.inQueueBatch(ctx), step); err != nil && !errors.Is(err, bin.ErrOutdated) {
@@ -128,6 +128,15 @@ func (a *advance) run(ctx context.Context) error {
 		}
 	}
 	return errors.New("its state keeps changing")
+}
+
+// hold pauses a guest that can't move on, and records why.
+func (a *advance) hold(ctx context.Context, s bin.Step) {
+	a.backOff(s)
+	if g := a.guest; g.State.Active() && s.Why != "" && ctx.Err() == nil && a.cfg.Desk.Halted() == nil {
+		found := journal.ObstacleFound{Nonce: g.Request, Why: s.Why, NeedsBackup: s.ForBackup}
+		_ = journal.RecordObstacle(ctx, a.cfg.Store, a.cfg.Clock, found, g.At) // the leader's status names it, and the next try repeats this
+	}
 }
 
 // postpone reschedules the guest if a step has to wait, and reports whether it did.
@@ -190,7 +199,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	l, now := &a.look, a.cfg.Clock.Now()
 	l.Plan = a.request.Plan()
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
-		return refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
+		return refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
 	}
 	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
 		return err

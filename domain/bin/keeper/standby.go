@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -34,10 +35,15 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if k.seemsQueued(ctx, g, now) {
 		return guestEntry{queuedFor: k.lanesOf(ctx, g)}
 	}
-	if now.Sub(g.At) < leaderGracePeriod {
+	switch found, _ := journal.LoadObstacle(ctx, k.cfg.Store, g.Request, g.At); {
+	case found.NeedsBackup:
+		return guestEntry{why: op.Because(found.Why), backup: &bin.Backup{At: found.At, Lacks: found.Why}}
+	case found.Why != "":
+		return guestEntry{why: op.Because(found.Why), held: true, heldAt: found.At}
+	case now.Sub(g.At) < leaderGracePeriod:
 		return guestEntry{}
 	}
-	// The ledger shows no obstacle, so the leader has found one on the host.
+	// The leader is gone, or is an older version, or couldn't record what it has found.
 	if lead.Leader == "" {
 		return guestEntry{held: true, why: op.Because("something is holding it back, and the ledger doesn't say what")}
 	}

@@ -89,7 +89,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	return w
 }
 
-// A Progress is what the keeper knows about a guest besides its record. A standby only knows that an overdue guest is held.
+// A Progress is what the keeper knows about a guest besides its record. A standby knows what the leader has recorded.
 type Progress struct {
 	Obstacle  op.Obstacle // that holds the guest back
 	Since     time.Time   // when this process first failed to move the guest on
