@@ -32,7 +32,7 @@ func (g *Gateway) answerShell(w http.ResponseWriter, r *http.Request, c call.Cal
 	}
 	switch policy, err := g.cfg.Policy(r.Context()); {
 	case err != nil:
-		ReplyError(w, c.Format, http.StatusInternalServerError, "the policy can't be read: "+err.Error()+"; use SSH, or try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "the policy can't be read: "+err.Error()+"; use SSH meanwhile", nil)
 	case policy.ShellPasses(in.Target.Node):
 		g.pass(w, r, c, nil)
 	case slices.Contains(policy.Document().MissingTopics(), class.Shell):

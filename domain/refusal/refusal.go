@@ -1,7 +1,13 @@
 // Package refusal has the two errors with which the desks and the keeper of the recycle bin turn a caller down.
 package refusal
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
 
 // Reasons that the request desk and the keeper share.
 const (
@@ -34,11 +40,35 @@ type UnavailableError struct {
 	Why string
 	// Halted means that a retry only helps after people have ended the service's halt.
 	Halted bool
+	// Damaged means that a record is damaged, or needs a newer version. A retry doesn't help.
+	Damaged bool
 }
 
-// Unavailable returns a temporary error.
+// Unavailable returns a temporary error. The errors among the arguments decide whether a retry can help.
 func Unavailable(format string, args ...any) *UnavailableError {
-	return &UnavailableError{Why: fmt.Sprintf(format, args...)}
+	e := &UnavailableError{Why: fmt.Sprintf(format, args...)}
+	for _, arg := range args {
+		cause, _ := arg.(error)
+		if inner, ok := errors.AsType[*UnavailableError](cause); ok {
+			e.Halted, e.Damaged = inner.Halted, inner.Damaged
+		} else if errors.As(cause, new(*op.CorruptStreamError)) || errors.As(cause, new(*eventstore.CorruptError)) {
+			return Damaged(e.Why)
+		}
+	}
+	return e
+}
+
+// Damaged returns the error for a record that this version can't read.
+func Damaged(why string) *UnavailableError {
+	return &UnavailableError{Why: why + "; a retry won't help: check the ledger with writ audit verify", Damaged: true}
+}
+
+// AdviseRetry adds the advice to try again, if that can help.
+func (e *UnavailableError) AdviseRetry() *UnavailableError {
+	if !e.Halted && !e.Damaged {
+		e.Why += "; try again"
+	}
+	return e
 }
 
 func (e *UnavailableError) Error() string { return e.Why }

@@ -106,14 +106,6 @@ func (d *Desk) cachedRequest(n op.Nonce) cacheEntry {
 	return cacheEntry{}
 }
 
-// problemOf returns why the leader could not submit a request's op. What a standby has cached is from a term that is over.
-func (d *Desk) problemOf(n op.Nonce) op.Obstacle {
-	if !d.cfg.Engine.Leadership().Leads {
-		return op.Obstacle{}
-	}
-	return d.cachedRequest(n).problem
-}
-
 // cachedOpenRequests returns the open requests whose cache entries match.
 func (d *Desk) cachedOpenRequests(match func(*cacheEntry) bool) []op.Nonce {
 	d.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // The record of its op alone decides how a request ends: the op has begun, its nonce is void, or the document
@@ -147,7 +148,7 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 	for {
 		o, err := d.loadOp(ctx, n)
 		if err != nil {
-			return o, nil, unavailable("its op can't be read: %s", journal.Redacted(n, err))
+			return o, nil, unavailable("its op can't be read: %v", journal.Redact(n, err))
 		}
 		if end := d.endFor(h, epoch, &o); end != nil {
 			return o, end, nil
@@ -238,7 +239,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		if found := d.findObstacles(ctx, h.Made.Document, h.Made.Plan); len(found) > 0 {
 			now := d.cfg.Clock.Now()
 			d.deferSubmit(n, now.Add(min(lastObstaclePause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
-			d.setProblem(n, op.Becausef("its day has come, but it can't run: %s", found))
+			d.hold(ctx, h, o, op.Becausef("its day has come, but it can't run: %s", found))
 			return h, nil
 		}
 	}
@@ -247,7 +248,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	case err != nil:
 		return h, err
 	case a.Outcome == job.QueueFull, a.Outcome == job.Unavailable, a.Outcome == job.Corrupt:
-		d.setProblem(n, op.Becausef("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
+		d.hold(ctx, h, o, op.Becausef("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
 		return h, nil
 	}
 	d.setProblem(n, op.Obstacle{}) // from now on, the op's record shows any problem
@@ -340,7 +341,7 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 		a := d.cfg.Engine.Void(ctx, n, by, reason)
 		switch {
 		case a.Outcome == job.Corrupt:
-			return unavailable("%s", a.Detail)
+			return refusal.Damaged(a.Detail)
 		case a.Outcome != job.Unavailable:
 			return nil // void, or on record
 		case d.cfg.Clock.Now().Sub(began) > voidTimeout || d.cfg.Clock.Wait(ctx, pause) != nil:

@@ -34,7 +34,7 @@ func WarnNotSafe(cause string) string {
 // undecidedKeep adds the warning to a keep's temporary error.
 func undecidedKeep(err error) error {
 	if away, ok := errors.AsType[*UnavailableError](err); ok {
-		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted}
+		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted, Damaged: away.Damaged}
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.asRequested())
 	switch {
 	case err != nil:
-		return unavailable("the guest's record can't be read: %s; try again", journal.Redacted(h.Made.Nonce, err))
+		return unavailable("the guest's record can't be read: %v", journal.Redact(h.Made.Nonce, err)).AdviseRetry()
 	case len(keeps) > 0, h.leftGuestAlone(draft, g):
 		return nil
 	case g.State == bin.StateGone:

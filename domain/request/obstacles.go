@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -127,6 +128,27 @@ func (d *Desk) observeFor(
 		host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen), host.UnagreedLeftovers(doc, seen, plan.Leaves),
 		host.UnshownUnread(doc, seen, host.UnreadIn(plan)),
 	), nil
+}
+
+// hold notes why the op of a request can't be submitted. The keeper does that for guests that wait.
+func (d *Desk) hold(ctx context.Context, h History, o *op.Op, why op.Obstacle) {
+	d.setProblem(h.Made.Nonce, why)
+	if _, halted := d.acceptingEpoch(); halted == nil {
+		found := journal.ObstacleFound{Nonce: h.Made.Nonce, Why: why.String()}
+		_ = journal.RecordObstacle(ctx, d.cfg.Store, d.cfg.Clock, found, o.Since) // the leader's status names it, and the next try repeats this
+	}
+}
+
+// problemOf returns why the leader could not submit a request's op. What a standby has cached is from a term that is over.
+func (d *Desk) problemOf(ctx context.Context, in *Streams) op.Obstacle {
+	switch {
+	case d.cfg.Engine.Leadership().Leads:
+		return d.cachedRequest(in.Op.Nonce).problem
+	case in.Request.hasWait():
+		return op.Obstacle{}
+	}
+	found, _ := journal.LoadObstacle(ctx, d.cfg.Store, in.Op.Nonce, in.Op.Since) // without it, the status still names the wait
+	return op.Because(found.Why)
 }
 
 // opThatEndedRun returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

@@ -99,7 +99,7 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 			keeps, err = d.withoutLifted(ctx, h, keeps)
 		}
 		if err != nil {
-			return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
+			return nil, unavailable("the guest's record can't be read: %v", journal.Redact(h.Made.Nonce, err))
 		}
 		if k := bin.Covering(keeps, bin.IdentityIn(h.Order)); k != nil {
 			return &obsolete{bin.ByBin, fmt.Sprintf("%s was kept after this was requested: %s", g.Name(), k.Reason)}, nil
@@ -119,7 +119,7 @@ func (d *Desk) whyHeld(ctx context.Context, h History, g bin.Guest) (*obsolete, 
 	}
 	switch held, err := g.HoldsAgainst(ctx, d.cfg.Store, h.Order); {
 	case err != nil:
-		return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
+		return nil, unavailable("the guest's record can't be read: %v", journal.Redact(h.Made.Nonce, err))
 	case held:
 		return &obsolete{bin.ByBin, g.HoldRefusal(h.Order)}, nil
 	}
@@ -212,7 +212,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
 		current, err := d.loadOp(ctx, g.Request)
 		if err != nil {
-			return false, unavailable("the operation of the guest's request can't be read: %s", journal.Redacted(g.Request, err))
+			return false, unavailable("the operation of the guest's request can't be read: %v", journal.Redact(g.Request, err))
 		}
 		if bin.VoidedByKeep(&current) || d.keeper.IsKeeping(g) {
 			return false, errKeepPending
@@ -225,7 +225,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 	o, err := d.loadOp(ctx, h.Made.Nonce)
 	switch {
 	case err != nil:
-		return false, unavailable("its op can't be read: %s", journal.Redacted(h.Made.Nonce, err))
+		return false, unavailable("its op can't be read: %v", journal.Redact(h.Made.Nonce, err))
 	case o.State == op.StateSucceeded:
 		return false, nil
 	case !h.Order.AtOnce:

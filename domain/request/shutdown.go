@@ -123,7 +123,7 @@ func (d *Desk) awaitsShutdown(ctx context.Context, h History) (bool, error) {
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
 	if err != nil {
-		return false, unavailable("the shutdown can't be read: %s", journal.Redacted(h.Order.After, err))
+		return false, unavailable("the shutdown can't be read: %v", journal.Redact(h.Order.After, err))
 	}
 	return !job.Stopped(&stop, h.Order.Target.Guest), nil
 }

@@ -78,7 +78,7 @@ func (d *Desk) standingRecord(ctx context.Context, order op.Nonce) (gate.Standin
 	}
 	r, err := d.cfg.StandingOrders.Record(ctx, order)
 	if err != nil {
-		return r, unavailable("its standing order can't be read: %s", journal.Redacted(order, err))
+		return r, unavailable("its standing order can't be read: %v", journal.Redact(order, err))
 	}
 	return r, nil
 }

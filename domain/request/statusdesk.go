@@ -38,7 +38,7 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 	case isCorrupt(err):
 		return Status{}, err
 	case err != nil:
-		return Status{}, unavailable("the order can't be read: %s", journal.Redacted(n, err))
+		return Status{}, unavailable("the order can't be read: %v", journal.Redact(n, err))
 	case !in.Exists() || !visible:
 		return Status{}, ErrNotFound
 	}
@@ -70,14 +70,14 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	case in.Guest.Request == h.Made.Nonce:
 		found := d.keeper.ProgressOf(ctx, in.Guest)
 		in.Obstacle, in.ObstacleSince, in.RetryAt = found.Obstacle, found.Since, found.RetryAt.UTC()
-		in.Backup, in.Queued, in.Remark = found.Backup, found.Queued, cmp.Or(found.Remark, d.problemOf(h.Made.Nonce).String())
+		in.Backup, in.Queued, in.Remark = found.Backup, found.Queued, cmp.Or(found.Remark, d.problemOf(ctx, &in).String())
 		if in.Guest.State == bin.StateWaiting || found.HasClones { // from its day on, the host shows which clones are left
 			in.Clone = d.stayingClone(ctx, h)
 		}
 	case h.waits():
-		in.Obstacle = d.problemOf(h.Made.Nonce)
+		in.Obstacle = d.problemOf(ctx, &in)
 	default:
-		in.Remark = d.problemOf(h.Made.Nonce).String()
+		in.Remark = d.problemOf(ctx, &in).String()
 	}
 	return in
 }
@@ -168,7 +168,7 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 		case isCorrupt(err):
 			continue // see CountDamaged
 		case err != nil:
-			return nil, unavailable("the requests can't be read: %s", journal.Redacted(n, err))
+			return nil, unavailable("the requests can't be read: %v", journal.Redact(n, err))
 		case StatusOf(in, nil, now).Phase != PhaseWaiting:
 			continue
 		case !in.Facts.Found:

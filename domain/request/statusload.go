@@ -36,7 +36,7 @@ type Streams struct {
 	AwaitsShutdown bool
 	Clone          Hold // a linked clone that won't be gone by its template's day
 
-	// Only the running leader knows the rest.
+	// The leader finds out the rest. A standby only knows the obstacles that the leader has recorded.
 	Undecided bool        // recovery can't prove what became of the op
 	Obstacle  op.Obstacle // that has held the order back at the last try
 	Backup    *bin.Backup // the last search

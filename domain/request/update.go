@@ -35,11 +35,11 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 	switch {
 	case errors.As(err, &unclear):
 		d.markDirty(n)
-		return h, unavailable("the ledger did not confirm the change: %v; try again", err)
+		return h, unavailable("the ledger did not confirm the change: %v", err).AdviseRetry()
 	case refused != nil:
 		return h, refused
 	case err != nil:
-		return h, unavailable("the request can't be read or changed: %v; try again", err)
+		return h, unavailable("the request can't be read or changed: %v", err).AdviseRetry()
 	}
 	d.updateCache(h)
 	return h, nil

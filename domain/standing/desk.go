@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -65,8 +66,8 @@ func NewDesk(cfg Config) (*Desk, error) {
 	return &Desk{cfg: cfg, renewing: make(chan struct{}, 1)}, nil
 }
 
-func unavailable(format string, args ...any) error {
-	return &UnavailableError{Why: fmt.Sprintf(format, args...)}
+func unavailable(format string, args ...any) *UnavailableError {
+	return refusal.Unavailable(format, args...)
 }
 
 // checkAccepting returns the epoch in which this instance leads, or why it accepts nothing now.
@@ -76,7 +77,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	case !s.Leads:
 		return 0, unavailable("this instance is not the leader (%s), so it doesn't accept this; nothing was done", s.DescribeLeader())
 	case s.Suspended != nil:
-		return 0, unavailable("launching is stopped: %v; nothing was done", s.Suspended)
+		return 0, &UnavailableError{Why: fmt.Sprintf("launching is stopped: %v; nothing was done", s.Suspended), Halted: s.IsHalted()}
 	}
 	if err := d.cfg.CheckSpace(); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)

@@ -82,9 +82,9 @@ func notRecorded(what string, err error) error {
 	case errors.As(err, &refused):
 		return refused
 	case errors.As(err, &unclear):
-		return unavailable("%s: the ledger did not confirm it (%v); try again", what, err)
+		return unavailable("%s: the ledger did not confirm it (%v)", what, err).AdviseRetry()
 	}
-	return unavailable("can't %s: %v; try again", what, err)
+	return unavailable("can't %s: %v", what, err).AdviseRetry()
 }
 
 // epoch returns the epoch in which this instance leads, or 0: any instance may stop programs.

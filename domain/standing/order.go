@@ -124,7 +124,7 @@ func (d *Desk) liftsAll(ctx context.Context, h History, keeps []Kept) (bool, err
 		}
 		switch lifted, err := k.LiftedBy(ctx, d.cfg.Store, h.Order.Unverified(), guest); {
 		case err != nil:
-			return false, unavailable("the guest's keep can't be read: %s; nothing was done", journal.Redacted(h.Made.Order, err))
+			return false, unavailable("the guest's keep can't be read: %v; nothing was done", journal.Redact(h.Made.Order, err))
 		case !lifted:
 			return false, nil
 		}
@@ -214,7 +214,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	var unclear *journal.UnclearError
 	switch {
 	case errors.As(err, &unclear):
-		return nil, 0, unavailable("it is unclear whether the op was counted under its standing order: %v; try again", err)
+		return nil, 0, unavailable("it is unclear whether the op was counted under its standing order: %v", err).AdviseRetry()
 	case errors.As(err, &no), errors.As(err, &notReady):
 		return nil, 0, err
 	case err != nil:
@@ -298,7 +298,7 @@ func (d *Desk) submitCounted(ctx context.Context, name string, order op.Nonce, u
 func (d *Desk) countedDocument(ctx context.Context, order op.Nonce, use int, n op.Nonce) (doc signedop.Document, at time.Time, _ error) {
 	for e, err := range d.cfg.Store.ReadStream(ctx, eventstore.StreamID(Stream(order)), eventstore.Revision(use)) {
 		if err != nil {
-			return doc, at, unavailable("the op's document can't be read: %s", journal.Redacted(order, err))
+			return doc, at, unavailable("the op's document can't be read: %v", journal.Redact(order, err))
 		}
 		event, err := Decode(e.Type, e.Data)
 		used, ok := event.(*Used)

@@ -39,11 +39,15 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 		}
 		return p
 	case errors.As(err, &away):
-		p := route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
-		p.Halted = away.Halted
-		return p
+		return unavailableProblem(away)
 	}
 	return a.Fault(ctx, "handle a request", err)
+}
+
+func unavailableProblem(err *request.UnavailableError) *route.Problem {
+	p := route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, err.Error())
+	p.Halted, p.Damaged = err.Halted, err.Damaged
+	return p
 }
 
 // refusedRequestStatus returns the status for a reason.

@@ -237,7 +237,7 @@ func (a *standingAPI) standingProblem(ctx context.Context, err error) *route.Pro
 		}
 		return route.NewProblem(status, no.Reason, no.Why)
 	case errors.As(err, &away):
-		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
+		return unavailableProblem(away)
 	}
 	return a.Fault(ctx, "handle a standing order", err)
 }

@@ -74,7 +74,8 @@ type Problem struct {
 	State      string `json:"state,omitempty" doc:"The operation's state on record." enum:"absent,started,launching,task-running,succeeded,failed,voided"`
 	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. The same writ can run again only after effect none." enum:"none,done,partial,unknown"`
 
-	Halted bool `json:"halted,omitzero" doc:"The service has halted, so a retry only helps after people have ended the halt."`
+	Halted  bool `json:"halted,omitzero" doc:"The service has halted, so a retry only helps after people have ended the halt."`
+	Damaged bool `json:"damaged,omitzero" doc:"A record is damaged, or needs a newer version, so a retry doesn't help."`
 
 	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 

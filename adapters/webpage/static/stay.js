@@ -73,7 +73,7 @@ export function keeper({ post, session, signal }, draw, look) {
       const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView), { wait } = kept;
       return { kept, text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
     } catch (problem) {
-      const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted);
+      const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
       const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
       return { text: `${targetText(g)}: ${textOf(problem)}${again}` };
     }

@@ -57,7 +57,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 	// The guest's lock keeps ops away, and with them new fences. The engine refuses it while a fence stands.
 	destroy := op.Intent{Class: op.GuestDestroy, Target: d.Target}
 	if busy := k.cfg.Engine.WhileIdle(ctx, destroy, func() { sent, err = a.detach(ctx, d) }); busy != nil {
-		return false, refusal.Unavailable("%s is in the recycle bin, and stays protected for now: %v; try again", a.guest.Name(), busy)
+		return false, refusal.Unavailable("%s is in the recycle bin, and stays protected for now: %v", a.guest.Name(), busy).AdviseRetry()
 	}
 	return sent, err
 }
@@ -66,7 +66,7 @@ func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
 	a.finishDetach(ctx) // one that a crash has interrupted
 	plan, err := a.cfg.Detacher.PlanDetach(ctx, d.Target, d.Drives)
 	if err != nil {
-		return false, refusal.Unavailable("can't look at %s: %v; try again", a.guest.Name(), err)
+		return false, refusal.Unavailable("can't look at %s: %v", a.guest.Name(), err)
 	}
 	g, outdated := a.guest, d.Digest != "" && d.Digest != plan.Seen.Digest
 	if g.Detaching == nil && (outdated || !g.Traps(plan)) {
@@ -78,7 +78,7 @@ func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
 	began := g.BeginDetach(journal.FitName(d.By), plan)
 	a.wakeNow() // for the case that this call can't finish. The append may take effect despite an error
 	if err := a.record(ctx, began); errors.Is(err, bin.ErrOutdated) {
-		return false, refusal.Unavailable("%v; try again", err)
+		return false, refusal.Unavailable("%v", err).AdviseRetry()
 	} else if err != nil {
 		return false, err
 	}
@@ -89,7 +89,7 @@ func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
 	defer finish()
 	lifted, err := a.lift(ctx, plan.Seen)
 	if err != nil {
-		return false, refusal.Unavailable("the protection of %s could not be lifted: %v; try again", g.Name(), err)
+		return false, refusal.Unavailable("the protection of %s could not be lifted: %v", g.Name(), err)
 	}
 	// A copy of the call that arrives after the protection is back is refused by the host.
 	d.Send(lifted.Digest, func(inTask bool) {
@@ -109,7 +109,7 @@ func (a *advance) mayLift(ctx context.Context) error {
 	}
 	own, err := a.loadOp(ctx, g.Request)
 	if err != nil {
-		return refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
+		return refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
 	}
 	// The engine has forgotten the fences of ops that people have settled or voided.
 	until, err := a.FencedUntil(ctx, g.Order.Target.Owner(), &own)

@@ -24,7 +24,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			// writ no longer watches it, and people mean the guest that has the VMID now.
 			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
-				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again",
+				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v",
 					g.Name(), err)
 			}
 			if !seen.Found {
@@ -96,7 +96,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	k.Wake(g.Stream)
 	switch o, err := k.loadOp(ctx, g.Request); {
 	case err != nil:
-		return g, refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
+		return g, refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():

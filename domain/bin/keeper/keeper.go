@@ -223,7 +223,7 @@ func (k *Keeper) guestHeader(n op.Nonce, epoch uint64) bin.Header {
 func (k *Keeper) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin.Guest, error) {
 	next, err := bin.Append(ctx, k.cfg.Store, k.cfg.Clock, g, e)
 	if err != nil && !errors.Is(err, bin.ErrOutdated) {
-		return g, refusal.Unavailable("the guest's record can't be written: %v; try again", err)
+		return g, refusal.Unavailable("the guest's record can't be written: %v", err).AdviseRetry()
 	}
 	return next, err
 }

@@ -122,7 +122,9 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		return nil
 	}
 	recycled, err := d.cfg.Recycled(ctx)
-	if err != nil || recycled == nil {
+	if err != nil {
+		return unavailable("the recycle bin can't be read: %v; nothing was done", err).AdviseRetry()
+	} else if recycled == nil {
 		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
 	}
 	ctx = d.cfg.Calls.ReadOnce(ctx) // the guests share jobs and storages

@@ -48,19 +48,21 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 			return err
 		}
 		if refreshErr != nil && g.RemovedBy == by.Client {
-			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v; try again", vmid, refreshErr)
+			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v", vmid, refreshErr)
 		}
 	}
 	if g.RemovedBy != by.Client {
 		return nil // the host says that the number is taken
 	}
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: by.Client, ReadsAll: true}, g.Request)
-	if err != nil || r.Wait == nil {
-		return unavailable("number %d is in the recycle bin, and its state can't be read at the moment; try again", vmid)
+	if err != nil {
+		return unavailable("number %d is in the recycle bin, and its state can't be read: %v", vmid, err).AdviseRetry()
+	} else if r.Wait == nil {
+		return unavailable("number %d is in the recycle bin, and its request has just changed; try again", vmid)
 	}
 	reusable, err := d.cfg.Host.MayReuseVMID(ctx, vmid)
 	if err != nil {
-		return unavailable("number %d is in the recycle bin, and the datacenter's options can't be read: %v; try again", vmid, err)
+		return unavailable("number %d is in the recycle bin, and the datacenter's options can't be read: %v", vmid, err)
 	}
 	var advice string
 	switch {

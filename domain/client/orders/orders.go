@@ -166,7 +166,7 @@ func refused(format string, args ...any) *RefusedError {
 }
 
 func unavailable(format string, args ...any) *UnavailableError {
-	return &UnavailableError{Why: fmt.Sprintf(format, args...)}
+	return refusal.Unavailable(format, args...)
 }
 
 // How long answers are remembered. A controller asks again every ten seconds.

@@ -69,7 +69,7 @@ func (f Failure) text(w io.Writer) {
 	switch {
 	case f.Problem != nil:
 		problemText(w, f.Problem)
-		if f.Code == console.ExitTryAgain && !f.Problem.Halted {
+		if f.Code == console.ExitTryAgain && !f.Problem.Halted && !f.Problem.Damaged {
 			fmt.Fprintln(w, f.again)
 		}
 	case f.Code == console.ExitFailed:
