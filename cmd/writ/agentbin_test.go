@@ -10,6 +10,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
@@ -19,7 +20,7 @@ import (
 
 // An agentWithBin is an agent whose guests go into the recycle bin once bob approves.
 type agentWithBin struct {
-	*agentSite
+	*servicetest.World
 
 	session *mcp.ClientSession
 	key     string
@@ -43,13 +44,13 @@ func newAgentWithBin(t *testing.T, guests ...pvesim.Guest) *agentWithBin {
 people: {bob: {keys: [{key: %q, format: ssh}]}}
 roles: {operator: {holders: [bob], quorum: 1, max_lifetime: 7d, allow: [{classes: [guest-destroy, guest-shutdown], on: {vmids: [100-199]}, undo: 14d}]}}
 `, strings.TrimSpace(read(t, a.key+".pub")))
-	a.agentSite = newAgentSiteWith(t, policy, func(sim *pvesim.Sim) []string {
+	a.World = newAgentSiteWith(t, policy, func(sim *pvesim.Sim) []string {
 		return []string{
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", simcluster.AddServiceUser(sim)+"\n"),
 		}
 	}, guests...)
-	a.session = a.connect("of an agent", "", nil)
+	a.session = connectAgent(a.World, "of an agent", "", nil)
 	return a
 }
 
@@ -69,7 +70,7 @@ func (a *agentWithBin) requests(vmid int) agentsRequest {
 // approved approves a request, and returns it once its guest waits in the recycle bin.
 func (a *agentWithBin) approved(id string) agentsRequest {
 	a.T.Helper()
-	mustRun(a.T, "approve", id, "--key", a.key, "--yes", "--url", a.url, "--token-file", writtest.File(a.T, "token", "of an approver\n"))
+	mustRun(a.T, "approve", id, "--key", a.key, "--yes", "--url", a.Service.URL, "--token-file", writtest.File(a.T, "token", "of an approver\n"))
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
 		got, said := callTool[struct{ Requests []agentsRequest }](a.T, a.session, "follow_request", object{"request": id})
 		if len(got.Requests) == 1 && got.Requests[0].Wait.State == "waiting" {

@@ -19,7 +19,7 @@ import (
 // Gemini takes one type for each member, and items for each array.
 func TestToolSchemasHaveOneTypeAndEnums(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		c := newAgentSite(t).connect("of an agent", "", nil)
+		c := connectAgent(newAgentSite(t), "of an agent", "", nil)
 		list, err := c.ListTools(t.Context(), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -55,7 +55,7 @@ func TestToolSchemasHaveOneTypeAndEnums(t *testing.T) {
 func TestToolErrorsNameTheToolsFields(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		c := newAgentSite(t).connect("of an agent", "", nil)
+		c := connectAgent(newAgentSite(t), "of an agent", "", nil)
 		expect := func(tool string, args object, field string) {
 			t.Helper()
 			_, said := callTool[object](t, c, tool, args)
@@ -97,12 +97,12 @@ func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
 			Request string
 			Link    string `json:"approve_link"`
 		}
-		made, said := callTool[request](t, s.connect("of an agent", "2025-11-25", options), "request_operation", asking("old", "OPS-1"))
+		made, said := callTool[request](t, connectAgent(s, "of an agent", "2025-11-25", options), "request_operation", asking("old", "OPS-1"))
 		if made.Request == "" || !strings.HasSuffix(made.Link, made.Request) {
 			t.Errorf("got %s", said)
 		}
 		// In newer versions, the client itself ends the call.
-		c := s.connect("of an agent", "", options)
+		c := connectAgent(s, "of an agent", "", options)
 		_, err := c.CallTool(t.Context(), &mcp.CallToolParams{Name: "request_operation", Arguments: asking("new", "OPS-1")})
 		made, said = callTool[request](t, c, "request_operation", asking("new", "OPS-1"))
 		if made.Link == "" || err == nil || !strings.Contains(err.Error(), "request "+made.Request) ||
@@ -121,7 +121,7 @@ func TestFindGuestPagesWithAgeAndLastStart(t *testing.T) {
 				Kind: pvesim.QEMU, VMID: vmid, Name: fmt.Sprint("ci-", vmid), Running: true, Created: time.Now().Add(-241 * time.Hour).Unix(),
 			})
 		}
-		c := newAgentSite(t, guests...).connect("of an agent", "", nil)
+		c := connectAgent(newAgentSite(t, guests...), "of an agent", "", nil)
 		var got []int
 		for after, wantMore := 0, 6; ; wantMore = 0 {
 			page, said := callTool[struct {

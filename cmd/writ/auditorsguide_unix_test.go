@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -30,26 +31,26 @@ func guideCommands(t *testing.T) (lines []string) {
 
 // guidedSite returns a running installation whose first policy was the package's template, as if setup had waited for
 // a passkey. Two commands have changed the policy since, and alice has destroyed a guest.
-func guidedSite(t *testing.T) *team {
+func guidedSite(t *testing.T) *servicetest.World {
 	t.Helper()
 	s := newStockSite(t)
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0") // so all commands use this service's socket
-	setup := s.setup("--recycle-bin", "none")
+	setup := setupCommand(s, "--recycle-bin", "none")
 	mustRun(t, setup...)
 	template := read(t, filepath.Join(repository, "cmd/writ/internal/config/shipped_policy.yaml"))
 	must(t, os.WriteFile(s.Path("site/policy.yaml"), []byte(template), 0o600))
 	must(t, os.RemoveAll(s.Path("site/policy-versions")))
-	s.serve()
+	startAfterSetup(s)
 	s.Stop()
 
 	mustRun(t, setup...)
-	running := s.serve()
+	running := startAfterSetup(s)
 	t.Setenv("WRIT_CONFIG", s.Path("site/writ.yaml"))
 	t.Setenv("SUDO_USER", "alice")
 	key, _ := newKeyPair(t)
 	mustRun(t, "people", "add-key", "ben", key+".pub", "--yes")
 	mustRun(t, "people", "remove", "ben", "--yes")
-	mustRun(t, "approve", s.request(running, "--qemu", "100"), "--key", s.Path("key"), "--yes")
+	mustRun(t, "approve", requestAsAlice(s, running, "--qemu", "100"), "--key", s.Path("key"), "--yes")
 	return s
 }
 

@@ -2,12 +2,12 @@ package main
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -17,42 +17,41 @@ import (
 
 // newNewcomer returns a world right after writ init: the host is reachable, but has nothing of
 // writ.
-func newNewcomer(t *testing.T) *doctorWorld {
+func newNewcomer(t *testing.T) *servicetest.World {
 	t.Helper()
 	w := newDoctorWorld(t)
 	for _, key := range []string{"TOKEN_ID", "TOKEN_SECRET_FILE", "ROLE_PREFIX", "USER", "PASSWORD_FILE"} {
-		w.must(os.Unsetenv("WRIT_HOST_PROXMOX_" + key)) // set back when the test ends, as it was set by it
+		must(w.T, os.Unsetenv("WRIT_HOST_PROXMOX_"+key)) // set back when the test ends, as it was set by it
 	}
 	return w
 }
 
-// another creates a second ledger for the same cluster, like a second writ init.
-func (w *doctorWorld) another(flags ...string) *doctorWorld {
+// addInstallation creates a second ledger for the same cluster, like a second writ init.
+func addInstallation(w *servicetest.World, flags ...string) *servicetest.World {
 	w.T.Helper()
-	o := *w
-	o.dir = filepath.Join(w.T.TempDir(), "o")
-	o.run(console.ExitOK, append([]string{"init", o.dir}, flags...)...)
-	policy, err := os.ReadFile(w.file("policy.yaml"))
-	w.must(err)
-	o.write("policy.yaml", string(policy))
-	return &o
+	o := w.AddMachine("o")
+	outputOf(o.T, console.ExitOK, append([]string{"init", o.Dir()}, flags...)...)
+	policy, err := os.ReadFile(w.Path("policy.yaml"))
+	must(w.T, err)
+	writeIn(o, "policy.yaml", string(policy))
+	return o
 }
 
-// obey does what doctor says: the commands, and what they show or ask for goes into the
+// obeyDoctor does what doctor says: the commands, and what they show or ask for goes into the
 // files that the configuration names.
-func (w *doctorWorld) obey(d doctor.Diagnosis) {
+func obeyDoctor(w *servicetest.World, d doctor.Diagnosis) {
 	w.T.Helper()
 	for _, line := range d.Commands {
 		secret, err := pveumtest.Run(w.Sim, line, doctorPassword)
 		if d.FromNothing && err != nil && strings.Contains(err.Error(), "already exists") {
 			continue // as is said there
 		}
-		w.must(err)
+		must(w.T, err)
 		if secret != "" {
-			w.write("proxmox-token-secret", secret+"\n")
+			writeIn(w, "proxmox-token-secret", secret+"\n")
 		}
 		if strings.HasPrefix(line, "pveum passwd") {
-			w.write("proxmox-password", doctorPassword+"\n")
+			writeIn(w, "proxmox-password", doctorPassword+"\n")
 		}
 	}
 }
@@ -69,11 +68,11 @@ func has(d doctor.Diagnosis, check string, state doctor.State, says ...string) b
 // secret.
 func TestDoctorGuidesSetup(t *testing.T) {
 	w := newNewcomer(t)
-	allows, err := os.ReadFile(w.file("policy.yaml"))
-	w.must(err)
-	w.write("policy.yaml", "version: 1\npeople: {}\nroles: {}\n")
+	allows, err := os.ReadFile(w.Path("policy.yaml"))
+	must(w.T, err)
+	writeIn(w, "policy.yaml", "version: 1\npeople: {}\nroles: {}\n")
 	before := len(w.Sim.Requests())
-	first := w.examine(console.ExitFailed)
+	first := examine(w, console.ExitFailed)
 	if sent := w.Sim.Requests()[before:]; len(sent) > 0 {
 		t.Errorf("without secrets: got %+v sent, want nothing", sent)
 	}
@@ -83,7 +82,7 @@ func TestDoctorGuidesSetup(t *testing.T) {
 		!has(first, "api", doctor.OK, "can be reached") {
 		t.Errorf("without secrets: got %+v, want both files named, and the host reachable", rest(first))
 	}
-	text := w.run(console.ExitFailed, "doctor", "--config", w.file(config.FileName))
+	text := outputOf(w.T, console.ExitFailed, "doctor", "--config", w.Path(config.FileName))
 	const lead = "They only let writ read the host, because the policy allows nothing yet.\n" +
 		"They assume that the host isn't set up for writ.\n\n  pveum role add Writ-"
 	if !strings.Contains(text, lead) ||
@@ -91,13 +90,13 @@ func TestDoctorGuidesSetup(t *testing.T) {
 		strings.Contains(text, "another ledger uses this cluster") {
 		t.Errorf("got\n%s\nwant commands, and for what they are", text)
 	}
-	w.obey(first)
-	if d := w.examine(console.ExitOK); len(d.Commands) > 0 {
+	obeyDoctor(w, first)
+	if d := examine(w, console.ExitOK); len(d.Commands) > 0 {
 		t.Errorf("with users, tokens and a policy that allows nothing: got %q to do, want nothing", d.Commands)
 	}
-	w.write("policy.yaml", string(allows))
-	w.obey(w.examine(console.ExitFailed))
-	if d := w.examine(console.ExitOK); len(rest(d)) > 0 || len(d.Commands) > 0 {
+	writeIn(w, "policy.yaml", string(allows))
+	obeyDoctor(w, examine(w, console.ExitFailed))
+	if d := examine(w, console.ExitOK); len(rest(d)) > 0 || len(d.Commands) > 0 {
 		t.Errorf("in the end: got %+v and %q, want all well and nothing to do", rest(d), d.Commands)
 	}
 }
@@ -107,52 +106,52 @@ func TestDoctorGuidesSetup(t *testing.T) {
 func TestDoctorWithoutHost(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
-		spoil func(w *doctorWorld)
+		spoil func(w *servicetest.World)
 		check string
 		says  []string
 		setup bool // users and secrets have to be made
 	}{
 		"no token secret": {
-			func(w *doctorWorld) { w.must(os.Remove(w.file("proxmox-token-secret"))) },
+			func(w *servicetest.World) { must(w.T, os.Remove(w.Path("proxmox-token-secret"))) },
 			"secrets",
 			[]string{pvehost.TokenFileKey, "no such file", "which the host shows once"},
 			true,
 		},
 		"the whole table in place of the secret": {
-			func(w *doctorWorld) {
-				w.write("proxmox-token-secret", "│ value │ 0badbeef-0000-4000-8000-000000000000 │\n")
+			func(w *servicetest.World) {
+				writeIn(w, "proxmox-token-secret", "│ value │ 0badbeef-0000-4000-8000-000000000000 │\n")
 			},
 			"secrets",
 			[]string{pvehost.TokenFileKey, "more than a token's secret"},
 			true,
 		},
 		"no password": {
-			func(w *doctorWorld) { w.must(os.Remove(w.file("proxmox-password"))) },
+			func(w *servicetest.World) { must(w.T, os.Remove(w.Path("proxmox-password"))) },
 			"secrets",
 			[]string{pvehost.PasswordFileKey, "no such file", "pveum passwd"},
 			false,
 		},
 		"no password of root@pam": {
-			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE", w.file("nowhere")) },
+			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_WIPE_PASSWORD_FILE", w.Path("nowhere")) },
 			"secrets",
 			[]string{pvehost.WipeFileKey, "no such file", "to go without"},
 			false,
 		},
 		"no authority": {
-			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_CA_FILE", w.file("nowhere")) },
+			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_CA_FILE", w.Path("nowhere")) },
 			"secrets",
 			[]string{pvehost.CAFileKey, "no such file", "/etc/pve/pve-root-ca.pem"},
 			false,
 		},
 		"an authority that the system does not know": {
-			func(w *doctorWorld) { w.must(os.Unsetenv("WRIT_HOST_PROXMOX_CA_FILE")) },
+			func(w *servicetest.World) { must(w.T, os.Unsetenv("WRIT_HOST_PROXMOX_CA_FILE")) },
 			"api",
 			[]string{"unknown authority", "pvenode cert info", "/etc/pve/pve-root-ca.pem"},
 			false,
 		},
 		"another fingerprint": {
-			func(w *doctorWorld) {
-				w.must(os.Unsetenv("WRIT_HOST_PROXMOX_CA_FILE"))
+			func(w *servicetest.World) {
+				must(w.T, os.Unsetenv("WRIT_HOST_PROXMOX_CA_FILE"))
 				w.T.Setenv("WRIT_HOST_PROXMOX_FINGERPRINTS", `["`+strings.Repeat("00:", 31)+`00"]`)
 			},
 			"api",
@@ -160,13 +159,15 @@ func TestDoctorWithoutHost(t *testing.T) {
 			false,
 		},
 		"no host at the address": {
-			func(w *doctorWorld) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
+			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
 			"api",
 			[]string{"connection refused", "correct host.proxmox.url"},
 			false,
 		},
 		"a token that the host does not know": {
-			func(w *doctorWorld) { w.write("proxmox-token-secret", "0badbeef-0000-4000-8000-000000000000\n") },
+			func(w *servicetest.World) {
+				writeIn(w, "proxmox-token-secret", "0badbeef-0000-4000-8000-000000000000\n")
+			},
 			"api",
 			[]string{"401", "rejects the API token"},
 			true,
@@ -174,10 +175,10 @@ func TestDoctorWithoutHost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newNewcomer(t)
-			w.obey(w.examine(console.ExitFailed))
-			w.examine(console.ExitOK)
+			obeyDoctor(w, examine(w, console.ExitFailed))
+			examine(w, console.ExitOK)
 			c.spoil(w)
-			d := w.examine(console.ExitFailed)
+			d := examine(w, console.ExitFailed)
 			if !has(d, c.check, doctor.Fail, c.says...) || !has(d, "policy", doctor.OK) || !has(d, "ledger", doctor.OK) {
 				t.Errorf("got %+v, want %s to say %q, and the rest to be looked at", rest(d), c.check, c.says)
 			}
@@ -193,8 +194,8 @@ func TestDoctorWithoutHost(t *testing.T) {
 
 func TestDoctorCreatesUserForExistingPassword(t *testing.T) {
 	w := newNewcomer(t)
-	w.write("proxmox-password", "chosen before\n")
-	d := w.examine(console.ExitFailed)
+	writeIn(w, "proxmox-password", "chosen before\n")
+	d := examine(w, console.ExitFailed)
 	if !slices.ContainsFunc(d.Commands, func(line string) bool { return strings.HasPrefix(line, "pveum passwd") }) {
 		t.Errorf("got the commands %q, want one that sets the password", d.Commands)
 	}
@@ -202,7 +203,7 @@ func TestDoctorCreatesUserForExistingPassword(t *testing.T) {
 
 func TestDoctorChecksFilesForListening(t *testing.T) {
 	w := newDoctorWorld(t)
-	w.setUp()
+	setUpByDoctor(w)
 	for name, c := range map[string]struct {
 		environ map[string]string
 		says    string
@@ -219,14 +220,14 @@ func TestDoctorChecksFilesForListening(t *testing.T) {
 			for key, value := range c.environ {
 				t.Setenv(config.EnvPrefix+key, value)
 			}
-			if d := w.examine(console.ExitFailed); !has(d, "listening", doctor.Fail, c.says) {
+			if d := examine(w, console.ExitFailed); !has(d, "listening", doctor.Fail, c.says) {
 				t.Errorf("got %+v, want a mention of %s", rest(d), c.says)
 			}
 		})
 	}
 	t.Run("a tokens file that does not exist yet", func(t *testing.T) {
 		t.Setenv(config.EnvPrefix+"TOKENS_FILE", "none.yaml")
-		if d := w.examine(console.ExitOK); !has(d, "listening", doctor.Warn, "tokens_file: ", "none.yaml", "writ token create") {
+		if d := examine(w, console.ExitOK); !has(d, "listening", doctor.Warn, "tokens_file: ", "none.yaml", "writ token create") {
 			t.Errorf("got %+v, want a warning", rest(d))
 		}
 	})
@@ -235,20 +236,20 @@ func TestDoctorChecksFilesForListening(t *testing.T) {
 // Ledgers on the same cluster don't change each other's rights.
 func TestDoctorWithTwoLedgers(t *testing.T) {
 	w := newNewcomer(t)
-	o := w.another("--shared-token") // its one token may destroy, which no token of w's may that looks
+	o := addInstallation(w, "--shared-token") // its one token may destroy, which no token of w's may that looks
 	for _, class := range []string{"guest-stop", "snapshot-rollback"} {
-		for _, each := range []*doctorWorld{w, o} {
-			each.edit("policy.yaml", `guest-destroy, [a-z-]+`, "guest-destroy, "+class)
+		for _, each := range []*servicetest.World{w, o} {
+			replaceIn(each, "policy.yaml", `guest-destroy, [a-z-]+`, "guest-destroy, "+class)
 		}
-		for name, each := range map[string]*doctorWorld{"one": w, "the other": o} {
-			if d := each.examine(console.ExitFailed); len(d.Commands) == 0 {
+		for name, each := range map[string]*servicetest.World{"one": w, "the other": o} {
+			if d := examine(each, console.ExitFailed); len(d.Commands) == 0 {
 				t.Fatalf("%s: got nothing to do, want a host that knows nothing of it", name)
 			} else {
-				each.obey(d)
+				obeyDoctor(each, d)
 			}
 		}
-		for name, each := range map[string]*doctorWorld{"one": w, "the other": o} {
-			d := each.examine(console.ExitOK)
+		for name, each := range map[string]*servicetest.World{"one": w, "the other": o} {
+			d := examine(each, console.ExitOK)
 			if len(d.Commands) > 0 || !has(d, "least privilege", doctor.OK) {
 				t.Errorf("%s: got %q to do and %+v, want that the other's commands changed nothing", name, d.Commands, rest(d))
 			}
@@ -260,28 +261,28 @@ func TestDoctorWithTwoLedgers(t *testing.T) {
 // separate them.
 func TestDoctorWithSharedRoles(t *testing.T) {
 	w := newNewcomer(t)
-	o := w.another("--shared-token")
-	for _, each := range []*doctorWorld{w, o} {
-		each.edit(config.FileName, `(?m)^    role_prefix: .*\n`, "")
+	o := addInstallation(w, "--shared-token")
+	for _, each := range []*servicetest.World{w, o} {
+		replaceIn(each, config.FileName, `(?m)^    role_prefix: .*\n`, "")
 	}
-	w.obey(w.examine(console.ExitFailed))
-	text := o.run(console.ExitFailed, "doctor", "--config", o.file(config.FileName))
+	obeyDoctor(w, examine(w, console.ExitFailed))
+	text := outputOf(o.T, console.ExitFailed, "doctor", "--config", o.Path(config.FileName))
 	if !strings.Contains(text, "If a role already exists") {
 		t.Errorf("got\n%s\nwant a warning of roles that another ledger has", text)
 	}
-	o.obey(o.examine(console.ExitFailed)) // who has nothing yet can't know: what is there is refused
-	d := o.examine(console.ExitFailed)
+	obeyDoctor(o, examine(o, console.ExitFailed)) // who has nothing yet can't know: what is there is refused
+	d := examine(o, console.ExitFailed)
 	if !has(d, "roles", doctor.Warn, "WritLookGuests is given to writ@pve", "host.proxmox.role_prefix") ||
 		slices.ContainsFunc(d.Commands, func(c string) bool { return strings.Contains(c, "WritLookGuests") }) {
 		t.Errorf("got %+v and %q, want a mention of the role, and no command about it", rest(d), d.Commands)
 	}
-	if d := w.examine(console.ExitOK); len(d.Commands) > 0 {
+	if d := examine(w, console.ExitOK); len(d.Commands) > 0 {
 		t.Errorf("the first: got %q to do, want nothing", d.Commands)
 	}
-	o.edit(config.FileName, `(?m)^    token_id: `, "    role_prefix: Writ-lab2-\n$0")
-	o.obey(o.examine(console.ExitFailed))
-	for name, each := range map[string]*doctorWorld{"the first": w, "the other": o} {
-		if d := each.examine(console.ExitOK); len(d.Commands) > 0 || !has(d, "least privilege", doctor.OK) {
+	replaceIn(o, config.FileName, `(?m)^    token_id: `, "    role_prefix: Writ-lab2-\n$0")
+	obeyDoctor(o, examine(o, console.ExitFailed))
+	for name, each := range map[string]*servicetest.World{"the first": w, "the other": o} {
+		if d := examine(each, console.ExitOK); len(d.Commands) > 0 || !has(d, "least privilege", doctor.OK) {
 			t.Errorf("%s, parted: got %q to do and %+v, want all well", name, d.Commands, rest(d))
 		}
 	}

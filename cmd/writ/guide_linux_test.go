@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -20,9 +21,9 @@ import (
 
 var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
 
-// pastes runs a snippet in a shell at a terminal, and agrees to its changes. Like systemd, it then restarts the service after a
+// paste runs a snippet in a shell at a terminal, and agrees to its changes. Like systemd, it then restarts the service after a
 // setup. Exported variables last.
-func (m *team) pastes(snippet string) string {
+func paste(m *servicetest.World, snippet string) string {
 	m.T.Helper()
 	const sudo = `sudo() { env -u WRIT_URL -u WRIT_TOKEN "$@"; }; touch exported; . ./exported; trap 'export -p >exported' EXIT` + "\n"
 	cmd := exec.CommandContext(m.T.Context(), "bash", "-ec", sudo+snippet)
@@ -32,12 +33,12 @@ func (m *team) pastes(snippet string) string {
 		m.T.Fatalf("%s\nexit code %d:\n%s", snippet, code, screen)
 	}
 	if strings.Contains(snippet, "writ setup") {
-		m.restarts()
+		restartService(m)
 	}
 	return screen
 }
 
-func (m *team) restarts() {
+func restartService(m *servicetest.World) {
 	m.T.Helper()
 	m.Stop()
 	var err error
@@ -46,8 +47,8 @@ func (m *team) restarts() {
 	m.Start()
 }
 
-// subscribes runs a command until it has caught up, and returns its output.
-func (m *team) subscribes(command string) (said string) {
+// runSubscriber runs a command until it has caught up, and returns its output.
+func runSubscriber(m *servicetest.World, command string) (said string) {
 	m.T.Helper()
 	cmd := exec.CommandContext(m.T.Context(), "bash", "-c", ". ./exported; exec timeout 60 "+command)
 	out, err := cmd.StdoutPipe()
@@ -100,11 +101,11 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 			}
 		case orders:
 			args, _, _ = strings.Cut(args, "\n")
-			said += s.pastes(program + args)
+			said += paste(s, program+args)
 		case subscribes:
-			said += s.subscribes(subscriber + checkpoint)
+			said += runSubscriber(s, subscriber+checkpoint)
 		default:
-			said += s.pastes(snippet[2])
+			said += paste(s, snippet[2])
 		}
 	}
 	const results = `(?s)ended succeeded.*esdb://reader:.*writ-first-order \(\d+\) was destroyed at the request of alice, approved by alice\n` +
@@ -116,7 +117,7 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 		t.Errorf("got the mail\n%s", text)
 	}
 	const wrongPassword = `env SUBSCRIBE_TO="${SUBSCRIBE_TO/reader:/reader:x}" `
-	if said := s.subscribes(wrongPassword + subscriber + " other"); strings.Contains(said, "caught up") {
+	if said := runSubscriber(s, wrongPassword+subscriber+" other"); strings.Contains(said, "caught up") {
 		t.Errorf("a wrong password reads the ledger:\n%s", said)
 	}
 }
@@ -129,9 +130,9 @@ func TestServiceRunsAfterPastingSubscribersPage(t *testing.T) {
 	for _, snippet := range snippets {
 		if snippet[1] == "yaml" {
 			must(t, os.WriteFile(s.Conf.Source, []byte(read(t, s.Conf.Source)+snippet[2]), 0o600))
-			s.restarts()
+			restartService(s)
 		} else if strings.HasPrefix(snippet[2], "sudo writ setup") {
-			s.pastes(snippet[2])
+			paste(s, snippet[2])
 		}
 	}
 	if s.Conf.Serve.EventsListen == "" {

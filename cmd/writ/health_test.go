@@ -22,37 +22,32 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A setUpSite is a simulated host on which writ setup has run.
-type setUpSite struct {
-	*servicetest.World
-
-	ready  simcluster.Ready
-	setup  []string
-	before *cluster.UserConfig // the host's users without those of writ
-}
-
-func newSetUpSite(t *testing.T, flags ...string) setUpSite {
+// newSetUpSite returns a world in which writ setup has run, and the users that its host had before.
+func newSetUpSite(t *testing.T, flags ...string) (s *servicetest.World, before *cluster.UserConfig) {
 	t.Helper()
-	s := setUpSite{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{})}
-	addAlicesKey(s.World)
-	s.before = s.users()
-	s.ready = simcluster.Ready{URL: s.Host, Fingerprints: s.Cluster.Fingerprints, RootFile: s.Path(servicetest.RootPasswordFile)}
-	s.setup = setupArgs(s.Path, s.ready, flags...)
-	mustRun(t, s.setup...)
-	return s
+	s = servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{})
+	addAlicesKey(s)
+	before = hostUsers(s)
+	s.SetupArgs = setupArgs(s.Path, clusterOf(s), flags...)
+	mustRun(t, s.SetupArgs...)
+	return s, before
 }
 
-func (s setUpSite) users() (copied *cluster.UserConfig) {
-	s.edit(func(users *cluster.UserConfig) { copied = users.Clone() })
+func clusterOf(s *servicetest.World) simcluster.Ready {
+	return simcluster.Ready{URL: s.Host, Fingerprints: s.Cluster.Fingerprints, RootFile: s.Path(servicetest.RootPasswordFile)}
+}
+
+func hostUsers(s *servicetest.World) (copied *cluster.UserConfig) {
+	editHostUsers(s, func(users *cluster.UserConfig) { copied = users.Clone() })
 	return copied
 }
 
-func (s setUpSite) edit(change func(*cluster.UserConfig)) {
+func editHostUsers(s *servicetest.World, change func(*cluster.UserConfig)) {
 	s.Sim.EditUserConfig(func(users *cluster.UserConfig, _ func() string) { change(users); users.Changed() })
 }
 
-// serve runs the service while a function does.
-func (s setUpSite) serve(during func(*service.Service)) {
+// whileServing runs the service while a function does.
+func whileServing(s *servicetest.World, during func(*service.Service)) {
 	s.T.Helper()
 	s.Load(s.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
 	s.Conf.Serve.ProxmoxListen = ""
@@ -61,18 +56,18 @@ func (s setUpSite) serve(during func(*service.Service)) {
 	during(s.Service)
 }
 
-// breakages returns a way to break each user, token, role, right and secret that setup has made.
-func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
-	all, made := make(map[string]func() func()), s.users()
+// breakagesOf returns a way to break each user, token, role, right and secret that setup has made.
+func breakagesOf(t *testing.T, s *servicetest.World, before *cluster.UserConfig) map[string]func() (repair func()) {
+	all, made := make(map[string]func() func()), hostUsers(s)
 	onHost := func(name string, change func(*cluster.UserConfig)) {
 		all[name] = func() func() {
-			saved := s.users()
-			s.edit(change)
-			return func() { s.edit(func(users *cluster.UserConfig) { *users = *saved }) }
+			saved := hostUsers(s)
+			editHostUsers(s, change)
+			return func() { editHostUsers(s, func(users *cluster.UserConfig) { *users = *saved }) }
 		}
 	}
 	for id, user := range made.Users {
-		if s.before.Users[id] != nil {
+		if before.Users[id] != nil {
 			continue
 		}
 		onHost("remove "+id, func(u *cluster.UserConfig) { u.RemoveUser(id) })
@@ -82,7 +77,7 @@ func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
 		}
 	}
 	for role := range made.Roles {
-		if s.before.Roles[role] == nil {
+		if before.Roles[role] == nil {
 			onHost("remove role "+role, func(u *cluster.UserConfig) { delete(u.Roles, role) })
 		}
 	}
@@ -108,7 +103,7 @@ func (s setUpSite) breakages(t *testing.T) map[string]func() (repair func()) {
 }
 
 // removeGuest takes a new guest through the recycle bin to its end.
-func (s setUpSite) removeGuest(t *testing.T, url string, vmid int) {
+func removeGuest(t *testing.T, s *servicetest.World, url string, vmid int) {
 	t.Helper()
 	_, err := s.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"local-lvm:1"}})
 	must(t, err)
@@ -129,13 +124,13 @@ func (s setUpSite) removeGuest(t *testing.T, url string, vmid int) {
 func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	s := newSetUpSite(t, "--no-guest", "--recycle-bin", "14d")
-	breakages := s.breakages(t)
+	s, before := newSetUpSite(t, "--no-guest", "--recycle-bin", "14d")
+	breakages := breakagesOf(t, s, before)
 	breakages["nothing"] = func() func() { return func() {} }
 	listed := 0
 	for i, name := range slices.Sorted(maps.Keys(breakages)) {
 		t.Run(name, func(t *testing.T) {
-			s.serve(func(running *service.Service) {
+			whileServing(s, func(running *service.Service) {
 				defer breakages[name]()()
 				status, code := runs(t, "status", "--url", running.URL)
 				diagnosis, doctorsCode := runs(t, "doctor", "--config", s.Path("site/writ.yaml"), "--url", running.URL)
@@ -143,7 +138,7 @@ func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
 					t.Errorf("exit codes %d and %d:\n%s\n%s", code, doctorsCode, status, diagnosis)
 				}
 				if code == 0 {
-					s.removeGuest(t, running.URL, 500+i)
+					removeGuest(t, s, running.URL, 500+i)
 				} else {
 					listed++
 				}
@@ -158,7 +153,7 @@ func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
 func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	s := newSetUpSite(t)
+	s, _ := newSetUpSite(t)
 	// await returns once the service has recorded an event about the host's tasks that contains a text.
 	await := func(running *service.Service, text string) {
 		filter := eventstore.Filter{StreamPrefixes: []string{outside.Stream}}
@@ -168,17 +163,17 @@ func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
 			}
 		}
 	}
-	s.serve(func(running *service.Service) { await(running, `"nodes"`) })
-	mustRun(t, append(s.setup, "--undo")...)
-	mustRun(t, s.setup...)
+	whileServing(s, func(running *service.Service) { await(running, `"nodes"`) })
+	mustRun(t, append(s.SetupArgs, "--undo")...)
+	mustRun(t, s.SetupArgs...)
 	// The service reports this guest after it has judged the task of setup.
 	_, err := s.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 777})
 	must(t, err)
-	must(t, rootOf(t, s.ready).Do(t.Context(), http.MethodDelete, "/nodes/pve1/qemu/777", nil, nil))
+	must(t, rootOf(t, clusterOf(s)).Do(t.Context(), http.MethodDelete, "/nodes/pve1/qemu/777", nil, nil))
 	for len(s.Sim.Running()) > 0 {
 		runtime.Gosched()
 	}
-	s.serve(func(running *service.Service) {
+	whileServing(s, func(running *service.Service) {
 		await(running, `"vmid":777`)
 		if said, _ := runs(t, "status", "--url", running.URL); !strings.Contains(said, "1 thing was destroyed without approval") {
 			t.Errorf("want only guest 777 reported:\n%s", said)

@@ -20,7 +20,7 @@ func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const secret = "6f1c9a0e-5d7b-4c2f-8a3e-1d0c9b8a7f6e"
 		s, gateway := newStockSite(t), porttest.Free(t)
-		mustRun(t, s.setup()...)
+		mustRun(t, setupCommand(s)...)
 		c, err := config.Load(s.Path("site/writ.yaml"), []string{"WRIT_LISTEN=127.0.0.1:0", "WRIT_SERVE_PROXMOX_LISTEN=" + gateway})
 		must(t, err)
 		client, _ := config.NewGatewayToken("terraform", "tf@pve!ci", secret, time.Unix(1, 0))
@@ -40,7 +40,7 @@ func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
 		}
 		undo := func(firstChange string) {
 			t.Helper()
-			said, _ := runs(t, s.setup("--undo")...)
+			said, _ := runs(t, setupCommand(s, "--undo")...)
 			before, _, hasChanged := strings.Cut(said, firstChange)
 			for _, want := range []string{
 				"pvesh set /cluster/firewall/rules/1 --enable 0    # IN DROP -p tcp -dport 8006\n", "+dc/writ-direct",
@@ -51,7 +51,7 @@ func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
 				}
 			}
 		}
-		s.request(running, "--qemu", "100")
+		requestAsAlice(s, running, "--qemu", "100")
 		undo("Kept ")
 		stop(t, running)
 		undo("Changed.")

@@ -12,9 +12,9 @@ import (
 
 func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
 	w := newDoctorWorld(t)
-	w.setUp()
+	setUpByDoctor(w)
 	says := func() string {
-		for _, c := range w.examine(console.ExitOK).Checks {
+		for _, c := range examine(w, console.ExitOK).Checks {
 			if c.Check == "next-id" {
 				return c.Found
 			}
@@ -24,7 +24,7 @@ func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
 	if got := says(); got != "" {
 		t.Errorf("release 9.2 lacks the option, yet doctor says: %s", got)
 	}
-	w.must(w.Sim.Upgrade("9.3"))
+	must(w.T, w.Sim.Upgrade("9.3"))
 	for rule, want := range map[string]string{
 		"":                   "--next-id lower=100,upper=1000000,enforce=1,unique=1",
 		"lower=200,unique=1": "--next-id lower=200,upper=1000000,enforce=1,unique=1",

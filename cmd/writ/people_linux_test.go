@@ -13,10 +13,10 @@ import (
 func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
-	phone, _ := m.invite("alice")
+	phone, _ := invite(m, "alice")
 	before := read(t, m.Conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
 	must(t, os.WriteFile(m.Conf.Policy.Path, []byte(before), 0o600))
-	m.reload()
+	reloadPolicy(m)
 	second := func(answer string) question { return question{"Must a second person", []string{answer}} }
 	shell := func(answers ...string) question { return question{"Does a shell on a node need approval", answers} }
 	later := func() question { return question{"Number on the page", []string{"later"}} }
@@ -50,10 +50,10 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 func TestPolicyChangesAskOnlyTheirOwnQuestions(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
-	m.invite("ben --second-person yes")
-	m.edit("undo: 14d", "undo: 1d")
+	invite(m, "ben --second-person yes")
+	editPolicyFile(m, "undo: 14d", "undo: 1d")
 	key, _ := newKeyPair(t)
-	m.do("request 105 --reason retired", 0)
+	wantRun(m, "request 105 --reason retired", 0)
 	yes := func(text string) question { return question{text, []string{"y"}} }
 	for _, c := range []struct {
 		line      string
@@ -71,7 +71,7 @@ func TestPolicyChangesAskOnlyTheirOwnQuestions(t *testing.T) {
 			t.Fatalf("writ %s: exit code %d, want %d:\n%s", c.line, code, c.code, screen)
 		}
 	}
-	if role := m.inForce().Roles["operator"]; !role.RequesterCounts || role.Allow[0].Undo != "60d" {
+	if role := policyInForce(m).Roles["operator"]; !role.RequesterCounts || role.Allow[0].Undo != "60d" {
 		t.Errorf("got %+v", role)
 	}
 }

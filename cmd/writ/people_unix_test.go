@@ -55,16 +55,16 @@ roles:
 `
 
 // newTeam returns a running service with teamPolicy.
-func newTeam(t *testing.T) *team {
+func newTeam(t *testing.T) *servicetest.World {
 	t.Helper()
-	m := &team{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})}
+	m := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
 	path := sitetest.New(t, m.Path(""))
-	for _, v := range append(prepareRecycleBin(m.World), "WRIT_TOKENS_FILE=tokens.yaml",
+	for _, v := range append(prepareRecycleBin(m), "WRIT_TOKENS_FILE=tokens.yaml",
 		"WRIT_SERVE_URL="+teamPage, "WRIT_CONFIG="+path, "SUDO_USER=alice") {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
 	}
-	addAlicesKey(m.World)
+	addAlicesKey(m)
 	must(t, os.WriteFile(m.Path("policy.yaml"),
 		[]byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, m.Path("key.pub"))), 1)), 0o600))
 	m.Load(path, os.Environ()...)
@@ -82,8 +82,8 @@ func newKeyPair(t *testing.T) (file, fingerprint string) {
 	return file, key.Fingerprint
 }
 
-// do runs a command, and checks its exit code and output.
-func (m *team) do(line string, code int, texts ...string) string {
+// wantRun runs a command, and checks its exit code and output.
+func wantRun(m *servicetest.World, line string, code int, texts ...string) string {
 	m.T.Helper()
 	said, got := runs(m.T, strings.Fields(line)...)
 	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(said, text) }) {
@@ -92,22 +92,22 @@ func (m *team) do(line string, code int, texts ...string) string {
 	return said
 }
 
-func (m *team) policy() gate.PolicyDocument {
+func policyInFile(m *servicetest.World) gate.PolicyDocument {
 	return config.PolicyOrNil(m.Conf.Policy.Path).Document()
 }
 
 // A device is a browser with a passkey.
 type device struct {
-	*team
+	*servicetest.World
 
 	key    *passkeytest.Passkey
 	cookie *http.Cookie
 }
 
-func (m *team) newDevice() *device {
+func newDevice(m *servicetest.World) *device {
 	key, err := passkeytest.New("writ.example.org", teamPage)
 	must(m.T, err)
-	return &device{team: m, key: key}
+	return &device{World: m, key: key}
 }
 
 func (d *device) keyName() string { return strings.TrimPrefix(d.key.Key().Fingerprint, "SHA256:")[:8] }
@@ -167,9 +167,9 @@ func (d *device) signsIn(status int) []byte {
 }
 
 // invite takes both steps of an invitation, the second as the first prints it. It returns the device and the output.
-func (m *team) invite(personAndFlags string) (*device, string) {
+func invite(m *servicetest.World, personAndFlags string) (*device, string) {
 	m.T.Helper()
-	first, d := m.do("invite "+personAndFlags, 0), m.newDevice()
+	first, d := wantRun(m, "invite "+personAndFlags, 0), newDevice(m)
 	d.usesLink(first)
 	test, err := d.key.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
 	must(m.T, err)
@@ -177,23 +177,23 @@ func (m *team) invite(personAndFlags string) (*device, string) {
 	body := map[string]any{"key": d.key.Line(), "credential": "abc", "origin": teamPage, "signature": test}
 	must(m.T, json.Unmarshal(d.call("POST", "/v1/passkeys", body, http.StatusOK), &made))
 	second := regexp.MustCompile(`invite \w+ --number NUMBER.*`).FindString(first)
-	return d, m.do(strings.Replace(second, "NUMBER", made.Number, 1), 0, "can now approve")
+	return d, wantRun(m, strings.Replace(second, "NUMBER", made.Number, 1), 0, "can now approve")
 }
 
 func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
-		m.do("token create alice --web --scope read,submit", 0)
-		phone, _ := m.invite("alice")
+		wantRun(m, "token create alice --web --scope read,submit", 0)
+		phone, _ := invite(m, "alice")
 		phone.cookie = nil
 		phone.wantSession(http.StatusUnauthorized)
-		m.newDevice().signsIn(http.StatusUnauthorized)
+		newDevice(m).signsIn(http.StatusUnauthorized)
 		proof := phone.proof()
 		if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got,
 			[]byte(`"person":"alice","scopes":["read","submit"]`)) {
 			t.Errorf("got %s", got)
 		}
-		m.newDevice().call("POST", "/v1/session/passkey", proof, http.StatusGone)
+		newDevice(m).call("POST", "/v1/session/passkey", proof, http.StatusGone)
 		phone.call("POST", "/v1/freeze", map[string]string{"reason": "a test"}, http.StatusForbidden)
 		phone.call("DELETE", "/v1/session", nil, http.StatusNoContent)
 		phone.wantSession(http.StatusUnauthorized)
@@ -202,14 +202,14 @@ func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
 			t.Errorf("the audit: %s", got)
 		}
 
-		m.do("token revoke alice", 0)
+		wantRun(m, "token revoke alice", 0)
 		phone.signsIn(http.StatusUnauthorized)
 		phone.wantSession(http.StatusUnauthorized)
-		m.newDevice().usesLink(m.do("token create alice --web", 0))
+		newDevice(m).usesLink(wantRun(m, "token create alice --web", 0))
 		phone.signsIn(http.StatusUnauthorized)
 		phone.wantSession(http.StatusUnauthorized)
-		m.do("people", 0, "valid, can't sign in")
-		newer, _ := m.invite("alice")
+		wantRun(m, "people", 0, "valid, can't sign in")
+		newer, _ := invite(m, "alice")
 		newer.signsIn(http.StatusOK)
 		phone.signsIn(http.StatusUnauthorized)
 	})
@@ -218,14 +218,14 @@ func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
 func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
-		phone, _ := m.invite("alice")
-		tablet, said := m.invite("alice")
+		phone, _ := invite(m, "alice")
+		tablet, said := invite(m, "alice")
 		if !strings.Contains(said, "writ people revoke alice "+phone.keyName()) {
 			t.Errorf("invite doesn't offer to retire the old passkey:\n%s", said)
 		}
-		ben, _ := m.invite("ben")
+		ben, _ := invite(m, "ben")
 		phone.signsIn(http.StatusOK)
-		list := m.do("people", 0, "operator, owner", "SSH key")
+		list := wantRun(m, "people", 0, "operator, owner", "SSH key")
 		for key, use := range map[string]string{phone.keyName(): ".* UTC", tablet.keyName(): ".* never"} {
 			if !regexp.MustCompile(regexp.QuoteMeta(key) + use).MatchString(list) {
 				t.Errorf("%s lacks %q:\n%s", key, use, list)
@@ -233,14 +233,14 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 		}
 
 		before := read(t, m.Conf.Policy.Path)
-		m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
-		m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
-		m.do("people revoke carol --yes", 2, "no person")
-		m.do("people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
+		wantRun(m, "people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
+		wantRun(m, "people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
+		wantRun(m, "people revoke carol --yes", 2, "no person")
+		wantRun(m, "people revoke alice "+phone.keyName(), 2, "is revoked from", "All browsers of alice will be signed out", "--yes")
 		if read(t, m.Conf.Policy.Path) != before {
 			t.Fatal("the policy was changed without consent")
 		}
-		m.do("people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
+		wantRun(m, "people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
 		phone.wantSession(http.StatusUnauthorized)
 		tablet.wantSession(http.StatusUnauthorized) // it used a link
 		ben.wantSession(http.StatusOK)
@@ -250,11 +250,11 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 			t.Errorf("a comment is lost:\n%s", got)
 		}
 
-		newer, _ := m.invite("alice --retire-old yes")
+		newer, _ := invite(m, "alice --retire-old yes")
 		tablet.wantSession(http.StatusUnauthorized)
 		tablet.signsIn(http.StatusUnauthorized)
 		newer.signsIn(http.StatusOK)
-		if m.policy().People["alice"].Keys[0].RevokedAt != "" {
+		if policyInFile(m).People["alice"].Keys[0].RevokedAt != "" {
 			t.Error("the SSH key was retired too")
 		}
 	})
@@ -263,20 +263,20 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
-		ben, _ := m.invite("ben --second-person yes")
-		m.do("token create bot --scope request --owner ben", 0)
-		m.do("token create prometheus --scope read", 0)
-		m.do("people remove ben --yes", 0, "tokens will be revoked: ben, bot", "role operator can no longer be met for requests of alice")
+		ben, _ := invite(m, "ben --second-person yes")
+		wantRun(m, "token create bot --scope request --owner ben", 0)
+		wantRun(m, "token create prometheus --scope read", 0)
+		wantRun(m, "people remove ben --yes", 0, "tokens will be revoked: ben, bot", "role operator can no longer be met for requests of alice")
 		ben.wantSession(http.StatusUnauthorized)
 		ben.signsIn(http.StatusUnauthorized)
-		if said := m.do("people", 0) + m.do("token ls", 0, "prometheus"); strings.Contains(said, "ben") {
+		if said := wantRun(m, "people", 0) + wantRun(m, "token ls", 0, "prometheus"); strings.Contains(said, "ben") {
 			t.Errorf("got\n%s", said)
 		}
-		m.do("people remove ben --yes", 2, "no person")
+		wantRun(m, "people remove ben --yes", 2, "no person")
 
-		m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
-		m.do("people", 0, "revoked")
-		if role := m.policy().Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
+		wantRun(m, "people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
+		wantRun(m, "people", 0, "revoked")
+		if role := policyInFile(m).Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
 			t.Errorf("the role was loosened: %+v", role)
 		}
 	})
@@ -288,22 +288,22 @@ func TestPeopleChangesFailUnlessInForce(t *testing.T) {
 		m := newTeam(t)
 		key, fingerprint := newKeyPair(t)
 		name := strings.TrimPrefix(fingerprint, "SHA256:")[:8]
-		m.do("people add-key alice "+key+" --yes", 2, "private key")
-		m.do("people add-key alice "+key+".pub --yes", 0, "This will be changed", "alice can now sign")
-		m.do("people", 0, name)
-		m.do("people add-key ben "+key+".pub --yes", 1, "a key belongs to one person")
+		wantRun(m, "people add-key alice "+key+" --yes", 2, "private key")
+		wantRun(m, "people add-key alice "+key+".pub --yes", 0, "This will be changed", "alice can now sign")
+		wantRun(m, "people", 0, name)
+		wantRun(m, "people add-key ben "+key+".pub --yes", 1, "a key belongs to one person")
 		other, _ := newKeyPair(t)
-		m.do("people add-key ben "+other+".pub --yes", 0, "ben holds no role")
+		wantRun(m, "people add-key ben "+other+".pub --yes", 0, "ben holds no role")
 
 		m.Stop()
 		path := m.Conf.Policy.Path
 		m.Conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
-		m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
+		wantRun(m, "people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
 		m.Start()
-		m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
+		wantRun(m, "people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
 		must(t, os.WriteFile(m.Conf.Policy.Path, []byte(read(t, path)), 0o600))
-		m.do("people revoke alice "+name+" --yes", 0, "needs no change")
-		m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
+		wantRun(m, "people revoke alice "+name+" --yes", 0, "needs no change")
+		wantRun(m, "people add-key alice "+key+".pub --yes", 2, "is revoked")
 	})
 }
 
@@ -311,12 +311,12 @@ func TestInviteAddsPersonWithOnlySSHKey(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		const invite = "invite ben --no-passkey --second-person yes"
-		m.do(invite, 2, "writ people add-key ben")
+		wantRun(m, invite, 2, "writ people add-key ben")
 		key, _ := newKeyPair(t)
-		m.do("people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
-		m.do(invite+" --retire-old yes", 2, "can't be combined")
-		m.do(invite, 0, "ben can now approve as operator")
-		if role := m.inForce().Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
+		wantRun(m, "people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
+		wantRun(m, invite+" --retire-old yes", 2, "can't be combined")
+		wantRun(m, invite, 0, "ben can now approve as operator")
+		if role := policyInForce(m).Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
 			t.Errorf("got %+v", role)
 		}
 	})
@@ -325,21 +325,21 @@ func TestInviteAddsPersonWithOnlySSHKey(t *testing.T) {
 func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
-		_, said := m.invite("ben --second-person yes")
-		owner := m.policy().Roles["owner"]
+		_, said := invite(m, "ben --second-person yes")
+		owner := policyInFile(m).Roles["owner"]
 		if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 ||
 			owner.RequesterCounts {
 			t.Errorf("the owner's role is %+v after\n%s", owner, said)
 		}
-		m.do("invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")
-		m.do("people --json", 0, `"name":"ben","roles":["operator","owner"]`)
-		if m.policy().Roles["owner"].RequesterCounts {
+		wantRun(m, "invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")
+		wantRun(m, "people --json", 0, `"name":"ben","roles":["operator","owner"]`)
+		if policyInFile(m).Roles["owner"].RequesterCounts {
 			t.Error("owners can approve their own requests again")
 		}
 
 		for _, flags := range []string{"carol --scope read,backup", "dave --scope request --owner dave"} {
-			m.do("token create "+flags, 0)
-			m.do("invite "+strings.Fields(flags)[0], 2, "a program's token")
+			wantRun(m, "token create "+flags, 0)
+			wantRun(m, "invite "+strings.Fields(flags)[0], 2, "a program's token")
 		}
 	})
 }
@@ -348,15 +348,15 @@ func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 func TestCommandsWorkWithExportedURLAndToken(t *testing.T) {
 	m := newTeam(t)
 	at := setupFolder(t)
-	m.do("token create reader --scope read --out "+at("reader"), 0)
+	wantRun(m, "token create reader --scope read --out "+at("reader"), 0)
 	t.Setenv(config.URLVariable, m.Service.URL)
-	m.do("ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
+	wantRun(m, "ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
 	t.Setenv(config.TokenVariable, read(t, at("reader")))
-	m.do("ops ls", 0)
-	m.do("doctor", 0)
-	m.do("backup "+at("backup.tar.gz"), 0)
-	m.do("audit verify", 1, "reader lacks the scope backup", "writ token create")
-	m.do("token create auditor --scope backup --out "+at("auditor"), 0)
+	wantRun(m, "ops ls", 0)
+	wantRun(m, "doctor", 0)
+	wantRun(m, "backup "+at("backup.tar.gz"), 0)
+	wantRun(m, "audit verify", 1, "reader lacks the scope backup", "writ token create")
+	wantRun(m, "token create auditor --scope backup --out "+at("auditor"), 0)
 	t.Setenv(config.TokenVariable, read(t, at("auditor")))
-	m.do("audit verify", 0, "SOUND")
+	wantRun(m, "audit verify", 0, "SOUND")
 }

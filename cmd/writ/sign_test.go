@@ -328,26 +328,26 @@ func TestDescribeEveryClass(t *testing.T) {
 
 func TestSignExplainsMissingIdentity(t *testing.T) {
 	w := newDoctorWorld(t)
-	w.setUp()
+	setUpByDoctor(w)
 	g, err := w.Sim.AddGuest(pvesim.Guest{Node: "pve2", Config: map[string]string{"smbios1": "", "vmgenid": "0"}})
-	w.must(err)
+	must(w.T, err)
 	w.Sim.EditGuest(g.VMID, map[string]string{"meta": ""})
 	want := fmt.Sprintf("qm set %d --vmgenid 1", g.VMID)
 	order := []string{
 		"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--qemu", fmt.Sprint(g.VMID), "--requested-by",
-		"alice", "--reason", "old", "--key", w.file("alice.key"), "--yes", "--out", w.file("x.writ"),
+		"alice", "--reason", "old", "--key", w.Path("alice.key"), "--yes", "--out", w.Path("x.writ"),
 	}
 	for name, more := range map[string][]string{
-		"by the host": {"--config", w.file(config.FileName)},
+		"by the host": {"--config", w.Path(config.FileName)},
 		"offline":     {"--node", "pve2", "--no-volumes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, errs := w.tell(t, console.ExitFailed, append(order, more...)...); !strings.Contains(errs, want) {
+			if _, errs := outputsOf(t, console.ExitFailed, append(order, more...)...); !strings.Contains(errs, want) {
 				t.Errorf("got %s, want it to name %s", errs, want)
 			}
 		})
 	}
-	out := w.run(console.ExitOK, "plan", "--config", w.file(config.FileName), "--qemu", fmt.Sprint(g.VMID))
+	out := outputOf(w.T, console.ExitOK, "plan", "--config", w.Path(config.FileName), "--qemu", fmt.Sprint(g.VMID))
 	if !strings.Contains(out, want) {
 		t.Errorf("plan: got\n%s\nwant it to name %s", out, want)
 	}

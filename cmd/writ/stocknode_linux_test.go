@@ -14,7 +14,7 @@ import (
 )
 
 // withTOTP returns the address of a front that demands the code 271828 of root@pam, in Proxmox VE's two steps.
-func (m *team) withTOTP() string {
+func withTOTP(m *servicetest.World) string {
 	const challenge = `PVE:!tfa!{"totp"%3Atrue}:6B2FE59A::c2lnbmVk`
 	host, err := url.Parse(m.Host)
 	must(m.T, err)
@@ -43,7 +43,7 @@ func TestSetupAsksForCodeOfSecondFactor(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newStockSite(t)
-	setup := s.setup("--url", s.withTOTP(), "--within", "none")
+	setup := setupCommand(s, "--url", withTOTP(s), "--within", "none")
 	if said, code := runs(t, setup...); code == 0 || !strings.Contains(said, "--admin-token") {
 		t.Errorf("without a terminal: exit code %d:\n%s", code, said)
 	}

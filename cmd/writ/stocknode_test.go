@@ -17,20 +17,13 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A team is a world whose people use the commands. At first it has alice, whose SSH key is in the file "key".
-type team struct {
-	*servicetest.World
-
-	said string // by setup
-}
-
-// newStockSite returns a host with the guest web-1, before writ setup.
-func newStockSite(t *testing.T) *team {
+// newStockSite returns a host with the guest web-1, before writ setup. Alice's SSH key is in the file "key".
+func newStockSite(t *testing.T) *servicetest.World {
 	t.Helper()
-	m := &team{World: servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})}
+	m := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
 	_, err := m.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 100, Name: "web-1", Disks: []string{"local-lvm:1"}})
 	must(t, err)
-	addAlicesKey(m.World)
+	addAlicesKey(m)
 	return m
 }
 
@@ -50,23 +43,23 @@ func prepareRecycleBin(w *servicetest.World) (environ []string) {
 		"WRIT_HOST_PROXMOX_PASSWORD_FILE="+writtest.File(w.T, "password", simcluster.AddServiceUser(w.Sim)+"\n"))
 }
 
-// setup returns the command, for a policy with a recycle bin. Later flags replace earlier ones.
-func (m *team) setup(more ...string) []string {
+// setupCommand returns the command, for a policy with a recycle bin. Later flags replace earlier ones.
+func setupCommand(m *servicetest.World, more ...string) []string {
 	return append([]string{
 		"setup", "--config", m.Path("site/writ.yaml"), "--url", m.Host, "--key", m.Path("key.pub"), "--person", "alice", "--no-guest",
 		"--admin-password-file", m.Path(servicetest.RootPasswordFile), "--recycle-bin", "14d", "--yes",
 	}, more...)
 }
 
-func (m *team) serve() *service.Service {
+func startAfterSetup(m *servicetest.World) *service.Service {
 	m.T.Helper()
 	m.Load(m.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
 	m.Start()
 	return m.Service
 }
 
-// request makes a request as alice, and returns its nonce.
-func (m *team) request(running *service.Service, what ...string) string {
+// requestAsAlice makes a request as alice, and returns its nonce.
+func requestAsAlice(m *servicetest.World, running *service.Service, what ...string) string {
 	m.T.Helper()
 	args := append([]string{"request", "--reason", "no longer needed", "--url", running.URL, "--json"}, what...)
 	return regexp.MustCompile(`[0-9a-f]{32,}`).FindString(mustRun(m.T, args...))
@@ -77,7 +70,7 @@ func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
-			mustRun(t, s.setup("--url", s.Host+end)...)
+			mustRun(t, setupCommand(s, "--url", s.Host+end)...)
 		}
 		if text := read(t, s.Path("site/writ.yaml")); !strings.Contains(text, "url: "+s.Host+"\n") {
 			t.Errorf("want the address alone in\n%s", text)
@@ -89,10 +82,10 @@ func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s, other := newStockSite(t), bubbletest.Serve(t, http.NotFoundHandler())
-		if said, code := runs(t, s.setup("--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
+		if said, code := runs(t, setupCommand(s, "--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
 			t.Errorf("exit code %d:\n%s", code, said)
 		}
-		mustRun(t, s.setup()...)
+		mustRun(t, setupCommand(s)...)
 	})
 }
 
@@ -100,12 +93,12 @@ func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
-		mustRun(t, s.setup()...)
-		running := s.serve()
+		mustRun(t, setupCommand(s)...)
+		running := startAfterSetup(s)
 		s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
 		backup, err := s.Sim.AddBackup(100, "nas")
 		must(t, err)
-		nonce := s.request(running, "--class", "backup-delete", "--node", "pve1", "--volume", backup.VolID)
+		nonce := requestAsAlice(s, running, "--class", "backup-delete", "--node", "pve1", "--volume", backup.VolID)
 		mustRun(t, "approve", nonce, "--key", s.Path("key"), "--yes", "--url", running.URL)
 		for said := ""; !strings.Contains(said, "succeeded"); {
 			if said, _ = runs(t, "ops", "show", nonce, "--url", running.URL); strings.Contains(said, "failed") {
@@ -120,7 +113,7 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
-		mustRun(t, s.setup()...)
+		mustRun(t, setupCommand(s)...)
 		refuses := func(want string, args []string) {
 			t.Helper()
 			if said, code := runs(t, args...); code == 0 || !strings.Contains(said, want) || !strings.Contains(said, "web-1") {
@@ -134,19 +127,19 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 			}
 			return g.Protection
 		}
-		running := s.serve()
-		s.request(running, "--qemu", "100")
+		running := startAfterSetup(s)
+		requestAsAlice(s, running, "--qemu", "100")
 		s.Stop()
-		refuses("start the service", s.setup("--undo"))
+		refuses("start the service", setupCommand(s, "--undo"))
 
-		s.serve()
-		refuses("Keep them all?", s.setup("--undo", "--yes=false"))
+		startAfterSetup(s)
+		refuses("Keep them all?", setupCommand(s, "--undo", "--yes=false"))
 		if !isProtected() {
 			t.Fatal("the guest was kept without consent")
 		}
-		refuses("Now stop the service", s.setup("--undo"))
+		refuses("Now stop the service", setupCommand(s, "--undo"))
 		s.Stop()
-		if said := mustRun(t, s.setup("--undo")...); !strings.Contains(said, "pveum user delete") || isProtected() {
+		if said := mustRun(t, setupCommand(s, "--undo")...); !strings.Contains(said, "pveum user delete") || isProtected() {
 			t.Errorf("the guest is protected: %t\n%s", isProtected(), said)
 		}
 	})
@@ -157,17 +150,17 @@ func TestSetupAfterPurgeKeepsLedger(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
-		mustRun(t, s.setup()...)
-		before := s.serve()
-		s.request(before, "--qemu", "100")
+		mustRun(t, setupCommand(s)...)
+		before := startAfterSetup(s)
+		requestAsAlice(s, before, "--qemu", "100")
 		s.Stop()
 		must(t, os.Remove(s.Path("site/writ.yaml")))
 		must(t, os.Remove(s.Path("site/policy.yaml")))
 
-		if said := mustRun(t, s.setup()...); !strings.Contains(said, "ledger of an earlier installation") || strings.Contains(said, "pveum") {
+		if said := mustRun(t, setupCommand(s)...); !strings.Contains(said, "ledger of an earlier installation") || strings.Contains(said, "pveum") {
 			t.Errorf("want the same ledger, and the same users on the host:\n%s", said)
 		}
-		after := s.serve()
+		after := startAfterSetup(s)
 		if after.Audience != before.Audience {
 			t.Errorf("the audience is %s, and was %s", after.Audience, before.Audience)
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -12,13 +13,13 @@ func TestBulkShutdownGivesEachGuestItsOwnTime(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, path := range []string{"/nodes/pve1/stopall", "/cluster/bulk-action/guest/shutdown"} {
-			w := newGatewayWorld(t)
-			w.addGuest(912, "quick")
+			w := servicetest.NewWorld(t)
+			addGuest(w, 912, "quick")
 			for vmid, startup := range map[int]string{105: "order=1,down=1800", 911: "order=2,up=30", 912: "down=5"} {
 				w.Sim.PowerGuest(vmid, true)
 				w.Sim.EditGuest(vmid, map[string]string{"startup": startup})
 			}
-			w.page("ui-alice").call("POST", path, "force-stop=1&timeout=200&vms=105&vms=911&vms=912")
+			pageOf(w, "ui-alice").call("POST", path, "force-stop=1&timeout=200&vms=105&vms=911&vms=912")
 			w.Until("the requests", func() bool { return len(w.Requests()) == 3 })
 			want := map[int]string{105: `"timeout":1800`, 911: `"timeout":200`, 912: `"timeout":5`}
 			for _, r := range w.Requests() {
@@ -33,10 +34,10 @@ func TestBulkShutdownGivesEachGuestItsOwnTime(t *testing.T) {
 func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const node, cluster = "/nodes/pve1/startall", "/cluster/bulk-action/guest/start"
-		w := newRecyclingWorld(t)
-		w.addGuest(912, "in-ha")
+		w := servicetest.NewRecyclingWorld(t)
+		addGuest(w, 912, "in-ha")
 		w.Sim.SetHA(912, "stopped")
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		alice.remove(105)
 		for _, c := range [][2]string{{node, "force=1&vms=105,911"}, {node, "force=1"}, {cluster, "vms=105&vms=911"}, {cluster, ""}} {
 			w.Sim.PowerGuest(911, false)
@@ -44,8 +45,8 @@ func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
 			if a.Success != 1 {
 				t.Fatalf("%v: got %+v", c, a)
 			}
-			w.Until("the other guest's start", func() bool { return w.isRunning(911) && len(w.Sim.Running()) == 0 })
-			if w.isRunning(105) || w.isRunning(912) || !w.isInBin(105) {
+			w.Until("the other guest's start", func() bool { return isRunning(w, 911) && len(w.Sim.Running()) == 0 })
+			if isRunning(w, 105) || isRunning(w, 912) || !isInBin(w, 105) {
 				t.Fatalf("%v has started the guest in the recycle bin, or the one in HA", c)
 			}
 		}
@@ -55,17 +56,17 @@ func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
 				w.Sim.DestroyGuest(g.VMID)
 			}
 		}
-		before := w.sent("POST", node) + w.sent("POST", cluster)
+		before := countSent(w, "POST", node) + countSent(w, "POST", cluster)
 		for _, c := range [][2]string{{node, "force=1&vms=105"}, {node, "force=1"}, {cluster, "vms=105"}, {cluster, ""}} {
 			if a := alice.call("POST", c[0], c[1]); a.Success != 0 || !strings.Contains(a.Message, "nothing was started") ||
 				!strings.Contains(a.Message, "Keep") {
 				t.Errorf("%v with no other guest: got %+v", c, a)
 			}
 		}
-		if a := w.pageWith("ui-aud", "PVEAuditor", "/").call("POST", node, "vms=105"); !strings.HasPrefix(a.Message, "Permission check failed") {
+		if a := pageWith(w, "ui-aud", "PVEAuditor", "/").call("POST", node, "vms=105"); !strings.HasPrefix(a.Message, "Permission check failed") {
 			t.Errorf("an auditor gets %+v", a)
 		}
-		if got := w.sent("POST", node) + w.sent("POST", cluster); got != before {
+		if got := countSent(w, "POST", node) + countSent(w, "POST", cluster); got != before {
 			t.Errorf("the host got %d calls that start nothing, or everything", got-before)
 		}
 		if a := alice.call("POST", node, ""); a.Success != 1 {

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 )
 
 func TestGatewayRejectsUnauthorizedClients(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.AddUser("auditor@pve", "")
 		w.Sim.Grant("/", "auditor@pve", "PVEAuditor", true)
 		if _, err := w.Sim.AddToken("auditor@pve!read", pvesim.Token{Secret: "secret"}); err != nil {

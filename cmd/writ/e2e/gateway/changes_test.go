@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -27,8 +28,8 @@ var anyVirtIO = regexp.MustCompile(`virtio=[^,]*`)
 // passed are the outcomes of calls that the host got.
 var passed = []change.Outcome{change.Running, change.Started, change.Done, change.Failed, change.Unknown}
 
-// changes returns the calls that passed, oldest first, as "user!token client: METHOD path name=new (was old) ...: status".
-func (w *gatewayWorld) changes() (all []string) {
+// passedChanges returns the calls that passed, oldest first, as "user!token client: METHOD path name=new (was old) ...: status".
+func passedChanges(w *servicetest.World) (all []string) {
 	w.T.Helper()
 	page, err := w.Service.Changes.List(w.T.Context(), change.Query{Outcomes: passed, Limit: 1000})
 	if err != nil || page.Next != 0 {
@@ -43,7 +44,7 @@ func (w *gatewayWorld) changes() (all []string) {
 
 func TestGatewayRecordsChanges(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.NameClient("ci")
 		w.Calls.Arrives = func() {
 			page, err := changefiles.At(w.Conf.Serve.ProxmoxChanges).List(t.Context(), change.Query{Limit: 1})
@@ -54,7 +55,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		w.Start()
 		const at = "/nodes/pve1/qemu/911/config"
 		w.Call(w.Gateway, "PUT", at, "memory=2048", "cipassword=hunter2", "description=root:hunter2")
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.call("PUT", at, "memory=4096&delete=net0,cipassword")
 		alice.call("POST", "/nodes/pve1/qemu/911/snapshot", "snapname=-")
 		w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105") // becomes an op
@@ -89,7 +90,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 			"terraform@pve!tf ci: POST /access/users/terraform@pve/token/next: 200",
 			"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload filename=boot.iso: 400",
 		}
-		if got := w.changes(); !slices.Equal(got, want) {
+		if got := passedChanges(w); !slices.Equal(got, want) {
 			t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 		files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*"))
@@ -108,7 +109,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 // A read stays fast because it costs one request to the host, and no write to a disk. BenchmarkGatewayRead measures the time.
 func TestReadsCostOneRequestAndNoRecord(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		const reads, background = 100, 50 // the service also reads for itself
 		w.Calls.Take()
 		for range reads {
@@ -119,7 +120,7 @@ func TestReadsCostOneRequestAndNoRecord(t *testing.T) {
 		if all := w.Calls.Take(); len(all) < reads || len(all) > reads+background {
 			t.Errorf("%d reads caused %d requests to the host:\n%s", reads, len(all), strings.Join(all, "\n"))
 		}
-		if got := w.changes(); len(got) > 0 {
+		if got := passedChanges(w); len(got) > 0 {
 			t.Errorf("reads are recorded: %q", got)
 		}
 	})
@@ -128,7 +129,7 @@ func TestReadsCostOneRequestAndNoRecord(t *testing.T) {
 // The folder for the record is a file.
 func TestChangesThatCannotBeRecorded(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Serve.ProxmoxChanges = writtest.File(t, "changes", "")
 		w.Start()
 		const path = "/nodes/pve1/qemu/911/config"
@@ -136,9 +137,9 @@ func TestChangesThatCannotBeRecorded(t *testing.T) {
 			t.Errorf("by default: got %+v", a)
 		}
 		w.Conf.Serve.ProxmoxChangesRequired = true
-		w.restart()
+		restartService(w)
 		if a := w.Call(w.Gateway, "PUT", path, "memory=4096"); !strings.HasPrefix(a.Status, "500 writ can't record this change") ||
-			w.value(911, "memory") != "2048" {
+			configValue(w, 911, "memory") != "2048" {
 			t.Errorf("if the record is required: got %+v", a)
 		}
 		if a := w.Call(w.Gateway, "GET", path); a.Status != "200 OK" {
@@ -149,7 +150,7 @@ func TestChangesThatCannotBeRecorded(t *testing.T) {
 
 func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Serve.ProxmoxChangesKeep = config.Duration(48 * time.Hour)
 		if err := os.Mkdir(w.Conf.Serve.ProxmoxChanges, 0o700); err != nil {
 			t.Fatal(err)
@@ -160,7 +161,7 @@ func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
 			}
 		}
 		w.Start()
-		w.changes() // once it has begun to record
+		passedChanges(w) // once it has begun to record
 		files, err := filepath.Glob(filepath.Join(w.Conf.Serve.ProxmoxChanges, "*.jsonl"))
 		if err != nil || len(files) != 3 || filepath.Base(files[0]) != "2020-01-02.jsonl" {
 			t.Errorf("got %q, %v, want today's and two older ones", files, err)
@@ -172,7 +173,7 @@ func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
 func TestEveryWriteThatPassesIsRecorded(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		text, err := os.ReadFile("../../../../adapters/gateway/call/testdata/writes.txt")
 		if err != nil {
 			t.Fatal(err)
@@ -185,7 +186,7 @@ func TestEveryWriteThatPassesIsRecorded(t *testing.T) {
 			path := inPath.ReplaceAllString(strings.NewReplacer("{node}", "pve1", "{vmid}", "911", "{storage}", "local").Replace(f[2]), "x")
 			sitetest.AskGateway(t, f[1], w.Gateway+"/api2/json"+path, "terraform@pve!tf=secret")
 		}
-		w.wantEveryChange()
+		wantEveryChange(w)
 	})
 }
 
@@ -195,7 +196,7 @@ var (
 )
 
 // wantEveryChange compares the record with what the host got from terraform.
-func (w *gatewayWorld) wantEveryChange() {
+func wantEveryChange(w *servicetest.World) {
 	w.T.Helper()
 	page, err := w.Service.Changes.List(w.T.Context(), change.Query{Person: "terraform", Outcomes: passed, Limit: 1000})
 	if err != nil {
@@ -214,7 +215,7 @@ func (w *gatewayWorld) wantEveryChange() {
 
 func TestChangeWithErrorIsNotRecordedAsFailedIfItHappened(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		const at = "/nodes/pve1/qemu/911/config"
 		for i, c := range []struct {
 			status  int
@@ -227,7 +228,7 @@ func TestChangeWithErrorIsNotRecordedAsFailedIfItHappened(t *testing.T) {
 			{400, false, change.Failed},
 			{500, false, change.Failed},
 		} {
-			w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: at, Status: c.status, After: c.written})
+			injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: at, Status: c.status, After: c.written})
 			w.Call(w.Gateway, "PUT", at, fmt.Sprint("cores=", i+2))
 			page, err := w.Service.Changes.List(t.Context(), change.Query{Limit: 1})
 			if err != nil || len(page.Changes) != 1 || page.Changes[0].Outcome != c.want {

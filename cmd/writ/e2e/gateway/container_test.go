@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -20,19 +21,19 @@ const (
 )
 
 // runContainer adds the running container 300, which the tool has read.
-func (w *gatewayWorld) runContainer() {
+func runContainer(w *servicetest.World) {
 	w.T.Helper()
-	w.aMinuteAgo(func() {
-		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ci", Running: true, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+	aMinuteAgo(w, func() {
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ci", Running: true, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 	})
 	w.Call(w.Gateway, "GET", container300+"/config")
 }
 
-func (w *gatewayWorld) wantRecycledWithoutForce(upid string) request.Request {
+func wantRecycledWithoutForce(w *servicetest.World, upid string) request.Request {
 	w.T.Helper()
-	exit, r := w.Ended(upid), w.newestRequest(300)
-	if exit != "OK" || w.running(300) || w.value(300, "protection") != "1" || w.documentOf(r).Params.Force != nil {
-		w.T.Errorf("the task ended with %s; running: %t; the request: %s", exit, w.running(300), r.Document)
+	exit, r := w.Ended(upid), newestRequest(w, 300)
+	if exit != "OK" || isRunning(w, 300) || configValue(w, 300, "protection") != "1" || documentOf(w, r).Params.Force != nil {
+		w.T.Errorf("the task ended with %s; running: %t; the request: %s", exit, isRunning(w, 300), r.Document)
 	}
 	w.WantSound()
 	return r
@@ -40,23 +41,23 @@ func (w *gatewayWorld) wantRecycledWithoutForce(upid string) request.Request {
 
 func TestForceStopsContainerWherePolicyLetsStopsPass(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newUndoWorld(t)
-		w.letStopsPass("300")
+		w := servicetest.NewUndoWorld(t)
+		letStopsPass(w, "300")
 		w.AllowRemovals(toolToken, "14d")
-		w.runContainer()
-		r := w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
-		if r.StandingOrder == "" || !w.hasChange("/status/stop") {
-			t.Errorf("got %s and the changes %q, want the standing order and the stop", r.Document, w.changes())
+		runContainer(w)
+		r := wantRecycledWithoutForce(w, w.Call(w.Gateway, "DELETE", forced300).Text())
+		if r.StandingOrder == "" || !hasChange(w, "/status/stop") {
+			t.Errorf("got %s and the changes %q, want the standing order and the stop", r.Document, passedChanges(w))
 		}
 	})
 }
 
 func TestForceStopsContainerUnderStandingOrder(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 1, op.GuestStop)
-		w.runContainer()
-		w.wantRecycledWithoutForce(w.Call(w.Gateway, "DELETE", forced300).Text())
+		runContainer(w)
+		wantRecycledWithoutForce(w, w.Call(w.Gateway, "DELETE", forced300).Text())
 	})
 }
 
@@ -64,24 +65,24 @@ func TestForceWaitsForApprovalOfStop(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, approved := range []bool{true, false} {
-			w := newRecyclingWorld(t)
-			w.runContainer()
+			w := servicetest.NewRecyclingWorld(t)
+			runContainer(w)
 			upid := w.Call(w.Gateway, "DELETE", forced300).Text()
-			w.restart()
+			restartService(w)
 			again, open := w.Call(w.Gateway, "DELETE", forced300), w.Requests()
-			if again.Text() != upid || len(open) != 2 || !w.running(300) {
+			if again.Text() != upid || len(open) != 2 || !isRunning(w, 300) {
 				t.Fatalf("got %+v and %d requests, want the same task, and a container that runs", again, len(open))
 			}
 			stop := open[slices.IndexFunc(open, func(r request.Request) bool { return r.Plan.Class == op.GuestStop })]
 			if approved {
 				w.Sign(stop)
-				w.wantRecycledWithoutForce(upid)
+				wantRecycledWithoutForce(w, upid)
 				continue
 			}
 			if _, err := w.Service.Desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, stop.Nonce, "in use"); err != nil {
 				t.Fatal(err)
 			}
-			if exit := w.Ended(upid); !strings.Contains(exit, "in use") || !w.running(300) {
+			if exit := w.Ended(upid); !strings.Contains(exit, "in use") || !isRunning(w, 300) {
 				t.Errorf("after the stop was declined: %s", exit)
 			}
 		}
@@ -90,11 +91,13 @@ func TestForceWaitsForApprovalOfStop(t *testing.T) {
 
 func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for want, prepare := range map[string]func(*gatewayWorld){
-		"is protected":         func(w *gatewayWorld) { w.Sim.EditGuest(300, map[string]string{"protection": "1"}) },
-		"is replicated":        func(w *gatewayWorld) { w.Sim.AddReplication(300, "pve2") },
-		"may still be running": func(w *gatewayWorld) { w.fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 300, Text: "busy"}) },
-		"VM.PowerMgmt": func(w *gatewayWorld) {
+	for want, prepare := range map[string]func(*servicetest.World){
+		"is protected":  func(w *servicetest.World) { w.Sim.EditGuest(300, map[string]string{"protection": "1"}) },
+		"is replicated": func(w *servicetest.World) { w.Sim.AddReplication(300, "pve2") },
+		"may still be running": func(w *servicetest.World) {
+			injectFault(w, cluster.Fault{Kind: cluster.TaskFail, VMID: 300, Text: "busy"})
+		},
+		"VM.PowerMgmt": func(w *servicetest.World) {
 			w.Sim.AddRole("Remover", "VM.Allocate", "VM.Audit")
 			w.Sim.Grant("/vms/300", "terraform@pve", "Remover", true)
 		},
@@ -103,11 +106,11 @@ func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newCallSite(t, "pve1", "pve2")
 				w.Start()
-				w.letStopsPass("300")
-				w.runContainer()
+				letStopsPass(w, "300")
+				runContainer(w)
 				prepare(w)
-				if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, want) || !w.running(300) || len(w.Requests()) > 0 {
-					t.Errorf("got %+v; running: %t", a, w.running(300))
+				if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, want) || !isRunning(w, 300) || len(w.Requests()) > 0 {
+					t.Errorf("got %+v; running: %t", a, isRunning(w, 300))
 				}
 			})
 		})
@@ -119,18 +122,18 @@ func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
 	for name, c := range map[string]struct{ own, undo bool }{"own": {own: true}, "read": {}, "with undo": {undo: true}} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				var w *gatewayWorld
+				var w *servicetest.World
 				if c.undo {
-					w = newUndoWorld(t)
+					w = servicetest.NewUndoWorld(t)
 					w.AllowRemovals(toolToken, "14d")
 				} else {
-					w = newGatewayWorld(t)
+					w = servicetest.NewWorld(t)
 					w.Allow(signedop.On{VMIDs: []string{"300-301"}}, signedop.Only{Own: c.own}, 5, op.GuestDestroy)
 				}
 				at := map[bool]string{true: w.Gateway, false: w.Host}[c.own]
 				remove := func(vmid, card string) string {
 					const form = "hostname=ci&ostemplate=local:vztmpl/a.tar.gz&rootfs=local-lvm:1&vmid="
-					w.finished(at, w.Call(at, "POST", "/nodes/pve1/lxc", form+vmid+card).Text())
+					awaitTask(w, at, w.Call(at, "POST", "/nodes/pve1/lxc", form+vmid+card).Text())
 					w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/"+vmid+"/config")
 					return w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/"+vmid).Text()
 				}
@@ -138,7 +141,7 @@ func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
 					t.Errorf("with the advised card: %s", exit)
 				}
 				remove("300", "")
-				if r := w.newestRequest(300); !strings.Contains(string(r.Document), "a disconnected card (link_down=1)") {
+				if r := newestRequest(w, 300); !strings.Contains(string(r.Document), "a disconnected card (link_down=1)") {
 					t.Errorf("got %s", r.Document)
 				}
 			})

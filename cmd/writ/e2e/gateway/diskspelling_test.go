@@ -6,21 +6,24 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 )
 
 func TestGatewayRecognisesWaitingDiskInAnySpelling(t *testing.T) {
-	for name, newWorld := range map[string]func(*testing.T) *gatewayWorld{
-		"in the recycle bin": func(t *testing.T) *gatewayWorld { t.Helper(); return newRecyclingWorld(t) },
-		"for a later day":    func(t *testing.T) *gatewayWorld { t.Helper(); return newGatewayWorld(t) },
+	for name, newWorld := range map[string]func(*testing.T) *servicetest.World{
+		"in the recycle bin": func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewRecyclingWorld(t) },
+		"for a later day":    func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewWorld(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				const why, vm, container = "no other guest can get its disks", "/nodes/pve1/qemu/105/config", "/nodes/pve1/lxc/202/config"
 				w := newWorld(t)
 				w.Sim.AddStorage(pvesim.Storage{ID: "thin", Type: "lvmthin", Content: []string{"images"}})
-				w.aMinuteAgo(func() { w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 201, Name: "db", Disks: []string{"thin:8"}}) })
-				w.waits(201)
+				aMinuteAgo(w, func() {
+					mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 201, Name: "db", Disks: []string{"thin:8"}})
+				})
+				makeWait(w, 201)
 				attach := func(path, option string) string {
 					key, value, _ := strings.Cut(option, "=")
 					return w.Call(w.Gateway, "PUT", path, key+"="+url.QueryEscape(value)).Status

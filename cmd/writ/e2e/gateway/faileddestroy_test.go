@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
@@ -16,19 +17,19 @@ import (
 )
 
 // addBusyContainer adds container 202, with the snapshot "before". Its only disk is on LVM-thin, and busy once.
-func (w *gatewayWorld) addBusyContainer() {
+func addBusyContainer(w *servicetest.World) {
 	w.T.Helper()
-	w.aMinuteAgo(func() {
-		w.add(pvesim.Guest{
+	aMinuteAgo(w, func() {
+		mustAddGuest(w, pvesim.Guest{
 			Kind: pvesim.LXC, VMID: 202, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""},
 			Snapshots: []string{"before"},
 		})
 	})
-	w.fault(cluster.Fault{Kind: cluster.VolumeBusy, Volume: "local-lvm:vm-202-*"})
+	injectFault(w, cluster.Fault{Kind: cluster.VolumeBusy, Volume: "local-lvm:vm-202-*"})
 }
 
 // requestOnContainer makes a request for container 202.
-func (w *gatewayWorld) requestOnContainer(class op.Class, p op.Params) request.Request {
+func requestOnContainer(w *servicetest.World, class op.Class, p op.Params) request.Request {
 	w.T.Helper()
 	in := op.Intent{Class: class, Target: op.Target{Guest: &op.Guest{Type: op.LXC, VMID: 202}}, Params: p}
 	r, err := w.Service.Desk.Make(w.T.Context(), request.Caller{Name: "alice"}, request.Spec{Intent: in, Reason: "a test"})
@@ -41,22 +42,22 @@ func (w *gatewayWorld) requestOnContainer(class op.Class, p op.Params) request.R
 func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addBusyContainer()
+		w := servicetest.NewWorld(t)
+		addBusyContainer(w)
 		run := func(class op.Class, snapshot string) op.Op {
-			r := w.requestOnContainer(class, op.Params{Snapshot: snapshot})
+			r := requestOnContainer(w, class, op.Params{Snapshot: snapshot})
 			w.Sign(r)
-			return w.endedOp(r.Nonce)
+			return endedOp(w, r.Nonce)
 		}
 		if f := run(op.GuestDestroy, "").Failed; f == nil || f.Effect != op.EffectPartial {
 			t.Fatalf("the destroy: got %+v, want it partial", f)
 		}
-		w.restart()
+		restartService(w)
 		f := run(op.SnapshotRollback, "before").Failed
 		if f == nil || f.Kind != op.KindPrecondition || !strings.Contains(f.Message, "pct rollback 202 before") {
 			t.Errorf("the rollback: got %+v, want it refused, with the way on the node", f)
 		}
-		if !w.hasVolume("local-lvm:vm-202-disk-0") {
+		if !hasVolume(w, "local-lvm:vm-202-disk-0") {
 			t.Fatal("the disk is gone")
 		}
 
@@ -72,11 +73,11 @@ func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
 func TestFailedDestroyFromBinEndsStrandedAndProtected(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.addPastTask()
-		w.shortenUndo()
-		w.addBusyContainer()
-		r := w.requestOnContainer(op.GuestDestroy, op.Params{})
+		w := servicetest.NewRecyclingWorld(t)
+		addPastTask(w)
+		shortenUndo(w)
+		addBusyContainer(w)
+		r := requestOnContainer(w, op.GuestDestroy, op.Params{})
 		w.Sign(r)
 		var g bin.Guest
 		w.Until("the end of the guest's wait", func() bool {
@@ -89,7 +90,7 @@ func TestFailedDestroyFromBinEndsStrandedAndProtected(t *testing.T) {
 		if now, _ := w.Sim.Guest(202); g.State != bin.StateStranded || !now.Protection {
 			t.Errorf("the guest is %s (%s), protected: %t; want it stranded and protected", g.State, g.Reason, now.Protection)
 		}
-		if f := w.endedOp(r.Nonce).Failed; f == nil || f.Effect != op.EffectPartial {
+		if f := endedOp(w, r.Nonce).Failed; f == nil || f.Effect != op.EffectPartial {
 			t.Errorf("the op: got %+v, want it partial", f)
 		}
 		rep, err := audit.Verify(t.Context(), audit.NewStoreReader(w.Service.Store), audit.Options{})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
@@ -14,9 +15,9 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
 		machine.NodeFolder = filepath.Join(t.TempDir(), "local")
-		w := newGatewayWorld(t, "pve1", "pve2")
+		w := servicetest.NewWorld(t, "pve1", "pve2")
 		w.Conf.Listen = "0.0.0.0:7420" // only the check reads it now
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const (
 			options, ofNode = "/cluster/firewall/options", "/nodes/pve1/firewall/options"
 			rule            = "IN ACCEPT -source +dc/management -p tcp -dport 7420"
@@ -43,7 +44,7 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 		passes("POST", "/cluster/firewall/rules", accepts) // disabled
 		passes("POST", "/nodes/pve2/firewall/rules", accepts+"&enable=1")
 		alice.wantRefused("PUT", options, "enable=2&policy_in=REJECT", rule)
-		if n := w.sent("PUT", options); n != 0 {
+		if n := countSent(w, "PUT", options); n != 0 {
 			t.Fatalf("the host got %d changes", n)
 		}
 

@@ -4,24 +4,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.letStopsPass("100-999")
+		w := servicetest.NewWorld(t)
+		letStopsPass(w, "100-999")
 		w.Sim.PowerGuest(105, true)
 		w.Sim.SetHA(105, "started")
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		for _, mode := range []string{"freeze", "ignore"} {
 			w.Sim.PowerGuest(911, true)
 			alice.do("POST", "/cluster/ha/status/disarm-ha", "resource-mode="+mode)
 			alice.do("POST", "/nodes/pve1/stopall", "")
 			w.Until("the shutdowns", func() bool { return len(w.Sim.Running()) == 0 })
-			if w.running(911) || w.running(105) != (mode == "freeze") {
-				t.Errorf("%s: HA's guest runs: %t, and the other: %t", mode, w.running(105), w.running(911))
+			if isRunning(w, 911) || isRunning(w, 105) != (mode == "freeze") {
+				t.Errorf("%s: HA's guest runs: %t, and the other: %t", mode, isRunning(w, 105), isRunning(w, 911))
 			}
 		}
 	})
@@ -30,7 +31,7 @@ func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
 func TestRemovalNeedsPurgeWhileHAIsDisarmed(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.SetHA(105, "stopped")
 		w.Call(w.Gateway, "POST", "/cluster/ha/status/disarm-ha", "resource-mode=ignore")
 		for _, at := range []string{w.Host, w.Gateway} {
@@ -45,9 +46,9 @@ func TestRemovalNeedsPurgeWhileHAIsDisarmed(t *testing.T) {
 func TestRollbackToMemoryNeedsHAToIgnoreMachine(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const rollback = "/nodes/pve1/qemu/105/snapshot/warm/rollback"
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(105, true)
-		w.finished(w.Host, w.Call(w.Host, "POST", "/nodes/pve1/qemu/105/snapshot", "snapname=warm&vmstate=1").Text())
+		awaitTask(w, w.Host, w.Call(w.Host, "POST", "/nodes/pve1/qemu/105/snapshot", "snapname=warm&vmstate=1").Text())
 		for _, state := range []string{"started", "stopped"} {
 			w.Sim.SetHA(105, state)
 			w.Sim.PowerGuest(105, state == "started")
@@ -57,8 +58,8 @@ func TestRollbackToMemoryNeedsHAToIgnoreMachine(t *testing.T) {
 		}
 		w.Sim.SetHA(105, "ignored")
 		upid := w.Call(w.Gateway, "POST", rollback, "start=1").Text()
-		if exit := w.Approved(w.newestRequest(105), upid); exit != "OK" || !w.running(105) {
-			t.Errorf("the task ended with %s; running: %t", exit, w.running(105))
+		if exit := w.Approved(newestRequest(w, 105), upid); exit != "OK" || !isRunning(w, 105) {
+			t.Errorf("the task ended with %s; running: %t", exit, isRunning(w, 105))
 		}
 		w.WantSound()
 	})
@@ -67,13 +68,13 @@ func TestRollbackToMemoryNeedsHAToIgnoreMachine(t *testing.T) {
 func TestHARuleRestartsContainerOnlyIfRebootsPass(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const rules, rule = "/cluster/ha/rules", "rule=move&type=node-affinity&resources=ct:300&nodes=pve2"
-		w := newGatewayWorld(t, "pve1", "pve2")
-		w.runContainer()
+		w := servicetest.NewWorld(t, "pve1", "pve2")
+		runContainer(w)
 		w.Sim.SetHA(300, "started")
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.wantRefused("POST", rules, rule, "it restarts container 300")
-		w.pageWith("eve", "PVEAuditor", "/").wantRefused("POST", rules, rule, "Sys.Console")
-		w.letStopsPass("300")
+		pageWith(w, "eve", "PVEAuditor", "/").wantRefused("POST", rules, rule, "Sys.Console")
+		letStopsPass(w, "300")
 		alice.do("POST", rules, rule)
 		w.Until("the move", func() bool { g, _ := w.Sim.Guest(300); return g.Node == "pve2" })
 	})

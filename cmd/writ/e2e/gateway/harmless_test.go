@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -59,7 +60,7 @@ func (p page) finish(upid string) {
 	}
 	task, status := "/nodes/"+strings.Split(upid, ":")[1]+"/tasks/"+url.PathEscape(upid)+"/status", ""
 	p.w.Until("the end of "+upid, func() bool {
-		p.w.approveAll()
+		approveAll(p.w)
 		status = string(p.call("GET", task, "").Data)
 		return !strings.Contains(status, `"status":"running"`)
 	})
@@ -69,28 +70,23 @@ func (p page) finish(upid string) {
 }
 
 // aMinuteAgo runs do with the host's clock set back. A move that has just ended makes the outcome of a delete unknown.
-func (w *gatewayWorld) aMinuteAgo(do func()) {
+func aMinuteAgo(w *servicetest.World, do func()) {
 	w.Behind.Store(int64(time.Minute))
 	defer w.Behind.Store(0)
 	do()
 }
 
-func (w *gatewayWorld) add(g pvesim.Guest) {
+func mustAddGuest(w *servicetest.World, g pvesim.Guest) {
 	w.T.Helper()
 	if _, err := w.Sim.AddGuest(g); err != nil {
 		w.T.Fatal(err)
 	}
 }
 
-func (w *gatewayWorld) running(vmid int) bool {
-	g, _ := w.Sim.Guest(vmid)
-	return g.Running
-}
-
 func TestOnlyUploadsSkipTheCSRFCheck(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		const refused = "400 Origin: another site"
 		for i, c := range []struct {
 			header []string
@@ -105,7 +101,7 @@ func TestOnlyUploadsSkipTheCSRFCheck(t *testing.T) {
 		} {
 			name := fmt.Sprint(i, ".iso")
 			a := alice.upload("/nodes/pve1/storage/local/upload", name, c.header...)
-			if alice.finish(a.Text()); !strings.HasPrefix(a.Status, c.want) || w.hasVolume("local:iso/"+name) != (c.want == "200") {
+			if alice.finish(a.Text()); !strings.HasPrefix(a.Status, c.want) || hasVolume(w, "local:iso/"+name) != (c.want == "200") {
 				t.Errorf("with %q: got %s, want %s", c.header, a.Status, c.want)
 			}
 		}
@@ -122,8 +118,8 @@ func TestOnlyUploadsSkipTheCSRFCheck(t *testing.T) {
 
 func TestPersonUndoesOwnProtection(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice, carl := w.page("ui-alice"), w.page("ui-carl")
+		w := servicetest.NewWorld(t)
+		alice, carl := pageOf(w, "ui-alice"), pageOf(w, "ui-carl")
 		vmid := 300
 		set := func(p page, form string) func() {
 			return func() { p.call("PUT", fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid), form) }
@@ -140,7 +136,7 @@ func TestPersonUndoesOwnProtection(t *testing.T) {
 			}
 		}
 		stays := func() {
-			if undo(); w.value(vmid, "protection") != "1" {
+			if undo(); configValue(w, vmid, "protection") != "1" {
 				t.Error("the protection was removed during an op")
 			}
 		}
@@ -158,12 +154,12 @@ func TestPersonUndoesOwnProtection(t *testing.T) {
 			{"set by a colleague", []func(){set(carl, "protection=1")}, false},
 			{"set on the host after the undo", []func(){protect, undo, onHost}, false},
 		} {
-			w.addGuest(vmid, "web")
+			addGuest(w, vmid, "web")
 			for _, step := range c.before {
 				step()
 			}
-			if undo(); (w.value(vmid, "protection") == "") != c.removed {
-				t.Errorf("%s: the protection is %q", c.name, w.value(vmid, "protection"))
+			if undo(); (configValue(w, vmid, "protection") == "") != c.removed {
+				t.Errorf("%s: the protection is %q", c.name, configValue(w, vmid, "protection"))
 			}
 			vmid++
 		}
@@ -173,8 +169,8 @@ func TestPersonUndoesOwnProtection(t *testing.T) {
 // Two folders on one file system look alike, and so do a disk and its fresh copy.
 func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		direct := alice
 		direct.at = w.Host
 		tank := func(path string) {
@@ -197,13 +193,13 @@ func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 			{"moved", []func(){move(alice, "local")}, true},
 			{"moved at the host's own address", []func(){move(direct, "local")}, false},
 			{"moved within one folder", []func(){move(alice, "one"), move(alice, "link"), func() {
-				copied, _, _ := strings.Cut(w.value(vmid, "scsi0"), ",")
+				copied, _, _ := strings.Cut(configValue(w, vmid, "scsi0"), ",")
 				w.Sim.EditGuest(vmid, map[string]string{"unused0": strings.Replace(copied, "link:", "one:", 1)})
 			}}, false},
 			{"moved from a storage that was redefined", []func(){move(alice, "local"), func() { tank("/mnt/tank/.") }}, false},
 		} {
-			w.aMinuteAgo(func() {
-				w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"tank:1"}})
+			aMinuteAgo(w, func() {
+				mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "web", Disks: []string{"tank:1"}})
 				for _, step := range c.before {
 					step()
 				}
@@ -222,11 +218,11 @@ func TestMoveProvesThatThereAreTwoFiles(t *testing.T) {
 
 func TestStartAfterwardsIsOneRequest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Host.Proxmox.User, w.Conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t,
 			"password", simcluster.AddServiceUser(w.Sim)+"\n")
 		w.Start()
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		w.Sim.AddSnapshot(911, "before", "")
 		w.Sim.AddUser("rollback@pve", "")
 		w.Sim.AddRole("Rollback", "VM.Snapshot.Rollback", "VM.Audit")
@@ -241,14 +237,14 @@ func TestStartAfterwardsIsOneRequest(t *testing.T) {
 		}
 		for vmid, c := range map[int][2]string{
 			911: {rollback, "start=1"},
-			105: {"/nodes/pve1/qemu", w.withBackup("vmid=105&force=1&start=1&archive=local%3Abackup%2Fvzdump-qemu-105-x")},
+			105: {"/nodes/pve1/qemu", withBackup(w, "vmid=105&force=1&start=1&archive=local%3Abackup%2Fvzdump-qemu-105-x")},
 		} {
 			a := alice.call("POST", c[0], c[1])
-			if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"start":true`) || w.running(vmid) {
+			if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"start":true`) || isRunning(w, vmid) {
 				t.Fatalf("%s: got %+v and %d requests", c[0], a, len(open))
 			}
 			alice.finish(a.Text())
-			w.Until("the start", func() bool { return w.running(vmid) })
+			w.Until("the start", func() bool { return isRunning(w, vmid) })
 		}
 		w.WantSound()
 	})
@@ -257,15 +253,15 @@ func TestStartAfterwardsIsOneRequest(t *testing.T) {
 func TestNodeIsEmptiedWithOneClick(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
-		w.editPolicy(func(text string) string {
+		editPolicy(w, func(text string) string {
 			return text + "\nwithout_approval: [{classes: [guest-reboot], on: {vmids: [300]}}]\n"
 		})
 		for vmid := 300; vmid <= 302; vmid++ {
-			w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: vmid, Name: "ct", Disks: []string{"local-lvm:1"}})
+			mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: vmid, Name: "ct", Disks: []string{"local-lvm:1"}})
 			w.Sim.PowerGuest(vmid, vmid != 302)
 		}
 		w.Start()
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		w.Remove(911)
 		arrived := func(vmids ...int) {
 			w.Until("the migrations", func() bool {

@@ -15,10 +15,10 @@ func TestRetentionSparesTheRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
-		w.backUp(911)
+		backUp(w, 911)
 		w.Behind.Store(0)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		w.Remove(911)
 		const keepOne = "prune-backups=keep-last%3D1"
 		const job = keepOne + "&storage=local&schedule=21:00"
@@ -38,12 +38,12 @@ func TestApprovedCallSparesTheNextGuestWithThatNumber(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		w.Sign(alice.asks("PUT", config911, "delete=protection"))
 		w.Sim.EditGuest(911, map[string]string{
 			"smbios1": "uuid=5b0f6d0e-7c0a-4a55-9d55-0c7d8a1f2b3c", "vmgenid": "0d7e1c52-3f43-4b7e-8a56-6f1f0b9c4d21",
 		})
-		if a := alice.call("PUT", config911, "delete=protection"); a.Success != 0 || w.value(911, "protection") != "1" {
+		if a := alice.call("PUT", config911, "delete=protection"); a.Success != 0 || configValue(w, 911, "protection") != "1" {
 			t.Errorf("got %s, want the guest to stay protected", a.Body)
 		}
 	})
@@ -58,11 +58,11 @@ func TestCallsLeaveNoSecretInTheLedger(t *testing.T) {
 			Options: map[string]string{"options": "password=" + secret},
 		})
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.wantRefused("PUT", "/storage/spare", "prune-backups=keep-last%3D1&password="+secret, "may be secret")
 		r := alice.asks("DELETE", "/storage/spare", "")
 		w.Sign(r)
-		if a := alice.call("DELETE", "/storage/spare", ""); a.Success != 1 || w.endedOp(r.Nonce).Succeeded == nil {
+		if a := alice.call("DELETE", "/storage/spare", ""); a.Success != 1 || endedOp(w, r.Nonce).Succeeded == nil {
 			t.Fatalf("got %s", a.Body)
 		}
 		// The ticket's signature, because the whole may be escaped.

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -29,9 +30,9 @@ import (
 )
 
 // newCallSite returns a world with a recycle bin and a service user, whose policy grants every topic. It isn't started yet.
-func newCallSite(t *testing.T, nodes ...string) *gatewayWorld {
+func newCallSite(t *testing.T, nodes ...string) *servicetest.World {
 	t.Helper()
-	w := newGatewaySite(t, nodes...)
+	w := servicetest.NewSite(t, nodes...)
 	policy, err := os.ReadFile(w.Conf.Policy.Path)
 	if err == nil {
 		wider := strings.NewReplacer("on: {vmids: [100-9999]}",
@@ -68,8 +69,8 @@ func (p page) wantRefused(method, path, form, want string) {
 	}
 }
 
-// sent counts the writes of a path that have reached the host since the last count.
-func (w *gatewayWorld) sent(method, path string) (n int) {
+// countSent counts the writes of a path that have reached the host since the last count.
+func countSent(w *servicetest.World, method, path string) (n int) {
 	for _, call := range w.Calls.Take() {
 		if strings.HasPrefix(call, method+" /api2/json"+path+"?") {
 			n++
@@ -78,7 +79,7 @@ func (w *gatewayWorld) sent(method, path string) (n int) {
 	return n
 }
 
-func (w *gatewayWorld) endedOp(n op.Nonce) op.Op {
+func endedOp(w *servicetest.World, n op.Nonce) op.Op {
 	w.T.Helper()
 	w.Service.Engine.Wait(w.T.Context(), n)
 	o, err := journal.LoadOp(w.T.Context(), w.Service.Store, w.Service.Store.LedgerID(), n)
@@ -88,7 +89,7 @@ func (w *gatewayWorld) endedOp(n op.Nonce) op.Op {
 	return o
 }
 
-func (w *gatewayWorld) backUp(vmid int) pvesim.Volume {
+func backUp(w *servicetest.World, vmid int) pvesim.Volume {
 	w.T.Helper()
 	w.Behind.Add(-int64(time.Second)) // names of backups have their time
 	v, err := w.Sim.AddBackup(vmid, "local")
@@ -98,7 +99,7 @@ func (w *gatewayWorld) backUp(vmid int) pvesim.Volume {
 	return v
 }
 
-func (w *gatewayWorld) hasStorage(id string) bool {
+func hasStorage(w *servicetest.World, id string) bool {
 	return slices.ContainsFunc(w.Sim.Storages(), func(s pvesim.Storage) bool { return s.ID == id })
 }
 
@@ -110,19 +111,19 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
 		w.Sim.AddStorage(pvesim.Storage{ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"iso"}})
-		backup := "/nodes/pve1/storage/local/content/" + w.backUp(911).VolID
+		backup := "/nodes/pve1/storage/local/content/" + backUp(w, 911).VolID
 		w.Call(w.Host, "PUT", backup, "protected=1")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		for _, tt := range []struct {
 			method, path, form string
 			done               func() bool
 		}{
-			{"PUT", config911, "delete=protection", func() bool { return w.value(911, "protection") == "" }},
+			{"PUT", config911, "delete=protection", func() bool { return configValue(w, 911, "protection") == "" }},
 			{"PUT", backup, "protected=0", func() bool {
 				return !slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.Protected })
 			}},
-			{"DELETE", "/storage/spare", "", func() bool { return !w.hasStorage("spare") }},
+			{"DELETE", "/storage/spare", "", func() bool { return !hasStorage(w, "spare") }},
 			{"POST", "/nodes/pve2/status", "command=reboot", nil},
 		} {
 			r := alice.asks(tt.method, tt.path, tt.form)
@@ -133,7 +134,7 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 				!strings.Contains(r.Why, "alice@pve repeats the call") {
 				t.Errorf("%s: after the approval, got %s: %s", tt.path, r.State, r.Why)
 			}
-			if n := w.sent(tt.method, tt.path); n != 0 || (tt.done != nil && tt.done()) {
+			if n := countSent(w, tt.method, tt.path); n != 0 || (tt.done != nil && tt.done()) {
 				t.Fatalf("%s: sent %d times before it was repeated", tt.path, n)
 			}
 			answers := make([]sitetest.PageAnswer, 3)
@@ -142,13 +143,13 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 				clicks.Go(func() { answers[i] = alice.call(tt.method, tt.path, tt.form) })
 			}
 			clicks.Wait()
-			o := w.endedOp(r.Nonce)
+			o := endedOp(w, r.Nonce)
 			if !slices.ContainsFunc(answers, func(a sitetest.PageAnswer) bool { return a.Success == 1 }) || o.Succeeded == nil ||
 				(tt.done != nil && !tt.done()) {
 				t.Fatalf("%s: got %+v, and the op is %s: %+v", tt.path, answers, o.State, o.Failed)
 			}
 			// A late click finds the guest unprotected, and passes as no change.
-			if n := w.sent(tt.method, tt.path); n != 1 && tt.path != config911 {
+			if n := countSent(w, tt.method, tt.path); n != 1 && tt.path != config911 {
 				t.Errorf("%s: sent %d times", tt.path, n)
 			}
 			if !slices.Contains(o.Succeeded.Evidence.Reasons, op.NotVerified) {
@@ -169,7 +170,7 @@ func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
 		w.Start()
-		alice, carol := w.page("alice"), w.page("carol")
+		alice, carol := pageOf(w, "alice"), pageOf(w, "carol")
 		r := alice.asks("PUT", config911, "delete=protection")
 		w.Sign(r)
 		if other := carol.asks("PUT", config911, "delete=protection"); other.Nonce == r.Nonce {
@@ -192,11 +193,11 @@ func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
 		w.Sim.Grant("/", "carol@pve", "PVEAuditor", true)
 		carol.wantRefused("DELETE", "/storage/local", "", "Permission check failed")
 		alice.wantRefused("PUT", config911, "delete=protection&memory=1024", "a call that changes nothing else")
-		if w.value(911, "protection") != "1" {
+		if configValue(w, 911, "protection") != "1" {
 			t.Fatal("the protection is gone")
 		}
-		w.restart()
-		if alice.at = w.Gateway; alice.call("PUT", config911, "delete=protection").Success != 1 || w.value(911, "protection") != "" {
+		restartService(w)
+		if alice.at = w.Gateway; alice.call("PUT", config911, "delete=protection").Success != 1 || configValue(w, 911, "protection") != "" {
 			t.Error("alice can't run her call after a restart")
 		}
 	})
@@ -207,7 +208,7 @@ func TestApprovalIsForTheSignedOldValues(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"iso"}})
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		r := alice.asks("DELETE", "/storage/spare", "")
 		w.Sign(r)
 		move := func(path string) { w.Sim.EditStorage("spare", func(s *pvesim.Storage) { s.Path = path }) }
@@ -230,7 +231,7 @@ func TestApprovalIsForTheSignedOldValues(t *testing.T) {
 		move("/mnt/production")
 		held.Release()
 		click.Wait()
-		if !w.hasStorage("spare") {
+		if !hasStorage(w, "spare") {
 			t.Error("the storage is gone")
 		}
 		w.WantSound()
@@ -242,16 +243,16 @@ func TestPeopleSettleALostReplyToACall(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const status = "/nodes/pve2/status"
 		r := alice.asks("POST", status, "command=reboot")
 		w.Sign(r)
-		w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "POST", Path: status})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "POST", Path: status})
 		alice.wantRefused("POST", status, "command=reboot", "people must settle it")
-		w.restart()
+		restartService(w)
 		alice.at = w.Gateway
 		alice.wantRefused("POST", status, "command=reboot", "people must settle it")
-		if n := w.sent("POST", status); n != 1 {
+		if n := countSent(w, "POST", status); n != 1 {
 			t.Errorf("sent %d times", n)
 		}
 		settle := func(effect op.Effect) job.Answer {
@@ -276,12 +277,12 @@ func TestPeopleSettleALostReplyToACall(t *testing.T) {
 		// The host's own error is a result, and needs no people.
 		r = alice.asks("POST", status, "command=reboot")
 		w.Sign(r)
-		w.fault(cluster.Fault{
+		injectFault(w, cluster.Fault{
 			Kind: cluster.FaultAnswer, Method: "POST", Path: status,
 			Status: http.StatusInternalServerError, Reason: "no power", Body: `{"data":null}`,
 		})
 		alice.wantRefused("POST", status, "command=reboot", "no power")
-		o := w.endedOp(r.Nonce)
+		o := endedOp(w, r.Nonce)
 		if o.Failed == nil || o.Failed.Effect != op.EffectUnknown || !strings.Contains(o.Failed.Message, op.NotVerified) {
 			t.Errorf("got %s: %+v", o.State, o.Failed)
 		}
@@ -293,13 +294,13 @@ func TestTokenOfAnotherLedgerStopsACall(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		r := alice.asks("POST", "/nodes/pve2/status", "command=reboot")
 		w.Sign(r)
 		if _, err := w.Sim.AddToken(simcluster.ServiceUser+"!"+access.TokenName(r.Nonce, 1), pvesim.Token{Secret: "secret"}); err != nil {
 			t.Fatal(err)
 		}
-		if a := alice.call("POST", "/nodes/pve2/status", "command=reboot"); a.Success != 0 || w.sent("POST", "/nodes/pve2/status") != 0 {
+		if a := alice.call("POST", "/nodes/pve2/status", "command=reboot"); a.Success != 0 || countSent(w, "POST", "/nodes/pve2/status") != 0 {
 			t.Errorf("got %s, want nothing sent", a.Body)
 		}
 	})
@@ -311,11 +312,11 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 		w := newCallSite(t)
 		w.Conf.Self.Guests = append(w.Conf.Self.Guests, config.GuestRef{Type: op.QEMU, VMID: 105})
 		w.Sim.EditGuest(105, map[string]string{"protection": "1"})
-		backup := "/nodes/pve1/storage/local/content/" + w.backUp(911).VolID
+		backup := "/nodes/pve1/storage/local/content/" + backUp(w, 911).VolID
 		w.Behind.Store(0)
 		w.Call(w.Host, "PUT", backup, "protected=1")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const reassign = "disk=scsi0&target-disk=scsi5&target-vmid="
 		approved := [][3]string{
 			{"PUT", backup, "protected=0"},
@@ -335,12 +336,12 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 		alice.wantRefused("POST", "/nodes/pve1/qemu/100/move_disk", reassign+"105", "writ itself runs in")
 		alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot", "writ itself runs in")
 		// People have attached its disk to another guest, to rescue files.
-		disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
+		disk, _, _ := strings.Cut(configValue(w, 911, "scsi0"), ",")
 		w.Sim.EditGuest(100, map[string]string{"scsi3": disk})
 		alice.wantRefused("POST", "/nodes/pve1/qemu/100/move_disk", "disk=scsi3&target-disk=scsi5&target-vmid=105", "belongs to guest 911")
 		// A keep bars the approvals from before it.
 		w.Keep(911)
-		w.Until("the keep", func() bool { return w.value(911, "protection") == "" })
+		w.Until("the keep", func() bool { return configValue(w, 911, "protection") == "" })
 		if a := alice.call("PUT", backup, "protected=0"); a.Success != 0 {
 			t.Errorf("after the keep: got %s", a.Body)
 		}
@@ -353,18 +354,18 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 func TestPruningBecomesBackupDeletes(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
-		old, older, newest, others := w.backUp(911), w.backUp(911), w.backUp(911), w.backUp(100)
+		w := servicetest.NewSite(t)
+		old, older, newest, others := backUp(w, 911), backUp(w, 911), backUp(w, 911), backUp(w, 100)
 		w.Behind.Store(0)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const prune = "/nodes/pve1/storage/local/prunebackups"
 		a := alice.call("DELETE", prune+"?prune-backups=keep-last%3D1&type=qemu&vmid=911", "")
 		if !strings.Contains(a.Text(), ":prunebackups:local:") {
 			t.Fatalf("got %s", a.Body)
 		}
 		w.Until("two requests", func() bool { return len(w.Requests()) == 2 })
-		if w.sent("DELETE", prune) != 0 || !w.hasVolume(old.VolID) ||
+		if countSent(w, "DELETE", prune) != 0 || !hasVolume(w, old.VolID) ||
 			!strings.Contains(string(alice.call("GET", "/nodes/pve1/tasks/"+a.Text()+"/log", "").Data), old.VolID) {
 			t.Fatal("it was pruned without approval, or the log doesn't name the backups")
 		}
@@ -372,7 +373,7 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 			w.Sign(r)
 		}
 		w.Until("the end of the task", func() bool { return alice.row(a.Text())["status"] == "OK" })
-		if w.hasVolume(old.VolID) || w.hasVolume(older.VolID) || !w.hasVolume(newest.VolID) || !w.hasVolume(others.VolID) {
+		if hasVolume(w, old.VolID) || hasVolume(w, older.VolID) || !hasVolume(w, newest.VolID) || !hasVolume(w, others.VolID) {
 			t.Errorf("got volumes %+v", w.Sim.Volumes())
 		}
 		// With nothing to prune, the host gets a call that keeps everything.
@@ -397,25 +398,25 @@ func TestNoCallLiftsAFence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.addPastTask()
+		addPastTask(w)
 		w.Pace = journal.DefaultIntervals()
 		w.Pace.HostRetry, w.Pace.HostRetryMax = time.Millisecond, 10*time.Millisecond
 		w.Pace.Poll, w.Pace.PollMax = time.Millisecond, 10*time.Millisecond
 		w.Start()
 		w.AllowOwn(5, op.GuestDestroy)
-		w.clone(300)
+		cloneGuest(w, 300)
 		const guest = "/nodes/pve1/qemu/300"
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.call("PUT", guest+"/config", "protection=1") // which she may undo, and the fence restores
-		carl := w.page("carl")
+		carl := pageOf(w, "carl")
 		w.Sign(carl.asks("PUT", guest+"/config", "delete=protection"))
 		w.Call(w.Host, "PUT", guest+"/config", "delete=protection")
 
-		w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
 		w.Call(w.Gateway, "DELETE", guest)
-		w.Until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
-		w.restart() // recovers the op at once
-		w.Until("the fence", func() bool { return w.value(300, "protection") == "1" })
+		w.Until("the lost request", func() bool { return countSent(w, "DELETE", guest) > 0 })
+		restartService(w) // recovers the op at once
+		w.Until("the fence", func() bool { return configValue(w, 300, "protection") == "1" })
 		alice.at, carl.at = w.Gateway, w.Gateway
 		carl.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
 		w.Until("the void of its op", func() bool {
@@ -425,7 +426,7 @@ func TestNoCallLiftsAFence(t *testing.T) {
 		for _, person := range []page{alice, carl} {
 			person.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
 		}
-		if w.value(300, "protection") != "1" {
+		if configValue(w, 300, "protection") != "1" {
 			t.Error("the fence is gone")
 		}
 	})
@@ -438,12 +439,12 @@ func TestTighterRetentionWaitsForApproval(t *testing.T) {
 		w.Sim.AddStorage(pvesim.Storage{
 			ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup", "iso"}, PruneBackups: "keep-last=9",
 		})
-		w.backUp(911)
+		backUp(w, 911)
 		w.Behind.Store(0)
 		const nightly = "/cluster/backup/nightly"
 		w.Call(w.Host, "POST", "/cluster/backup", "id=nightly&storage=local&schedule=21:00&vmid=911&prune-backups=keep-last%3D7")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		wantDone := func(path, form, shown string) {
 			t.Helper()
 			if a := alice.call("PUT", path, form); a.Success != 1 || !strings.Contains(alice.call("GET", path, "").Body, shown) {
@@ -469,7 +470,7 @@ func TestTighterRetentionWaitsForApproval(t *testing.T) {
 		w.Remove(911)
 		alice.wantRefused("PUT", nightly, tighter, "the host could prune its backup")
 		w.Keep(911)
-		w.Until("the keep", func() bool { return w.value(911, "protection") == "" })
+		w.Until("the keep", func() bool { return configValue(w, 911, "protection") == "" })
 		alice.wantRefused("PUT", nightly, tighter, "was kept after this was requested")
 		w.Sign(alice.asks("PUT", nightly, tighter))
 		wantDone(nightly, tighter, `"keep-last":"3"`)
@@ -481,19 +482,19 @@ func TestApprovedMigrationRestartsOnlyTheSignedContainers(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
-		w.aMinuteAgo(func() {
-			w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "cache", Disks: []string{"local-lvm:1"}, Running: true})
-			w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 302, Name: "db", Disks: []string{"local-lvm:1"}})
+		aMinuteAgo(w, func() {
+			mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "cache", Disks: []string{"local-lvm:1"}, Running: true})
+			mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 302, Name: "db", Disks: []string{"local-lvm:1"}})
 		})
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const all, form = "/nodes/pve1/migrateall", "maxworkers=1&target=pve2&vms=301,302"
 		w.Sign(alice.asks("POST", all, form))
 		w.Sim.PowerGuest(302, true)
 		both := alice.asks("POST", all, form)
 		w.Sign(both)
 		upid := alice.call("POST", all, form).Text()
-		if o := w.endedOp(both.Nonce); o.Succeeded == nil || o.Running.UPID != upid {
+		if o := endedOp(w, both.Nonce); o.Succeeded == nil || o.Running.UPID != upid {
 			t.Errorf("got task %q, and the op is %s: %+v", upid, o.State, o.Failed)
 		}
 		w.WantSound()

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -11,7 +12,7 @@ import (
 )
 
 // keepSays keeps machine 105, and returns what people read, and its configuration afterwards.
-func (w *gatewayWorld) keepSays() (says, config string) {
+func keepSays(w *servicetest.World) (says, config string) {
 	w.T.Helper()
 	r, err := w.Service.Desk.Keep(w.T.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 105}, "needed")
 	if err != nil {
@@ -30,12 +31,12 @@ func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newRecyclingWorld(t)
+				w := servicetest.NewRecyclingWorld(t)
 				w.Sim.EditGuest(105, map[string]string{"onboot": "1", "net0": "virtio=" + mac + ",bridge=vmbr0", "description": c.notes + "."})
 				w.Remove(105)
-				w.clone(130)
+				cloneGuest(w, 130)
 				w.Sim.EditGuest(130, map[string]string{"name": "next", "net0": "virtio=" + c.successor + ",bridge=vmbr0"})
-				says, config := w.keepSays()
+				says, config := keepSays(w)
 				warns := strings.Contains(says, "next (qemu 130) has "+mac) && strings.Contains(says, "its autostart stays off")
 				autostart := strings.Contains(config, `"onboot":1`)
 				if same := c.successor == mac; warns != same || autostart == same || strings.Contains(config, "protection") {
@@ -50,14 +51,14 @@ func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 func TestKeepPrintsRepairForDeletedCloudInitFile(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		const file = "local:snippets/web-3.yaml"
-		w.addFile(file)
+		addFile(w, file)
 		w.Sim.EditGuest(105, map[string]string{"cicustom": "user=" + file})
 		w.Remove(105)
 		w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+file)
-		w.Until("the file is gone", func() bool { return !w.hasVolume(file) })
-		if says, _ := w.keepSays(); !strings.Contains(says, file) || !strings.Contains(says, "qm set 105 --delete cicustom") {
+		w.Until("the file is gone", func() bool { return !hasVolume(w, file) })
+		if says, _ := keepSays(w); !strings.Contains(says, file) || !strings.Contains(says, "qm set 105 --delete cicustom") {
 			t.Errorf("people read %q", says)
 		}
 	})

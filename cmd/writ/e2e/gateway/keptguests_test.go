@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
@@ -12,14 +13,14 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-func (w *gatewayWorld) allowAll() {
+func allowAll(w *servicetest.World) {
 	w.T.Helper()
 	w.Allow(signedop.On{VMIDs: []string{"100-9999"}}, signedop.Only{}, 50, op.GuestDestroy, op.GuestStop, op.SnapshotDelete)
 	w.Allow(signedop.On{Storages: []string{"local", "local-lvm"}}, signedop.Only{}, 50, op.VolumeDelete)
 }
 
 // keptByPeople puts a guest into the recycle bin without the tool, and keeps it.
-func (w *gatewayWorld) keptByPeople(vmid int) {
+func keptByPeople(w *servicetest.World, vmid int) {
 	w.T.Helper()
 	a := sitetest.Destroy105()
 	a.Intent.Target.Guest.VMID = vmid
@@ -30,33 +31,33 @@ func (w *gatewayWorld) keptByPeople(vmid int) {
 }
 
 // wantAsked returns the request of a call that must wait for people, because its guest was kept.
-func (w *gatewayWorld) wantAsked(a sitetest.Answer) request.Request {
+func wantAsked(w *servicetest.World, a sitetest.Answer) request.Request {
 	w.T.Helper()
 	if a.Text() == "" || w.Task(a.Text()) != "running" {
 		w.T.Fatalf("got %+v, want a task that waits", a)
 	}
 	for _, r := range w.Requests() {
-		if strings.Contains(w.log(a.Text()), "waiting for approval: writ approve "+r.Nonce.Short()) &&
+		if strings.Contains(taskLog(w, a.Text()), "waiting for approval: writ approve "+r.Nonce.Short()) &&
 			strings.Contains(string(r.Document), "was kept by bob on ") {
 			return r
 		}
 	}
-	w.T.Fatalf("no request says that the guest was kept; the task's log: %s", w.log(a.Text()))
+	w.T.Fatalf("no request says that the guest was kept; the task's log: %s", taskLog(w, a.Text()))
 	return request.Request{}
 }
 
 func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
 		w.Keep(105)
-		w.allowAll()
+		allowAll(w)
 		for range 2 {
 			if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.HasPrefix(a.Status, "400 refused by bob: production") {
 				t.Errorf("got %+v, want bob's reason", a)
 			}
-			w.restart()
+			restartService(w)
 		}
 		if g, there := w.Sim.Guest(105); !there || g.Protection {
 			t.Errorf("got %+v, want the guest as it was", g)
@@ -73,18 +74,18 @@ func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
 func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.allowAll()
+		w := servicetest.NewRecyclingWorld(t)
+		allowAll(w)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
-		w.keptByPeople(105)
+		keptByPeople(w, 105)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-		r := w.wantAsked(a)
+		r := wantAsked(w, a)
 		again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-		if again.Text() != a.Text() || w.Task(a.Text()) != "running" || w.value(105, "protection") != "" {
-			t.Errorf("retry: got %+v and protection %q, want the same task, and no change", again, w.value(105, "protection"))
+		if again.Text() != a.Text() || w.Task(a.Text()) != "running" || configValue(w, 105, "protection") != "" {
+			t.Errorf("retry: got %+v and protection %q, want the same task, and no change", again, configValue(w, 105, "protection"))
 		}
 		w.Sign(r)
-		if got := w.Ended(a.Text()); got != "OK" || w.value(105, "protection") != "1" {
+		if got := w.Ended(a.Text()); got != "OK" || configValue(w, 105, "protection") != "1" {
 			t.Errorf("after the approval the task is %s, want the guest in the recycle bin", got)
 		}
 		w.WantSound()
@@ -95,23 +96,23 @@ func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const image = "local:iso/user-data-300.iso"
-		w := newRecyclingWorld(t)
-		w.addPastTask()
-		w.allowAll()
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300",
+		w := servicetest.NewRecyclingWorld(t)
+		addPastTask(w)
+		allowAll(w)
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300",
 			"scsi0=local-lvm:1", "scsi1=local-lvm:1", "scsi2=local-lvm:1").Text())
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1,scsi2")
-		w.addFile(image)
+		addFile(w, image)
 		w.Sim.AddSnapshot(300, "before", "")
-		w.keptByPeople(300)
+		keptByPeople(w, 300)
 		volumes := len(w.Sim.Volumes())
-		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300/snapshot/before"))
-		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+w.value(300, "unused1")))
+		wantAsked(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300/snapshot/before"))
+		wantAsked(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+configValue(w, 300, "unused1")))
 		// These two need no op for other guests that the tool has made.
-		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+image))
-		w.wantAsked(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"))
+		wantAsked(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+image))
+		wantAsked(w, w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"))
 		w.Sim.PowerGuest(300, true)
-		w.wantAsked(w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/300/status/stop"))
+		wantAsked(w, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/300/status/stop"))
 		if g, _ := w.Sim.Guest(300); !g.Running || len(w.Sim.Volumes()) != volumes {
 			t.Errorf("running: %t, with %d of %d volumes; want no change", g.Running, len(w.Sim.Volumes()), volumes)
 		}
@@ -123,7 +124,7 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const snapshot = "/nodes/pve1/qemu/105/snapshot/before"
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.AddSnapshot(105, "before", "")
 		first := w.Call(w.Gateway, "DELETE", snapshot).Text()
 		w.Sim.EditGuest(105, map[string]string{"lock": "migrate"})
@@ -132,9 +133,9 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 			t.Fatalf("got %q, want a failure because of the lock", got)
 		}
 		w.Sim.EditGuest(105, map[string]string{"lock": ""})
-		w.keptByPeople(105)
+		keptByPeople(w, 105)
 		again := w.Call(w.Gateway, "DELETE", snapshot)
-		w.Sign(w.wantAsked(again))
+		w.Sign(wantAsked(w, again))
 		if got := w.Ended(again.Text()); got != "OK" || again.Text() == first {
 			t.Errorf("got %q, want a new task that ends well after a new approval", got)
 		}
@@ -144,16 +145,16 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.addPastTask()
-		w.allowAll()
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "vmgenid=0").Text())
-		w.keptByPeople(300)
+		w := servicetest.NewRecyclingWorld(t)
+		addPastTask(w)
+		allowAll(w)
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "vmgenid=0").Text())
+		keptByPeople(w, 300)
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D0b7d5c1e-9a41-4f0e-8c55-2d6f3a9e1b70")
-		if !strings.Contains(w.value(300, "smbios1"), "0b7d5c1e") {
+		if !strings.Contains(configValue(w, 300, "smbios1"), "0b7d5c1e") {
 			t.Fatal("the UUID is as it was")
 		}
-		w.wantAsked(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"))
+		wantAsked(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"))
 	})
 }
 
@@ -161,15 +162,15 @@ func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
 func TestStandingOrderSparesGuestThatPeopleHaveUnprotected(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.allowAll()
+		w := servicetest.NewRecyclingWorld(t)
+		allowAll(w)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
 		if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, sitetest.Destroy105()); err != nil {
 			t.Fatal(err)
 		}
 		w.Sim.EditGuest(105, map[string]string{"protection": ""})
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105")
-		if _, there := w.Sim.Guest(105); !there || a.Text() == "" || !strings.Contains(w.log(a.Text()), "waiting for approval") {
+		if _, there := w.Sim.Guest(105); !there || a.Text() == "" || !strings.Contains(taskLog(w, a.Text()), "waiting for approval") {
 			t.Errorf("got %+v, and the guest exists: %t; want people to be asked", a, there)
 		}
 	})

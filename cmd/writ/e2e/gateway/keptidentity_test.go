@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -28,13 +29,13 @@ func TestKeepSurvivesNewIdentity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newRecyclingWorld(t, "rescuer: {holders: [bob], quorum: 1, max_lifetime: 1h, "+
+				w := servicetest.NewRecyclingWorld(t, "rescuer: {holders: [bob], quorum: 1, max_lifetime: 1h, "+
 					"allow: [{classes: [snapshot-rollback], on: {vmids: [300]}}]}, ")
 				guest, kind := op.Guest{Type: op.LXC, VMID: 300}, pvesim.LXC
 				if c.path == machine {
 					guest.Type, kind = op.QEMU, pvesim.QEMU
 				}
-				w.add(pvesim.Guest{Kind: kind, VMID: 300, Name: "db", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+				mustAddGuest(w, pvesim.Guest{Kind: kind, VMID: 300, Name: "db", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 				w.Sim.AddSnapshot(300, "early", "")
 				if c.changes == nil {
 					w.Sim.EditGuest(300, map[string]string{"hostname": "renamed", "net0": card})
@@ -54,13 +55,13 @@ func TestKeepSurvivesNewIdentity(t *testing.T) {
 				}
 				if c.changes == nil {
 					a := w.Call(w.Gateway, "POST", c.path+"/snapshot/early/rollback")
-					if exit := w.Approved(w.wantAsked(a), a.Text()); exit != "OK" {
+					if exit := w.Approved(wantAsked(w, a), a.Text()); exit != "OK" {
 						t.Fatalf("the rollback: %s", exit)
 					}
 				}
-				w.allowAll()
+				allowAll(w)
 				w.Call(w.Gateway, "GET", c.path+"/config")
-				w.wantAsked(w.Call(w.Gateway, "DELETE", c.path+"/snapshot/early"))
+				wantAsked(w, w.Call(w.Gateway, "DELETE", c.path+"/snapshot/early"))
 				w.WantSound()
 			})
 		})

@@ -28,20 +28,20 @@ func setSecondNode(w *servicetest.World, up bool) {
 
 func TestLateCallSparesNewerSnapshotWithItsName(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for name, hold := range map[string]func(w *gatewayWorld, held bool){
-		"storage is off": (*gatewayWorld).setOffline,
-		"node is off":    func(w *gatewayWorld, held bool) { setSecondNode(w.World, !held) },
+	for name, hold := range map[string]func(w *servicetest.World, held bool){
+		"storage is off": setOffline,
+		"node is off":    func(w *servicetest.World, held bool) { setSecondNode(w, !held) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newDelayWorld(t)
 				hold(w, true)
-				upid := w.prune()
-				w.wantOpsAndTask(upid, 0, "running")
+				upid := sendPrune(w)
+				wantOpsAndTask(w, upid, 0, "running")
 				w.Sim.DropSnapshot(400, "old")
 				w.Sim.AddSnapshot(400, "old", "")
 				hold(w, false)
-				w.wantOpsAndTask(upid, 0, "")
+				wantOpsAndTask(w, upid, 0, "")
 			})
 		})
 	}
@@ -52,14 +52,14 @@ func TestLateCallSparesNewerDisk(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"400"}}, signedop.Only{}, 5, op.GuestDestroy)
-		w.setOffline(true)
+		setOffline(w, true)
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/400?destroy-unreferenced-disks=1").Text()
-		w.wantOpsAndTask(upid, 0, "running")
+		wantOpsAndTask(w, upid, 0, "running")
 		w.Stop()
-		w.setOffline(false)
+		setOffline(w, false)
 		w.Call(w.Host, "PUT", "/nodes/pve1/qemu/400/config", "scsi5=local-lvm:2")
 		w.Start()
-		w.wantOpsAndTask(upid, 0, "since this call")
+		wantOpsAndTask(w, upid, 0, "since this call")
 	})
 }
 
@@ -67,12 +67,12 @@ func TestLookAtAbandonedTaskRunsNothing(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
-		setSecondNode(w.World, false)
+		setSecondNode(w, false)
 		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/400/snapshot/old/rollback").Text()
 		clocktest.Pass(client.CallTimeout + time.Minute)
-		setSecondNode(w.World, true)
+		setSecondNode(w, true)
 		for range 3 {
-			w.wantOpsAndTask(upid, 0, "running")
+			wantOpsAndTask(w, upid, 0, "running")
 		}
 	})
 }
@@ -80,9 +80,9 @@ func TestLookAtAbandonedTaskRunsNothing(t *testing.T) {
 func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice, owner := w.page("alice"), w.pageWith("owner", "PVEVMAdmin", "/vms/911")
-		w.fault(cluster.Fault{
+		w := servicetest.NewWorld(t)
+		alice, owner := pageOf(w, "alice"), pageWith(w, "owner", "PVEVMAdmin", "/vms/911")
+		injectFault(w, cluster.Fault{
 			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local-lvm/content", Status: 500, Times: -1,
 			Reason: "storage 'local-lvm': can't open vm-100-disk-0",
 		})
@@ -106,13 +106,13 @@ func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 func TestBulkTaskSaysWhatItWaitsFor(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.aMinuteAgo(func() { w.Sim.PowerGuest(911, true) })
-		w.fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmshutdown"})
+		w := servicetest.NewWorld(t)
+		aMinuteAgo(w, func() { w.Sim.PowerGuest(911, true) })
+		injectFault(w, cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmshutdown"})
 		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/stopall", "vms=911").Text()
 		w.Sign(w.Requests()[0])
 		clocktest.Pass(time.Minute)
-		if log := w.log(upid); !strings.Contains(log, "guest 911: waiting for Proxmox VE to finish it since") {
+		if log := taskLog(w, upid); !strings.Contains(log, "guest 911: waiting for Proxmox VE to finish it since") {
 			t.Errorf("got the log %s", log)
 		}
 	})
@@ -121,10 +121,10 @@ func TestBulkTaskSaysWhatItWaitsFor(t *testing.T) {
 func TestBulkShutdownNamesGuestThatItCannotRead(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(105, true)
 		w.Sim.PowerGuest(911, true)
-		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/qemu/105/**", Status: 500, Reason: "timeout", Times: -1})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/qemu/105/**", Status: 500, Reason: "timeout", Times: -1})
 		a := w.Call(w.Gateway, "POST", "/nodes/pve1/stopall", "vms=105,911")
 		if len(w.Requests()) != 1 || !strings.HasPrefix(a.Status, "500") || !strings.Contains(a.Status, "guest 105") {
 			t.Errorf("got %+v and %d requests", a, len(w.Requests()))
@@ -138,7 +138,7 @@ func TestPartialPruneIsNoRefusal(t *testing.T) {
 		w := newBackupSite(t)
 		w.Conf.Limits.OpenRequestsPerCaller = 1
 		w.Start()
-		w.addBackups(911, "local", 3)
+		addBackups(w, 911, "local", 3)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/prunebackups?prune-backups="+url.QueryEscape("keep-last=1"))
 		if len(w.Requests()) != 1 || !strings.HasPrefix(a.Status, "500") || !strings.Contains(a.Status, "partly") {
 			t.Errorf("got %+v and %d requests", a, len(w.Requests()))
@@ -152,7 +152,7 @@ func TestForceIsNotRefusedBecauseOfItsOwnStop(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Conf.Limits.OpenRequestsPerCaller = 1
 		w.Start()
-		w.runContainer()
+		runContainer(w)
 		if a := w.Call(w.Gateway, "DELETE", forced300); a.Text() == "" || len(w.Requests()) != 2 {
 			t.Errorf("got %+v and %d open requests", a, len(w.Requests()))
 		}
@@ -163,13 +163,13 @@ func TestKeepByStartNamesStoppedRotations(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for _, atGateway := range []bool{true, false} {
 		bubbletest.Run(t, func(t *testing.T) {
-			w := newRecyclingWorld(t)
+			w := servicetest.NewRecyclingWorld(t)
 			w.Stop()
 			await := w.Hook(config.Notify{Name: "team"})
 			awaitWithoutKeeps := w.Hook(config.Notify{Name: "bin", Of: []notice.Kind{notice.GuestRecycled}})
 			w.Start()
 			w.Allow(signedop.On{VMIDs: []string{"105"}}, signedop.Only{Snapshots: []string{"auto*"}}, 5, op.SnapshotDelete)
-			alice := w.page("alice")
+			alice := pageOf(w, "alice")
 			upid := alice.remove(105)
 			if atGateway {
 				alice.do("POST", "/nodes/pve1/qemu/105/status/start", "")
@@ -204,7 +204,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for replaced, ops := range map[bool]int{false: 1, true: 0} {
 		bubbletest.Run(t, func(t *testing.T) {
-			w := newRecyclingWorld(t)
+			w := servicetest.NewRecyclingWorld(t)
 			const content, disk = "/nodes/pve1/storage/local-lvm/content", "vm-777-disk-0"
 			create := func() {
 				v := pvesim.Volume{Node: "pve1", VolID: "local-lvm:" + disk, VMID: 777, Content: "images", Format: "raw", Size: 1 << 30}
@@ -218,7 +218,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 			clocktest.Pass(20 * time.Minute)
 			setOffline(true)
 			upid := w.Call(w.Gateway, "DELETE", content+"/local-lvm:"+disk).Text()
-			w.wantOpsAndTask(upid, 0, "running")
+			wantOpsAndTask(w, upid, 0, "running")
 			w.Stop()
 			if setOffline(false); replaced {
 				w.Call(w.Host, "DELETE", content+"/local-lvm:"+disk)
@@ -226,7 +226,7 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 				create()
 			}
 			w.Start()
-			w.wantOpsAndTask(upid, ops, "")
+			wantOpsAndTask(w, upid, ops, "")
 			if all := w.Requests(); replaced && (len(all) != 1 || !strings.Contains(string(all[0].Document), "replaced since")) {
 				t.Errorf("got %d requests, want one that says why people are asked", len(all))
 			}
@@ -240,19 +240,19 @@ func TestGuestRecycledWhileNodeIsOffWaitsForPeople(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2", "pve3")
 		w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "rbd", Shared: true, Content: []string{"images"}})
-		w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 400, Node: "pve1", Name: "db", Disks: []string{"nas:1"}})
-		w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Node: "pve2", Name: "web", Disks: []string{"nas:1"}})
-		w.editPolicy(func(text string) string {
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 400, Node: "pve1", Name: "db", Disks: []string{"nas:1"}})
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Node: "pve2", Name: "web", Disks: []string{"nas:1"}})
+		editPolicy(w, func(text string) string {
 			return strings.Replace(text, "allow: [", "allow: [{classes: [guest-destroy], on: {vmids: [400]}, standing: true}, ", 1)
 		})
 		w.Start()
 		w.Allow(signedop.On{VMIDs: []string{"400"}}, signedop.Only{}, 5, op.GuestDestroy)
-		setSecondNode(w.World, false)
+		setSecondNode(w, false)
 		w.Remove(400)
-		setSecondNode(w.World, true)
+		setSecondNode(w, true)
 		clocktest.Pass(2 * time.Minute)
-		r := w.newestRequest(400)
-		if said := w.documentOf(r).Reason + r.Status.Why; r.Status.WaitsFor != "approval" || !strings.Contains(said, "is off") || strings.Contains(said, "repeat") {
+		r := newestRequest(w, 400)
+		if said := documentOf(w, r).Reason + r.Status.Why; r.Status.WaitsFor != "approval" || !strings.Contains(said, "is off") || strings.Contains(said, "repeat") {
 			t.Errorf("it waits for %q, and people read %q", r.Status.WaitsFor, said)
 		}
 	})

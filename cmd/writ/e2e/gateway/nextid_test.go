@@ -17,7 +17,7 @@ func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
 		}
 		w.Sim.SetOption("next-id", "enforce=1,unique=1")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		const options, weaker = "/cluster/options", "next-id=lower%3D200%2Cunique%3D1"
 		if a := alice.call("PUT", options, "next-id=enforce%3D1%2Clower%3D200%2Cunique%3D1"); a.Success != 1 {
 			t.Fatalf("a new range: got %s, want it to pass", a.Body)
@@ -28,7 +28,7 @@ func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
 		}
 		w.Sign(r)
 		alice.call("PUT", options, weaker)
-		if o := w.endedOp(r.Nonce); o.Succeeded == nil {
+		if o := endedOp(w, r.Nonce); o.Succeeded == nil {
 			t.Errorf("the op is %s: %+v", o.State, o.Failed)
 		}
 		if now := alice.call("GET", options, "").Body; strings.Contains(now, "enforce") || !strings.Contains(now, "unique") {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -14,16 +15,16 @@ import (
 
 const forcedDelete = "/nodes/pve1/qemu/911/snapshot/monday?force=1"
 
-func (w *gatewayWorld) hasSnapshot(vmid int, name string) bool {
+func hasSnapshot(w *servicetest.World, vmid int, name string) bool {
 	g, _ := w.Sim.Guest(vmid)
 	return slices.Contains(g.Snapshots, name)
 }
 
 // newSnapshotRotation returns a world in which a standing order lets the tool delete the snapshot monday of guest 911.
-func newSnapshotRotation(t *testing.T) *gatewayWorld {
+func newSnapshotRotation(t *testing.T) *servicetest.World {
 	t.Helper()
-	w := newGatewayWorld(t)
-	w.aMinuteAgo(func() { w.Sim.AddSnapshot(911, "monday", "") })
+	w := servicetest.NewWorld(t)
+	aMinuteAgo(w, func() { w.Sim.AddSnapshot(911, "monday", "") })
 	w.Allow(signedop.On{VMIDs: []string{"100-999"}}, signedop.Only{}, 5, op.SnapshotDelete)
 	w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
 	return w
@@ -33,7 +34,7 @@ func TestStandingOrderDeletesSnapshotWithoutForce(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newSnapshotRotation(t)
 		a := w.Call(w.Gateway, "DELETE", forcedDelete)
-		if got := w.exitIfTask(a); got != "OK" || w.hasSnapshot(911, "monday") {
+		if got := exitIfTask(w, a); got != "OK" || hasSnapshot(w, 911, "monday") {
 			t.Fatalf("got %s and %q", a.Status, got)
 		}
 		for _, r := range w.Sim.Requests() {
@@ -55,8 +56,8 @@ func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
 		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/snapshot/monday"); !strings.Contains(a.Status, "incomplete") {
 			t.Fatalf("without force: got %s", a.Status)
 		}
-		upid := w.wantRequestWith(w.Call(w.Gateway, "DELETE", forcedDelete), op.Params{Snapshot: "monday", Force: new(true)})
-		if got := w.Approved(w.Requests()[0], upid); w.hasSnapshot(911, "monday") {
+		upid := wantRequestWith(w, w.Call(w.Gateway, "DELETE", forcedDelete), op.Params{Snapshot: "monday", Force: new(true)})
+		if got := w.Approved(w.Requests()[0], upid); hasSnapshot(w, 911, "monday") {
 			t.Errorf("the snapshot is still there: %s", got)
 		}
 		w.WantSound()
@@ -66,8 +67,8 @@ func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
 func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t) // its attempts have tokens of their own
-		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		w := servicetest.NewRecyclingWorld(t) // its attempts have tokens of their own
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 		for vmid, c := range map[int]struct {
 			path, form string
 			nameKey    string
@@ -79,10 +80,10 @@ func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
 			},
 		} {
 			want := c.more
-			want.Archive, want.Storage = w.backUp(vmid).VolID, "local-lvm"
+			want.Archive, want.Storage = backUp(w, vmid).VolID, "local-lvm"
 			want.GuestName, want.Memory, want.Cores, want.BWLimit = "new", new(4096), new(3), new(0)
 			a := w.Call(w.Gateway, "POST", c.path, c.form+want.Archive, "force=1&storage=local-lvm&memory=4096&cores=3&bwlimit=0")
-			upid := w.wantRequestWith(a, want)
+			upid := wantRequestWith(w, a, want)
 			if got := w.Approved(w.Requests()[0], upid); got != "OK" {
 				t.Fatalf("guest %d: %s", vmid, got)
 			}
@@ -96,14 +97,14 @@ func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
 
 func TestRestoreOverridesNeedTheCallersRights(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.AddRole("Restore", "VM.Backup", "VM.Audit", "Datastore.AllocateSpace")
 		w.Sim.AddUser("helpdesk@pve", "")
 		w.Sim.Grant("/", "helpdesk@pve", "Restore", true)
 		if _, err := w.Sim.AddToken("helpdesk@pve!restore", pvesim.Token{Secret: "secret"}); err != nil {
 			t.Fatal(err)
 		}
-		restore := "vmid=911&force=1&storage=local-lvm&archive=" + w.backUp(911).VolID
+		restore := "vmid=911&force=1&storage=local-lvm&archive=" + backUp(w, 911).VolID
 		for override, privilege := range map[string]string{
 			"name=new": "VM.Config.Options", "memory=4096": "VM.Config.Memory", "cores=2": "VM.Config.CPU", "sockets=2": "VM.Config.CPU",
 		} {
@@ -119,8 +120,8 @@ func TestRestoreOverridesNeedTheCallersRights(t *testing.T) {
 
 func TestRestoreWithForceToFreeNumberPassesWithoutForce(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300&force=1&storage=local-lvm&archive="+w.backUp(911).VolID)
+		w := servicetest.NewWorld(t)
+		a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300&force=1&storage=local-lvm&archive="+backUp(w, 911).VolID)
 		if _, made := w.Sim.Guest(300); !made {
 			t.Fatalf("got %s", a.Status)
 		}

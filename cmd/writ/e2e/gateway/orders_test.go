@@ -6,19 +6,20 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-func (w *gatewayWorld) log(upid string) string {
+func taskLog(w *servicetest.World, upid string) string {
 	w.T.Helper()
 	return string(w.Call(w.Gateway, "GET", "/nodes/"+strings.Split(upid, ":")[1]+"/tasks/"+upid+"/log").Data)
 }
 
 func TestGatewayDestroyWaitsForApproval(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105/?destroy-unreferenced-disks=1&purge=1")
 		upid := a.Text()
@@ -32,14 +33,14 @@ func TestGatewayDestroyWaitsForApproval(t *testing.T) {
 		if len(open) != 1 {
 			t.Fatalf("requests: %+v", open)
 		}
-		if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"waiting for approval: writ approve `+open[0].Nonce.Short()) {
+		if log := taskLog(w, upid); !strings.Contains(log, `{"n":1,"t":"waiting for approval: writ approve `+open[0].Nonce.Short()) {
 			t.Errorf("log: %s", log)
 		}
 		if again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); again.Text() != upid || len(w.Requests()) != 1 {
 			t.Errorf("second destroy: got %+v and %d requests, want the same task", again, len(w.Requests()))
 		}
 		if got := w.Approved(open[0], upid); got != "OK" {
-			t.Errorf("the task has ended as %s: %s", got, w.log(upid))
+			t.Errorf("the task has ended as %s: %s", got, taskLog(w, upid))
 		}
 		if a := w.Call(w.Host, "GET", "/nodes/pve1/qemu/105/config"); !strings.Contains(a.Status, "does not exist") {
 			t.Errorf("the guest is still there: %+v", a)
@@ -52,13 +53,13 @@ func TestGatewayDestroyWaitsForApproval(t *testing.T) {
 
 func TestGatewayTaskHasHostWarnings(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.stick("*vm-911-disk-0*")
+		w := servicetest.NewWorld(t)
+		stickVolumes(w, "*vm-911-disk-0*")
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911").Text()
 		if got := w.Approved(w.Requests()[0], upid); got != "WARNINGS: 1" {
 			t.Errorf("got the exit status %q, want the host's", got)
 		}
-		if log := w.log(upid); !strings.Contains(log, "vm-911-disk-0") || !strings.Contains(log, `"TASK WARNINGS: 1"`) {
+		if log := taskLog(w, upid); !strings.Contains(log, "vm-911-disk-0") || !strings.Contains(log, `"TASK WARNINGS: 1"`) {
 			t.Errorf("the log doesn't say what stays behind: %s", log)
 		}
 		if list := string(w.Call(w.Gateway, "GET", "/cluster/tasks").Data); !strings.Contains(list, `"status":"WARNINGS: 1"`) {
@@ -70,7 +71,7 @@ func TestGatewayTaskHasHostWarnings(t *testing.T) {
 // The gateway never offers a VMID again after its guest is gone: a late destroy would hit the next guest.
 func TestNextIDSkipsUsedVMIDs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		first := w.Call(w.Gateway, "GET", "/cluster/nextid").Text()
 		if first != "101" {
 			t.Fatalf("first VMID: got %s, want 101", first)
@@ -79,7 +80,7 @@ func TestNextIDSkipsUsedVMIDs(t *testing.T) {
 			t.Errorf("second VMID: got %s, want 102", second)
 		}
 		made := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/100/clone", "newid=101&full=1").Text()
-		w.finished(w.Gateway, made)
+		awaitTask(w, w.Gateway, made)
 		w.Sim.DestroyGuest(101)
 		if again := w.Call(w.Host, "GET", "/cluster/nextid").Text(); again != "101" {
 			t.Fatalf("the host offers %s, want 101 again", again)
@@ -98,17 +99,17 @@ func TestNextIDSkipsUsedVMIDs(t *testing.T) {
 
 func TestGatewayTaskSurvivesServiceRestart(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
-		w.restart()
+		restartService(w)
 		if got := w.Task(upid); got != "running" {
-			t.Errorf("after a restart the task is %s: %s", got, w.log(upid))
+			t.Errorf("after a restart the task is %s: %s", got, taskLog(w, upid))
 		}
 		if again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); again.Text() != upid {
 			t.Errorf("second destroy after a restart: got %+v, want %s", again, upid)
 		}
-		w.approveAll()
-		w.restart()
+		approveAll(w)
+		restartService(w)
 		if got := w.Task(upid); got != "OK" {
 			t.Errorf("the task has ended as %s", got)
 		}
@@ -119,8 +120,8 @@ func TestGatewayTaskSurvivesServiceRestart(t *testing.T) {
 	})
 }
 
-// restart restarts the service with the same ledger.
-func (w *gatewayWorld) restart() {
+// restartService restarts the service with the same ledger.
+func restartService(w *servicetest.World) {
 	w.T.Helper()
 	sitetest.Stop(w.T, w.Service)
 	w.Start()
@@ -128,8 +129,8 @@ func (w *gatewayWorld) restart() {
 
 func TestClientOwnsGuestAfterChangingItsUUID(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.clone(300)
+		w := servicetest.NewWorld(t)
+		cloneGuest(w, 300)
 		const uuid = "11111111-2222-4333-8444-555555555555"
 		if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D"+uuid); a.Status != "200 OK" {
 			t.Fatalf("got %+v", a)
@@ -140,9 +141,9 @@ func TestClientOwnsGuestAfterChangingItsUUID(t *testing.T) {
 		if open := w.Requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), "created this guest") {
 			t.Errorf("requests: %+v", open)
 		}
-		w.approveAll()
+		approveAll(w)
 		// Terraform resets changed values. So it sets its UUID on another guest that now has the VMID.
-		w.addGuest(300, "strangers")
+		addGuest(w, 300, "strangers")
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D"+uuid)
 		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"); w.Task(a.Text()) != "running" {
 			t.Errorf("a stranger's guest: got %+v", a)
@@ -156,7 +157,7 @@ func TestClientOwnsGuestAfterChangingItsUUID(t *testing.T) {
 }
 
 // addGuest creates a guest without the gateway.
-func (w *gatewayWorld) addGuest(vmid int, name string) {
+func addGuest(w *servicetest.World, vmid int, name string) {
 	w.T.Helper()
 	if _, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:1"}}); err != nil {
 		w.T.Fatal(err)
@@ -166,7 +167,7 @@ func (w *gatewayWorld) addGuest(vmid int, name string) {
 // A recreated container can look exactly like the old one. The approval for the old one must not destroy it.
 func TestRecreatedContainerNeedsNewApproval(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		const (
 			ct   = "/nodes/pve1/lxc/300"
 			made = "vmid=300&hostname=ci&ostemplate=local:vztmpl/bb_1.0_amd64.tar.gz&rootfs=local-lvm:1&net0=name%3Deth0,bridge%3Dvmbr0,hwaddr%3DBC:24:11:00:00:01"
@@ -174,15 +175,15 @@ func TestRecreatedContainerNeedsNewApproval(t *testing.T) {
 		if err := w.Sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/bb_1.0_amd64.tar.gz", Node: "pve1", Size: 1 << 20}); err != nil {
 			t.Fatal(err)
 		}
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", made).Text())
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", made).Text())
 		before := w.Call(w.Gateway, "GET", ct+"/config")
 		first := w.Call(w.Gateway, "DELETE", ct).Text()
 		open := w.Requests()
 		if len(open) != 1 {
 			t.Fatalf("requests: %+v", open)
 		}
-		w.finished(w.Host, w.Call(w.Host, "DELETE", ct).Text())
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", made).Text())
+		awaitTask(w, w.Host, w.Call(w.Host, "DELETE", ct).Text())
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", made).Text())
 		if now := w.Call(w.Gateway, "GET", ct+"/config"); string(now.Data) != string(before.Data) {
 			t.Fatalf("the containers differ:\n%s\n%s", before.Data, now.Data)
 		}
@@ -201,7 +202,7 @@ func TestRecreatedContainerNeedsNewApproval(t *testing.T) {
 // request, the client gets their reason each time.
 func TestWithdrawnGatewayOrder(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
 		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid); a.Status != "200 OK" || len(w.Requests()) != 0 {
 			t.Errorf("cancel the task: got %+v and %d requests", a, len(w.Requests()))
@@ -213,7 +214,7 @@ func TestWithdrawnGatewayOrder(t *testing.T) {
 		if again == upid || w.Task(again) != "running" {
 			t.Errorf("second order: got task %s after %s, want a new one", again, upid)
 		}
-		w.withdrawAll()
+		withdrawAll(w)
 		if got := w.Task(again); got != "refused by anna: still needed" {
 			t.Errorf("refused task: got %q", got)
 		}

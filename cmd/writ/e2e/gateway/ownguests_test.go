@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -18,30 +19,30 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// clone lets the tool clone a guest.
-func (w *gatewayWorld) clone(vmid int, more ...string) {
+// cloneGuest lets the tool clone a guest.
+func cloneGuest(w *servicetest.World, vmid int, more ...string) {
 	w.T.Helper()
 	form := strings.Join(append(more, "newid="+strconv.Itoa(vmid), "name=ci", "full=1"), "&")
-	w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/100/clone", form).Text())
+	awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/100/clone", form).Text())
 }
 
 // addPastTask adds a task of a minute ago to the node, so that its task history reaches back that far.
-func (w *gatewayWorld) addPastTask() {
+func addPastTask(w *servicetest.World) {
 	w.T.Helper()
 	w.Behind.Store(int64(time.Minute))
-	w.finished(w.Host, w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start").Text())
+	awaitTask(w, w.Host, w.Call(w.Host, "POST", "/nodes/pve1/qemu/911/status/start").Text())
 	w.Behind.Store(0)
 }
 
-func (w *gatewayWorld) fault(f cluster.Fault) {
+func injectFault(w *servicetest.World, f cluster.Fault) {
 	w.T.Helper()
 	if _, err := w.Sim.Inject(f); err != nil {
 		w.T.Fatal(err)
 	}
 }
 
-// value returns a value in a guest's configuration.
-func (w *gatewayWorld) value(vmid int, key string) string {
+// configValue returns a value in a guest's configuration.
+func configValue(w *servicetest.World, vmid int, key string) string {
 	w.T.Helper()
 	g, found := w.Sim.Guest(vmid)
 	if !found {
@@ -51,7 +52,7 @@ func (w *gatewayWorld) value(vmid int, key string) string {
 }
 
 // withdrawAll withdraws all open requests.
-func (w *gatewayWorld) withdrawAll() {
+func withdrawAll(w *servicetest.World) {
 	w.T.Helper()
 	for _, r := range w.Requests() {
 		_, err := w.Service.Desk.Withdraw(w.T.Context(), request.Caller{Name: "anna", Voids: true}, r.Nonce, "still needed")
@@ -64,19 +65,19 @@ func (w *gatewayWorld) withdrawAll() {
 func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		vmid := 300
 		config := func() string { return fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid) }
 		set := func(params string) sitetest.Answer { return w.Call(w.Gateway, "PUT", config(), params) }
-		cloned := func() { w.clone(vmid) }
-		protected := func() { w.clone(vmid); set("protection=1") }
+		cloned := func() { cloneGuest(w, vmid) }
+		protected := func() { cloneGuest(w, vmid); set("protection=1") }
 		byPeople := func() { w.Sim.EditGuest(vmid, map[string]string{"protection": "1"}) }
 		removedWithError := func(status int) func() {
 			return func() {
 				protected()
-				w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: config(), Status: status, After: true})
+				injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: config(), Status: status, After: true})
 				set("protection=0")
-				if w.value(vmid, "protection") == "1" {
+				if configValue(w, vmid, "protection") == "1" {
 					t.Fatal("the client's protection remains")
 				}
 				byPeople()
@@ -89,11 +90,11 @@ func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
 		}{
 			{"client", []func(){protected}, false},
 			{"client, when it created the guest", []func(){func() {
-				w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", fmt.Sprintf("vmid=%d&memory=64&protection=1", vmid)).Text())
+				awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", fmt.Sprintf("vmid=%d&memory=64&protection=1", vmid)).Text())
 			}}, false},
-			{"client, before a restart", []func(){protected, w.restart}, false},
+			{"client, before a restart", []func(){protected, func() { restartService(w) }}, false},
 			{"client, after a failed removal", []func(){protected, func() {
-				w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: config(), Status: 500, Reason: "VM is locked (backup)"})
+				injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: config(), Status: 500, Reason: "VM is locked (backup)"})
 				set("protection=0")
 			}}, false},
 			{"not protected", []func(){cloned}, false},
@@ -102,16 +103,16 @@ func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
 			{"people, after the client removed its own", []func(){protected, func() { set("delete=protection") }, byPeople}, true},
 			{"people, after a removal without an answer", []func(){removedWithError(596)}, true},
 			{"people, after a removal with an error", []func(){removedWithError(400)}, true},
-			{"client, on a guest of others", []func(){func() { w.addGuest(vmid, "web"); set("protection=1") }}, true},
+			{"client, on a guest of others", []func(){func() { addGuest(w, vmid, "web"); set("protection=1") }}, true},
 		} {
 			for _, step := range c.before {
 				step()
 			}
 			a := set("protection=0&description=x")
-			if c.refused && (!strings.HasPrefix(a.Status, "400 protection: ") || w.value(vmid, "protection") != "1") {
+			if c.refused && (!strings.HasPrefix(a.Status, "400 protection: ") || configValue(w, vmid, "protection") != "1") {
 				t.Errorf("%s: got %+v, want a refusal", c.name, a)
 			}
-			if !c.refused && (a.Status != "200 OK" || w.value(vmid, "protection") == "1" || w.value(vmid, "description") == "") {
+			if !c.refused && (a.Status != "200 OK" || configValue(w, vmid, "protection") == "1" || configValue(w, vmid, "description") == "") {
 				t.Errorf("%s: got %+v, want the protection removed", c.name, a)
 			}
 			vmid++
@@ -123,16 +124,16 @@ func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
 func TestLateDeleteKeepsImageOfNextGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const image = "local:iso/user-data-300.iso"
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		for _, want := range []bool{false, true} {
 			w.Sim.DestroyGuest(300)
-			w.clone(300)
+			cloneGuest(w, 300)
 			if err := w.Sim.AddVolume(pvesim.Volume{VolID: image, Node: "pve1", Size: 1 << 20, Content: "iso", Format: "iso"}); err != nil {
 				t.Fatal(err)
 			}
 			w.Sim.EditGuest(300, map[string]string{"ide0": image + ",media=cdrom"})
 			a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+image)
-			w.finished(w.Gateway, a.Text())
+			awaitTask(w, w.Gateway, a.Text())
 			if got := slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == image }); got != want {
 				t.Errorf("the image exists: %t, want %t; %+v", got, want, a)
 			}
@@ -144,22 +145,22 @@ func TestLateDeleteKeepsImageOfNextGuest(t *testing.T) {
 func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addPastTask()
+		w := servicetest.NewWorld(t)
+		addPastTask(w)
 		w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Content: []string{"images"}})
 		vmid := 300
 		guest := func() string { return fmt.Sprintf("/nodes/pve1/qemu/%d", vmid) }
 		config := func(params string) func() { return func() { w.Call(w.Gateway, "PUT", guest()+"/config", params) } }
 		older := func() string { return fmt.Sprintf("tank:vm-%d-disk-9", vmid) } // of an earlier guest with the VMID
-		scsi0 := func() string { disk, _, _ := strings.Cut(w.value(vmid, "scsi0"), ","); return disk }
+		scsi0 := func() string { disk, _, _ := strings.Cut(configValue(w, vmid, "scsi0"), ","); return disk }
 		move := func() sitetest.Answer {
 			return w.Call(w.Gateway, "POST", guest()+"/move_disk", "disk=scsi0&storage=local&delete=1")
 		}
 		drop := func() sitetest.Answer { return w.Call(w.Gateway, "PUT", guest()+"/config", "delete=unused0") }
-		cloned := func() { w.clone(vmid) }
+		cloned := func() { cloneGuest(w, vmid) }
 		detach := config("delete=scsi0")
 		create := func(params string) {
-			w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", fmt.Sprintf("vmid=%d&%s", vmid, params)).Text())
+			awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", fmt.Sprintf("vmid=%d&%s", vmid, params)).Text())
 		}
 		// imported is another disk with the name of one that is gone.
 		imported := func(disk string) {
@@ -181,7 +182,7 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 			{"moved disk", []func(){cloned}, move, deleted},
 			{
 				"moved disk that another guest uses", []func(){
-					cloned, func() { w.Sim.EditGuest(911, map[string]string{"scsi1": w.value(vmid, "scsi0")}) },
+					cloned, func() { w.Sim.EditGuest(911, map[string]string{"scsi1": configValue(w, vmid, "scsi0")}) },
 				}, move, "400 delete: the same disk is in use as qemu/",
 			},
 			{
@@ -189,9 +190,9 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 				[]func(){cloned, func() { w.Sim.AddSnapshot(vmid, "before", "") }},
 				move, "400 delete: the same disk is in use as qemu/",
 			},
-			{"moved disk of a guest of others", []func(){func() { w.addGuest(vmid, "web") }}, move, deleted},
+			{"moved disk of a guest of others", []func(){func() { addGuest(w, vmid, "web") }}, move, deleted},
 			{"moved disk with another guest's number", []func(){func() {
-				w.addGuest(vmid, "web")
+				addGuest(w, vmid, "web")
 				w.Sim.EditGuest(vmid, map[string]string{"scsi0": fmt.Sprintf("tank:vm-%d-disk-9", vmid-1)})
 			}}, move, "400 delete: the disk is missing, or has another guest's number"},
 			{"unused disk", []func(){cloned, detach}, drop, deleted},
@@ -202,16 +203,16 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 			},
 			{"added disk", []func(){cloned, config("scsi1=tank:1"), config("delete=scsi1")}, drop, deleted},
 			{"disk added by a task", []func(){cloned, func() {
-				w.finished(w.Gateway, w.Call(w.Gateway, "POST", guest()+"/config", "scsi1=tank:1").Text())
+				awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", guest()+"/config", "scsi1=tank:1").Text())
 			}, config("delete=scsi1")}, drop, deleted},
 			{"disk after a failed deletion", []func(){cloned, detach, func() {
-				w.fault(cluster.Fault{
+				injectFault(w, cluster.Fault{
 					Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)",
 				})
 				drop()
 			}}, drop, deleted},
 			{"disk after a failed call that also protected the guest", []func(){cloned, detach, func() {
-				w.fault(cluster.Fault{
+				injectFault(w, cluster.Fault{
 					Kind: cluster.FaultAnswer, Method: "PUT", Path: guest() + "/config", Status: 500, Reason: "VM is locked (backup)",
 				})
 				config("delete=unused0&protection=1")()
@@ -228,24 +229,24 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 			},
 			{"disk of an earlier guest, in a new guest", []func(){func() { create("scsi0=" + older()) }, detach}, drop, asked},
 			{"disk with the name of a deleted one", []func(){cloned, detach, func() {
-				disk := w.value(vmid, "unused0")
-				if a := drop(); a.Status != "200 OK" || disk == "" || w.value(vmid, "unused0") != "" {
+				disk := configValue(w, vmid, "unused0")
+				if a := drop(); a.Status != "200 OK" || disk == "" || configValue(w, vmid, "unused0") != "" {
 					t.Fatalf("the client's own disk %q remains: %+v", disk, a)
 				}
 				imported(disk)
 			}}, drop, asked},
 			{"disk with the name of a moved one", []func(){cloned, func() {
 				disk := scsi0()
-				w.finished(w.Gateway, move().Text())
+				awaitTask(w, w.Gateway, move().Text())
 				imported(disk)
 			}}, drop, asked},
 			{"disk of a guest that has run", []func(){cloned, func() {
-				w.finished(w.Gateway, w.Call(w.Gateway, "POST", guest()+"/status/start").Text())
+				awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", guest()+"/status/start").Text())
 				w.Sim.PowerGuest(vmid, false)
 			}, detach}, drop, asked},
 			{"disk in use under another name", []func(){func() {
 				w.Sim.AddStorage(pvesim.Storage{ID: "again", Type: "dir", Path: "/var/lib/vz", Content: []string{"images"}})
-				w.clone(vmid, "storage=local")
+				cloneGuest(w, vmid, "storage=local")
 				w.Sim.EditGuest(vmid, map[string]string{"unused0": strings.Replace(scsi0(), "local:", "again:", 1)})
 			}}, drop, "400 unused0: the same disk is in use as "},
 		} {
@@ -257,7 +258,7 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 			}
 			before := len(w.Sim.Volumes())
 			a := c.do()
-			w.finished(w.Gateway, a.Text())
+			awaitTask(w, w.Gateway, a.Text())
 			removed := before - len(w.Sim.Volumes())
 			if c.want == deleted && a.Text() != "" {
 				removed++ // moving has added the copy
@@ -269,7 +270,7 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 			if !strings.HasPrefix(got, c.want) || (removed == 1) != (c.want == deleted) {
 				t.Errorf("%s: got %s and %d volumes removed, want %s; %+v", c.name, got, removed, c.want, a)
 			}
-			w.withdrawAll()
+			withdrawAll(w)
 			vmid++
 		}
 	})
@@ -278,8 +279,8 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 // Some calls are harmless only in a certain state of the guest.
 func TestGatewayChecksStateOfGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.clone(300)
+		w := servicetest.NewWorld(t)
+		cloneGuest(w, 300)
 		w.Sim.PowerGuest(911, true)
 		for _, c := range []struct{ method, path, params, want string }{
 			{"POST", "/cluster/ha/resources", "sid=vm:300&state=stopped", "200 OK"},
@@ -319,8 +320,8 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 // After a lost request, writ protects the guest for a while. The reply says when to retry.
 func TestClientLearnsWhenFenceEnds(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
-		w.addPastTask()
+		w := servicetest.NewSite(t)
+		addPastTask(w)
 		w.Pace = journal.DefaultIntervals()
 		w.Pace.HostRetry, w.Pace.HostRetryMax = time.Millisecond, 10*time.Millisecond
 		w.Pace.Poll, w.Pace.PollMax = time.Millisecond, 10*time.Millisecond
@@ -332,12 +333,12 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 		host.User, host.Password, host.AttemptRole = "launch@pve", "correct horse", "WritAttempt"
 		w.Start()
 		w.AllowOwn(5, op.GuestDestroy)
-		w.clone(300)
-		w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/qemu/300"})
+		cloneGuest(w, 300)
+		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/qemu/300"})
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300").Text()
-		w.restart() // recovers the op at once
-		w.finished(w.Gateway, upid)
-		if w.value(300, "protection") != "1" {
+		restartService(w) // recovers the op at once
+		awaitTask(w, w.Gateway, upid)
+		if configValue(w, 300, "protection") != "1" {
 			t.Fatal("the guest isn't protected")
 		}
 		const until = "500 writ protects the guest against a late request of operation "
@@ -345,7 +346,7 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 			w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"), w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"),
 		} {
 			if !strings.HasPrefix(a.Status, until) || !strings.HasSuffix(a.Status, ": try again after that") ||
-				w.value(300, "protection") != "1" {
+				configValue(w, 300, "protection") != "1" {
 				t.Errorf("got %s", a.Status)
 			}
 		}
@@ -356,17 +357,17 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 func TestClientKeepsProtectionDuringOp(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Patience = 0 // the call waits for the op
 		w.Start()
-		w.clone(300)
+		cloneGuest(w, 300)
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=1")
 		guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 300}}
 		var a sitetest.Answer
 		err := w.Service.Engine.WhileIdle(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest}, func() {
 			a = w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0")
 		})
-		if err != nil || !strings.HasPrefix(a.Status, "500 the protection can't be removed now") || w.value(300, "protection") != "1" {
+		if err != nil || !strings.HasPrefix(a.Status, "500 the protection can't be removed now") || configValue(w, 300, "protection") != "1" {
 			t.Errorf("during an op: got %s, %v", a.Status, err)
 		}
 		if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"); a.Status != "200 OK" {

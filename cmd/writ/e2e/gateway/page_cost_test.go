@@ -4,15 +4,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 )
 
 // Nodes answer three such reads at a time, and the page's user waits for some of them.
 func TestClicksCostFewReads(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(911, true)
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		const background = 8 // the service's own reads, which can fall into the same time
 		for _, click := range []struct {
 			method, path string

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -19,12 +20,12 @@ import (
 
 // A page is Proxmox VE's own web page, opened through the gateway, with a signed-in user.
 type page struct {
-	w            *gatewayWorld
+	w            *servicetest.World
 	at           string // URL of the gateway or the host
 	ticket, csrf string
 }
 
-func (w *gatewayWorld) page(person string) page {
+func pageOf(w *servicetest.World, person string) page {
 	w.T.Helper()
 	w.Sim.AddUser(person+"@pve", "correct horse")
 	w.Sim.Grant("/", person+"@pve", "Administrator", true)
@@ -92,11 +93,11 @@ func (p page) row(upid string) map[string]any {
 // running.
 func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Serve.URL = "https://writ.example.org"
 		w.Start()
-		w.stick("*vm-911-*")
-		alice := w.page("ui-alice")
+		stickVolumes(w, "*vm-911-*")
+		alice := pageOf(w, "ui-alice")
 		alice.call("GET", "/cluster/resources", "")
 		upid := alice.call("DELETE", "/nodes/pve1/qemu/911?purge=0&destroy-unreferenced-disks=0", "").Text()
 		r := w.Requests()[0]
@@ -115,7 +116,7 @@ func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 		if !strings.Contains(string(r.Document), `"reason":"ui-alice clicked Remove in Proxmox VE, from 127.0.0.1"`) {
 			t.Errorf("the document to approve is %s", r.Document)
 		}
-		w.approveAll()
+		approveAll(w)
 		if row := alice.row(upid); row["pid"] != nil || row["pstart"] != nil || row["endtime"] == nil || row["status"] != "WARNINGS: 1" {
 			t.Errorf("ended: the row is %v", row)
 		}
@@ -134,13 +135,13 @@ func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 // Each guest of a bulk shutdown has its own request, but they share a task.
 func TestBulkShutdownHasOneTask(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addGuest(912, "locked")
+		w := servicetest.NewWorld(t)
+		addGuest(w, 912, "locked")
 		for _, vmid := range []int{105, 911, 912} {
 			w.Sim.PowerGuest(vmid, true)
 		}
 		w.Sim.EditGuest(912, map[string]string{"lock": "backup"})
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		upid := alice.call("POST", "/nodes/pve1/stopall", "force-stop=1&vms=105&vms=911&vms=912").Text()
 		for len(w.Requests()) < 2 {
 			if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
@@ -157,7 +158,7 @@ func TestBulkShutdownHasOneTask(t *testing.T) {
 		if strings.Contains(rows, "ui-alice") && strings.Contains(rows, "qmshutdown") {
 			t.Errorf("each guest has a row: %s", rows)
 		}
-		w.approveAll()
+		approveAll(w)
 		for alice.row(upid)["endtime"] == nil {
 			if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
 				t.Fatal(err)
@@ -185,20 +186,20 @@ func TestBulkShutdownHasOneTask(t *testing.T) {
 // Deleting a disk leaves its name in the guest's configuration. The task's log says how to remove it.
 func TestRemovedDiskLeavesItsName(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		alice.call("PUT", "/nodes/pve1/qemu/911/config", "delete=scsi0")
 		remove := func() sitetest.PageAnswer {
 			return alice.call("POST", "/nodes/pve1/qemu/911/config", "delete=unused0&background_delay=5")
 		}
 		upid := remove().Text()
-		w.approveAll()
+		approveAll(w)
 		const advice = "if guest 911 still lists the disk as unused, select it there and click Remove again"
 		if log := string(alice.call("GET", "/nodes/pve1/tasks/"+url.PathEscape(upid)+"/log", "").Data); !strings.Contains(log, advice) {
 			t.Errorf("the log is %s", log)
 		}
-		if a := remove(); a.Success != 1 || w.value(911, "unused0") != "" {
-			t.Errorf("Remove again: got %+v, and unused0 is %q", a, w.value(911, "unused0"))
+		if a := remove(); a.Success != 1 || configValue(w, 911, "unused0") != "" {
+			t.Errorf("Remove again: got %+v, and unused0 is %q", a, configValue(w, 911, "unused0"))
 		}
 	})
 }
@@ -206,10 +207,10 @@ func TestRemovedDiskLeavesItsName(t *testing.T) {
 // By default, the page names no storage for a restore. Each disk then goes to the one that it was on.
 func TestRestoreToOwnStorages(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		backUp := func() (archive string) {
-			w.finished(w.Host, w.Call(w.Host, "POST", "/nodes/pve1/vzdump", "vmid=911&storage=local&mode=snapshot").Text())
+			awaitTask(w, w.Host, w.Call(w.Host, "POST", "/nodes/pve1/vzdump", "vmid=911&storage=local&mode=snapshot").Text())
 			for _, v := range w.Sim.Volumes() {
 				if v.Content == "backup" {
 					archive = v.VolID
@@ -239,12 +240,12 @@ func TestRestoreToOwnStorages(t *testing.T) {
 			!strings.Contains(fmt.Sprint(open[0].Plan), "makes scsi0 on local-lvm, scsi1 on local") {
 			t.Fatalf("got the requests %+v", open)
 		}
-		w.approveAll()
+		approveAll(w)
 		if row := alice.row(upid); row["status"] != "OK" {
 			t.Errorf("the task is %v", row)
 		}
 		for key, storage := range map[string]string{"name": "target", "scsi0": "local-lvm:", "scsi1": "local:"} {
-			if got := w.value(911, key); !strings.HasPrefix(got, storage) {
+			if got := configValue(w, 911, key); !strings.HasPrefix(got, storage) {
 				t.Errorf("%s: got %q, want %s", key, got, storage)
 			}
 		}
@@ -254,8 +255,8 @@ func TestRestoreToOwnStorages(t *testing.T) {
 // In stop mode, the host shuts a running guest down. It needs no approval for a stopped one.
 func TestBackupInStopMode(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		backUp := func(more string) sitetest.PageAnswer {
 			return alice.call("POST", "/nodes/pve1/vzdump",
 				"storage=local&vmid=911&mode=stop&remove=0&notification-mode=notification-system&compress=zstd"+more)
@@ -273,7 +274,7 @@ func TestBackupInStopMode(t *testing.T) {
 		if len(open) != 1 || !strings.Contains(string(open[0].Document), `"reason":"ui-alice clicked Backup in Proxmox VE, from 127.0.0.1"`) {
 			t.Fatalf("got %+v and the requests %+v", a, open)
 		}
-		w.approveAll()
+		approveAll(w)
 		if row := alice.row(a.Text()); row["status"] != "OK" || row["type"] != "vzdump" {
 			t.Errorf("the task is %v", row)
 		}
@@ -286,11 +287,11 @@ func TestBackupInStopMode(t *testing.T) {
 // The site can have notes say what waits for approval. They are shown, and never written.
 func TestNotesShowPendingApproval(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Serve.ProxmoxNotes = true
 		w.Start()
 		w.Sim.EditGuest(911, map[string]string{"description": "the shop\n\n* with a list"})
-		alice, carol := w.page("ui-alice"), w.page("ui-carol")
+		alice, carol := pageOf(w, "ui-alice"), pageOf(w, "ui-carol")
 		const config = "/nodes/pve1/qemu/911/config"
 		shown := func(p page) (notes, digest string) {
 			t.Helper()
@@ -316,10 +317,10 @@ func TestNotesShowPendingApproval(t *testing.T) {
 		// A browser sends other line ends.
 		saved := carol.call("PUT", config,
 			"digest="+digest+"&description="+url.QueryEscape(strings.ReplaceAll(got, "\n", "\r\n")+" that grows"))
-		if now := w.value(911, "description"); saved.Success != 1 || strings.ReplaceAll(now, "\r", "") != own+" that grows" {
+		if now := configValue(w, 911, "description"); saved.Success != 1 || strings.ReplaceAll(now, "\r", "") != own+" that grows" {
 			t.Errorf("saved: got %+v, and the notes are %q", saved, now)
 		}
-		w.withdrawAll()
+		withdrawAll(w)
 		if got, _ := shown(carol); strings.Contains(got, "waiting") {
 			t.Errorf("nothing waits any more: got %q", got)
 		}
@@ -329,9 +330,9 @@ func TestNotesShowPendingApproval(t *testing.T) {
 // Datacenter Manager always sends the filter since.
 func TestTaskListFiltersOwnTasksByTime(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
-		w.withdrawAll()
+		withdrawAll(w)
 		for filter, want := range map[string]bool{"since=1": true, "since=9999999999": false, "until=1": false, "until=9999999999": true} {
 			a := w.Call(w.Gateway, "GET", "/nodes/pve1/tasks?source=all&limit=500&"+filter)
 			if strings.Contains(string(a.Data), upid) != want {

@@ -249,8 +249,8 @@ const unusedOf300 = "local-lvm:vm-300-disk-7"
 // disk, two backups and a backup job. The service isn't started.
 func (s scene) newStage(t *testing.T) *stage {
 	t.Helper()
-	st := &stage{gatewayWorld: newCallSite(t, "pve1", "pve2"), scene: s, approved: map[op.Nonce]bool{}}
-	st.editPolicy(strings.NewReplacer(
+	st := &stage{World: newCallSite(t, "pve1", "pve2"), scene: s, approved: map[op.Nonce]bool{}}
+	editPolicy(st.World, strings.NewReplacer(
 		", undo: 14d", map[bool]string{false: ", undo: 1s"}[s.state.noUndo],
 		"allow: [", shellRole+"{classes: [storage-wipe], on: {storages: [tank, used, vms, vg1, vg2, data, big, sdg]}}, ",
 	).Replace)
@@ -274,17 +274,17 @@ func (s scene) newStage(t *testing.T) *stage {
 		if s.state.made != nil && vmid == 300 {
 			s.state.made(&g)
 		}
-		st.add(g)
+		mustAddGuest(st.World, g)
 	}
-	st.finished(st.Host, st.Call(st.Host, "POST", "/nodes/pve1/"+string(s.kind)+"/301/status/start").Text()) // the task list reaches back
-	st.archive = st.backUp(300).VolID
+	awaitTask(st.World, st.Host, st.Call(st.Host, "POST", "/nodes/pve1/"+string(s.kind)+"/301/status/start").Text()) // the task list reaches back
+	st.archive = backUp(st.World, 300).VolID
 	onDay(2)
 	st.Sim.AddSnapshot(300, "monday", "")
-	st.backUp(300)
+	backUp(st.World, 300)
 	st.addDisk(unusedOf300)
 	st.addDisk("local-lvm:vm-300-disk-8")
 	st.Sim.EditGuest(300, map[string]string{"unused0": unusedOf300, "memory": "1024"})
-	st.addJob("nightly", "vmid=300,301")
+	addJob(st.World, "nightly", "vmid=300,301")
 	for _, setup := range []func(*stage){s.call.setup, s.state.setup} {
 		if setup != nil {
 			setup(st)
@@ -369,7 +369,7 @@ func beginMaintenance(s *stage) {
 // addPoolWithJob adds the pool "shop", whose backup job would prune the guest's backups.
 func addPoolWithJob(s *stage) {
 	s.Sim.AddPool("shop", "")
-	s.addJob("shop", "pool=shop&prune-backups=keep-last%3D1")
+	addJob(s.World, "shop", "pool=shop&prune-backups=keep-last%3D1")
 }
 
 func joinOtherPool(s *stage) {

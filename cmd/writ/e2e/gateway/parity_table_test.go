@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -288,11 +289,11 @@ func TestManualListsEveryRefusal(t *testing.T) {
 				t.Errorf("no row of refusals explains %q", why)
 			}
 		}
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
-		w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Running: true})
-		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 402, Running: true})
-		alice := w.page("alice")
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Running: true})
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 402, Running: true})
+		alice := pageOf(w, "alice")
 		var table strings.Builder
 		for _, topic := range refusalTopics {
 			fmt.Fprintf(&table, "\n| %s | why | what works |\n| --- | --- | --- |\n", topic.title)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/op"
@@ -165,7 +166,7 @@ func (p play) differences() (all []string) {
 
 // A stage is a cluster that is set up for a scene.
 type stage struct {
-	*gatewayWorld
+	*servicetest.World
 
 	scene    scene
 	archive  string // the guest's older backup
@@ -195,7 +196,7 @@ func (s *stage) play(at, form string) outcome {
 		o.said += s.follow(at, upid)
 	}
 	if s.scene.call.stopsLater && a.Status == "200 OK" {
-		s.Until("the stop", func() bool { return !s.running(300) })
+		s.Until("the stop", func() bool { return !isRunning(s.World, 300) })
 	}
 	after := s.facts()
 	o.took, o.made = setOf(s.before.without(after)), setOf(after.without(s.before))

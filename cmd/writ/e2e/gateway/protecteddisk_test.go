@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -12,11 +13,11 @@ import (
 
 const unusedDisk = "local-lvm:vm-911-disk-7"
 
-func (w *gatewayWorld) addUnusedDisk() {
+func addUnusedDisk(w *servicetest.World) {
 	w.T.Helper()
-	w.addPastTask()
+	addPastTask(w)
 	w.Sim.PowerGuest(911, false)
-	w.aMinuteAgo(func() {
+	aMinuteAgo(w, func() {
 		if err := w.Sim.AddVolume(pvesim.Volume{VolID: unusedDisk, VMID: 911, Node: "pve1", Size: 1 << 30}); err != nil {
 			w.T.Fatal(err)
 		}
@@ -26,12 +27,12 @@ func (w *gatewayWorld) addUnusedDisk() {
 
 func TestGatewayRefusesToDeleteUnusedDiskOfProtectedGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addUnusedDisk()
+		w := servicetest.NewWorld(t)
+		addUnusedDisk(w)
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
 		for _, at := range []string{w.Host, w.Gateway} {
 			a := w.Call(at, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0")
-			if got := a.Status + w.exitIfTask(a); !strings.Contains(got, "protect") || len(w.Requests()) != 0 || !w.hasVolume(unusedDisk) {
+			if got := a.Status + exitIfTask(w, a); !strings.Contains(got, "protect") || len(w.Requests()) != 0 || !hasVolume(w, unusedDisk) {
 				t.Errorf("%s: got %q and %d requests", at, got, len(w.Requests()))
 			}
 		}
@@ -39,7 +40,7 @@ func TestGatewayRefusesToDeleteUnusedDiskOfProtectedGuest(t *testing.T) {
 }
 
 // exitIfTask waits for the task in an answer, and returns its exit status; "" if there is none.
-func (w *gatewayWorld) exitIfTask(a sitetest.Answer) string {
+func exitIfTask(w *servicetest.World, a sitetest.Answer) string {
 	if a.Text() == "" {
 		return ""
 	}
@@ -48,12 +49,12 @@ func (w *gatewayWorld) exitIfTask(a sitetest.Answer) string {
 
 func TestProtectionAfterTheRequestSavesUnusedDisk(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addUnusedDisk()
+		w := servicetest.NewWorld(t)
+		addUnusedDisk(w)
 		upid := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0").Text()
 		r := w.Requests()[0]
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
-		if got := w.Approved(r, upid); !strings.Contains(got, "guest 911, which is protected") || !w.hasVolume(unusedDisk) {
+		if got := w.Approved(r, upid); !strings.Contains(got, "guest 911, which is protected") || !hasVolume(w, unusedDisk) {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -62,16 +63,16 @@ func TestProtectionAfterTheRequestSavesUnusedDisk(t *testing.T) {
 func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.addUnusedDisk()
+		w := servicetest.NewRecyclingWorld(t)
+		addUnusedDisk(w)
 		w.Remove(911)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local-lvm/content/"+unusedDisk)
 		for _, r := range w.Requests() {
-			if w.documentOf(r).Target.Volume == unusedDisk {
+			if documentOf(w, r).Target.Volume == unusedDisk {
 				w.Approved(r, a.Text())
 			}
 		}
-		if w.hasVolume(unusedDisk) {
+		if hasVolume(w, unusedDisk) {
 			t.Errorf("the disk is still there: %+v", a)
 		}
 	})
@@ -79,9 +80,9 @@ func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
 
 func TestGatewayRefusesUnusedDiskWithOutdatedDigest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		read, _ := w.Sim.Guest(911)
-		w.addUnusedDisk()
+		addUnusedDisk(w)
 		a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "delete=unused0", "digest="+read.Digest)
 		if !strings.Contains(a.Status, "checksum mismatch") || len(w.Requests()) != 0 {
 			t.Errorf("got %s and %d requests", a.Status, len(w.Requests()))

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // losePeer leaves pve1 as the last of two nodes.
-func (w *gatewayWorld) losePeer(expectOneVote bool) {
+func losePeer(w *servicetest.World, expectOneVote bool) {
 	w.T.Helper()
 	sitetest.NoError(w.T, w.Sim.Node("pve2", pvesim.NodeControl{Up: new(false)}))
 	sitetest.NoError(w.T, w.Sim.Node("pve1", pvesim.NodeControl{Quorate: new(false)}))
@@ -25,11 +26,11 @@ func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, expectOneVote := range []bool{false, true} {
-			w := newGatewayWorld(t, "pve1", "pve2")
+			w := servicetest.NewWorld(t, "pve1", "pve2")
 			upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
-			w.losePeer(expectOneVote)
-			exit := w.Approved(w.newestRequest(105), upid)
-			if (exit == "OK") != expectOneVote || w.hasVolume("local-lvm:vm-105-disk-0") == expectOneVote {
+			losePeer(w, expectOneVote)
+			exit := w.Approved(newestRequest(w, 105), upid)
+			if (exit == "OK") != expectOneVote || hasVolume(w, "local-lvm:vm-105-disk-0") == expectOneVote {
 				t.Errorf("expects one vote: %t; the task ended with %s", expectOneVote, exit)
 			}
 		}
@@ -47,15 +48,15 @@ func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewayWorld(t, "pve1", "pve2")
-				w.losePeer(true)
+				w := servicetest.NewWorld(t, "pve1", "pve2")
+				losePeer(w, true)
 				host := w.Service.Host
 				ctx := host.ReadOnce(t.Context())
 				for _, want := range []bool{true, false} {
 					if state, err := host.State(ctx, host.Front); err != nil || state.Quorate != want {
 						t.Errorf("got %+v, %v; want quorum: %t", state, err, want)
 					}
-					w.answerAlways("GET", "/cluster/ha/status/current", answer)
+					answerAlways(w, "GET", "/cluster/ha/status/current", answer)
 				}
 			})
 		})

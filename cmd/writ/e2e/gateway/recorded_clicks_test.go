@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -66,7 +67,7 @@ func TestEverydayClicksWorkThroughGateway(t *testing.T) {
 
 // A clickReplay is the cluster of the recording, with the administrator's page at the gateway and at the host.
 type clickReplay struct {
-	*gatewayWorld
+	*servicetest.World
 
 	alice, direct page
 	backup        string // of guest 506
@@ -75,7 +76,7 @@ type clickReplay struct {
 func newClickReplay(t *testing.T) *clickReplay {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
-	w.editPolicy(func(text string) string { return strings.Replace(text, "tank]", "tank, shared, second]", 1) })
+	editPolicy(w, func(text string) string { return strings.Replace(text, "tank]", "tank, shared, second]", 1) })
 	for id, content := range map[string]string{
 		"shared": "iso,backup,images,rootdir", "second": "images", "pg-keep": "backup", "pg-iso": "iso",
 	} {
@@ -85,8 +86,8 @@ func newClickReplay(t *testing.T) *clickReplay {
 		}
 		w.Sim.AddStorage(s)
 	}
-	d := &clickReplay{gatewayWorld: w}
-	w.aMinuteAgo(func() {
+	d := &clickReplay{World: w}
+	aMinuteAgo(w, func() {
 		for _, g := range []pvesim.Guest{
 			{Kind: pvesim.QEMU, VMID: 500, Node: "pve2", Disks: []string{"shared:1"}},
 			{Kind: pvesim.LXC, VMID: 503, Disks: []string{"shared:1"}},
@@ -96,7 +97,7 @@ func newClickReplay(t *testing.T) *clickReplay {
 			{Kind: pvesim.QEMU, VMID: 510, Disks: []string{"shared:1", "shared:1"}},
 		} {
 			g.Name = "pg"
-			w.add(g)
+			mustAddGuest(w, g)
 		}
 		for _, vmid := range []int{500, 506} {
 			v, err := w.Sim.AddBackup(vmid, "shared")
@@ -106,7 +107,7 @@ func newClickReplay(t *testing.T) *clickReplay {
 		}
 	})
 	w.Start()
-	d.alice = w.page("pg-alice")
+	d.alice = pageOf(w, "pg-alice")
 	d.direct = d.alice
 	d.direct.at = w.Host
 	for _, job := range []string{
@@ -126,47 +127,49 @@ func (d *clickReplay) clicks() []dayClick {
 	source := "" // of the last move
 	moved := func(vmid int) func() {
 		return func() {
-			d.place("pve1", vmid)
-			d.aMinuteAgo(func() {
+			placeGuest(d.World, "pve1", vmid)
+			aMinuteAgo(d.World, func() {
 				d.alice.do("POST", fmt.Sprintf("/nodes/pve1/qemu/%d/move_disk", vmid), "storage=second&disk=scsi0")
 			})
-			source = d.value(vmid, "unused0")
+			source = configValue(d.World, vmid, "unused0")
 		}
 	}
-	sourceGone := func() bool { return !d.hasVolume(source) }
+	sourceGone := func() bool { return !hasVolume(d.World, source) }
 	backup := "/nodes/pve1/storage/shared/content/" + d.backup
 	return []dayClick{
-		{"Upload an ISO", nil, atOnce, func() bool { return d.hasVolume("shared:iso/pg-tools.iso") }},
+		{"Upload an ISO", nil, atOnce, func() bool { return hasVolume(d.World, "shared:iso/pg-tools.iso") }},
 		{"Edit a backup job that has no retention", nil, atOnce, shows("/cluster/backup/pg-plain", "23:30")},
 		{"Edit a backup job that has retention", nil, atOnce, shows("/cluster/backup/pg-nightly", "21:30")},
 		{"Edit a backup job in stop mode", nil, atOnce, shows("/cluster/backup/pg-stopmode", "22:30")},
 		{"Create a backup job with retention", nil, repeated, shows("/cluster/backup", "sat 02:00")},
 		// The job's retention would prune the backup of a minute ago.
-		{"Run now", nil, atOnce, func() bool { return d.backups(500) == 2 }},
+		{"Run now", nil, atOnce, func() bool { return countBackups(d.World, 500) == 2 }},
 		{"Edit a storage that has retention", nil, atOnce, shows("/storage/pg-keep", "iso")},
-		{"Remove an empty storage", nil, repeated, func() bool { return !d.hasStorage("pg-iso") }},
+		{"Remove an empty storage", nil, repeated, func() bool { return !hasStorage(d.World, "pg-iso") }},
 		{
 			"Untick Protection that the same user", func() {
 				d.alice.do("PUT", "/nodes/pve1/qemu/504/config", "protection=1")
-			}, atOnce, func() bool { return d.value(504, "protection") == "" },
+			}, atOnce, func() bool { return configValue(d.World, 504, "protection") == "" },
 		},
 		{"Remove an unused disk; another disk", moved(504), approved, sourceGone},
 		{"Move a disk with Delete source", func() {
 			d.direct.do("POST", "/nodes/pve1/qemu/504/move_disk", "storage=local&disk=scsi0&delete=1")
-			source, _, _ = strings.Cut(d.value(504, "scsi0"), ",")
+			source, _, _ = strings.Cut(configValue(d.World, 504, "scsi0"), ",")
 		}, atOnce, sourceGone},
 		{
-			"Reassign a disk", func() { d.place("pve1", 500) }, repeated,
-			func() bool { return d.value(500, "scsi1") != "" && d.value(510, "scsi1") == "" },
+			"Reassign a disk", func() { placeGuest(d.World, "pve1", 500) }, repeated,
+			func() bool {
+				return configValue(d.World, 500, "scsi1") != "" && configValue(d.World, 510, "scsi1") == ""
+			},
 		},
 		{
 			"Remove the protection of a backup", func() { d.direct.do("PUT", backup, "protected=1") },
 			repeated, not(shows(backup, `"protected":1`)),
 		},
-		{"Restore over a guest with Start", nil, approved, func() bool { return d.running(506) }},
+		{"Restore over a guest with Start", nil, approved, func() bool { return isRunning(d.World, 506) }},
 		{
 			"Migrate a running container", func() { d.Sim.PowerGuest(503, true) },
-			repeated, func() bool { return on(503, "pve2") && d.running(503) },
+			repeated, func() bool { return on(503, "pve2") && isRunning(d.World, 503) },
 		},
 		// The migration has to be as long past as the next move.
 		{"Bulk Migrate", func() { d.Behind.Store(int64(time.Minute)) }, atOnce, func() bool { return on(505, "pve2") && on(506, "pve2") }},
@@ -174,7 +177,7 @@ func (d *clickReplay) clicks() []dayClick {
 		{"Untick Protection of a guest in the recycle bin", func() {
 			d.alice.do("PUT", "/nodes/pve1/qemu/505/config", "delete=unused0")
 			d.Remove(505)
-		}, atOnce, func() bool { return d.value(505, "protection") == "" && len(d.Requests()) == 0 }},
+		}, atOnce, func() bool { return configValue(d.World, 505, "protection") == "" && len(d.Requests()) == 0 }},
 	}
 }
 
@@ -219,14 +222,14 @@ func (d *clickReplay) click(x pageRequest, done func() bool) (how string) {
 	return how
 }
 
-func (w *gatewayWorld) place(node string, vmid int) {
+func placeGuest(w *servicetest.World, node string, vmid int) {
 	w.T.Helper()
 	if err := w.Sim.MoveGuest(vmid, node); err != nil {
 		w.T.Fatal(err)
 	}
 }
 
-func (w *gatewayWorld) backups(vmid int) (n int) {
+func countBackups(w *servicetest.World, vmid int) (n int) {
 	for _, v := range w.Sim.Volumes() {
 		if v.Content == "backup" && v.VMID == vmid {
 			n++
@@ -236,7 +239,7 @@ func (w *gatewayWorld) backups(vmid int) (n int) {
 }
 
 // editPolicy changes the policy of a service that isn't started yet.
-func (w *gatewayWorld) editPolicy(edit func(text string) string) {
+func editPolicy(w *servicetest.World, edit func(text string) string) {
 	w.T.Helper()
 	text, err := os.ReadFile(w.Conf.Policy.Path)
 	if err == nil {

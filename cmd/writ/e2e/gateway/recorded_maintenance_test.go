@@ -48,7 +48,7 @@ func TestMaintenanceCallsWorkOrNameAWayOut(t *testing.T) {
 		removal := d.take("Remove a guest that HA manages")
 		d.alice.call(removal.Method, withoutAPIRoot(removal.Path), removal.Body)
 		d.Until("a request to remove it", func() bool { return len(d.Requests()) == 1 })
-		d.withdrawAll()
+		withdrawAll(d.World)
 		for _, c := range d.clicks() {
 			x := d.take(c.run)
 			if c.before != nil {
@@ -82,11 +82,11 @@ type maintenance struct {
 func newMaintenance(t *testing.T) *maintenance {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
-	w.editPolicy(strings.NewReplacer("[local, local-lvm, tank]", `["*"]`, "backup-delete]",
+	editPolicy(w, strings.NewReplacer("[local, local-lvm, tank]", `["*"]`, "backup-delete]",
 		"backup-delete, storage-wipe]", "topics: [", "topics: [shell, ").Replace)
-	w.aMinuteAgo(func() {
+	aMinuteAgo(w, func() {
 		for _, vmid := range []int{101, 104, 108, 122} {
-			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "day", Disks: []string{"local-lvm:1"}})
+			mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "day", Disks: []string{"local-lvm:1"}})
 		}
 	})
 	w.Sim.AddReplication(104, "pve2")
@@ -97,13 +97,13 @@ func newMaintenance(t *testing.T) *maintenance {
 	w.Sim.SetPassword("root@pam", "for wipes")
 	w.Conf.Host.Proxmox.WipePasswordFile = writtest.File(t, "root-password", "for wipes\n")
 	w.Sim.AddCephPool("rbd")
-	w.answerAlways("POST", "/nodes/pve1/suspendall", "null")
+	answerAlways(w, "POST", "/nodes/pve1/suspendall", "null")
 	w.Start()
 	w.Conf.Listen = "0.0.0.0:7420" // only the firewall's check reads it now
-	w.letStopsPass("100-9999")
+	letStopsPass(w, "100-9999")
 	w.Sim.AddStorage(pvesim.Storage{ID: "keep", Type: "dir", Path: "/mnt/keep", Content: []string{"backup"}, PruneBackups: "keep-last=2"})
 
-	d := &maintenance{clickReplay: &clickReplay{gatewayWorld: w, alice: page{w: w, at: w.Gateway}}, oldest: w.addBackups(101, "keep", 2)}
+	d := &maintenance{clickReplay: &clickReplay{World: w, alice: page{w: w, at: w.Gateway}}, oldest: addBackups(w, 101, "keep", 2)}
 	d.alice.ticket, d.alice.csrf = w.Sim.Ticket("root@pam") // only root may wipe a disk or upgrade a node
 	text, err := os.ReadFile("testdata/tools/maintenance.jsonl")
 	if err != nil {
@@ -144,7 +144,7 @@ func (d *maintenance) clicks() []dayClick {
 			return arrived[method+" "+path] == times
 		}
 	}
-	backups := func(n int) func() bool { return func() bool { return d.backups(101) == n } }
+	backups := func(n int) func() bool { return func() bool { return countBackups(d.World, 101) == n } }
 	nextSecond := func() { d.Behind.Add(-int64(time.Second)) } // names of backups have their time
 	return []dayClick{
 		{"Shell on a node", nil, repeated, reached("POST", "/nodes/pve1/termproxy", 1)},
@@ -156,11 +156,11 @@ func (d *maintenance) clicks() []dayClick {
 		{"Backup now with Prune ticked", nil, atOnce, backups(3)},
 		{"The same with Prune unticked", nextSecond, atOnce, backups(4)},
 		{"A script backs up", nextSecond, atOnce, backups(5)},
-		{"Delete a backup on a storage that was added", nil, approved, func() bool { return !d.hasVolume(d.oldest) }},
+		{"Delete a backup on a storage that was added", nil, approved, func() bool { return !hasVolume(d.World, d.oldest) }},
 		{"HA: set the state stopped", func() {
 			d.Sim.PowerGuest(108, true)
 			d.Sim.SetHA(108, "started")
-		}, atOnce, func() bool { return !d.running(108) }},
+		}, atOnce, func() bool { return !isRunning(d.World, 108) }},
 		{"Bulk Suspend", func() { d.Sim.PowerGuest(100, true) }, atOnce, reached("POST", "/nodes/pve1/suspendall", 1)},
 		{"Wipe a disk", nil, approved, func() bool {
 			return !slices.ContainsFunc(d.Sim.Disks(), func(disk pvesim.Disk) bool { return disk.DevPath == "/dev/sdz" && disk.GPT })
@@ -170,7 +170,7 @@ func (d *maintenance) clicks() []dayClick {
 		{"Stop while listing another storage", func() {
 			d.Sim.PowerGuest(105, true)
 			sitetest.HangStorageAndNode(d.T, d.Sim)
-		}, atOnce, func() bool { return !d.running(105) }},
+		}, atOnce, func() bool { return !isRunning(d.World, 105) }},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -37,12 +38,12 @@ func TestOpenTofuCreatesAndDestroysGuests(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		if err := w.Sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/bb_1.0_amd64.tar.gz", Node: "pve1", Size: 1 << 20}); err != nil {
 			t.Fatal(err)
 		}
 		w.Sim.AddPool("p1", "")
-		w.stick("*vm-913-*")
+		stickVolumes(w, "*vm-913-*")
 		tasks := make(map[string]string) // by the recorded one
 		for d := json.NewDecoder(file); d.More(); {
 			var x recorded
@@ -52,16 +53,16 @@ func TestOpenTofuCreatesAndDestroysGuests(t *testing.T) {
 			if x.Before == "another user starts it" {
 				w.Sim.PowerGuest(901, true)
 			}
-			for !w.playedBack(x, tasks) {
+			for !playedBack(w, x, tasks) {
 				if err := (clock.System{}).Wait(t.Context(), 10*time.Millisecond); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		if n := w.destroyed(); n != 4 {
+		if n := countDestroyed(w); n != 4 {
 			t.Errorf("%d guests destroyed, want 4", n)
 		}
-		w.wantEveryChange()
+		wantEveryChange(w)
 		w.WantSound()
 	})
 }
@@ -74,7 +75,7 @@ var (
 
 // playedBack sends a request and compares the response. It returns false if the task had ended in the
 // recording, but hasn't yet.
-func (w *gatewayWorld) playedBack(x recorded, tasks map[string]string) bool {
+func playedBack(w *servicetest.World, x recorded, tasks map[string]string) bool {
 	w.T.Helper()
 	path := anyUPID.ReplaceAllStringFunc(x.Path, func(upid string) string { return tasks[upid] })
 	r, err := http.NewRequestWithContext(w.T.Context(), x.Method, w.Gateway+path, strings.NewReader(x.Body))
@@ -100,7 +101,7 @@ func (w *gatewayWorld) playedBack(x recorded, tasks map[string]string) bool {
 		if tasks[want] = upid; taskType.FindString(upid) != taskType.FindString(want) {
 			w.T.Errorf("%s: %s %s: got the task %v, want one like %s", x.Run, x.Method, path, got.Data, want)
 		}
-		w.approveAll()
+		approveAll(w)
 	case []any: // lines of a task's log
 		log := fmt.Sprint(got.Data)
 		for _, line := range want {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -42,8 +43,8 @@ func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		w := newGatewayWorld(t, "pve1", "pve2")
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t, "pve1", "pve2")
+		alice := pageOf(w, "ui-alice")
 		direct := alice
 		direct.at = w.Host
 		reads, clicks := 0, 0
@@ -58,9 +59,9 @@ func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
 			}
 			if x.Method == http.MethodGet {
 				if m := guestInPath.FindStringSubmatch(path); m != nil {
-					w.guestFor(m[1], m[2])
+					guestFor(w, m[1], m[2])
 				}
-				path += "?" + w.withBackup(x.Query)
+				path += "?" + withBackup(w, x.Query)
 				host, gateway := direct.call(x.Method, path, ""), alice.call(x.Method, path, "")
 				if reads++; host.Success != gateway.Success || !slices.Equal(members(host.Data), members(gateway.Data)) {
 					t.Errorf("%s: GET %s: got %s, and the host answers %s", x.Run, path, gateway.Body, host.Body)
@@ -69,7 +70,7 @@ func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
 				}
 				continue
 			}
-			body := w.arrange(path, x.Body)
+			body := arrangeClick(w, path, x.Body)
 			if x.Query != "" {
 				path += "?" + x.Query
 			}
@@ -80,7 +81,7 @@ func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
 			}
 			if _, err := gateway.ParseUPID(a.Text()); err == nil {
 				for alice.row(a.Text())["endtime"] == nil {
-					w.approveAll()
+					approveAll(w)
 					if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
 						t.Fatal(err)
 					}
@@ -127,7 +128,7 @@ var (
 )
 
 // guestFor returns the number of a guest, which it makes if there is none.
-func (w *gatewayWorld) guestFor(kind, number string) int {
+func guestFor(w *servicetest.World, kind, number string) int {
 	w.T.Helper()
 	vmid, err := strconv.Atoi(number)
 	if err != nil {
@@ -145,11 +146,11 @@ func (w *gatewayWorld) guestFor(kind, number string) int {
 	return vmid
 }
 
-// arrange prepares the guests that a click needs, and returns the matching body.
-func (w *gatewayWorld) arrange(path, body string) string {
+// arrangeClick prepares the guests that a click needs, and returns the matching body.
+func arrangeClick(w *servicetest.World, path, body string) string {
 	w.T.Helper()
 	if m := guestInPath.FindStringSubmatch(path); m != nil {
-		vmid := w.guestFor(m[1], m[2])
+		vmid := guestFor(w, m[1], m[2])
 		w.Sim.PowerGuest(vmid, (strings.Contains(path, "/status/") && !strings.HasSuffix(path, "/start")) ||
 			strings.HasSuffix(path, "vncproxy"))
 		if s := snapshotInPath.FindStringSubmatch(path); s != nil {
@@ -159,7 +160,7 @@ func (w *gatewayWorld) arrange(path, body string) string {
 		}
 	}
 	if m := guestsInBody.FindStringSubmatch(body); m != nil {
-		w.Sim.PowerGuest(w.guestFor("qemu", m[1]), true)
+		w.Sim.PowerGuest(guestFor(w, "qemu", m[1]), true)
 	}
 	if m := volumeInPath.FindStringSubmatch(path); m != nil {
 		vmid, err := strconv.Atoi(numberInVolume.FindString(m[1]))
@@ -174,16 +175,16 @@ func (w *gatewayWorld) arrange(path, body string) string {
 			w.T.Fatal(err)
 		}
 	}
-	return digestInBody.ReplaceAllString(w.withBackup(body), "")
+	return digestInBody.ReplaceAllString(withBackup(w, body), "")
 }
 
 // withBackup makes the backup that a query or body names, and returns the text with its new name.
-func (w *gatewayWorld) withBackup(text string) string {
+func withBackup(w *servicetest.World, text string) string {
 	w.T.Helper()
 	if m := backupInText.FindStringSubmatch(text); m != nil {
-		vmid := w.guestFor(m[1], m[2])
+		vmid := guestFor(w, m[1], m[2])
 		w.Sim.PowerGuest(vmid, false)
-		w.finished(w.Host, w.Call(w.Host, "POST", "/nodes/pve1/vzdump", "storage=local&remove=0&mode=snapshot&vmid="+m[2]).Text())
+		awaitTask(w, w.Host, w.Call(w.Host, "POST", "/nodes/pve1/vzdump", "storage=local&remove=0&mode=snapshot&vmid="+m[2]).Text())
 		for _, v := range w.Sim.Volumes() {
 			if v.Content == "backup" && v.VMID == vmid && v.Archive != nil {
 				text = backupInText.ReplaceAllLiteralString(text, strings.NewReplacer(":", "%3A", "/", "%2F").Replace(v.VolID))

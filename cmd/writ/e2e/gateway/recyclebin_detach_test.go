@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/bin"
@@ -12,7 +13,7 @@ import (
 func TestVolumesOfOtherVMIDsLeaveGuestInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		for _, key := range []string{"scsi1", "scsi2", "scsi3", "scsi4"} {
 			if err := w.Sim.AddVolume(sitetest.Claimed(key)); err != nil {
 				t.Fatal(err)
@@ -20,16 +21,16 @@ func TestVolumesOfOtherVMIDsLeaveGuestInRecycleBin(t *testing.T) {
 			w.Sim.EditGuest(105, map[string]string{key: sitetest.Claimed(key).VolID + ",backup=0,size=1G", "boot": "order=scsi0;scsi3"})
 		}
 		w.Remove(105)
-		driver, before := w.page("csi"), sitetest.LoadWait(t, w.Service.Store, 105)
+		driver, before := pageOf(w, "csi"), sitetest.LoadWait(t, w.Service.Store, 105)
 		for name, a := range map[string]sitetest.PageAnswer{
 			"its own disk":   driver.call("PUT", guest+"/unlink", "idlist=scsi0"),
 			"both kinds":     driver.call("PUT", guest+"/config", "delete=scsi1,scsi0"),
 			"force":          driver.call("PUT", guest+"/unlink", "idlist=scsi1&force=1"),
 			"another change": driver.call("PUT", guest+"/config", "delete=scsi1&cores=3"),
 			"an old digest":  driver.call("PUT", guest+"/config", "delete=scsi1&digest="+strings.Repeat("0", 40)),
-			"no right":       w.pageWith("ui-user", "PVEVMUser", "/vms/105").call("PUT", guest+"/unlink", "idlist=scsi1"),
+			"no right":       pageWith(w, "ui-user", "PVEVMUser", "/vms/105").call("PUT", guest+"/unlink", "idlist=scsi1"),
 		} {
-			if g := sitetest.LoadWait(t, w.Service.Store, 105); a.Success != 0 || w.value(105, "scsi1") == "" || g.Events != before.Events {
+			if g := sitetest.LoadWait(t, w.Service.Store, 105); a.Success != 0 || configValue(w, 105, "scsi1") == "" || g.Events != before.Events {
 				t.Fatalf("%s: got %+v and %d events, want a refusal that lifts nothing", name, a, g.Events-before.Events)
 			}
 		}
@@ -39,7 +40,7 @@ func TestVolumesOfOtherVMIDsLeaveGuestInRecycleBin(t *testing.T) {
 			{"scsi2", "PUT", "/unlink", "idlist=scsi2&force=0"},
 			{"scsi3", "POST", "/config", "delete=scsi3,scsi4"},
 		} {
-			if a := driver.call(c[1], guest+c[2], c[3]); a.Success != 1 || w.value(105, c[0]) != "" || w.value(105, "protection") != "1" {
+			if a := driver.call(c[1], guest+c[2], c[3]); a.Success != 1 || configValue(w, 105, c[0]) != "" || configValue(w, 105, "protection") != "1" {
 				t.Fatalf("%v: got %+v, want the drive gone and the guest protected", c, a)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -42,15 +43,15 @@ func (p page) log(upid string) (lines []string) {
 }
 
 // pageWith returns the page of a user who has only one role.
-func (w *gatewayWorld) pageWith(person, role, path string) page {
+func pageWith(w *servicetest.World, person, role, path string) page {
 	w.T.Helper()
-	p := w.page(person)
+	p := pageOf(w, person)
 	w.Sim.Revoke("/", person+"@pve")
 	w.Sim.Grant(path, person+"@pve", role, true)
 	return p
 }
 
-func (w *gatewayWorld) isInBin(vmid int) bool {
+func isInBin(w *servicetest.World, vmid int) bool {
 	return slices.ContainsFunc(w.Requests(), func(r request.Request) bool { return r.Plan.Target.Guest.VMID == vmid && r.SetAside != "" })
 }
 
@@ -58,9 +59,9 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.EditGuest(105, map[string]string{"tags": "shop"})
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		alice.remove(105)
 		reads := []string{"/cluster/resources", "/nodes/pve1/qemu", guest + "/status/current"}
 		for _, path := range reads {
@@ -91,7 +92,7 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 		// A page that is out of date saves what it has shown.
 		hint, _, _ := strings.Cut(shown.Description, "\n\n")
 		alice.call("PUT", guest+"/config", "tags="+url.QueryEscape("shop;Recycle-Bin;new")+"&description="+url.QueryEscape(hint+"\n\nours"))
-		tags, notes := w.value(105, "tags"), w.value(105, "description")
+		tags, notes := configValue(w, 105, "tags"), configValue(w, 105, "description")
 		if strings.Contains(strings.ToLower(tags), "recycle") || !strings.Contains(tags, "new") || notes != "ours" {
 			t.Errorf("the host has the tags %q and the notes %q", tags, notes)
 		}
@@ -102,9 +103,9 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const config = "/nodes/pve1/qemu/105/config"
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.EditGuest(105, map[string]string{"onboot": "1"})
-		alice, auditor, user := w.page("ui-alice"), w.pageWith("ui-aud", "PVEAuditor", "/"), w.pageWith("ui-user", "PVEVMUser", "/vms/105")
+		alice, auditor, user := pageOf(w, "ui-alice"), pageWith(w, "ui-aud", "PVEAuditor", "/"), pageWith(w, "ui-user", "PVEVMUser", "/vms/105")
 		upid := alice.remove(105)
 		for name, a := range map[string]sitetest.PageAnswer{
 			"an auditor unticks":         auditor.call("PUT", config, "delete=protection"),
@@ -112,18 +113,18 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 			"a user who may only start":  user.call("PUT", config, "protection=0"),
 			"unticking with more change": alice.call("PUT", config, "delete=protection,net0"),
 		} {
-			if a.Success != 0 || !w.isInBin(105) {
+			if a.Success != 0 || !isInBin(w, 105) {
 				t.Fatalf("%s: got %+v, want a refusal that keeps nothing", name, a)
 			}
 		}
 		if a := w.Call(w.Gateway, "PUT", config,
-			"protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !w.isInBin(105) {
+			"protection=0"); !strings.Contains(a.Status, "web-3 is in the recycle bin: keep it first") || !isInBin(w, 105) {
 			t.Errorf("a tool unprotects: got %+v", a)
 		}
 
 		g, _ := w.Sim.Guest(105)
-		if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || w.isInBin(105) ||
-			w.value(105, "protection") != "" || w.value(105, "onboot") != "1" {
+		if a := alice.call("PUT", config, "delete=protection&digest="+g.Digest); a.Success != 1 || isInBin(w, 105) ||
+			configValue(w, 105, "protection") != "" || configValue(w, 105, "onboot") != "1" {
 			t.Errorf("untick: got %+v, want the guest as it was before", a)
 		}
 		log := strings.Join(alice.log(upid), "\n")
@@ -133,10 +134,10 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 
 		alice.remove(105)
 		a := user.call("POST", "/nodes/pve1/qemu/105/status/start", "")
-		if w.isInBin(105) || w.value(105, "protection") != "" || w.value(105, "onboot") != "1" || w.value(105, "description") != "" {
+		if isInBin(w, 105) || configValue(w, 105, "protection") != "" || configValue(w, 105, "onboot") != "1" || configValue(w, 105, "description") != "" {
 			t.Errorf("start: got %+v, want the guest without marks at once", a)
 		}
-		if w.finished(w.Host, a.Text()); !w.isRunning(105) {
+		if awaitTask(w, w.Host, a.Text()); !isRunning(w, 105) {
 			t.Error("the guest wasn't started")
 		}
 		w.WantSound()
@@ -144,9 +145,9 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 }
 
 // shortenUndo lets guests leave the recycle bin after a second.
-func (w *gatewayWorld) shortenUndo() {
+func shortenUndo(w *servicetest.World) {
 	w.T.Helper()
-	w.editPolicy(func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 1s", 1) })
+	editPolicy(w, func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 1s", 1) })
 	if _, err := w.Service.ReloadPolicy(w.T.Context()); err != nil {
 		w.T.Fatal(err)
 	}
@@ -156,25 +157,25 @@ func TestUntickingProtectionLeavesFence(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
-		w := newRecyclingWorld(t)
-		w.addPastTask()
-		w.shortenUndo()
-		alice := w.page("ui-alice")
+		w := servicetest.NewRecyclingWorld(t)
+		addPastTask(w)
+		shortenUndo(w)
+		alice := pageOf(w, "ui-alice")
 		alice.remove(105)
-		w.fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: guest})
 		w.Pace = journal.DefaultIntervals() // its fences stand for minutes
 		w.Pace.HostRetry, w.Pace.HostRetryMax = time.Millisecond, 10*time.Millisecond
 		w.Pace.Poll, w.Pace.PollMax = time.Millisecond, 10*time.Millisecond
-		w.restart()
+		restartService(w)
 		w.Sign(w.Requests()[0])
-		w.Until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
-		w.restart() // recovers the op at once
-		w.Until("the fence", func() bool { return w.value(105, "protection") == "1" })
+		w.Until("the lost request", func() bool { return countSent(w, "DELETE", guest) > 0 })
+		restartService(w) // recovers the op at once
+		w.Until("the fence", func() bool { return configValue(w, 105, "protection") == "1" })
 		alice.at = w.Gateway
 		var a sitetest.PageAnswer
 		w.Until("the keep", func() bool { // the guest can't be kept while the op is being recovered
-			if a = alice.call("PUT", guest+"/config", "delete=protection"); a.Success != 0 || w.value(105, "protection") != "1" {
-				t.Fatalf("got %s, and the protection is %q", a.Body, w.value(105, "protection"))
+			if a = alice.call("PUT", guest+"/config", "delete=protection"); a.Success != 0 || configValue(w, 105, "protection") != "1" {
+				t.Fatalf("got %s, and the protection is %q", a.Body, configValue(w, 105, "protection"))
 			}
 			return strings.Contains(a.Message, "was kept")
 		})
@@ -187,9 +188,9 @@ func TestUntickingProtectionLeavesFence(t *testing.T) {
 func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.shortenUndo()
-		alice := w.page("ui-alice")
+		w := servicetest.NewRecyclingWorld(t)
+		shortenUndo(w)
+		alice := pageOf(w, "ui-alice")
 		upid := alice.remove(105)
 		first, r := alice.log(upid), w.Requests()[0]
 		if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02 15:04 UTC")+" on") ||
@@ -205,7 +206,7 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 		if !slices.Equal(last[:2], first[:2]) || !strings.HasSuffix(last[2], "UTC: approved by bob") || last[len(last)-1] != "TASK OK" {
 			t.Errorf("at the end, the log is %q", last)
 		}
-		if row := w.page("ui-carol").row(upid); row["status"] != "OK" {
+		if row := pageOf(w, "ui-carol").row(upid); row["status"] != "OK" {
 			t.Errorf("at the end, a colleague sees the row %v", row)
 		}
 	})
@@ -214,12 +215,12 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.PowerGuest(911, true)
-		alice := w.page("ui-alice")
+		alice := pageOf(w, "ui-alice")
 		removed, stopping := alice.remove(105), alice.call("POST", "/nodes/pve1/stopall", "vms=911").Text()
 		w.Until("both requests", func() bool { return len(w.Requests()) == 2 })
-		w.restart() // the service has seen no call of alice since
+		restartService(w) // the service has seen no call of alice since
 		sees := func(p page, path string) (ids []string) {
 			t.Helper()
 			var rows []struct{ ID, User, Status string }
@@ -235,8 +236,8 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 			slices.Sort(ids)
 			return ids
 		}
-		carol, dave := w.pageWith("ui-carol", "PVEAuditor", "/vms"), w.pageWith("ui-dave", "PVEVMUser", "/vms/105")
-		erin, ofNodes := w.pageWith("ui-erin", "PVEVMUser", "/vms/100"), w.pageWith("ui-nodes", "PVEAuditor", "/nodes")
+		carol, dave := pageWith(w, "ui-carol", "PVEAuditor", "/vms"), pageWith(w, "ui-dave", "PVEVMUser", "/vms/105")
+		erin, ofNodes := pageWith(w, "ui-erin", "PVEVMUser", "/vms/100"), pageWith(w, "ui-nodes", "PVEAuditor", "/nodes")
 		alice.at = w.Gateway
 		const waits = "WARNINGS: waiting for approval"
 		for _, c := range []struct {
@@ -280,13 +281,13 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 
 func TestSecondRemoveSaysWhereTheGuestIs(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewRecyclingWorld(t)
+		alice := pageOf(w, "ui-alice")
 		alice.remove(105)
 		day := w.Requests()[0].RunsAt.UTC().Format("2006-01-02 15:04 UTC")
 		for name, got := range map[string]string{
 			"alice":       alice.call("DELETE", "/nodes/pve1/qemu/105", "").Message,
-			"a colleague": w.page("ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,
+			"a colleague": pageOf(w, "ui-carol").call("DELETE", "/nodes/pve1/qemu/105", "").Message,
 			"a tool":      w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Status,
 		} {
 			if !strings.Contains(got, "web-3 is in the recycle bin, since ui-alice removed it on ") ||

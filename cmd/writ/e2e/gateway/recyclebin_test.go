@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-func (w *gatewayWorld) hasVolume(id string) bool {
+func hasVolume(w *servicetest.World, id string) bool {
 	return slices.ContainsFunc(w.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == id })
 }
 
-func (w *gatewayWorld) addFile(id string) {
+func addFile(w *servicetest.World, id string) {
 	w.T.Helper()
 	v := pvesim.Volume{VolID: id, Node: "pve1", Size: 1 << 20, Content: "iso", Format: "iso"}
 	if strings.Contains(id, "snippets/") {
@@ -31,13 +32,13 @@ func (w *gatewayWorld) addFile(id string) {
 func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
 		if got := w.Ended(upid); got != "OK" {
-			t.Errorf("the task is %s: %s", got, w.log(upid))
+			t.Errorf("the task is %s: %s", got, taskLog(w, upid))
 		}
-		if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) ||
+		if log := taskLog(w, upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) ||
 			!strings.Contains(log, "TASK OK") {
 			t.Errorf("log: %s", log)
 		}
@@ -65,7 +66,7 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 		if got := sees(w.Host); slices.Contains(slices.Collect(maps.Values(got)), false) {
 			t.Errorf("at the host: %v, want the guest", got)
 		}
-		if got := w.page("ui-alice").call("GET", "/nodes/pve1/qemu", ""); !strings.Contains(string(got.Data), `"web-3"`) {
+		if got := pageOf(w, "ui-alice").call("GET", "/nodes/pve1/qemu", ""); !strings.Contains(string(got.Data), `"web-3"`) {
 			t.Errorf("a person sees %s, want the guest", got.Data)
 		}
 		for _, write := range []string{"DELETE /nodes/pve1/qemu/105", "POST /nodes/pve1/qemu/105/status/start"} {
@@ -90,15 +91,15 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 			t.Errorf("after the guest was kept, the task is %s", got)
 		}
 		if got := sees(w.Gateway); slices.Contains(slices.Collect(maps.Values(got)), false) ||
-			!strings.Contains(w.log(upid), "was kept by bob: it is needed") {
-			t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, w.log(upid))
+			!strings.Contains(taskLog(w, upid), "was kept by bob: it is needed") {
+			t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, taskLog(w, upid))
 		}
 		if again := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.Contains(again.Status, "refused by bob: it is needed") {
 			t.Errorf("destroy after that: got %+v, want bob's reason", again)
 		}
 
 		// People still see guests that they have put there themselves.
-		carol := w.page("ui-carol")
+		carol := pageOf(w, "ui-carol")
 		upid = carol.call("DELETE", "/nodes/pve1/qemu/105", "").Text()
 		w.Ended(upid)
 		if g, _ := w.Sim.Guest(105); !g.Protection || !strings.Contains(string(carol.call("GET", "/nodes/pve1/qemu", "").Data), `"web-3"`) {
@@ -110,7 +111,7 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 // People destroy the guest in the recycle bin themselves, because the tool needs its number.
 func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")
 		if got := w.Ended(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()); got != "OK" {
 			t.Fatalf("the task is %s", got)
@@ -128,7 +129,7 @@ func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
 // A tool that takes the first free number of a range would take that of the removed guest, and fail to create its next one.
 func TestNumberInRecycleBinIsNeverCalledFree(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
 		c, _ := newCapmox(w)
 		cluster, err := c.Cluster(t.Context())
@@ -144,7 +145,7 @@ func TestNumberInRecycleBinIsNeverCalledFree(t *testing.T) {
 // The Cluster API provider retries until the number of its machine is free, or the machine doesn't exist.
 func TestClusterAPIFinishesWithMachineInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		c, _ := newCapmox(w)
 		w.Until("the provider", func() bool {
 			done, err := capmoxRound(t.Context(), c, 911)

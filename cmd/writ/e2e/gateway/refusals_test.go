@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -17,7 +18,7 @@ import (
 
 func TestRefusedAttemptsAreOnRecord(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		upTo := w.Collect()
 		w.Sim.AddUser("ben@pve", "correct horse")
 		w.Sim.Grant("/", "ben@pve", "PVEAuditor", true)
@@ -87,7 +88,7 @@ func TestRefusedAttemptsAreOnRecord(t *testing.T) {
 }
 
 // wantRefusal waits until a user's refusal is on record with its address, and fails the test if it is there twice.
-func (w *gatewayWorld) wantRefusal(user, reason string) {
+func wantRefusal(w *servicetest.World, user, reason string) {
 	w.T.Helper()
 	var found []change.Change
 	w.Until("the record of the refusal "+reason, func() bool {
@@ -107,15 +108,15 @@ func (w *gatewayWorld) wantRefusal(user, reason string) {
 // The page gets its task before the policy is checked.
 func TestRefusalThatEndsATaskIsOnRecord(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		w.Conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 105}}
 		w.Start()
 		const guest, why = "/nodes/pve1/qemu/105", "writ itself runs in"
 		w.Call(w.Gateway, "DELETE", guest)
-		if got := w.Ended(w.page("ui-alice").call("DELETE", guest, "").Text()); !strings.Contains(got, why) {
+		if got := w.Ended(pageOf(w, "ui-alice").call("DELETE", guest, "").Text()); !strings.Contains(got, why) {
 			t.Fatalf("the task ended with %q", got)
 		}
-		w.wantRefusal("ui-alice@pve", why)
-		w.wantRefusal("terraform@pve", why)
+		wantRefusal(w, "ui-alice@pve", why)
+		wantRefusal(w, "terraform@pve", why)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -80,8 +81,8 @@ func TestToolReadsClusterAsIfRemovedGuestWereDestroyed(t *testing.T) {
 		w.Sim.AddPool("runners", "", "local")
 		guests := map[int]pvesim.Kind{101: pvesim.QEMU, 102: pvesim.LXC}
 		for vmid, kind := range guests {
-			w.aMinuteAgo(func() {
-				w.add(pvesim.Guest{Kind: kind, VMID: vmid, Name: "runner", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+			aMinuteAgo(w, func() {
+				mustAddGuest(w, pvesim.Guest{Kind: kind, VMID: vmid, Name: "runner", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 			})
 			w.Sim.EditGuest(vmid, map[string]string{"tags": "ci"})
 			w.Sim.AddSnapshot(vmid, "clean", "")
@@ -90,11 +91,11 @@ func TestToolReadsClusterAsIfRemovedGuestWereDestroyed(t *testing.T) {
 			w.Sim.Grant(fmt.Sprint("/vms/", vmid), "terraform@pve", "Administrator", true)
 		}
 		w.Sim.SetPool(105, "runners")
-		w.addJob("nightly", "vmid=101,105")
-		replication, backup := w.Sim.AddReplication(101, "pve2"), w.backUp(101)
+		addJob(w, "nightly", "vmid=101,105")
+		replication, backup := w.Sim.AddReplication(101, "pve2"), backUp(w, 101)
 		w.Behind.Store(0)
 		task := w.Call(w.Host, "POST", "/nodes/pve1/qemu/105/snapshot", "snapname=other").Text()
-		w.finished(w.Host, task)
+		awaitTask(w, w.Host, task)
 		w.Start()
 
 		fill := strings.NewReplacer("qemu/{vmid}", "qemu/101", "lxc/{vmid}", "lxc/102", "{node}", "pve1", "{snapname}", "clean",
@@ -158,13 +159,13 @@ func sortedJSON(text []byte) string {
 
 func TestNoProgramListsTemplateInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		w.aMinuteAgo(func() {
-			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 300, Name: "golden", Template: true, Disks: []string{"local-lvm:1"}})
+		w := servicetest.NewRecyclingWorld(t)
+		aMinuteAgo(w, func() {
+			mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 300, Name: "golden", Template: true, Disks: []string{"local-lvm:1"}})
 		})
 		w.Sim.AddPool("images", "")
 		w.Sim.SetPool(300, "images")
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		want := func(listed bool) {
 			for _, list := range []string{"/cluster/resources", "/nodes/pve1/qemu", "/pools/images", "/pools?poolid=images"} {
 				tool, page := w.Call(w.Gateway, "GET", list), alice.call("GET", list, "")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/notice"
@@ -24,7 +25,7 @@ const (
 )
 
 // addJob adds a backup job at the host's own address.
-func (w *gatewayWorld) addJob(id, form string) {
+func addJob(w *servicetest.World, id, form string) {
 	w.T.Helper()
 	if !strings.Contains(form, "storage=") {
 		form += "&storage=local"
@@ -35,11 +36,11 @@ func (w *gatewayWorld) addJob(id, form string) {
 }
 
 // newBackupSite returns a world in which the guests 105 and 911 have a backup. It isn't started yet.
-func newBackupSite(t *testing.T, nodes ...string) *gatewayWorld {
+func newBackupSite(t *testing.T, nodes ...string) *servicetest.World {
 	t.Helper()
 	w := newCallSite(t, nodes...)
-	w.backUp(105)
-	w.backUp(911)
+	backUp(w, 105)
+	backUp(w, 911)
 	w.Behind.Store(0)
 	return w
 }
@@ -47,11 +48,11 @@ func newBackupSite(t *testing.T, nodes ...string) *gatewayWorld {
 func TestGuestInBinOnlyBlocksItsOwnRetention(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
-		w.addJob("nightly", "vmid=911&"+keepThree)
-		w.addJob("old", "all=1&enabled=0&prune-backups=keep-last%3D1")
-		w.addJob("others", "vmid=100&prune-backups=keep-last%3D2")
+		addJob(w, "nightly", "vmid=911&"+keepThree)
+		addJob(w, "old", "all=1&enabled=0&prune-backups=keep-last%3D1")
+		addJob(w, "others", "vmid=100&prune-backups=keep-last%3D2")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		w.Remove(911)
 
 		alice.do("PUT", nightlyJob, "vmid=911,100") // 100 has no backup
@@ -73,10 +74,10 @@ func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		w.Sim.AddPool("shop", "")
-		w.addJob("nightly", "pool=shop&"+keepThree)
+		addJob(w, "nightly", "pool=shop&"+keepThree)
 		w.Sim.AddPool("other", "")
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
 		alice.do("PUT", "/pools", "poolid=other&vms=105")
 		alice.do("PUT", "/pools", "poolid=other&vms=105&delete=1")
@@ -84,7 +85,7 @@ func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
 		r := alice.asks("PUT", "/pools", "poolid=shop&vms=105")
 		w.Sign(r)
 		alice.do("PUT", "/pools", "poolid=shop&vms=105")
-		if o := w.endedOp(r.Nonce); o.Succeeded == nil {
+		if o := endedOp(w, r.Nonce); o.Succeeded == nil {
 			t.Errorf("the op is %s: %+v", o.State, o.Failed)
 		}
 
@@ -100,9 +101,9 @@ func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
 func TestAddingGuestToJobNeedsProofOfNoBackup(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t, "pve1", "pve2")
-		w.addJob("nightly", "vmid=911&"+keepThree)
+		addJob(w, "nightly", "vmid=911&"+keepThree)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 
 		w.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Disabled = true })
 		alice.asks("PUT", nightlyJob, "vmid=911,100")
@@ -118,7 +119,7 @@ func TestAddingGuestToJobNeedsProofOfNoBackup(t *testing.T) {
 		alice.asks("PUT", nightlyJob, "vmid=911,300")
 		alice.do("PUT", nightlyJob, "vmid=911,301")
 
-		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve2/storage/local/*", Status: 500, Times: -1})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve2/storage/local/*", Status: 500, Times: -1})
 		alice.asks("PUT", nightlyJob, "vmid=911,301,302")
 	})
 }
@@ -129,7 +130,7 @@ func TestGatewayReadsDefaultsOfGuestsNode(t *testing.T) {
 		w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Path: "/mnt/nas", Content: []string{"backup"}, Shared: true})
 		w.Sim.SetBackupDefaults("pve2", map[string]string{"prune-backups": "keep-last=1"})
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.do("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1&node=pve1")
 		alice.do("POST", "/cluster/backup", "schedule=21:00&storage=local&all=1") // it has its own rule
 		alice.asks("POST", "/cluster/backup", "schedule=21:00&storage=nas&all=1")
@@ -151,10 +152,10 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newBackupSite(t)
-				w.editPolicy(func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 14d"+c.rule, 1) })
-				w.addJob("nightly", c.job)
-				w.addJob("plain", "all=1")
-				w.addJob("disabled", "all=1&enabled=0&"+keepThree)
+				editPolicy(w, func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 14d"+c.rule, 1) })
+				addJob(w, "nightly", c.job)
+				addJob(w, "plain", "all=1")
+				addJob(w, "disabled", "all=1&enabled=0&"+keepThree)
 				w.Start()
 				upid := w.Remove(105)
 				r := w.Requests()[0]
@@ -163,14 +164,14 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 				if got := r.Plan.PruneWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], want) {
 					t.Errorf("approvers read %q, want %q", got, want)
 				}
-				if log := w.log(upid); !strings.Contains(log, want) {
+				if log := taskLog(w, upid); !strings.Contains(log, want) {
 					t.Errorf("the tool's log lacks the warning: %s", log)
 				}
-				if n := notice.OfRequest(r, w.documentOf(r)); n == nil || !strings.Contains(n.Text, want) {
+				if n := notice.OfRequest(r, documentOf(w, r)); n == nil || !strings.Contains(n.Text, want) {
 					t.Errorf("the notice lacks the warning: %+v", n)
 				}
 				if c.step != "" {
-					if a := w.page("alice").call("PUT", nightlyJob, c.step); a.Success != 1 {
+					if a := pageOf(w, "alice").call("PUT", nightlyJob, c.step); a.Success != 1 {
 						t.Fatalf("the advised step: %s", a.Message)
 					}
 				}
@@ -180,8 +181,8 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 					t.Fatal(err)
 				}
 				const uncovered = "it is no longer backed up by job nightly:"
-				if strings.Contains(kept.Wait.Why, uncovered) != (c.step != "") || strings.Contains(w.log(upid), uncovered) != (c.step != "") {
-					t.Errorf("the keep says %q, and the log %s", kept.Wait.Why, w.log(upid))
+				if strings.Contains(kept.Wait.Why, uncovered) != (c.step != "") || strings.Contains(taskLog(w, upid), uncovered) != (c.step != "") {
+					t.Errorf("the keep says %q, and the log %s", kept.Wait.Why, taskLog(w, upid))
 				}
 				w.WantSound()
 			})
@@ -192,10 +193,10 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 func TestKeepNamesJobOfEarlierRequest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
-		w.addJob("nightly", "vmid=105,911&"+keepThree)
+		addJob(w, "nightly", "vmid=105,911&"+keepThree)
 		w.Start()
 		w.Remove(105)
-		w.page("alice").do("PUT", nightlyJob, "vmid=911")
+		pageOf(w, "alice").do("PUT", nightlyJob, "vmid=911")
 		bob := request.Caller{Name: "bob", Voids: true}
 		again, err := w.Service.Desk.Make(t.Context(), bob, sitetest.Destroy105())
 		if err != nil || len(again.Plan.ActiveJobs()) > 0 {
@@ -212,7 +213,7 @@ func TestUnreadableJobsAreAGapInThePlan(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		w.Start()
-		w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/backup", Status: 500, Times: -1})
+		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/backup", Status: 500, Times: -1})
 		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "bob"}, sitetest.Destroy105())
 		if err != nil {
 			t.Fatal(err)
@@ -228,13 +229,13 @@ func TestUnreadableJobsAreAGapInThePlan(t *testing.T) {
 
 func TestErrorsNameHiddenGuestsInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.EditGuest(105, map[string]string{"ide2": "local:iso/tools.iso,media=cdrom"})
-		w.addFile("local:iso/tools.iso")
+		addFile(w, "local:iso/tools.iso")
 		w.Remove(105)
 		const hint = "guest 105 was removed, but still waits in the recycle bin"
 		deletePool := func(text string) sitetest.Answer {
-			w.fault(cluster.Fault{
+			injectFault(w, cluster.Fault{
 				Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/pools", Status: http.StatusInternalServerError, Reason: text,
 				Body: `{"data":null,"message":"` + text + `\n"}`,
 			})
@@ -259,45 +260,45 @@ func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
 		guests = "/nodes/pve1/qemu"
 		disk   = "local-lvm:vm-200-disk-0"
 	)
-	create := func(w *gatewayWorld, form string) {
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", guests, form).Text())
+	create := func(w *servicetest.World, form string) {
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", guests, form).Text())
 	}
-	start := func(w *gatewayWorld, vmid string) {
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", guests+"/"+vmid+"/status/start").Text())
+	start := func(w *servicetest.World, vmid string) {
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", guests+"/"+vmid+"/status/start").Text())
 	}
 	for name, c := range map[string]struct {
-		use     func(w *gatewayWorld)
+		use     func(w *servicetest.World)
 		deleted bool
 	}{
-		"an own guest ran without it": {func(w *gatewayWorld) { create(w, "vmid=201"); start(w, "201") }, true},
-		"a new guest had it": {func(w *gatewayWorld) {
+		"an own guest ran without it": {func(w *servicetest.World) { create(w, "vmid=201"); start(w, "201") }, true},
+		"a new guest had it": {func(w *servicetest.World) {
 			create(w, "vmid=201&scsi1="+disk)
 			start(w, "201")
 			w.Sim.PowerGuest(201, false)
 			w.Call(w.Gateway, "PUT", guests+"/201/config", "delete=scsi1")
 		}, false},
-		"a colleague plugged it into a guest": {func(w *gatewayWorld) {
-			alice := w.page("alice")
+		"a colleague plugged it into a guest": {func(w *servicetest.World) {
+			alice := pageOf(w, "alice")
 			alice.do("PUT", guests+"/105/config", "scsi1="+disk)
 			alice.do("PUT", guests+"/105/config", "delete=scsi1")
 		}, false},
-		"a guest had it at the host's own address": {func(w *gatewayWorld) {
+		"a guest had it at the host's own address": {func(w *servicetest.World) {
 			w.Call(w.Host, "PUT", guests+"/105/config", "scsi1="+disk)
-			w.finished(w.Host, w.Call(w.Host, "POST", guests+"/105/status/start").Text())
+			awaitTask(w, w.Host, w.Call(w.Host, "POST", guests+"/105/status/start").Text())
 			w.Sim.PowerGuest(105, false)
 			w.Call(w.Host, "PUT", guests+"/105/config", "delete=scsi1")
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewayWorld(t)
-				w.addPastTask()
+				w := servicetest.NewWorld(t)
+				addPastTask(w)
 				create(w, "vmid=200&scsi0=local-lvm:1")
 				c.use(w)
 				w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=scsi0")
 				a := w.Call(w.Gateway, "PUT", guests+"/200/config", "delete=unused0")
-				if asked := len(w.Requests()) == 1; w.hasVolume(disk) == c.deleted || asked == c.deleted {
-					t.Errorf("got %+v; the disk exists: %t; people are asked: %t", a, w.hasVolume(disk), asked)
+				if asked := len(w.Requests()) == 1; hasVolume(w, disk) == c.deleted || asked == c.deleted {
+					t.Errorf("got %+v; the disk exists: %t; people are asked: %t", a, hasVolume(w, disk), asked)
 				}
 			})
 		})
@@ -316,22 +317,22 @@ func TestUnlistedDiskIsNotDeleted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewaySite(t)
+				w := servicetest.NewSite(t)
 				w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "dir", Path: "/tank", Content: []string{"images", "rootdir"}})
-				w.aMinuteAgo(func() {
-					w.add(pvesim.Guest{Kind: c.kind, VMID: 201, Name: "db", Disks: []string{"local-lvm:1", "tank:1"}})
+				aMinuteAgo(w, func() {
+					mustAddGuest(w, pvesim.Guest{Kind: c.kind, VMID: 201, Name: "db", Disks: []string{"local-lvm:1", "tank:1"}})
 				})
 				w.Start()
-				alice, config := w.page("alice"), "/nodes/pve1/"+string(c.kind)+"/201/config"
+				alice, config := pageOf(w, "alice"), "/nodes/pve1/"+string(c.kind)+"/201/config"
 				alice.do("PUT", config, "delete="+c.key)
-				disk := w.value(201, "unused0")
+				disk := configValue(w, 201, "unused0")
 				alice.do("PUT", "/storage/tank", "content="+c.content)
-				w.fault(cluster.Fault{
+				injectFault(w, cluster.Fault{
 					Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/tank/content",
 					Status: 200, Body: `{"data":[]}`, Times: -1,
 				})
 				alice.wantRefused("PUT", config, "delete=unused0", "add that content to the storage")
-				if !w.hasVolume(disk) {
+				if !hasVolume(w, disk) {
 					t.Errorf("disk %q is gone", disk)
 				}
 				guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.GuestType(c.kind), VMID: 201}}
@@ -350,16 +351,16 @@ func TestUnlistedDiskIsNotDeleted(t *testing.T) {
 
 func TestLinkedCloneIsFoundWithoutItsBase(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		const listed = "local:100/base-100-disk-0.qcow2/105/vm-105-disk-7.qcow2"
 		w.Sim.EditGuest(105, map[string]string{"unused0": "local:105/vm-105-disk-7.qcow2"})
-		w.fault(cluster.Fault{
+		injectFault(w, cluster.Fault{
 			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local/content", Status: 200, Times: -1,
 			Body: `{"data":[{"volid":"` + listed + `","content":"images","vmid":105,"size":1073741824}]}`,
 		})
 		w.Calls.Take()
 		const config = "/nodes/pve1/qemu/105/config"
-		if a := w.Call(w.Gateway, "PUT", config, "delete=unused0"); w.sent("PUT", config) > 0 {
+		if a := w.Call(w.Gateway, "PUT", config, "delete=unused0"); countSent(w, "PUT", config) > 0 {
 			t.Errorf("the call reached the host: %+v", a)
 		}
 	})
@@ -367,9 +368,9 @@ func TestLinkedCloneIsFoundWithoutItsBase(t *testing.T) {
 
 func TestUnseenGuestDoesNotCountAsStopped(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(911, true)
-		w.fault(cluster.Fault{
+		injectFault(w, cluster.Fault{
 			Kind: cluster.FaultAnswer, Method: "GET", Path: "/cluster/resources", Status: 200, Body: `{"data":[]}`, Times: -1,
 		})
 		a := w.Call(w.Gateway, "POST", "/cluster/ha/resources", "sid=vm:911&state=stopped")
@@ -382,10 +383,10 @@ func TestUnseenGuestDoesNotCountAsStopped(t *testing.T) {
 // An order for a later day is bound to its plan, so leaving the job would strand the guest.
 func TestGuestOfLaterDayStaysInItsJob(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
-		w.backUp(105)
+		w := servicetest.NewSite(t)
+		backUp(w, 105)
 		w.Behind.Store(0)
-		w.addJob("nightly", "vmid=105,911&"+keepThree)
+		addJob(w, "nightly", "vmid=105,911&"+keepThree)
 		w.Start()
 		for wait, want := range map[time.Duration]int{0: 0, 48 * time.Hour: 1} {
 			spec := sitetest.Destroy105()
@@ -399,7 +400,7 @@ func TestGuestOfLaterDayStaysInItsJob(t *testing.T) {
 	})
 }
 
-func (w *gatewayWorld) documentOf(r request.Request) signedop.Document {
+func documentOf(w *servicetest.World, r request.Request) signedop.Document {
 	w.T.Helper()
 	h, err := request.Load(w.T.Context(), w.Service.Store, r.Nonce)
 	if err != nil {

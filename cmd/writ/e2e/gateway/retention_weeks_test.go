@@ -33,11 +33,11 @@ func TestAddedWeekliesNeedApprovalIfTheyPruneYearEnd(t *testing.T) {
 				t.Fatalf("with %s, the host would do %s", rule, got.Data)
 			}
 		}
-		w.addJob("nightly", "vmid=105&"+old)
-		w.addJob("harmless", "vmid=911&"+old)
+		addJob(w, "nightly", "vmid=105&"+old)
+		addJob(w, "harmless", "vmid=911&"+old)
 		w.Call(w.Host, "PUT", "/storage/local", old)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		alice.asks("PUT", nightlyJob, weekly)
 		alice.asks("PUT", "/storage/local", weekly)
 		alice.do("PUT", nightlyJob, old+url.QueryEscape(",keep-daily=7"))

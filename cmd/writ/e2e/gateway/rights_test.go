@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
@@ -25,9 +26,9 @@ func numberRange(n int) string {
 func TestGatewayChecksRightsBeforeItReadsAsService(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
-		w.addJob("nightly", "vmid=911&"+keepThree)
+		addJob(w, "nightly", "vmid=911&"+keepThree)
 		w.Start()
-		alice, tenant := w.page("alice"), w.pageWith("tenant", "PVEAuditor", "/sdn")
+		alice, tenant := pageOf(w, "alice"), pageWith(w, "tenant", "PVEAuditor", "/sdn")
 		alice.remove(105)
 		alice.do("PUT", "/nodes/pve1/qemu/100/config", "delete=scsi0")
 		const guests = "/nodes/pve1/qemu"
@@ -72,12 +73,12 @@ func TestGatewayChecksRightsBeforeItReadsAsService(t *testing.T) {
 func TestAnswersNameOnlyGuestsAndJobsThatCallerMaySee(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
-		w.addJob("nightly", "vmid=105&"+keepThree)
+		addJob(w, "nightly", "vmid=105&"+keepThree)
 		w.Sim.EditGuest(100, map[string]string{"unused0": "local-lvm:vm-100-disk-7", "scsi5": "local-lvm:vm-911-disk-0"})
 		w.Sim.EditGuest(911, map[string]string{"unused0": "local-lvm:vm-911-disk-0"})
 		w.Start()
-		alice, owner := w.page("alice"), w.pageWith("owner", "PVEVMAdmin", "/vms/911")
-		ofStorages, ofWeb := w.pageWith("storer", "PVEDatastoreAdmin", "/storage"), w.pageWith("web", "PVEVMUser", "/vms/105")
+		alice, owner := pageOf(w, "alice"), pageWith(w, "owner", "PVEVMAdmin", "/vms/911")
+		ofStorages, ofWeb := pageWith(w, "storer", "PVEDatastoreAdmin", "/storage"), pageWith(w, "web", "PVEVMUser", "/vms/105")
 		w.Sim.Grant("/vms/911", "storer@pve", "PVEVMAdmin", true)
 		removed := alice.remove(105)
 		answer := func(method, path, form string) func(page) string {
@@ -112,9 +113,9 @@ func TestAnswersNameOnlyGuestsAndJobsThatCallerMaySee(t *testing.T) {
 
 func TestLongListsOfGuestsCostFewReads(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(911, true)
-		alice, ofGuests := w.page("alice"), w.pageWith("vmadmin", "PVEVMAdmin", "/vms")
+		alice, ofGuests := pageOf(w, "alice"), pageWith(w, "vmadmin", "PVEVMAdmin", "/vms")
 		const tooMany = "it lists 20001 guests, and the limit is 20000"
 		alice.wantRefused("POST", "/nodes/pve1/stopall", "vms="+numberRange(20_001), "vms: "+tooMany)
 		alice.wantRefused("POST", "/cluster/backup", "schedule=21:00&vmid="+numberRange(20_001), "vmid: "+tooMany)
@@ -131,8 +132,8 @@ func TestLongListsOfGuestsCostFewReads(t *testing.T) {
 func TestRowShowsThatGuestWasKept(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
-		alice := w.page("alice")
+		w := servicetest.NewRecyclingWorld(t)
+		alice := pageOf(w, "alice")
 		first := alice.remove(105)
 		if row := alice.row(first); row["status"] != "OK" {
 			t.Errorf("in the recycle bin, the row is %v", row)
@@ -151,9 +152,9 @@ func TestRowShowsThatGuestWasKept(t *testing.T) {
 
 func TestClickAfterRefusalGetsNewRow(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.EditGuest(100, map[string]string{"scsi5": "local-lvm:vm-911-disk-0"})
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		first := alice.call("DELETE", "/nodes/pve1/qemu/911", "").Text()
 		if exit := w.Ended(first); !strings.Contains(exit, "qemu/100") {
 			t.Fatalf("got %q, want a refusal because of the shared disk", exit)
@@ -179,7 +180,7 @@ func TestApprovedCallsAreNamedByWhatTheyDo(t *testing.T) {
 		const title, form = "Change the retention of storage local", "prune-backups=keep-last%3D1"
 		w := newBackupSite(t)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		r := alice.asks("PUT", "/storage/local", form)
 		rows := alice.call("GET", "/cluster/tasks", "").Body
 		if strings.Contains(rows, "host-call") || !strings.Contains(rows, `"type":"`+title+`"`) {
@@ -196,9 +197,9 @@ func TestApprovedCallsAreNamedByWhatTheyDo(t *testing.T) {
 
 func TestChangeWithTaskIsNotListedAsDone(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Call(w.Gateway, "PUT", config911, "memory=1024")
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/start").Text())
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/start").Text())
 		for outcome, path := range map[change.Outcome]string{change.Done: config911, change.Started: "/nodes/pve1/qemu/911/status/start"} {
 			page, err := w.Service.Changes.List(t.Context(), change.Query{Outcomes: []change.Outcome{outcome}, Limit: 10})
 			if err != nil || len(page.Changes) != 1 || page.Changes[0].Path != path {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -35,7 +36,7 @@ var shellForms = map[string]string{
 }
 
 // newShellSite returns a world in which shells pass on pve1, and need approval on pve2. It isn't started yet.
-func newShellSite(t *testing.T) *gatewayWorld {
+func newShellSite(t *testing.T) *servicetest.World {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
 	policy, err := os.ReadFile(w.Conf.Policy.Path)
@@ -92,28 +93,28 @@ func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
 	w.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	w.Start()
 
-	alice := w.page("alice")
+	alice := pageOf(w, "alice")
 	var secrets []string
 	for name, form := range shellForms {
 		secrets = append(secrets, alice.opensShell("/nodes/pve1/"+name, form))
 		path := "/nodes/pve2/" + name
 		r := alice.asks("POST", path, form)
-		if w.Sign(r); w.sent("POST", path) != 0 {
+		if w.Sign(r); countSent(w, "POST", path) != 0 {
 			t.Fatalf("%s was sent before it was repeated", path)
 		}
 		secrets = append(secrets, alice.opensShell(path, strings.Replace(form, "800", "1024", 1)))
-		if o := w.endedOp(r.Nonce); o.Succeeded == nil {
+		if o := endedOp(w, r.Nonce); o.Succeeded == nil {
 			t.Errorf("%s: the op is %s", path, o.State)
 		}
-		if next := alice.asks("POST", path, form); next.Nonce == r.Nonce || w.sent("POST", path) != 1 {
+		if next := alice.asks("POST", path, form); next.Nonce == r.Nonce || countSent(w, "POST", path) != 1 {
 			t.Errorf("%s: one approval must open one shell", path)
 		}
 	}
 	for _, secret := range secrets {
 		w.Call(w.Gateway, "GET", "/nodes/pve1/vncwebsocket?port=5900&vncticket=PVEVNC::"+secret)
 	}
-	if !w.hasChange("termproxy") || len(w.changes()) != len(shellForms) {
-		t.Errorf("got the changes %q, want the shells on pve1", w.changes())
+	if !hasChange(w, "termproxy") || len(passedChanges(w)) != len(shellForms) {
+		t.Errorf("got the changes %q, want the shells on pve1", passedChanges(w))
 	}
 	w.WantSound()
 
@@ -174,7 +175,7 @@ func TestToolsGetNoShell(t *testing.T) {
 			r.Header = h
 			return w.Send(r).Status
 		}
-		alice, ansible := w.page("alice"), w.page("ansible")
+		alice, ansible := pageOf(w, "alice"), pageOf(w, "ansible")
 		for want, h := range map[string]http.Header{
 			"this is an API token":        inBrowser(http.Header{"Authorization": {"PVEAPIToken=terraform@pve!tf=secret"}}),
 			"belongs to the tool":         inBrowser(session(ansible)),
@@ -182,7 +183,7 @@ func TestToolsGetNoShell(t *testing.T) {
 		} {
 			for name := range shellForms {
 				for _, path := range []string{"/nodes/pve1/" + name, "/nodes/pve2/" + name} {
-					if got := send(path, h); !strings.Contains(got, want) || w.sent("POST", path) != 0 {
+					if got := send(path, h); !strings.Contains(got, want) || countSent(w, "POST", path) != 0 {
 						t.Errorf("%s: got %s, want %q", path, got, want)
 					}
 				}
@@ -193,7 +194,7 @@ func TestToolsGetNoShell(t *testing.T) {
 		if open := w.Requests(); len(open) > 0 {
 			t.Errorf("got %d requests, want none", len(open))
 		}
-		if got := send(shellOnPVE1, inBrowser(session(w.page("carol")))); got != "200 OK" {
+		if got := send(shellOnPVE1, inBrowser(session(pageOf(w, "carol")))); got != "200 OK" {
 			t.Errorf("a person's console: got %s", got)
 		}
 	})
@@ -201,8 +202,8 @@ func TestToolsGetNoShell(t *testing.T) {
 
 func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "alice")
 		alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup")
 		for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 			if err != nil || bytes.Contains(e.Data, []byte("termproxy")) {
@@ -211,7 +212,7 @@ func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 		}
 		alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot",
 			"add the topic node-reboot to the policy, by hand or with sudo writ setup")
-		if n := w.sent("POST", shellOnPVE1); n != 0 {
+		if n := countSent(w, "POST", shellOnPVE1); n != 0 {
 			t.Errorf("the host got %d calls for a shell", n)
 		}
 	})
@@ -221,7 +222,7 @@ func TestSPICEViewerIsNotSentToWritsMachine(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newShellSite(t)
 		w.Start()
-		if a := w.page("alice").call("POST", "/nodes/pve1/spiceshell", "proxy=writ.example.org"); !strings.Contains(a.Body, "//pve1:3128") {
+		if a := pageOf(w, "alice").call("POST", "/nodes/pve1/spiceshell", "proxy=writ.example.org"); !strings.Contains(a.Body, "//pve1:3128") {
 			t.Errorf("got %s, want the node as proxy", a.Body)
 		}
 	})

@@ -12,7 +12,7 @@ import (
 // A tool reaches the standby. Its error must not look like a success to tools. The standby also shows the leader's tasks.
 func TestStandbyGatewayRejectsOrders(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w, first, second := newReplicas(t)
+		w, first, second := servicetest.NewReplicas(t)
 		w.Conf = &first
 		w.Start()
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105").Text()
@@ -35,12 +35,12 @@ func TestStandbyGatewayRejectsOrders(t *testing.T) {
 		if got := w.Task(upid); got != "running" {
 			t.Errorf("the leader's task is %q", got)
 		}
-		if len(w.Requests()) != 1 || w.destroyed() != 0 {
-			t.Errorf("%d requests, and %d guests destroyed", len(w.Requests()), w.destroyed())
+		if len(w.Requests()) != 1 || countDestroyed(w) != 0 {
+			t.Errorf("%d requests, and %d guests destroyed", len(w.Requests()), countDestroyed(w))
 		}
-		w.approveAll()
-		if got := w.Task(upid); got != "OK" || w.destroyed() != 1 {
-			t.Errorf("approved, the task has ended as %q, with %d guests destroyed", got, w.destroyed())
+		approveAll(w)
+		if got := w.Task(upid); got != "OK" || countDestroyed(w) != 1 {
+			t.Errorf("approved, the task has ended as %q, with %d guests destroyed", got, countDestroyed(w))
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -19,7 +20,7 @@ import (
 const toolToken = "terraform@pve!tf"
 
 // newestRequest returns the newest open request for a guest.
-func (w *gatewayWorld) newestRequest(vmid int) (newest request.Request) {
+func newestRequest(w *servicetest.World, vmid int) (newest request.Request) {
 	w.T.Helper()
 	for _, r := range w.Requests() {
 		if r.Plan.Target.Owner() == vmid && r.MadeAt.After(newest.MadeAt) {
@@ -40,18 +41,18 @@ func (p page) clickRemove(vmid int) (request.Request, string) {
 	if upid == "" || p.w.Ended(upid) != "OK" {
 		p.w.T.Fatalf("remove guest %d: %s", vmid, a.Body)
 	}
-	return p.w.newestRequest(vmid), p.w.log(upid)
+	return newestRequest(p.w, vmid), taskLog(p.w, upid)
 }
 
 func TestToolSeesRemovalUnderStandingOrderEndInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newUndoWorld(t)
+		w := servicetest.NewUndoWorld(t)
 		w.AllowRemovals(toolToken, "14d")
-		log := w.log(w.Remove(105))
+		log := taskLog(w, w.Remove(105))
 		if !strings.Contains(log, "under bob's standing order") || strings.Contains(log, "Approve") {
 			t.Errorf("log: %s", log)
 		}
-		if r := w.newestRequest(105); r.StandingOrder == "" || r.RunsAt.Sub(r.MadeAt).Round(time.Hour) != 14*24*time.Hour {
+		if r := newestRequest(w, 105); r.StandingOrder == "" || r.RunsAt.Sub(r.MadeAt).Round(time.Hour) != 14*24*time.Hour {
 			t.Errorf("got %+v, want it to go in 14 days", r)
 		}
 		if a := w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config"); !strings.Contains(a.Status, "does not exist") {
@@ -67,14 +68,14 @@ func TestToolSeesRemovalUnderStandingOrderEndInRecycleBin(t *testing.T) {
 
 func TestOrderWithUndoCoversClicks(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newUndoWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewUndoWorld(t)
+		alice := pageOf(w, "ui-alice")
 		w.AllowRemovals("ui-alice@pve", "14d")
 		if r, _ := alice.clickRemove(105); r.StandingOrder == "" {
 			t.Errorf("a guest that she has not read: got %s", r.Document)
 		}
 		w.Sim.DestroyGuest(105)
-		w.addGuest(105, "next")
+		addGuest(w, 105, "next")
 		if r, _ := alice.clickRemove(105); r.StandingOrder == "" || !strings.Contains(string(r.Document), `"next"`) {
 			t.Errorf("a reused number: got %s", r.Document)
 		}
@@ -91,7 +92,7 @@ func TestOrderWithUndoCoversClicks(t *testing.T) {
 func TestTokenIsNoClick(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, client := range []string{"terraform@pve", toolToken} { // the order is for the token's user, or for the token
-			w := newUndoWorld(t)
+			w := servicetest.NewUndoWorld(t)
 			w.AllowRemovals(client, "14d")
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, w.Gateway+"/api2/json/nodes/pve1/qemu/105", nil)
 			if err != nil {
@@ -100,15 +101,15 @@ func TestTokenIsNoClick(t *testing.T) {
 			r.Header.Set("Authorization", "PVEAPIToken="+toolToken+"=secret")
 			r.Header.Set("X-Requested-With", "XMLHttpRequest")
 			w.Ended(w.Send(r).Text())
-			if got := w.newestRequest(105); got.StandingOrder != "" {
+			if got := newestRequest(w, 105); got.StandingOrder != "" {
 				t.Errorf("an order for %s covers a guest that the token has never read", client)
 			}
 		}
 	})
 }
 
-// report returns the auditor's page about one guest, or about all.
-func (w *gatewayWorld) report(vmid int) string {
+// auditReport returns the auditor's page about one guest, or about all.
+func auditReport(w *servicetest.World, vmid int) string {
 	w.T.Helper()
 	var page strings.Builder
 	noChanges := func(context.Context, io.Writer) error { return nil }
@@ -130,7 +131,7 @@ func (w *gatewayWorld) report(vmid int) string {
 func TestRecycleBinEmptiesItself(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newUndoWorld(t)
+		w := servicetest.NewUndoWorld(t)
 		w.AllowRemovals(toolToken, "1s")
 		w.Remove(105)
 		w.Until("the guest's end", func() bool {
@@ -142,7 +143,7 @@ func TestRecycleBinEmptiesItself(t *testing.T) {
 		}
 		w.WantSound()
 		for _, vmid := range []int{0, 105} { // the report on one guest lists each operation
-			page := w.report(vmid)
+			page := auditReport(w, vmid)
 			if !strings.Contains(page, "Ran under bob&#39;s standing order") || strings.Contains(page, "pproved by bob") {
 				t.Errorf("the report on VMID %d doesn't name the standing order in place of an approval", vmid)
 			}

@@ -19,9 +19,9 @@ import (
 )
 
 // letPass replaces the rules under without_approval.
-func (w *gatewayWorld) letPass(rules string) {
+func letPass(w *servicetest.World, rules string) {
 	w.T.Helper()
-	w.editPolicy(func(text string) string {
+	editPolicy(w, func(text string) string {
 		text, _, _ = strings.Cut(text, "\nwithout_approval:")
 		return text + "\nwithout_approval: " + rules + "\n"
 	})
@@ -38,17 +38,17 @@ func (p page) stops(vmid int) bool {
 	if !sitetest.IsHostsTask(upid) {
 		return false
 	}
-	p.w.finished(p.w.Host, upid)
-	return !p.w.isRunning(vmid)
+	awaitTask(p.w, p.w.Host, upid)
+	return !isRunning(p.w, vmid)
 }
 
 func TestStopReadsOnlyWhatItsRuleNeeds(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t, "pve1", "pve2")
+		w := servicetest.NewWorld(t, "pve1", "pve2")
 		w.Sim.AddPool("test", "")
 		w.Sim.SetPool(105, "test")
-		alice := w.page("ui-alice")
-		w.letPass("[{classes: [guest-stop], on: {storages: [local-lvm]}}]")
+		alice := pageOf(w, "ui-alice")
+		letPass(w, "[{classes: [guest-stop], on: {storages: [local-lvm]}}]")
 		if !alice.stops(105) {
 			t.Error("a rule for storages doesn't let the stop pass")
 		}
@@ -59,7 +59,7 @@ func TestStopReadsOnlyWhatItsRuleNeeds(t *testing.T) {
 			"[{classes: [guest-stop], on: {vmids: [105]}, only: {names: [web-3]}}" + other: sitetest.MostReadsBeforeStop,
 			"[{classes: [guest-stop], on: {pools: [test]}}" + other:                        sitetest.MostReadsBeforeStop + 1,
 		} {
-			w.letPass(rules)
+			letPass(w, rules)
 			var reads []int
 			for range 3 { // the service's own reads can fall into the same time
 				w.Calls.Take()
@@ -77,10 +77,10 @@ func TestStopReadsOnlyWhatItsRuleNeeds(t *testing.T) {
 
 func TestStopNeedsApprovalIfOnlyExcludesTheGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t)
+		alice := pageOf(w, "ui-alice")
 		for _, only := range []string{"names: [db]", "tags: [test]", "nodes: [pve2]"} {
-			if w.letPass("[{classes: [guest-stop], on: {vmids: [105]}, only: {" + only + "}}]"); alice.stops(105) {
+			if letPass(w, "[{classes: [guest-stop], on: {vmids: [105]}, only: {"+only+"}}]"); alice.stops(105) {
 				t.Errorf("%s: the stop passed", only)
 			}
 		}
@@ -89,10 +89,10 @@ func TestStopNeedsApprovalIfOnlyExcludesTheGuest(t *testing.T) {
 
 func TestCallsPassWhileStorageAndNodeHang(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t, "pve1", "pve2")
-		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 120, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1"}})
-		w.letPass(sitetest.SetupsPowerRule)
-		alice := w.page("ui-alice")
+		w := servicetest.NewWorld(t, "pve1", "pve2")
+		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 120, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1"}})
+		letPass(w, sitetest.SetupsPowerRule)
+		alice := pageOf(w, "ui-alice")
 		sitetest.HangStorageAndNode(t, w.Sim)
 		const vm = "/nodes/pve1/qemu/105"
 		for _, c := range [][3]string{
@@ -116,7 +116,7 @@ func TestCallsPassWhileStorageAndNodeHang(t *testing.T) {
 			if a.Success != 1 || (a.Text() != "" && !sitetest.IsHostsTask(a.Text())) {
 				t.Fatalf("%v: got %s, want the host's answer", c, a.Body)
 			}
-			w.finished(w.Host, a.Text())
+			awaitTask(w, w.Host, a.Text())
 		}
 		w.Sim.PowerGuest(911, true)
 		if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !sitetest.IsHostsTask(a.Text()) {
@@ -127,7 +127,7 @@ func TestCallsPassWhileStorageAndNodeHang(t *testing.T) {
 
 func TestStopPassesAtStandby(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w, first, second := newReplicas(t)
+		w, first, second := servicetest.NewReplicas(t)
 		w.Conf = &first
 		w.Start()
 		standby, err := servicetest.Start(t, &second)
@@ -136,14 +136,14 @@ func TestStopPassesAtStandby(t *testing.T) {
 		}
 		defer sitetest.Stop(t, standby)
 		w.Gateway = standby.GatewayURL
-		alice := w.page("ui-alice")
-		if w.letPass(sitetest.SetupsPowerRule); !alice.stops(105) {
+		alice := pageOf(w, "ui-alice")
+		if letPass(w, sitetest.SetupsPowerRule); !alice.stops(105) {
 			t.Error("the standby refuses a stop that the leader's policy lets pass")
 		}
 		if a := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !strings.Contains(a.Status, "not the leader") {
 			t.Errorf("a tool's stop: got %+v, want a refusal", a)
 		}
-		if w.letPass("[]"); alice.stops(105) {
+		if letPass(w, "[]"); alice.stops(105) {
 			t.Error("the standby goes by a policy that was replaced")
 		}
 	})
@@ -152,16 +152,16 @@ func TestStopPassesAtStandby(t *testing.T) {
 func TestStopPassesWithoutDatabase(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	w, first, second, outage := newReplicasWithOutage(t)
+	w, first, second, outage := servicetest.NewReplicasWithOutage(t)
 	w.Patience = 0
 	w.Conf = &first
 	w.Start()
-	w.letPass("[{classes: [guest-stop], on: {vmids: [100-199]}}]")
+	letPass(w, "[{classes: [guest-stop], on: {vmids: [100-199]}}]")
 	standby, err := servicetest.Start(t, &second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	leader, alice := w.Service, w.page("ui-alice")
+	leader, alice := w.Service, pageOf(w, "ui-alice")
 	defer func() {
 		w.Service = nil
 		_, _ = leader.Stop(servicetest.AlreadyCanceled()), standby.Stop(servicetest.AlreadyCanceled()) // they can't resign
@@ -185,7 +185,7 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 		w.Sim.PowerGuest(vmid, true)
 		began := time.Now()
 		a := w.Call(w.Gateway, "POST", fmt.Sprintf("/nodes/pve1/qemu/%d/status/stop", vmid))
-		if took := time.Since(began); !strings.HasPrefix(a.Status, "500") || took > 15*time.Second || !w.isRunning(vmid) {
+		if took := time.Since(began); !strings.HasPrefix(a.Status, "500") || took > 15*time.Second || !isRunning(w, vmid) {
 			t.Errorf("a tool's stop of %d: got %+v after %s, want a refusal within seconds", vmid, a, took)
 		}
 	}
@@ -196,13 +196,13 @@ func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
 	for name, hasServiceUser := range map[string]bool{"service user": true, "shared token": false} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewaySite(t)
+				w := servicetest.NewSite(t)
 				if host := &w.Conf.Host.Proxmox; hasServiceUser {
 					host.User, host.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.Sim)+"\n")
 				}
-				w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "installer", Disks: []string{"local-lvm:1"}, Running: true, Deaf: true})
+				mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "installer", Disks: []string{"local-lvm:1"}, Running: true, Deaf: true})
 				w.Start()
-				alice := w.page("ui-alice")
+				alice := pageOf(w, "ui-alice")
 				alice.call("POST", "/nodes/pve1/qemu/110/status/shutdown", "forceStop=1&timeout=600")
 				shutdown := w.Requests()[0]
 				w.Sign(shutdown)
@@ -212,7 +212,7 @@ func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
 				w.Sign(stop)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				if a := w.Service.Engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || w.isRunning(110) {
+				if a := w.Service.Engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || isRunning(w, 110) {
 					t.Fatalf("the stop: got %+v", a)
 				}
 				if a := w.Service.Engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed ||

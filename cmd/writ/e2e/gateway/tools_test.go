@@ -19,6 +19,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -29,9 +30,9 @@ import (
 )
 
 // newToolWorld returns a world for third-party tools, which use TLS.
-func newToolWorld(t *testing.T) *gatewayWorld {
+func newToolWorld(t *testing.T) *servicetest.World {
 	t.Helper()
-	w := newGatewaySite(t)
+	w := servicetest.NewSite(t)
 	certFile, keyFile := writtest.Certificate(t)
 	w.Conf.Serve.ProxmoxTLS = config.TLS{CertFile: certFile, KeyFile: keyFile}
 	w.Start()
@@ -49,8 +50,8 @@ func systemPython(t *testing.T, modules, packages string) string {
 	return ""
 }
 
-// destroyed counts the destroyed guests.
-func (w *gatewayWorld) destroyed() (n int) {
+// countDestroyed counts the destroyed guests.
+func countDestroyed(w *servicetest.World) (n int) {
 	for _, e := range w.Sim.Effects() {
 		if e.Kind == cluster.GuestDestroyed {
 			n++
@@ -61,7 +62,7 @@ func (w *gatewayWorld) destroyed() (n int) {
 
 // ansible runs modules as Ansible does on a managed machine.
 type ansible struct {
-	w      *gatewayWorld
+	w      *servicetest.World
 	python string
 }
 
@@ -125,18 +126,18 @@ func TestWithAnsible(t *testing.T) {
 		if r := a.run(c.module, c.make); r.Failed || !r.Changed {
 			t.Fatalf("%s makes a guest: %+v", c.module, r)
 		}
-		gone := w.destroyed()
+		gone := countDestroyed(w)
 		for range 2 {
 			if r := a.run(c.module, c.absent); !r.Failed || !strings.Contains(r.Msg, "waiting for approval: writ approve") {
 				t.Errorf("%s, while people are asked: %+v", c.module, r)
 			}
 		}
-		if len(w.Requests()) != 1 || w.destroyed() != gone {
-			t.Fatalf("%s: %d requests, %d guests destroyed", c.module, len(w.Requests()), w.destroyed()-gone)
+		if len(w.Requests()) != 1 || countDestroyed(w) != gone {
+			t.Fatalf("%s: %d requests, %d guests destroyed", c.module, len(w.Requests()), countDestroyed(w)-gone)
 		}
-		w.approveAll()
-		if r := a.run(c.module, c.absent); r.Failed || r.Changed || w.destroyed() != gone+1 {
-			t.Errorf("%s, afterwards: %+v; %d guests destroyed", c.module, r, w.destroyed()-gone)
+		approveAll(w)
+		if r := a.run(c.module, c.absent); r.Failed || r.Changed || countDestroyed(w) != gone+1 {
+			t.Errorf("%s, afterwards: %+v; %d guests destroyed", c.module, r, countDestroyed(w)-gone)
 		}
 	}
 	w.AllowOwn(5, op.GuestDestroy)
@@ -150,25 +151,25 @@ func TestWithAnsible(t *testing.T) {
 		t.Errorf("what it has made, under a standing order: %+v", r)
 	}
 	// The module waits for a task that has ended as OK, and for no other.
-	w.stick("*vm-913-*")
+	stickVolumes(w, "*vm-913-*")
 	if r := a.run("proxmox_kvm", map[string]any{
 		"vmid": 913, "name": "ci", "memory": 64, "scsi": map[string]any{"scsi0": "local-lvm:1"}, "state": "present",
 	}); r.Failed {
 		t.Fatalf("%+v", r)
 	}
-	gone := w.destroyed()
+	gone := countDestroyed(w)
 	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent", "timeout": 3}); !r.Failed ||
 		!strings.Contains(r.Msg, "Reached timeout") {
 		t.Errorf("a task that ends with warnings: %+v", r)
 	}
-	w.Until("the destroy, which can outlast the module's timeout", func() bool { return w.destroyed() == gone+1 })
+	w.Until("the destroy, which can outlast the module's timeout", func() bool { return countDestroyed(w) == gone+1 })
 	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent"}); r.Failed || r.Changed {
 		t.Errorf("its next run: %+v", r)
 	}
 }
 
-// stick keeps the host from removing volumes, so that a virtual machine's destroy ends with warnings.
-func (w *gatewayWorld) stick(volumes string) {
+// stickVolumes keeps the host from removing volumes, so that a virtual machine's destroy ends with warnings.
+func stickVolumes(w *servicetest.World, volumes string) {
 	w.T.Helper()
 	if _, err := w.Sim.Inject(cluster.Fault{Kind: cluster.VolumeStuck, Volume: volumes, Times: -1}); err != nil {
 		w.T.Fatal(err)
@@ -181,7 +182,7 @@ func TestWithProxmoxer(t *testing.T) {
 	t.Parallel()
 	python := systemPython(t, "proxmoxer, requests", "python3-proxmoxer")
 	w := newToolWorld(t)
-	w.stick("*vm-105-*")
+	stickVolumes(w, "*vm-105-*")
 	cmd := exec.CommandContext(t.Context(), python, "-W", "ignore",
 		filepath.Join("testdata", "tools", "script.py"), strings.TrimPrefix(w.Gateway, "https://"))
 	var said bytes.Buffer
@@ -207,12 +208,12 @@ func TestWithProxmoxer(t *testing.T) {
 		}
 		return message
 	}
-	if got := next(); got != "running" || w.destroyed() != 0 {
-		t.Errorf("before the approval, the task is %s, and %d guests are destroyed", got, w.destroyed())
+	if got := next(); got != "running" || countDestroyed(w) != 0 {
+		t.Errorf("before the approval, the task is %s, and %d guests are destroyed", got, countDestroyed(w))
 	}
-	w.approveAll()
-	if got := next(); got != "WARNINGS: 1" || w.destroyed() != 1 {
-		t.Errorf("the task has ended as %s, with %d guests destroyed", got, w.destroyed())
+	approveAll(w)
+	if got := next(); got != "WARNINGS: 1" || countDestroyed(w) != 1 {
+		t.Errorf("the task has ended as %s, with %d guests destroyed", got, countDestroyed(w))
 	}
 	if got := next(); !strings.HasPrefix(got, "500 ") || !strings.Contains(got, "does not exist") {
 		t.Errorf("a second destroy: %s", got)
@@ -220,7 +221,7 @@ func TestWithProxmoxer(t *testing.T) {
 	if got := next(); got != "target" {
 		t.Errorf("the script was shown %s", got)
 	}
-	w.replace911("911 a stranger's machine")
+	replace911(w, "911 a stranger's machine")
 	if _, err := in.Write([]byte("\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -230,8 +231,8 @@ func TestWithProxmoxer(t *testing.T) {
 	if got := next(); got != "local:iso/boot.iso" {
 		t.Errorf("it has uploaded %s", got)
 	}
-	if err := cmd.Wait(); err != nil || w.destroyed() != 2 { // the target was destroyed by us
-		t.Errorf("%v, %d guests destroyed; the script said\n%s", err, w.destroyed(), &said)
+	if err := cmd.Wait(); err != nil || countDestroyed(w) != 2 { // the target was destroyed by us
+		t.Errorf("%v, %d guests destroyed; the script said\n%s", err, countDestroyed(w), &said)
 	}
 }
 
@@ -263,7 +264,7 @@ func capmoxRound(ctx context.Context, c *proxmox.Client, vmid int) (done bool, e
 }
 
 // newCapmox returns a gateway client like the Cluster API provider's, and a function that clones a machine.
-func newCapmox(w *gatewayWorld) (c *proxmox.Client, made func() int) {
+func newCapmox(w *servicetest.World) (c *proxmox.Client, made func() int) {
 	t := w.T
 	transport := &http.Transport{DialContext: machine.Dial, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -310,7 +311,7 @@ func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	image := fmt.Sprintf("local:iso/user-data-%d.iso", vmid)
-	if drive := w.value(vmid, "ide0"); !strings.HasPrefix(drive, image) {
+	if drive := configValue(w, vmid, "ide0"); !strings.HasPrefix(drive, image) {
 		t.Fatalf("the drive holds %q", drive)
 	}
 	there := func() bool {
@@ -329,8 +330,8 @@ func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
 			t.Logf("retried: %v", err)
 		}
 	}
-	if len(w.Requests()) != 0 || w.destroyed() != 1 {
-		t.Errorf("%d requests, %d guests destroyed", len(w.Requests()), w.destroyed())
+	if len(w.Requests()) != 0 || countDestroyed(w) != 1 {
+		t.Errorf("%d requests, %d guests destroyed", len(w.Requests()), countDestroyed(w))
 	}
 	if there() {
 		t.Error("the image is still there")
@@ -345,7 +346,7 @@ func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
 	w := newToolWorld(t)
 	c, made := newCapmox(w)
 	first := made()
-	w.stick(fmt.Sprintf("*vm-%d-*", first))
+	stickVolumes(w, fmt.Sprintf("*vm-%d-*", first))
 	w.Sim.PowerGuest(first, true)
 	var asked []string
 	for round, done := 0, false; !done; round++ {
@@ -362,17 +363,17 @@ func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
 			}
 		}
 		if round == 3 {
-			if len(asked) != 2 || w.destroyed() != 0 {
-				t.Fatalf("after %d rounds: %d requests, %d guests destroyed", round, len(asked), w.destroyed())
+			if len(asked) != 2 || countDestroyed(w) != 0 {
+				t.Fatalf("after %d rounds: %d requests, %d guests destroyed", round, len(asked), countDestroyed(w))
 			}
-			w.approveAll()
+			approveAll(w)
 		}
 		if err := (clock.System{}).Wait(t.Context(), 50*time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(asked) != 2 || w.destroyed() != 1 {
-		t.Errorf("%d requests, and %d guests destroyed", len(asked), w.destroyed())
+	if len(asked) != 2 || countDestroyed(w) != 1 {
+		t.Errorf("%d requests, and %d guests destroyed", len(asked), countDestroyed(w))
 	}
 	if list := string(w.Call(w.Host, "GET", "/cluster/tasks").Data); !strings.Contains(list, `"status":"WARNINGS: 1"`) {
 		t.Errorf("no task has ended with warnings: %s", list)
@@ -383,7 +384,7 @@ func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
 	if _, err := capmoxRound(t.Context(), c, 911); err != nil {
 		t.Fatal(err)
 	}
-	w.replace911("911 a stranger's machine")
+	replace911(w, "911 a stranger's machine")
 	if _, err := capmoxRound(t.Context(), c, 911); err == nil || !strings.Contains(err.Error(), "knows this number as target") ||
 		errors.Is(err, proxmox.ErrNotFound) {
 		t.Errorf("a late round with another guest at the VMID: %v", err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
@@ -14,7 +15,7 @@ import (
 
 func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		var disks []string
 		for i, name := range []string{"data", "shared", "handed-on"} {
 			v := sitetest.Claimed(name)
@@ -24,7 +25,7 @@ func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
 		}
 		w.Sim.EditGuest(911, map[string]string{"scsi2": disks[1]})
 		w.Remove(105)
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		for _, spelling := range []string{disks[0], "/dev/local-lvm/vm-9999-pvc-data", "/dev/mapper/local--lvm-vm--9999--pvc--data"} {
 			alice.wantRefused("PUT", config911, "scsi1="+spelling, "(writ keep 105), or detach")
 		}
@@ -42,9 +43,9 @@ func TestEnablingStorageNeedsApprovalIfJobPrunesWaitingGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const storage = "/storage/local"
 		w := newBackupSite(t)
-		w.addJob("nightly", "vmid=911&"+keepThree)
+		addJob(w, "nightly", "vmid=911&"+keepThree)
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		w.Remove(105) // which is in no job
 		alice.do("PUT", storage, "disable=1")
 		alice.do("PUT", storage, "disable=0")
@@ -63,18 +64,18 @@ func TestEnablingStorageNeedsApprovalIfJobPrunesWaitingGuest(t *testing.T) {
 
 func TestRequestWarnsThatBackupServerMayPrune(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "pbs", Type: "pbs", Content: []string{"backup"}, Shared: true})
-		w.addJob("nightly", "vmid=105&storage=pbs")
+		addJob(w, "nightly", "vmid=105&storage=pbs")
 		_, err := w.Sim.AddBackup(105, "pbs")
 		sitetest.NoError(t, err)
 		w.Remove(105)
 		warns := make(map[op.PlanKind]bool)
-		for _, item := range w.newestRequest(105).Plan.Remains {
+		for _, item := range newestRequest(w, 105).Plan.Remains {
 			warns[item.Kind] = strings.Contains(item.Note, "the backup server may prune")
 		}
 		if !warns[op.PlanBackup] || !warns[op.PlanActiveJob] {
-			t.Errorf("got %+v", w.newestRequest(105).Plan.Remains)
+			t.Errorf("got %+v", newestRequest(w, 105).Plan.Remains)
 		}
 	})
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// waits lets a person request that a machine be destroyed in two weeks. With undo in the policy, it goes into the recycle bin.
-func (w *gatewayWorld) waits(vmid int) {
+// makeWait lets a person request that a machine be destroyed in two weeks. With undo in the policy, it goes into the recycle bin.
+func makeWait(w *servicetest.World, vmid int) {
 	w.T.Helper()
 	a := sitetest.Destroy105()
 	a.Intent.Target.Guest.VMID, a.In = vmid, 14*24*time.Hour
@@ -31,12 +31,12 @@ func (w *gatewayWorld) waits(vmid int) {
 }
 
 // askedBecause returns the request of a call that must wait for people. Its reason must contain a text.
-func (w *gatewayWorld) askedBecause(a sitetest.Answer, why string) request.Request {
+func askedBecause(w *servicetest.World, a sitetest.Answer, why string) request.Request {
 	w.T.Helper()
 	if a.Text() == "" {
 		w.T.Fatalf("got %+v, want a task that waits", a)
 	}
-	log := w.log(a.Text())
+	log := taskLog(w, a.Text())
 	for _, r := range w.Requests() {
 		if !strings.Contains(log, "waiting for approval: writ approve "+r.Nonce.Short()) {
 			continue
@@ -50,7 +50,7 @@ func (w *gatewayWorld) askedBecause(a sitetest.Answer, why string) request.Reque
 	return request.Request{}
 }
 
-func (w *gatewayWorld) observed(vmid int) op.Observed {
+func observeGuest(w *servicetest.World, vmid int) op.Observed {
 	w.T.Helper()
 	g, _ := w.Sim.Guest(vmid)
 	seen, err := w.Service.Host.ReadGuest(w.T.Context(), op.Target{Node: g.Node, Guest: &op.Guest{Type: op.GuestType(g.Kind), VMID: vmid}})
@@ -61,9 +61,9 @@ func (w *gatewayWorld) observed(vmid int) op.Observed {
 }
 
 // pastTheGateway orders the deletion of a snapshot under a standing order, so that only the engine can stop it.
-func (w *gatewayWorld) pastTheGateway(vmid int, snapshot string) job.Answer {
+func pastTheGateway(w *servicetest.World, vmid int, snapshot string) job.Answer {
 	w.T.Helper()
-	seen := w.observed(vmid)
+	seen := observeGuest(w, vmid)
 	a, err := w.Service.StandingDesk.Order(w.T.Context(), standing.ClientOp{
 		Client: "terraform@pve!tf", Nonce: servicetest.NewNonce(), Seen: seen,
 		Intent: op.Intent{
@@ -80,17 +80,17 @@ func (w *gatewayWorld) pastTheGateway(vmid int, snapshot string) job.Answer {
 func TestStandingOrderSparesGuestThatWaitsForALaterDay(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.AddSnapshot(105, "monday", "")
 		w.Allow(signedop.On{VMIDs: []string{"100-9999"}}, signedop.Only{}, 50, op.GuestDestroy, op.SnapshotDelete, op.SnapshotRollback)
 		w.Call(w.Gateway, "GET", guest+"/config")
-		w.waits(105)
-		if got := w.pastTheGateway(105, "monday"); !strings.Contains(got.Detail, "so no standing order covers this") {
+		makeWait(w, 105)
+		if got := pastTheGateway(w, 105, "monday"); !strings.Contains(got.Detail, "so no standing order covers this") {
 			t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
 		}
-		w.askedBecause(w.Call(w.Gateway, "POST", guest+"/snapshot/monday/rollback"), "waits for the day of request")
+		askedBecause(w, w.Call(w.Gateway, "POST", guest+"/snapshot/monday/rollback"), "waits for the day of request")
 		destroy := w.Call(w.Gateway, "DELETE", guest)
-		r := w.askedBecause(destroy, "waits for the day of request")
+		r := askedBecause(w, destroy, "waits for the day of request")
 		if again := w.Call(w.Gateway, "DELETE", guest); again.Text() != destroy.Text() || !r.GuestWaits {
 			t.Errorf("the retry got %+v, and guest_waits is %t; want the same task, and true", again, r.GuestWaits)
 		}
@@ -104,24 +104,24 @@ func TestStandingOrderSparesGuestThatWaitsForALaterDay(t *testing.T) {
 func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const image, content = "local:iso/user-data-300.iso", "/nodes/pve1/storage/local/content/"
-		w := newRecyclingWorld(t)
-		w.addPastTask()
-		w.allowAll()
+		w := servicetest.NewRecyclingWorld(t)
+		addPastTask(w)
+		allowAll(w)
 		w.Allow(signedop.On{Storages: []string{"local"}}, signedop.Only{}, 50, op.BackupDelete)
-		w.aMinuteAgo(func() {
-			w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
+		aMinuteAgo(w, func() {
+			awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
 		})
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
-		w.addFile(image)
+		addFile(w, image)
 		w.Sim.AddSnapshot(300, "monday", "")
-		backup, others := w.backUp(300), w.backUp(105)
+		backup, others := backUp(w, 300), backUp(w, 105)
 		w.Behind.Store(0)
-		w.waits(300)
+		makeWait(w, 300)
 		volumes := len(w.Sim.Volumes())
 		for _, path := range []string{
-			"/nodes/pve1/qemu/300/snapshot/monday", content + backup.VolID, "/nodes/pve1/storage/local-lvm/content/" + w.value(300, "unused0"),
+			"/nodes/pve1/qemu/300/snapshot/monday", content + backup.VolID, "/nodes/pve1/storage/local-lvm/content/" + configValue(w, 300, "unused0"),
 		} {
-			if r := w.askedBecause(w.Call(w.Gateway, "DELETE", path), "is in the recycle bin"); !r.GuestInBin {
+			if r := askedBecause(w, w.Call(w.Gateway, "DELETE", path), "is in the recycle bin"); !r.GuestInBin {
 				t.Errorf("%s: guest_in_bin is false", path)
 			}
 		}
@@ -130,7 +130,7 @@ func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
 		}
 		// The tool's own cloud-init image is an exception, and other guests aren't held.
 		for _, id := range []string{image, others.VolID} {
-			if a := w.Call(w.Gateway, "DELETE", content+id); a.Text() == "" || w.Ended(a.Text()) != "OK" || w.hasVolume(id) {
+			if a := w.Call(w.Gateway, "DELETE", content+id); a.Text() == "" || w.Ended(a.Text()) != "OK" || hasVolume(w, id) {
 				t.Errorf("%s: got %+v, want it deleted", id, a)
 			}
 		}
@@ -142,30 +142,30 @@ func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
 func TestToolNeedsApprovalForUnusedDiskOfWaitingGuest(t *testing.T) {
 	slowtest.OnlyInCI(t) // the request waits until the creation lies clearly in the past
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.addPastTask()
-		w.finished(w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
+		w := servicetest.NewWorld(t)
+		addPastTask(w)
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").Text())
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
-		w.waits(300)
-		w.askedBecause(w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"), "waits for the day of request")
+		makeWait(w, 300)
+		askedBecause(w, w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"), "waits for the day of request")
 	})
 }
 
 func TestCallFromBeforeTheWaitBecomesANewRequest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const snapshot = "/nodes/pve1/qemu/105/snapshot/monday"
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.Sim.AddSnapshot(105, "monday", "")
-		first := w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "")
-		w.waits(105)
+		first := askedBecause(w, w.Call(w.Gateway, "DELETE", snapshot), "")
+		makeWait(w, 105)
 		during := w.Call(w.Gateway, "DELETE", snapshot)
-		if again := w.askedBecause(during, "waits for the day of request"); again.Nonce == first.Nonce {
+		if again := askedBecause(w, during, "waits for the day of request"); again.Nonce == first.Nonce {
 			t.Error("the call has joined the request from before the wait")
 		}
 		// The keep withdraws that request, which the tool must not get as a refusal for the next hour.
 		w.Keep(105)
 		w.Ended(during.Text())
-		w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot), "was kept by bob")
+		askedBecause(w, w.Call(w.Gateway, "DELETE", snapshot), "was kept by bob")
 	})
 }
 
@@ -180,25 +180,25 @@ func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Start()
-		alice := w.page("alice")
+		alice := pageOf(w, "alice")
 		w.Sign(alice.asks("DELETE", "/storage/local-lvm", ""))
-		w.waits(911)
+		makeWait(w, 911)
 		alice.wantRefused("DELETE", "/storage/local-lvm", "", "target began to wait after this was requested")
 	})
 }
 
 func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for name, newWorld := range map[string]func(*testing.T) *gatewayWorld{
-		"in the recycle bin": func(t *testing.T) *gatewayWorld { t.Helper(); return newRecyclingWorld(t) },
-		"for a later day":    func(t *testing.T) *gatewayWorld { t.Helper(); return newGatewayWorld(t) },
+	for name, newWorld := range map[string]func(*testing.T) *servicetest.World{
+		"in the recycle bin": func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewRecyclingWorld(t) },
+		"for a later day":    func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewWorld(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				const why = "no other guest can get its disks: keep it first (writ keep 911)"
 				w := newWorld(t)
-				disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
-				w.waits(911)
+				disk, _, _ := strings.Cut(configValue(w, 911, "scsi0"), ",")
+				makeWait(w, 911)
 				for _, c := range [][3]string{
 					{"PUT", "/nodes/pve1/qemu/105/config", "scsi3=" + disk},
 					{"POST", "/nodes/pve1/qemu", "vmid=300&virtio0=" + disk},
@@ -213,7 +213,7 @@ func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 					t.Errorf("an unknown caller got %+v", a)
 				}
 				w.Keep(911)
-				if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); w.value(105, "scsi3") == "" {
+				if a := w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); configValue(w, 105, "scsi3") == "" {
 					t.Errorf("after the keep: got %+v", a)
 				}
 			})
@@ -221,8 +221,8 @@ func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
 	}
 }
 
-// lift adds a standing order for snapshots, and for more classes on the storage local, that lists a guest under kept.
-func (w *gatewayWorld) lift(guest op.Observed, signedAt time.Time, more ...op.Class) {
+// liftKeep adds a standing order for snapshots, and for more classes on the storage local, that lists a guest under kept.
+func liftKeep(w *servicetest.World, guest op.Observed, signedAt time.Time, more ...op.Class) {
 	w.T.Helper()
 	id, err := signedop.IdentityOf(guest)
 	if err != nil {
@@ -251,9 +251,9 @@ func (w *gatewayWorld) lift(guest op.Observed, signedAt time.Time, more ...op.Cl
 func soon() time.Time { return time.Now().Add(20 * time.Second) }
 
 // newRotatingWorld returns a world with a recycle bin, in which guest 105 has the snapshots day0 to day2.
-func newRotatingWorld(t *testing.T) *gatewayWorld {
+func newRotatingWorld(t *testing.T) *servicetest.World {
 	t.Helper()
-	w := newRecyclingWorld(t)
+	w := servicetest.NewRecyclingWorld(t)
 	for day := range 3 {
 		w.Sim.AddSnapshot(105, fmt.Sprint("day", day), "")
 	}
@@ -264,38 +264,38 @@ func newRotatingWorld(t *testing.T) *gatewayWorld {
 func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	const howToLift = "sign a new standing order with kept: [{type: qemu, vmid: 105}]"
-	for name, play := range map[string]func(*gatewayWorld){
-		"not listed": func(w *gatewayWorld) {
-			w.keptByPeople(105)
-			w.allowAll()
+	for name, play := range map[string]func(*servicetest.World){
+		"not listed": func(w *servicetest.World) {
+			keptByPeople(w, 105)
+			allowAll(w)
 		},
-		"signed before the keep": func(w *gatewayWorld) {
+		"signed before the keep": func(w *servicetest.World) {
 			signedAt := time.Now()
-			w.keptByPeople(105)
-			w.lift(w.observed(105), signedAt)
+			keptByPeople(w, 105)
+			liftKeep(w, observeGuest(w, 105), signedAt)
 		},
-		"added before the keep, by a clock that is ahead": func(w *gatewayWorld) {
-			w.lift(w.observed(105), soon())
-			w.keptByPeople(105)
+		"added before the keep, by a clock that is ahead": func(w *servicetest.World) {
+			liftKeep(w, observeGuest(w, 105), soon())
+			keptByPeople(w, 105)
 		},
-		"kept again": func(w *gatewayWorld) {
-			w.keptByPeople(105)
-			w.lift(w.observed(105), soon())
+		"kept again": func(w *servicetest.World) {
+			keptByPeople(w, 105)
+			liftKeep(w, observeGuest(w, 105), soon())
 			w.Keep(105)
 		},
-		"another guest with the VMID is listed": func(w *gatewayWorld) {
-			w.keptByPeople(105)
-			other := w.observed(911)
+		"another guest with the VMID is listed": func(w *servicetest.World) {
+			keptByPeople(w, 105)
+			other := observeGuest(w, 911)
 			other.VMID = 105
-			w.lift(other, soon())
+			liftKeep(w, other, soon())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newRotatingWorld(t)
 				play(w)
-				w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105/snapshot/day0"), howToLift)
-				if got := w.pastTheGateway(105, "day1"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+				askedBecause(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105/snapshot/day0"), howToLift)
+				if got := pastTheGateway(w, 105, "day1"); !strings.Contains(got.Detail, "doesn't lift that keep") {
 					t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
 				}
 			})
@@ -308,30 +308,30 @@ func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const snapshot = "/nodes/pve1/qemu/105/snapshot/"
 		w := newRotatingWorld(t)
-		backup := w.backUp(105)
+		backup := backUp(w, 105)
 		w.Behind.Store(0)
-		w.keptByPeople(105)
-		w.allowAll()
-		w.wantAsked(w.Call(w.Gateway, "DELETE", snapshot+"day0"))
-		w.lift(w.observed(105), soon(), op.BackupDelete)
-		w.allowAll() // a newer order without the list
+		keptByPeople(w, 105)
+		allowAll(w)
+		wantAsked(w, w.Call(w.Gateway, "DELETE", snapshot+"day0"))
+		liftKeep(w, observeGuest(w, 105), soon(), op.BackupDelete)
+		allowAll(w) // a newer order without the list
 		for _, path := range []string{snapshot + "day0", snapshot + "day1", "/nodes/pve1/storage/local/content/" + backup.VolID} {
 			if a := w.Call(w.Gateway, "DELETE", path); a.Text() == "" || w.Ended(a.Text()) != "OK" {
 				t.Errorf("%s: got %+v, want it deleted", path, a)
 			}
 		}
 		// The order doesn't lift the bar for classes that it lacks, nor the hold of a new wait.
-		w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"), "")
-		w.waits(105)
-		w.askedBecause(w.Call(w.Gateway, "DELETE", snapshot+"day2"), "is in the recycle bin")
+		askedBecause(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/105"), "")
+		makeWait(w, 105)
+		askedBecause(w, w.Call(w.Gateway, "DELETE", snapshot+"day2"), "is in the recycle bin")
 		w.WantSound()
 	})
 }
 
 func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
-		w.add(pvesim.Guest{
+		w := servicetest.NewWorld(t)
+		mustAddGuest(w, pvesim.Guest{
 			Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"},
 		})
 		w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/300/config")
@@ -345,8 +345,8 @@ func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 5, op.SnapshotDelete)
-		w.askedBecause(w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"), "kept: [{type: lxc, vmid: 300}]")
-		w.lift(w.observed(300), soon())
+		askedBecause(w, w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"), "kept: [{type: lxc, vmid: 300}]")
+		liftKeep(w, observeGuest(w, 300), soon())
 		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
 			t.Errorf("got %+v, want the snapshot deleted", a)
 		}
@@ -362,15 +362,15 @@ func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 	for release, refuses := range map[string]bool{"9.2": true, "9.3": false} {
 		t.Run(release, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewayWorld(t)
-				w.addPastTask()
+				w := servicetest.NewWorld(t)
+				addPastTask(w)
 				if release == "9.3" {
-					w.upgradeHost()
+					upgradeHost(w)
 					w.Call(w.Host, "PUT", machine+"/config", "cores=2") // which gives it a uid
 				}
 				w.AllowOwn(5, op.GuestDestroy)
-				w.aMinuteAgo(func() { w.makeContainer(w.Gateway) })
-				w.waits(911)
+				aMinuteAgo(w, func() { makeContainer(w, w.Gateway) })
+				makeWait(w, 911)
 				a := sitetest.Destroy105()
 				a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
 				if _, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, a); err != nil {
@@ -381,7 +381,7 @@ func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 					changes     bool
 				}{
 					{container, "hostname=ci", false},
-					{machine, "smbios1=" + url.QueryEscape(w.value(911, "smbios1")), false},
+					{machine, "smbios1=" + url.QueryEscape(configValue(w, 911, "smbios1")), false},
 					{container, "delete=hostname", true},
 					{container, "hostname=other&" + newMAC, true},
 					{machine, "delete=smbios1", true},
@@ -392,7 +392,7 @@ func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 						t.Errorf("%s: got %+v", c.form, got)
 					}
 				}
-				w.askedBecause(w.Call(w.Gateway, "DELETE", container), "waits for the day of request")
+				askedBecause(w, w.Call(w.Gateway, "DELETE", container), "waits for the day of request")
 			})
 		})
 	}
@@ -403,19 +403,19 @@ func TestKeptBindsToUID(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
 		w := newRotatingWorld(t)
-		w.keptByPeople(105)
-		w.upgradeHost()
-		backup := w.backUp(105) // which gives it a uid
+		keptByPeople(w, 105)
+		upgradeHost(w)
+		backup := backUp(w, 105) // which gives it a uid
 		w.Behind.Store(0)
 		w.Call(w.Gateway, "GET", guest+"/config")
-		w.lift(w.observed(105), soon())
+		liftKeep(w, observeGuest(w, 105), soon())
 		if a := w.Call(w.Gateway, "DELETE", guest+"/snapshot/day0"); a.Text() == "" || w.Ended(a.Text()) != "OK" {
 			t.Fatalf("got %+v, want the snapshot deleted", a)
 		}
 		// The copy has the same UUID and uid, and only another rtime.
-		w.destroyAndRestore(105, backup.VolID)
+		destroyAndRestore(w, 105, backup.VolID)
 		w.Sim.AddSnapshot(105, "later", "")
-		if got := w.pastTheGateway(105, "later"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+		if got := pastTheGateway(w, 105, "later"); !strings.Contains(got.Detail, "doesn't lift that keep") {
 			t.Errorf("for the restored copy, got %s: %s", got.Outcome, got.Detail)
 		}
 		w.WantSound()
@@ -424,8 +424,8 @@ func TestKeptBindsToUID(t *testing.T) {
 
 func TestWipeBecomesARequestWhileAGuestWaits(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
-		w.editPolicy(func(text string) string {
+		w := servicetest.NewSite(t)
+		editPolicy(w, func(text string) string {
 			return strings.Replace(text, "backup-delete]", "backup-delete, storage-wipe]", 1)
 		})
 		if err := w.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40}); err != nil {
@@ -434,9 +434,9 @@ func TestWipeBecomesARequestWhileAGuestWaits(t *testing.T) {
 		w.Sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}})
 		w.Start()
 		const pool = "/nodes/pve1/disks/zfs/tank?cleanup-config=1"
-		before := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "")
-		w.waits(105)
-		if during := w.askedBecause(w.Call(w.Gateway, "DELETE", pool), "waits for the day of request"); during.Nonce == before.Nonce {
+		before := askedBecause(w, w.Call(w.Gateway, "DELETE", pool), "")
+		makeWait(w, 105)
+		if during := askedBecause(w, w.Call(w.Gateway, "DELETE", pool), "waits for the day of request"); during.Nonce == before.Nonce {
 			t.Error("the call has joined the request from before the wait")
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -16,9 +17,9 @@ import (
 )
 
 // newDelayWorld has a guest on a NAS, whose snapshot a standing order lets the tool delete.
-func newDelayWorld(t *testing.T) *gatewayWorld {
+func newDelayWorld(t *testing.T) *servicetest.World {
 	t.Helper()
-	w := newGatewayWorld(t, "pve1", "pve2", "pve3")
+	w := servicetest.NewWorld(t, "pve1", "pve2", "pve3")
 	w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "rbd", Shared: true, Content: []string{"images"}})
 	for vmid, node := range map[int]string{400: "pve1", 401: "pve2"} {
 		if _, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Node: node, Name: "db", Disks: []string{"nas:1"}}); err != nil {
@@ -31,15 +32,15 @@ func newDelayWorld(t *testing.T) *gatewayWorld {
 	return w
 }
 
-func (w *gatewayWorld) setOffline(off bool) {
+func setOffline(w *servicetest.World, off bool) {
 	w.Sim.EditStorage("nas", func(s *pvesim.Storage) { s.Offline = off })
 }
 
-func (w *gatewayWorld) prune() string {
+func sendPrune(w *servicetest.World) string {
 	return w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/400/snapshot/old").Text()
 }
 
-func (w *gatewayWorld) count(eventType string) (n int) {
+func countEvents(w *servicetest.World, eventType string) (n int) {
 	for e, err := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err == nil && e.Type == eventType {
 			n++
@@ -49,10 +50,10 @@ func (w *gatewayWorld) count(eventType string) (n int) {
 }
 
 // wantOpsAndTask waits a minute without polling, and then checks the ops that have run, and the task.
-func (w *gatewayWorld) wantOpsAndTask(upid string, ops int, exit string) {
+func wantOpsAndTask(w *servicetest.World, upid string, ops int, exit string) {
 	w.T.Helper()
 	clocktest.Pass(time.Minute)
-	if ran, got := w.count(op.TypeLaunching), w.Task(upid); ran != ops || !strings.Contains(got, exit) {
+	if ran, got := countEvents(w, op.TypeLaunching), w.Task(upid); ran != ops || !strings.Contains(got, exit) {
 		w.T.Errorf("got %d ops and the task %q, want %d and %q", ran, got, ops, exit)
 	}
 }
@@ -60,51 +61,51 @@ func (w *gatewayWorld) wantOpsAndTask(upid string, ops int, exit string) {
 func TestDelayedCallNamesItsCauseAndGoesOn(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
-		w.setOffline(true)
-		upid := w.prune()
-		w.wantOpsAndTask(upid, 0, "running")
+		setOffline(w, true)
+		upid := sendPrune(w)
+		wantOpsAndTask(w, upid, 0, "running")
 		log := string(w.Call(w.Gateway, "GET", "/nodes/pve1/tasks/"+upid+"/log").Data)
-		if reasons := w.count(client.TypeDelayed); reasons != 1 || !strings.Contains(log, "nas") || !strings.Contains(log, " since ") {
+		if reasons := countEvents(w, client.TypeDelayed); reasons != 1 || !strings.Contains(log, "nas") || !strings.Contains(log, " since ") {
 			t.Errorf("got %d recorded reasons and the log %s", reasons, log)
 		}
 		w.Stop()
-		w.setOffline(false)
+		setOffline(w, false)
 		w.Start()
-		w.wantOpsAndTask(upid, 1, "OK")
+		wantOpsAndTask(w, upid, 1, "OK")
 	})
 }
 
 func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
-		then func(w *gatewayWorld, upid string)
+		then func(w *servicetest.World, upid string)
 		exit string
 	}{
-		"its time is up": {func(*gatewayWorld, string) { clocktest.Pass(client.CallTimeout) }, "storage 'nas'"},
-		"writ was down": {func(w *gatewayWorld, _ string) {
+		"its time is up": {func(*servicetest.World, string) { clocktest.Pass(client.CallTimeout) }, "storage 'nas'"},
+		"writ was down": {func(w *servicetest.World, _ string) {
 			w.Stop()
 			clocktest.Pass(client.CallTimeout)
 			w.Start()
 		}, "gave up"},
-		"its task was stopped":  {func(w *gatewayWorld, upid string) { w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid) }, "stopped the task"},
-		"its guest was started": {func(w *gatewayWorld, _ string) { w.Sim.PowerGuest(400, true) }, "has been started"},
+		"its task was stopped":  {func(w *servicetest.World, upid string) { w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid) }, "stopped the task"},
+		"its guest was started": {func(w *servicetest.World, _ string) { w.Sim.PowerGuest(400, true) }, "has been started"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newDelayWorld(t)
 				rollBack := func() string { return w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/400/snapshot/old/rollback").Text() }
-				w.setOffline(true)
+				setOffline(w, true)
 				upid := rollBack()
-				w.wantOpsAndTask(upid, 0, "running")
+				wantOpsAndTask(w, upid, 0, "running")
 				c.then(w, upid)
-				w.setOffline(false)
-				w.wantOpsAndTask(upid, 0, c.exit)
+				setOffline(w, false)
+				wantOpsAndTask(w, upid, 0, c.exit)
 
-				w.setOffline(true) // a repeated call has its own 15 minutes
+				setOffline(w, true) // a repeated call has its own 15 minutes
 				upid = rollBack()
-				w.wantOpsAndTask(upid, 0, "running")
-				w.setOffline(false)
-				w.wantOpsAndTask(upid, 1, "OK")
+				wantOpsAndTask(w, upid, 0, "running")
+				setOffline(w, false)
+				wantOpsAndTask(w, upid, 1, "OK")
 			})
 		})
 	}
@@ -115,17 +116,17 @@ func TestCallGoesOnWhenTheNodeIsBack(t *testing.T) {
 	for _, polls := range []int{0, 20} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := newDelayWorld(t)
-			setSecondNode(w.World, false)
-			upid := w.prune()
+			setSecondNode(w, false)
+			upid := sendPrune(w)
 			clocktest.Pass(time.Minute)
 			for range polls {
-				w.wantOpsAndTask(upid, 0, "running")
+				wantOpsAndTask(w, upid, 0, "running")
 			}
-			if len(w.Requests()) != 1 || w.count(op.TypeRefused) > 0 {
-				t.Fatalf("got the requests %+v, and %d refusals", w.Requests(), w.count(op.TypeRefused))
+			if len(w.Requests()) != 1 || countEvents(w, op.TypeRefused) > 0 {
+				t.Fatalf("got the requests %+v, and %d refusals", w.Requests(), countEvents(w, op.TypeRefused))
 			}
-			setSecondNode(w.World, true)
-			w.wantOpsAndTask(upid, 1, "OK")
+			setSecondNode(w, true)
+			wantOpsAndTask(w, upid, 1, "OK")
 		})
 	}
 }
@@ -136,11 +137,11 @@ func TestRefusedForceStopsNothingWhenTheQuotaIsFull(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Conf.Limits.WaitingRequestsPerCaller = 1
 		w.Start()
-		w.letStopsPass("300")
-		w.runContainer()
+		letStopsPass(w, "300")
+		runContainer(w)
 		w.Remove(911)
-		if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, "no more are allowed") || !w.running(300) {
-			t.Errorf("got %+v; running: %t", a, w.running(300))
+		if a := w.Call(w.Gateway, "DELETE", forced300); !strings.Contains(a.Status, "no more are allowed") || !isRunning(w, 300) {
+			t.Errorf("got %+v; running: %t", a, isRunning(w, 300))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
@@ -38,7 +39,7 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewayWorld(t)
+				w := servicetest.NewWorld(t)
 				w.Sim.EditGuest(911, map[string]string{"smbios1": serialOnly})
 				w.Sim.EditGuest(911, c.before)
 				w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
@@ -61,16 +62,16 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 func TestMachineWithoutUUIDGoesIntoRecycleBin(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newRecyclingWorld(t)
+		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.EditGuest(100, map[string]string{"smbios1": serialOnly})
 		w.Sim.EditGuest(911, map[string]string{"smbios1": "", "vmgenid": ""})
 		for _, vmid := range []int{100, 911} {
-			if w.Remove(vmid); w.value(vmid, "protection") != "1" || len(w.Requests()) != 1 {
+			if w.Remove(vmid); configValue(w, vmid, "protection") != "1" || len(w.Requests()) != 1 {
 				t.Fatalf("guest %d: got requests %+v, want it in the recycle bin", vmid, w.Requests())
 			}
 			w.Sign(w.Requests()[0])
 			w.Keep(vmid)
-			w.Until("the end of its protection", func() bool { return w.value(vmid, "protection") != "1" })
+			w.Until("the end of its protection", func() bool { return configValue(w, vmid, "protection") != "1" })
 		}
 		w.WantSound()
 	})
@@ -78,18 +79,18 @@ func TestMachineWithoutUUIDGoesIntoRecycleBin(t *testing.T) {
 
 func TestStandingOrderCoversOwnMachineWithoutUUID(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t)
+		w := servicetest.NewWorld(t)
 		w.AllowOwn(5, op.GuestDestroy)
-		w.clone(300)
+		cloneGuest(w, 300)
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1="+url.QueryEscape(serialOnly))
-		w.finished(w.Gateway, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300").Text())
+		awaitTask(w, w.Gateway, w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300").Text())
 		if _, there := w.Sim.Guest(300); there {
 			t.Error("the tool's own machine still exists")
 		}
 		// Another machine has the same name and MAC address, and no UUID either.
 		for i, generation := range []string{"0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", ""} {
 			path := fmt.Sprint("/nodes/pve1/qemu/", 301+i)
-			w.clone(301 + i)
+			cloneGuest(w, 301+i)
 			w.Call(w.Gateway, "PUT", path+"/config", "smbios1="+url.QueryEscape(serialOnly))
 			w.Sim.EditGuest(301+i, map[string]string{"vmgenid": generation})
 			if a := w.Call(w.Gateway, "DELETE", path); w.Task(a.Text()) != "running" || len(w.Requests()) != i+1 {
@@ -102,7 +103,7 @@ func TestStandingOrderCoversOwnMachineWithoutUUID(t *testing.T) {
 
 func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewaySite(t)
+		w := servicetest.NewSite(t)
 		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 		if err != nil {
 			t.Fatal(err)
@@ -121,7 +122,7 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 			t.Errorf("a machine without any identity: got %+v, want a refusal", a)
 		}
 		w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/911/config", "smbios1=serial%3Dhunter2b&description=hunter2b")
-		w.fault(cluster.Fault{
+		injectFault(w, cluster.Fault{
 			Kind: cluster.TaskFail, VMID: 911, Text: "command '/usr/bin/kvm -id 911 -smbios 'type=1,serial=hunter2'' failed: exit code 1",
 		})
 		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911").Text()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -27,16 +28,16 @@ func TestGatewayProtectsWrongGuest(t *testing.T) {
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := newGatewayWorld(t)
-				victim := w.play(w.Gateway, string(script))
-				if now, alive := w.uuid(911); !alive || now != victim {
+				w := servicetest.NewWorld(t)
+				victim := playScript(w, w.Gateway, string(script))
+				if now, alive := uuidOf(w, 911); !alive || now != victim {
 					t.Errorf("%s was destroyed", victim)
 				}
 				if g, _ := w.Sim.Guest(911); strings.Contains(string(script), "which runs") && !g.Running {
 					t.Errorf("%s was stopped", victim)
 				}
-				victim = w.play(w.Host, string(script))
-				if _, alive := w.uuid(911); alive {
+				victim = playScript(w, w.Host, string(script))
+				if _, alive := uuidOf(w, 911); alive {
 					t.Errorf("the host did not destroy %s, so the script proves nothing", victim)
 				}
 			})
@@ -44,14 +45,14 @@ func TestGatewayProtectsWrongGuest(t *testing.T) {
 	}
 }
 
-// uuid returns a text that identifies a guest.
-func (w *gatewayWorld) uuid(vmid int) (string, bool) {
+// uuidOf returns a text that identifies a guest.
+func uuidOf(w *servicetest.World, vmid int) (string, bool) {
 	g, ok := w.Sim.Guest(vmid)
 	return g.Name + " " + g.UUID + strings.Join(g.MACs, " "), ok
 }
 
-// play runs a script, and returns the guest that must survive: the one with the VMID before the last call.
-func (w *gatewayWorld) play(at, script string) (victim string) {
+// playScript runs a script, and returns the guest that must survive: the one with the VMID before the last call.
+func playScript(w *servicetest.World, at, script string) (victim string) {
 	w.T.Helper()
 	var last sitetest.Answer
 	for line := range strings.Lines(script) {
@@ -59,20 +60,20 @@ func (w *gatewayWorld) play(at, script string) (victim string) {
 		switch verb, rest, _ := strings.Cut(line, " "); verb {
 		case "#":
 		case "=":
-			w.replace911(rest)
+			replace911(w, rest)
 		case "task":
-			w.finished(at, last.Text())
+			awaitTask(w, at, last.Text())
 		case "approved":
 			if at == w.Gateway {
-				w.approveAll()
+				approveAll(w)
 			}
 		case "gateway":
 			if at == w.Gateway {
-				w.wantGateway(rest, last)
+				wantGateway(w, rest, last)
 			}
 		default:
 			path, form, _ := strings.Cut(strings.TrimPrefix(rest, "/api2/json"), " ")
-			victim, _ = w.uuid(911)
+			victim, _ = uuidOf(w, 911)
 			if form == "" {
 				last = w.Call(at, verb, path)
 			} else {
@@ -81,12 +82,12 @@ func (w *gatewayWorld) play(at, script string) (victim string) {
 			w.T.Logf("%s %s: %s %.200s", verb, path, last.Status, last.Data)
 		}
 	}
-	w.finished(at, last.Text())
+	awaitTask(w, at, last.Text())
 	return victim
 }
 
 // replace911 replaces guest 911 as a script's line says.
-func (w *gatewayWorld) replace911(who string) {
+func replace911(w *servicetest.World, who string) {
 	w.T.Helper()
 	// Lists of the host omit names of guests that are less than 10 s old, so the target already exists.
 	if g, ok := w.Sim.Guest(911); ok && who == "911 target" && g.Name == "target" {
@@ -112,7 +113,7 @@ func (w *gatewayWorld) replace911(who string) {
 }
 
 // wantGateway checks the gateway's response to a destroy.
-func (w *gatewayWorld) wantGateway(does string, last sitetest.Answer) {
+func wantGateway(w *servicetest.World, does string, last sitetest.Answer) {
 	w.T.Helper()
 	if why, refuses := strings.CutPrefix(does, "refuses: "); refuses {
 		if !strings.HasPrefix(last.Status, "400 ") || !strings.Contains(last.Status, why) || !strings.Contains(last.Errors["vmid"], why) {
@@ -126,8 +127,8 @@ func (w *gatewayWorld) wantGateway(does string, last sitetest.Answer) {
 	}
 }
 
-// finished waits like a tool until a task ends, unless requests are open.
-func (w *gatewayWorld) finished(at, upid string) {
+// awaitTask waits like a tool until a task ends, unless requests are open.
+func awaitTask(w *servicetest.World, at, upid string) {
 	w.T.Helper()
 	if !strings.HasPrefix(upid, "UPID:") {
 		return
@@ -144,7 +145,7 @@ func (w *gatewayWorld) finished(at, upid string) {
 	}
 }
 
-func (w *gatewayWorld) approveAll() {
+func approveAll(w *servicetest.World) {
 	w.T.Helper()
 	for _, r := range w.Requests() {
 		sitetest.Approve(w.T, w.Service.Desk, w.Bob, r)
@@ -155,20 +156,20 @@ func (w *gatewayWorld) approveAll() {
 // A saved plan names the node where the guest was. The guest has moved since.
 func TestGatewayDestroysMovedGuestOnce(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		w := newGatewayWorld(t, "pve1", "pve2")
+		w := servicetest.NewWorld(t, "pve1", "pve2")
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
 		if err := w.Sim.MoveGuest(911, "pve2"); err != nil {
 			t.Fatal(err)
 		}
 		if a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/911/?destroy-unreferenced-disks=1&purge=1"); strings.HasPrefix(a.Status, "200") {
-			w.finished(w.Gateway, a.Text())
+			awaitTask(w, w.Gateway, a.Text())
 		}
-		w.approveAll()
+		approveAll(w)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve2/qemu/911/?destroy-unreferenced-disks=1&purge=1")
-		w.approveAll()
-		w.finished(w.Gateway, a.Text())
-		if _, there := w.Sim.Guest(911); there || w.destroyed() != 1 {
-			t.Errorf("the guest exists: %t; %d destroyed, want 1: %+v", there, w.destroyed(), a)
+		approveAll(w)
+		awaitTask(w, w.Gateway, a.Text())
+		if _, there := w.Sim.Guest(911); there || countDestroyed(w) != 1 {
+			t.Errorf("the guest exists: %t; %d destroyed, want 1: %+v", there, countDestroyed(w), a)
 		}
 	})
 }

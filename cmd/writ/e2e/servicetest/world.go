@@ -41,7 +41,8 @@ type World struct {
 	Bob     signedop.Signer
 	Conf    *config.Config
 
-	Gateway, Host string // URLs
+	Gateway, Host string   // URLs
+	SetupArgs     []string // the command line with which a test runs writ setup
 
 	Behind *atomic.Int64 // how far the host's clock is behind
 	Calls  *sitetest.HostCalls
@@ -52,7 +53,9 @@ type World struct {
 	Listener net.Listener // replaces Conf.Listen unless it is nil
 	Away     atomic.Bool  // the collector of Collect refuses everything
 
-	dir string
+	dir    string
+	busy   chan struct{}         // is full while HostHandler serves a request; waiting for a mutex would stop the bubble's clock
+	before func(r *http.Request) // see Intercept
 }
 
 func NewWorld(t *testing.T, nodes ...string) *World {

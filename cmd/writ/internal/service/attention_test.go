@@ -40,7 +40,7 @@ func entriesOf(t *testing.T, s *Service, kind attention.Kind) []attention.Entry 
 }
 
 // wantEntries checks that each entry has its text, and a remedy.
-func wantEntries(t *testing.T, got []attention.Entry, texts ...string) {
+func wantEntries(t testing.TB, got []attention.Entry, texts ...string) {
 	t.Helper()
 	if !slices.EqualFunc(got, texts, func(e attention.Entry, text string) bool {
 		return strings.Contains(e.Text, text) && e.Remedy != ""
@@ -59,20 +59,20 @@ func TestOpsNeedAttention(t *testing.T) {
 }
 
 func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
-	onDiskSite(t, "in the recycle bin", func(s diskSite) {
+	withDisks(t, "in the recycle bin", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		want := func(texts ...string) {
-			got, err := look{service: s.service, askHost: true}.bin(s.t.Context())
+			got, err := look{service: s.service, askHost: true}.bin(s.tb.Context())
 			s.must(err)
-			wantEntries(s.t, got, texts...)
+			wantEntries(s.tb, got, texts...)
 		}
 		want()
 		stream := eventstore.StreamID(bin.GuestStream(105))
-		head, err := s.service.Store.Head(s.t.Context(), stream)
+		head, err := s.service.Store.Head(s.tb.Context(), stream)
 		s.must(err)
 		junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "GuestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
-		_, err = s.service.Store.Append(s.t.Context(), stream, eventstore.At(head.Revision), junk)
+		_, err = s.service.Store.Append(s.tb.Context(), stream, eventstore.At(head.Revision), junk)
 		s.must(err)
 		want("1 guest has an unreadable record")
 	})

@@ -19,8 +19,8 @@ const (
 )
 
 // createSuccessor creates a container with the fixed MAC address on the other node, whose guests can't use local disks of pve1.
-func (s diskSite) createSuccessor(bridge string) {
-	s.t.Helper()
+func (s *binSite) createSuccessor(bridge string) {
+	s.tb.Helper()
 	_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, Node: "pve2", VMID: 107, Name: "next", Disks: []string{"local-lvm:1"}})
 	s.must(err)
 	s.sim.EditGuest(107, map[string]string{"net0": "name=eth0,bridge=" + bridge + ",hwaddr=" + strings.ToLower(fixedMAC)})
@@ -28,37 +28,37 @@ func (s diskSite) createSuccessor(bridge string) {
 
 func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	onDiskSite(t, "the successor comes during the wait", func(s diskSite) {
+	withDisks(t, "the successor comes during the wait", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
-		r := s.approve(sitetest.Destroy105())
+		r := s.requestApproved(sitetest.Destroy105())
 		s.createSuccessor("vnet1")
 		s.wantOnItsDay(addressAlarm)
 		if got := r.Plan.AddressWarnings(); len(got) > 0 {
-			s.t.Errorf("the first request warns: %q", got)
+			s.tb.Errorf("the first request warns: %q", got)
 		}
-		before, err := bin.Load(s.t.Context(), s.service.Store, bin.GuestStream(105))
+		before, err := bin.Load(s.tb.Context(), s.service.Store, bin.GuestStream(105))
 		s.must(err)
 
-		again := s.approve(sitetest.Destroy105())
+		again := s.requestApproved(sitetest.Destroy105())
 		if got := again.Plan.AddressWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], addressAlarm) {
-			s.t.Errorf("the second request warns: %q", got)
+			s.tb.Errorf("the second request warns: %q", got)
 		}
 		if !again.Wait.Since.Equal(before.Began.Since) {
-			s.t.Errorf("its days count from %s, want %s", again.Wait.Since, before.Began.Since)
+			s.tb.Errorf("its days count from %s, want %s", again.Wait.Since, before.Began.Since)
 		}
 		s.wantOnItsDay("")
 	})
-	onDiskSite(t, "approvers see a new successor before they sign", func(s diskSite) {
+	withDisks(t, "approvers see a new successor before they sign", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
-		r, err := s.service.Desk.Make(s.t.Context(), loadCaller, sitetest.Destroy105())
+		r, err := s.service.Desk.Make(s.tb.Context(), loadCaller, sitetest.Destroy105())
 		s.must(err)
 		s.createSuccessor("vnet1")
-		if got := s.service.Desk.Obstacles(s.t.Context(), r); !got.Has(op.FieldAddress) || !strings.Contains(got.String(), addressAlarm) {
-			s.t.Errorf("got the obstacles %q", got)
+		if got := s.service.Desk.Obstacles(s.tb.Context(), r); !got.Has(op.FieldAddress) || !strings.Contains(got.String(), addressAlarm) {
+			s.tb.Errorf("got the obstacles %q", got)
 		}
 	})
 	for name, bridges := range map[string][2]string{"a plain bridge": {"vmbr0", "vmbr0"}, "another VNet": {"vnet1", "vnet2"}} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge="+bridges[0])
 			s.remove()
 			s.createSuccessor(bridges[1])
@@ -67,11 +67,11 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 			defer s.mu.Unlock()
 			readsOtherNode := s.requests["/nodes/pve2/lxc/N/pending"] > 0
 			if want := bridges[0] == "vnet1"; readsOtherNode != want {
-				s.t.Errorf("the other node's guests were read: got %t, want %t", readsOtherNode, want)
+				s.tb.Errorf("the other node's guests were read: got %t, want %t", readsOtherNode, want)
 			}
 		})
 	}
-	onDiskSite(t, "the successor is in the recycle bin, too", func(s diskSite) {
+	withDisks(t, "the successor is in the recycle bin, too", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
 		s.remove()
 		s.createSuccessor("vnet1")

@@ -18,23 +18,17 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A diskSite is a service in simulated time, with two nodes and every type of storage. Its tests make guest 105.
-type diskSite struct {
-	*binSite
-
-	t *testing.T
-}
-
 const (
 	diskUndo = 30 * time.Second
 	onPVE1   = "/nodes/pve1/qemu/105"
 	onPVE2   = "/nodes/pve2/qemu/105"
 )
 
-func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
+// withDisks runs a test in simulated time, with two nodes and every type of storage. The test makes guest 105.
+func withDisks(t *testing.T, name string, test func(s *binSite)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		s := diskSite{binSite: newBinSite(t)}
+		s := newBinSite(t)
 		s.guests = 0
 		rules := `allow:
       - {classes: [guest-destroy], on: {vmids: [105]}, undo: 30s}
@@ -45,7 +39,7 @@ func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
 		now := time.Now()
 		synctest.Test(t, func(t *testing.T) {
 			sleep(time.Until(now.Add(time.Minute))) // the ledger was made by the real clock
-			s.t, s.tb = t, t
+			s.tb = t
 			s.startInBubble()
 			s.sim.AddZFS()
 			content := []string{"images", "rootdir"}
@@ -59,84 +53,84 @@ func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
 
 // pass lets time pass, and waits until the service is idle. Its timers can fire at the same instant as the test's, and the test's
 // next step must not race with them.
-func (s diskSite) pass(d time.Duration) {
+func (s *binSite) pass(d time.Duration) {
 	sleep(d)
 	synctest.Wait()
 }
 
 // call sends a request to the host as root, with pairs of names and values. It then lets two seconds pass, because the host's
 // times are whole seconds.
-func (s diskSite) call(method, path string, params ...string) {
-	s.t.Helper()
+func (s *binSite) call(method, path string, params ...string) {
+	s.tb.Helper()
 	query := make(url.Values)
 	for i := 0; i < len(params); i += 2 {
 		query.Set(params[i], params[i+1])
 	}
 	ticket, csrf := s.sim.Ticket("root@pam")
-	reply := s.sim.Do(s.t.Context(), pvesim.Request{
+	reply := s.sim.Do(s.tb.Context(), pvesim.Request{
 		Method: method, Path: "/api2/json" + path, Query: query.Encode(),
 		Header: http.Header{"Cookie": {"PVEAuthCookie=" + ticket}, "Csrfpreventiontoken": {csrf}},
 	})
 	if reply.Status != http.StatusOK {
-		s.t.Fatalf("%s %s: got %d %s %s", method, path, reply.Status, reply.Reason, reply.Body)
+		s.tb.Fatalf("%s %s: got %d %s %s", method, path, reply.Status, reply.Reason, reply.Body)
 	}
 	s.pass(2 * time.Second)
 }
 
-func (s diskSite) createVM(drives ...string) {
-	s.t.Helper()
+func (s *binSite) createVM(drives ...string) {
+	s.tb.Helper()
 	s.call("POST", "/nodes/pve1/qemu", append([]string{"vmid", "105", "name", "web"}, drives...)...)
 }
 
-func (s diskSite) migrateAndBack() {
-	s.t.Helper()
+func (s *binSite) migrateAndBack() {
+	s.tb.Helper()
 	s.call("POST", onPVE1+"/migrate", "target", "pve2")
 	s.call("POST", onPVE2+"/migrate", "target", "pve1")
 }
 
 // setVolume puts a new volume in the place of an old one, without a task. A zero time means now.
-func (s diskSite) setVolume(node, volid string, size, ctime int64) {
-	s.t.Helper()
+func (s *binSite) setVolume(node, volid string, size, ctime int64) {
+	s.tb.Helper()
 	s.pass(2 * time.Second)
 	s.sim.DropVolume(node, volid)
 	s.must(s.sim.AddVolume(pvesim.Volume{VolID: volid, Node: node, VMID: 105, Size: size, CTime: ctime}))
 }
 
-func (s diskSite) approve(spec request.Spec) request.Request {
-	s.t.Helper()
-	r, err := s.service.Desk.Make(s.t.Context(), loadCaller, spec)
+func (s *binSite) requestApproved(spec request.Spec) request.Request {
+	s.tb.Helper()
+	r, err := s.service.Desk.Make(s.tb.Context(), loadCaller, spec)
 	s.must(err)
-	return sitetest.Sign(s.t, s.service.Desk, faultSigner(), r)
+	return sitetest.Sign(s.tb, s.service.Desk, faultSigner(), r)
 }
 
 // remove puts the guest into the recycle bin, and approves its destroy.
-func (s diskSite) remove() {
-	s.t.Helper()
-	s.approve(sitetest.Destroy105())
+func (s *binSite) remove() {
+	s.tb.Helper()
+	s.requestApproved(sitetest.Destroy105())
 	s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
 	s.pass(2 * time.Second)
 }
 
 // check is the guest's daily check.
-func (s diskSite) check() { s.must(s.service.Desk.Refresh(s.t.Context(), 105)) }
+func (s *binSite) check() { s.must(s.service.Desk.Refresh(s.tb.Context(), 105)) }
 
 // forgetList leaves the guest without a list of its disks, as older versions did.
-func (s diskSite) forgetList() {
-	s.must(bin.RecordDisks(s.t.Context(), s.service.Store, clock.System{}, &bin.DisksListed{VMID: 105}))
+func (s *binSite) forgetList() {
+	s.must(bin.RecordDisks(s.tb.Context(), s.service.Store, clock.System{}, &bin.DisksListed{VMID: 105}))
 }
 
-func (s diskSite) wantState(stream string, state bin.State, reason string) {
-	s.t.Helper()
-	g, err := bin.Load(s.t.Context(), s.service.Store, stream)
+func (s *binSite) wantState(stream string, state bin.State, reason string) {
+	s.tb.Helper()
+	g, err := bin.Load(s.tb.Context(), s.service.Store, stream)
 	s.must(err)
 	if g.State != state || !strings.Contains(g.Reason, reason) {
-		s.t.Fatalf("got %s (%s), want %s (%s)", g.State, g.Reason, state, reason)
+		s.tb.Fatalf("got %s (%s), want %s (%s)", g.State, g.Reason, state, reason)
 	}
 }
 
 // wantOnItsDay checks that the guest is stranded for a reason; without one, that it is destroyed.
-func (s diskSite) wantOnItsDay(stranded string) {
-	s.t.Helper()
+func (s *binSite) wantOnItsDay(stranded string) {
+	s.tb.Helper()
 	s.pass(diskUndo + 10*time.Second)
 	state := bin.StateGone
 	if stranded != "" {
@@ -144,28 +138,28 @@ func (s diskSite) wantOnItsDay(stranded string) {
 	}
 	s.wantState(bin.GuestStream(105), state, stranded)
 	if _, exists := s.sim.Guest(105); exists != (stranded != "") {
-		s.t.Errorf("the guest exists: got %v", exists)
+		s.tb.Errorf("the guest exists: got %v", exists)
 	}
 }
 
 func TestRoundedSizesDontStrandGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for name, create := range map[string]func(diskSite){
-		"LVM-thin":     func(s diskSite) { s.createVM("scsi0", "local-lvm:0.01") },
-		"ZFS":          func(s diskSite) { s.createVM("scsi0", "local-zfs:0.01") },
-		"qcow2 on LVM": func(s diskSite) { s.createVM("scsi0", "thick:0.0625,format=qcow2") },
-		"EFI disk that was migrated to LVM-thin": func(s diskSite) {
+	for name, create := range map[string]func(*binSite){
+		"LVM-thin":     func(s *binSite) { s.createVM("scsi0", "local-lvm:0.01") },
+		"ZFS":          func(s *binSite) { s.createVM("scsi0", "local-zfs:0.01") },
+		"qcow2 on LVM": func(s *binSite) { s.createVM("scsi0", "thick:0.0625,format=qcow2") },
+		"EFI disk that was migrated to LVM-thin": func(s *binSite) {
 			s.createVM("efidisk0", "local:1,efitype=4m")
 			s.call("POST", onPVE1+"/migrate", "target", "pve2", "targetstorage", "local-lvm")
 		},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			create(s)
 			s.remove()
 			s.check()
 			s.wantOnItsDay("")
 		})
-		onDiskSite(t, name+", removed by an older version", func(s diskSite) {
+		withDisks(t, name+", removed by an older version", func(s *binSite) {
 			create(s)
 			s.remove()
 			s.forgetList()
@@ -188,7 +182,7 @@ func TestMovesOfDisksInBin(t *testing.T) {
 		"move that keeps the source":   {"/move_disk", []string{"disk", "scsi0", "storage", "local-zfs"}, "its configuration has changed"},
 		"reassignment":                 {"/move_disk", []string{"disk", "scsi0", "target-vmid", "100", "target-disk", "scsi1"}, moved},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			// A migration corrects both sizes in the configuration.
 			s.createVM("scsi0", "local-lvm:0.01", "efidisk0", "local-lvm:1,efitype=4m")
 			s.remove()
@@ -196,7 +190,7 @@ func TestMovesOfDisksInBin(t *testing.T) {
 			s.wantOnItsDay(c.stranded)
 		})
 	}
-	onDiskSite(t, "migration after the host's upgrade, which adds a uid", func(s diskSite) {
+	withDisks(t, "migration after the host's upgrade, which adds a uid", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:0.01")
 		s.remove()
 		s.must(s.sim.Upgrade("9.3"))
@@ -204,13 +198,13 @@ func TestMovesOfDisksInBin(t *testing.T) {
 		s.call("POST", onPVE2+"/snapshot", "snapname", "last")
 		s.wantOnItsDay("")
 	})
-	onDiskSite(t, "migration on a shared storage", func(s diskSite) {
+	withDisks(t, "migration on a shared storage", func(s *binSite) {
 		s.createVM("scsi0", "san:1")
 		s.remove()
 		s.call("POST", onPVE1+"/migrate", "target", "pve2")
 		s.wantOnItsDay("")
 	})
-	onDiskSite(t, "migration to a node that has the disk's name", func(s diskSite) {
+	withDisks(t, "migration to a node that has the disk's name", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		s.setVolume("pve2", "local-lvm:vm-105-disk-0", 1<<30, 0)
@@ -226,11 +220,11 @@ func TestMigrationBeforeLaterDay(t *testing.T) {
 		"a rounded disk": {"scsi0", rounded},
 		"both":           {"efidisk0", efi, "scsi0", rounded},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			s.call("POST", "/nodes/pve1/qemu", append([]string{"vmid", "106"}, drives...)...)
 			spec := sitetest.Destroy105()
 			spec.Intent.Target.Guest.VMID, spec.In = 106, diskUndo
-			s.approve(spec)
+			s.requestApproved(spec)
 			s.call("POST", "/nodes/pve1/qemu/106/migrate", "target", "pve2")
 			s.pass(diskUndo + 10*time.Second)
 			s.wantState(bin.GuestStream(106), bin.StateGone, "")
@@ -241,47 +235,47 @@ func TestMigrationBeforeLaterDay(t *testing.T) {
 func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	const gib, replaced, resized = 1 << 30, "was replaced by a new one", "has another size"
-	replace := func(s diskSite, volid string) { s.setVolume("pve1", volid, gib, 0) }
+	replace := func(s *binSite, volid string) { s.setVolume("pve1", volid, gib, 0) }
 	for name, c := range map[string]struct {
 		storage  string
-		change   func(s diskSite, volid string)
+		change   func(s *binSite, volid string)
 		stranded string
 	}{
 		"replaced on LVM-thin": {"local-lvm", replace, replaced},
 		"replaced on LVM":      {"thick", replace, replaced},
 		"a file's time":        {"local", replace, ""},
-		"grown by 1 MiB on ZFS": {"local-zfs", func(s diskSite, volid string) {
+		"grown by 1 MiB on ZFS": {"local-zfs", func(s *binSite, volid string) {
 			s.setVolume("pve1", volid, gib+1<<20, 0)
 		}, resized},
-		"resized through the host": {"local-lvm", func(s diskSite, _ string) {
+		"resized through the host": {"local-lvm", func(s *binSite, _ string) {
 			s.call("PUT", onPVE1+"/resize", "disk", "scsi0", "size", "+1M")
 		}, "its configuration has changed"},
-		"migrated and back": {"local-lvm", func(s diskSite, _ string) { s.migrateAndBack() }, ""},
-		"replaced after a migration": {"local-lvm", func(s diskSite, volid string) {
+		"migrated and back": {"local-lvm", func(s *binSite, _ string) { s.migrateAndBack() }, ""},
+		"replaced after a migration": {"local-lvm", func(s *binSite, volid string) {
 			s.call("POST", onPVE1+"/migrate", "target", "pve2")
 			s.check()
 			s.setVolume("pve2", volid, gib, 0)
 		}, replaced},
-		"replaced after a migration and back": {"local-lvm", func(s diskSite, volid string) {
+		"replaced after a migration and back": {"local-lvm", func(s *binSite, volid string) {
 			s.migrateAndBack()
 			s.check()
 			replace(s, volid)
 		}, replaced},
-		"replaced on a shared storage, which no migration copies": {"san", func(s diskSite, volid string) {
+		"replaced on a shared storage, which no migration copies": {"san", func(s *binSite, volid string) {
 			s.call("POST", onPVE1+"/migrate", "target", "pve2")
 			replace(s, volid)
 		}, replaced},
-		"replaced without an earlier list": {"local-lvm", func(s diskSite, volid string) {
+		"replaced without an earlier list": {"local-lvm", func(s *binSite, volid string) {
 			replace(s, volid)
 			s.forgetList()
 		}, ""},
-		"replaced after the first check of a newer version": {"local-lvm", func(s diskSite, volid string) {
+		"replaced after the first check of a newer version": {"local-lvm", func(s *binSite, volid string) {
 			s.forgetList()
 			s.check()
 			replace(s, volid)
 		}, replaced},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			s.createVM("scsi0", c.storage+":1")
 			g, _ := s.sim.Guest(105)
 			s.remove()
@@ -289,7 +283,7 @@ func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
 			s.wantOnItsDay(c.stranded)
 		})
 	}
-	onDiskSite(t, "the daily check finds it, and a new request starts again", func(s diskSite) {
+	withDisks(t, "the daily check finds it, and a new request starts again", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		replace(s, "local-lvm:vm-105-disk-0")
@@ -301,22 +295,22 @@ func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
 }
 
 func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
-	onDiskSite(t, "only purge removes it", func(s diskSite) {
+	withDisks(t, "only purge removes it", func(s *binSite) {
 		s.createVM()
 		s.sim.SetHA(105, "ignored")
 		spec := sitetest.Destroy105()
-		_, err := s.service.Desk.Make(s.t.Context(), loadCaller, spec)
+		_, err := s.service.Desk.Make(s.tb.Context(), loadCaller, spec)
 		if err == nil || !strings.Contains(err.Error(), "in the state ignored") {
-			s.t.Fatalf("without purge: got %v, want a refusal that names the state", err)
+			s.tb.Fatalf("without purge: got %v, want a refusal that names the state", err)
 		}
 		spec.Intent.Params.Purge = new(true)
-		lost := s.approve(spec).Plan.TakesAway
+		lost := s.requestApproved(spec).Plan.TakesAway
 		if last := lost[len(lost)-1]; last.Kind != op.PlanHA {
-			s.t.Errorf("with purge: got %+v, want the HA resource among the losses", lost)
+			s.tb.Errorf("with purge: got %+v, want the HA resource among the losses", lost)
 		}
 		s.wantOnItsDay("")
 	})
-	onDiskSite(t, "added later, it holds the guest", func(s diskSite) {
+	withDisks(t, "added later, it holds the guest", func(s *binSite) {
 		s.createVM()
 		s.remove()
 		s.sim.SetHA(105, "ignored")
@@ -326,20 +320,20 @@ func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
 }
 
 func TestMountPointWithoutLimitHasUnknownSize(t *testing.T) {
-	onDiskSite(t, "ZFS", func(s diskSite) {
+	withDisks(t, "ZFS", func(s *binSite) {
 		s.call("POST", "/nodes/pve1/lxc", "vmid", "105", "hostname", "files", "ostemplate", "local:vztmpl/x.tar.gz",
 			"rootfs", "local-lvm:1", "mp0", "local-zfs:0,mp=/data")
 		spec := sitetest.Destroy105()
 		spec.Intent.Target.Guest.Type = op.LXC
-		s.approve(spec)
-		all, _, err := s.service.Desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
+		s.requestApproved(spec)
+		all, _, err := s.service.Desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
 		s.must(err)
 		if g := all[0]; g.Size != 0 || !g.Unmeasured["local-zfs"] || g.Unmeasured["local-lvm"] {
-			s.t.Errorf("got size %d, unknown on %v, want an unknown size on local-zfs", g.Size, g.Unmeasured)
+			s.tb.Errorf("got size %d, unknown on %v, want an unknown size on local-zfs", g.Size, g.Unmeasured)
 		}
-		d, _, err := s.service.Host.DescribeGuest(s.t.Context(), 105)
+		d, _, err := s.service.Host.DescribeGuest(s.tb.Context(), 105)
 		if err != nil || d.Size != nil {
-			s.t.Errorf("the guest's size: got %v, %v, want none", d.Size, err)
+			s.tb.Errorf("the guest's size: got %v, %v, want none", d.Size, err)
 		}
 		s.wantOnItsDay("")
 	})
@@ -352,52 +346,52 @@ func deletionOf(volid string) request.Spec {
 func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	const zfs, rbd, gib = "local-zfs:vm-105-disk-0", "rbd:vm-105-disk-0", 1 << 30
-	free := func(s diskSite, node, volid string) {
+	free := func(s *binSite, node, volid string) {
 		storage, _, _ := strings.Cut(volid, ":")
 		s.call("DELETE", "/nodes/"+node+"/storage/"+storage+"/content/"+volid)
 	}
 	for name, c := range map[string]struct {
 		volid   string
 		owned   bool // guest 105 exists at the request
-		change  func(diskSite)
+		change  func(*binSite)
 		refusal string
 	}{
-		"nothing happened": {zfs, true, func(diskSite) {}, ""},
-		"its owner was edited, and lost another volume": {zfs, true, func(s diskSite) {
+		"nothing happened": {zfs, true, func(*binSite) {}, ""},
+		"its owner was edited, and lost another volume": {zfs, true, func(s *binSite) {
 			s.call("POST", onPVE1+"/config", "scsi1", "local-zfs:1")
 			s.call("PUT", onPVE1+"/config", "delete", "scsi1")
 			free(s, "pve1", "local-zfs:vm-105-disk-1")
 		}, ""},
-		"its owner was destroyed": {zfs, true, func(s diskSite) { s.call("DELETE", onPVE1) }, ""},
-		"a new guest has made it": {zfs, false, func(s diskSite) {
+		"its owner was destroyed": {zfs, true, func(s *binSite) { s.call("DELETE", onPVE1) }, ""},
+		"a new guest has made it": {zfs, false, func(s *binSite) {
 			free(s, "pve1", zfs)
 			s.createVM("scsi0", "local-zfs:1")
 			s.call("PUT", onPVE1+"/config", "delete", "scsi0")
 		}, "is a new guest"},
-		"a new guest has it, without any task": {zfs, false, func(s diskSite) {
+		"a new guest has it, without any task": {zfs, false, func(s *binSite) {
 			s.setVolume("pve1", zfs, gib, 0)
 			_, err := s.sim.AddGuest(pvesim.Guest{VMID: 105, Node: "pve1"})
 			s.must(err)
 		}, "is a new guest"},
-		"a new container has it": {zfs, false, func(s diskSite) {
+		"a new container has it": {zfs, false, func(s *binSite) {
 			s.setVolume("pve1", zfs, gib, 0)
 			s.call("POST", "/nodes/pve1/lxc", "vmid", "105", "ostemplate", "local:vztmpl/x.tar.gz")
 		}, "created or restored its owner"},
-		"a clone has taken its owner's place": {zfs, true, func(s diskSite) {
+		"a clone has taken its owner's place": {zfs, true, func(s *binSite) {
 			s.call("DELETE", onPVE1)
 			s.setVolume("pve1", zfs, gib, 0)
 			s.call("POST", "/nodes/pve1/qemu/100/clone", "newid", "105")
 		}, "destroyed an earlier guest"},
-		"its owner has made it again": {zfs, true, func(s diskSite) {
+		"its owner has made it again": {zfs, true, func(s *binSite) {
 			s.sim.DropVolume("pve1", zfs)
 			s.call("POST", onPVE1+"/config", "scsi0", "local-zfs:1")
 			s.call("PUT", onPVE1+"/config", "delete", "scsi0")
 		}, "a task has created it"},
-		"deleted through another node of Ceph": {rbd, false, func(s diskSite) {
+		"deleted through another node of Ceph": {rbd, false, func(s *binSite) {
 			free(s, "pve2", rbd)
 			s.setVolume("pve1", rbd, gib, 0)
 		}, "a task has deleted it"},
-		"the history is too short": {zfs, true, func(s diskSite) {
+		"the history is too short": {zfs, true, func(s *binSite) {
 			s.pass(2 * time.Second)
 			for range 1500 {
 				s.must(s.sim.MoveGuest(100, "pve2"))
@@ -405,31 +399,31 @@ func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
 			}
 		}, "don't reach back"},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			if c.owned {
 				s.createVM()
 			}
 			s.setVolume("pve1", c.volid, gib, 0)
-			r, err := s.service.Desk.Make(s.t.Context(), loadCaller, deletionOf(c.volid))
+			r, err := s.service.Desk.Make(s.tb.Context(), loadCaller, deletionOf(c.volid))
 			s.must(err)
 			s.pass(2 * time.Second)
 			c.change(s)
-			sitetest.Sign(s.t, s.service.Desk, faultSigner(), r)
-			a := s.service.Engine.Wait(s.t.Context(), r.Nonce)
+			sitetest.Sign(s.tb, s.service.Desk, faultSigner(), r)
+			a := s.service.Engine.Wait(s.tb.Context(), r.Nonce)
 			if (a.Outcome == job.Succeeded) != (c.refusal == "") || !strings.Contains(a.Detail, c.refusal) {
-				s.t.Errorf("got %v (%s), want the refusal %q", a.Outcome, a.Detail, c.refusal)
+				s.tb.Errorf("got %v (%s), want the refusal %q", a.Outcome, a.Detail, c.refusal)
 			}
 			if exists := s.sim.DropVolume("pve1", c.volid); exists != (c.refusal != "") {
-				s.t.Errorf("the volume exists: got %v", exists)
+				s.tb.Errorf("the volume exists: got %v", exists)
 			}
 		})
 	}
 	for name, state := range map[string]bin.State{"while it waits": bin.StateStranded, "waits, and stays the same": bin.StateGone} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			s.setVolume("pve1", zfs, gib, 0)
 			spec := deletionOf(zfs)
 			spec.In = diskUndo
-			s.approve(spec)
+			s.requestApproved(spec)
 			s.pass(2 * time.Second)
 			if state == bin.StateStranded {
 				free(s, "pve1", zfs)

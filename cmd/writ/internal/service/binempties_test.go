@@ -20,24 +20,24 @@ import (
 const diskOf105 = "local-lvm:vm-105-disk-0"
 
 // wantAttention checks what status says about the recycle bin and its leftovers. Empty means that all is well.
-func (s diskSite) wantAttention(want string) {
-	s.t.Helper()
+func (s *binSite) wantAttention(want string) {
+	s.tb.Helper()
 	l := look{service: s.service, now: time.Now(), askHost: true}
-	guests, err := l.bin(s.t.Context())
+	guests, err := l.bin(s.tb.Context())
 	s.must(err)
-	orders, err := l.requests(s.t.Context())
+	orders, err := l.requests(s.tb.Context())
 	s.must(err)
 	guests = append(guests, orders...)
-	disks, err := l.leftovers(s.t.Context())
+	disks, err := l.leftovers(s.tb.Context())
 	s.must(err)
 	if got := fmt.Sprint(guests, disks); !strings.Contains(got, want) || (want == "" && len(guests)+len(disks) > 0) {
-		s.t.Fatalf("status lists %s, want %q", got, want)
+		s.tb.Fatalf("status lists %s, want %q", got, want)
 	}
 }
 
-func (s diskSite) keep(typ op.GuestType, vmid int) request.Request {
-	s.t.Helper()
-	r, err := s.service.Desk.Keep(s.t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: typ, VMID: vmid}, "needed")
+func (s *binSite) keep(typ op.GuestType, vmid int) request.Request {
+	s.tb.Helper()
+	r, err := s.service.Desk.Keep(s.tb.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: typ, VMID: vmid}, "needed")
 	s.must(err)
 	return r
 }
@@ -46,7 +46,7 @@ func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for _, cause := range []string{"is disabled", "is not active"} {
 		for _, away := range []time.Duration{31 * time.Second, 5 * time.Minute} {
-			onDiskSite(t, fmt.Sprint(cause, " for ", away), func(s diskSite) {
+			withDisks(t, fmt.Sprint(cause, " for ", away), func(s *binSite) {
 				s.createVM("scsi0", "local-lvm:1")
 				s.remove()
 				s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) {
@@ -66,7 +66,7 @@ func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
 }
 
 func TestDestroyIsRetriedIfTheHostRefusesToLiftTheProtection(t *testing.T) {
-	onDiskSite(t, "twice", func(s diskSite) {
+	withDisks(t, "twice", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		s.inject(cluster.Fault{Kind: "answer", Status: 500, Reason: "unable to write", Method: "PUT", Path: onPVE1 + "/config", Times: 2})
@@ -77,7 +77,7 @@ func TestDestroyIsRetriedIfTheHostRefusesToLiftTheProtection(t *testing.T) {
 }
 
 func TestApproversCanAgreeToLeaveADiskBehind(t *testing.T) {
-	onDiskSite(t, "with a new request", func(s diskSite) {
+	withDisks(t, "with a new request", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		s.sim.EditStorage("local-lvm", func(st *pvesim.Storage) { st.Disabled = true })
@@ -90,18 +90,18 @@ func TestApproversCanAgreeToLeaveADiskBehind(t *testing.T) {
 }
 
 func TestLeftoverIsListedUntilItIsGoneOrDismissed(t *testing.T) {
-	for name, end := range map[string]func(diskSite){
-		"deleted": func(s diskSite) { s.sim.DropVolume("pve1", diskOf105) },
-		"deleted, and its name reused": func(s diskSite) {
+	for name, end := range map[string]func(*binSite){
+		"deleted": func(s *binSite) { s.sim.DropVolume("pve1", diskOf105) },
+		"deleted, and its name reused": func(s *binSite) {
 			s.sim.DropVolume("pve1", diskOf105)
 			s.createVM("scsi0", "local-lvm:1")
 		},
-		"dismissed": func(s diskSite) {
-			_, err := s.service.leftovers().Dismiss(s.t.Context(), "bob", diskOf105)
+		"dismissed": func(s *binSite) {
+			_, err := s.service.leftovers().Dismiss(s.tb.Context(), "bob", diskOf105)
 			s.must(err)
 		},
 	} {
-		onDiskSite(t, name, func(s diskSite) {
+		withDisks(t, name, func(s *binSite) {
 			s.createVM("scsi0", "local-lvm:1")
 			s.remove()
 			s.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: diskOf105, Times: -1})
@@ -114,12 +114,12 @@ func TestLeftoverIsListedUntilItIsGoneOrDismissed(t *testing.T) {
 }
 
 func TestStatusListsGuestWhoseProtectionIsLifted(t *testing.T) {
-	onDiskSite(t, "the host refuses to set it again", func(s diskSite) {
+	withDisks(t, "the host refuses to set it again", func(s *binSite) {
 		s.removeWorker()
 		s.mustDetach(func() {
-			g := sitetest.LoadWait(s.t, s.service.Store, 105)
-			if seen, err := s.service.Host.ReadGuest(s.t.Context(), g.Order.Target); err != nil || g.KeepPending(seen, false) {
-				s.t.Errorf("the detach counts as a keep, or: %v", err)
+			g := sitetest.LoadWait(s.tb, s.service.Store, 105)
+			if seen, err := s.service.Host.ReadGuest(s.tb.Context(), g.Order.Target); err != nil || g.KeepPending(seen, false) {
+				s.tb.Errorf("the detach counts as a keep, or: %v", err)
 			}
 			s.inject(cluster.Fault{Kind: "answer", Status: 500, Reason: "unable to write", Method: "PUT", Path: onPVE1 + "/config", Times: -1})
 		})
@@ -129,7 +129,7 @@ func TestStatusListsGuestWhoseProtectionIsLifted(t *testing.T) {
 }
 
 func TestStatusNoticesProtectionRemovedOnTheHost(t *testing.T) {
-	onDiskSite(t, "before the daily check", func(s diskSite) {
+	withDisks(t, "before the daily check", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
 		s.sim.EditGuest(105, map[string]string{"protection": "0"})
@@ -139,16 +139,16 @@ func TestStatusNoticesProtectionRemovedOnTheHost(t *testing.T) {
 }
 
 func TestStatusChecksProtectionOfFullBinOnceAMinute(t *testing.T) {
-	onDiskSite(t, "300 guests", func(s diskSite) {
+	withDisks(t, "300 guests", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1")
 		s.remove()
-		guests, _, err := s.service.Desk.ListBin(s.t.Context(), request.Caller{Name: "status", ReadsAll: true})
+		guests, _, err := s.service.Desk.ListBin(s.tb.Context(), request.Caller{Name: "status", ReadsAll: true})
 		s.must(err)
 		stranded := request.Recycled{Request: request.Request{Wait: &keeper.Wait{State: bin.StateStranded}}}
 		guests = append(guests, slices.Repeat([]request.Recycled{stranded}, 299)...)
 		began := time.Now()
 		checkAfter := func(d time.Duration) {
-			look{service: s.service, now: began.Add(d), askHost: true}.unprotected(s.t.Context(), guests)
+			look{service: s.service, now: began.Add(d), askHost: true}.unprotected(s.tb.Context(), guests)
 		}
 		checkAfter(0)
 		s.sim.EditGuest(105, map[string]string{"protection": "0"})
@@ -163,21 +163,21 @@ func TestKeepChecksStaticIPAddresses(t *testing.T) {
 	for successor, want := range map[string]string{
 		"ip=10.0.0.5/16": "has 10.0.0.5", "ip6=FD00:0::5/64": "has fd00::5", "ip=10.0.0.50/24,gw=10.0.0.5": "", "ip=dhcp": "",
 	} {
-		onDiskSite(t, successor, func(s diskSite) {
+		withDisks(t, successor, func(s *binSite) {
 			s.createVM("scsi0", "local-lvm:1", "net0", "virtio,bridge=vmbr0", "onboot", "1")
 			s.sim.EditGuest(105, map[string]string{"ipconfig0": "ip=10.0.0.5/24,ip6=fd00::5/64", "ipconfig1": "ip=dhcp"})
 			s.remove()
 			s.createSuccessor("vmbr0," + successor)
 			says := s.keep(op.QEMU, 105).Wait.Why
 			if !strings.Contains(says, want) || strings.Contains(says, "autostart stays off") != (want != "") {
-				s.t.Errorf("people read %q, want %q", says, want)
+				s.tb.Errorf("people read %q, want %q", says, want)
 			}
 		})
 	}
 }
 
 // withTool runs a test in which a tool removes guests under a standing order.
-func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s diskSite, remove func(vmid int) error)) {
+func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s *binSite, remove func(vmid int) error)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		s := newCISite(t, 0)
@@ -187,48 +187,48 @@ func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s
 			s.sim.AddStorage(pvesim.Storage{ID: "rbd", Type: "rbd", Content: []string{"images"}})
 			s.allowRemovals(s.service.StandingDesk, s.service.Audience, ciClient, time.Now())
 			tool := ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}
-			test(diskSite{s, t}, func(vmid int) error { return tool.remove(t.Context(), vmid) })
+			test(s, func(vmid int) error { return tool.remove(t.Context(), vmid) })
 		})
 	})
 }
 
 func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	keep := func(s diskSite) { s.keep(op.QEMU, 106) }
+	keep := func(s *binSite) { s.keep(op.QEMU, 106) }
 	for name, c := range map[string]struct {
 		storage   string
-		meanwhile func(diskSite)
+		meanwhile func(*binSite)
 		want      bin.State
 	}{
-		"both go":                       {"local-zfs", func(diskSite) {}, bin.StateGone},
+		"both go":                       {"local-zfs", func(*binSite) {}, bin.StateGone},
 		"the clone is kept":             {"local-zfs", keep, bin.StateDue},
 		"the clone is kept on LVM-thin": {"local-lvm", keep, bin.StateGone},
-		"the clone leaves its disk": {"local-zfs", func(s diskSite) {
+		"the clone leaves its disk": {"local-zfs", func(s *binSite) {
 			s.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: "local-zfs:*/vm-106-disk-0", Times: -1})
 		}, bin.StateDue},
 	} {
-		withTool(t, name, 0, func(s diskSite, remove func(int) error) {
+		withTool(t, name, 0, func(s *binSite, remove func(int) error) {
 			s.createVM("scsi0", c.storage+":1")
 			s.call("POST", onPVE1+"/template")
 			s.call("POST", onPVE1+"/clone", "newid", "106")
 			if c.storage == "local-zfs" && remove(105) == nil {
-				s.t.Fatal("the template was removed before its clone")
+				s.tb.Fatal("the template was removed before its clone")
 			}
 			s.must(remove(106))
 			s.must(remove(105))
 			c.meanwhile(s)
 			wantHeld := func() {
-				got, err := s.service.Desk.Status(s.t.Context(), request.Caller{ReadsAll: true}, sitetest.LoadWait(s.t, s.service.Store, 105).Request)
+				got, err := s.service.Desk.Status(s.tb.Context(), request.Caller{ReadsAll: true}, sitetest.LoadWait(s.tb, s.service.Store, 105).Request)
 				held := !got.WillRun && strings.Contains(got.Remedy, "writ keep 105")
 				if err != nil || held != (name == "the clone is kept") {
-					s.t.Errorf("the template's status is %+v, %v", got, err)
+					s.tb.Errorf("the template's status is %+v, %v", got, err)
 				}
 			}
 			wantHeld()
 			sleep(ciUndo + 15*time.Second)
 			wantHeld()
-			if g := sitetest.LoadWait(s.t, s.service.Store, 105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
-				s.t.Errorf("the template is %s after %d attempts (%s), want %s", g.State, g.Attempt, g.Reason, c.want)
+			if g := sitetest.LoadWait(s.tb, s.service.Store, 105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
+				s.tb.Errorf("the template is %s after %d attempts (%s), want %s", g.State, g.Attempt, g.Reason, c.want)
 			}
 		})
 	}
@@ -249,18 +249,18 @@ func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
 		"two nodes":        {[2]string{"local-lvm", "local-lvm"}, "pve2", time.Minute, 30 * time.Second, "destroying destroying"},
 		"a shared storage": {[2]string{"rbd", "rbd"}, "pve2", time.Minute, 30 * time.Second, "destroying due"},
 	} {
-		withTool(t, name, c.takes, func(s diskSite, _ func(int) error) {
+		withTool(t, name, c.takes, func(s *binSite, _ func(int) error) {
 			for i, node := range []string{"pve1", c.secondNode} {
 				_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, Node: node, VMID: 106 - i, Disks: []string{c.storages[i] + ":1"}})
 				s.must(err)
 				spec := sitetest.Destroy105()
 				spec.Intent.Target.Node, spec.Intent.Target.Guest.VMID = node, 106-i
-				s.approve(spec)
+				s.requestApproved(spec)
 			}
 			sleep(ciUndo + c.after)
-			first, second := sitetest.LoadWait(s.t, s.service.Store, 106), sitetest.LoadWait(s.t, s.service.Store, 105)
+			first, second := sitetest.LoadWait(s.tb, s.service.Store, 106), sitetest.LoadWait(s.tb, s.service.Store, 105)
 			if got := fmt.Sprint(first.State, " ", second.State); got != c.want {
-				s.t.Errorf("got %s, want %s", got, c.want)
+				s.tb.Errorf("got %s, want %s", got, c.want)
 			}
 			s.wantAttention(map[string]string{"the first hangs": "waiting for Proxmox VE to finish it"}[name])
 		})
@@ -274,7 +274,7 @@ func TestStrandedGuestNamesWhatHasChanged(t *testing.T) {
 		"BC:24:11:00:00:09":                   {"net3": "virtio=BC:24:11:00:00:09,bridge=vmbr0"},
 		"a new disk, local-lvm:vm-105-disk-7": {"scsi7": "local-lvm:vm-105-disk-7,size=1G"},
 	} {
-		onDiskSite(t, want, func(s diskSite) {
+		withDisks(t, want, func(s *binSite) {
 			s.createVM("scsi0", "local-lvm:1", "tags", "lab;old")
 			s.remove()
 			s.sim.EditGuest(105, change)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -16,11 +17,11 @@ import (
 
 // interruptAt runs a rehearsal that ends when the host gets its nth change of a guest, from the command or the service. The
 // change still happens. That is as good as a kill, because the command does nothing to guests or its record on its way out.
-func (w *world) interruptAt(n int) {
+func interruptAt(w *servicetest.World, n int) {
 	w.T.Helper()
 	ctx, kill := context.WithCancel(w.T.Context())
 	defer kill()
-	w.intercept(func(r *http.Request) {
+	w.Intercept(func(r *http.Request) {
 		if !changesGuest(r) {
 			return
 		}
@@ -28,47 +29,45 @@ func (w *world) interruptAt(n int) {
 			kill()
 		}
 	})
-	w.rehearse(ctx, oneMachine...).want(w.T, console.ExitInFlight)
-	w.intercept(nil)
+	runRehearsal(ctx, w, oneMachine...).want(w.T, console.ExitInFlight)
+	w.Intercept(nil)
 }
 
 // interruptAtApproval runs a rehearsal that ends when it asks for its nth approval.
-func (w *world) interruptAtApproval(n int, args ...string) {
+func interruptAtApproval(w *servicetest.World, n int, args ...string) {
 	w.T.Helper()
 	ctx, kill := context.WithCancel(w.T.Context())
 	defer kill()
-	usual := w.decide
-	w.decide = func(ids []string) {
+	decide := func(ids []string) {
 		if n--; n == 0 {
 			kill()
 		} else {
-			usual(ids)
+			approveAs(w, "alice", ids)
 		}
 	}
-	w.rehearse(ctx, args...).want(w.T, console.ExitInFlight)
-	w.decide = usual
+	rehearseWith(ctx, w, runOptions{decide: decide}, args...).want(w.T, console.ExitInFlight)
 }
 
 func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	interruptions := map[string]func(*world){
-		"first approval":  func(w *world) { w.interruptAtApproval(1, "--storage", "local-zfs") },
-		"second approval": func(w *world) { w.interruptAtApproval(2, "--storage", "local-zfs") },
+	interruptions := map[string]func(*servicetest.World){
+		"first approval":  func(w *servicetest.World) { interruptAtApproval(w, 1, "--storage", "local-zfs") },
+		"second approval": func(w *servicetest.World) { interruptAtApproval(w, 2, "--storage", "local-zfs") },
 	}
 	for i, change := range []string{"create", "mark", "keep", "snapshot", "memory", "rollback", "mark again", "unprotect", "destroy"} {
-		interruptions[change] = func(w *world) { w.interruptAt(i + 1) }
+		interruptions[change] = func(w *servicetest.World) { interruptAt(w, i+1) }
 	}
 	for name, interrupt := range interruptions {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.3", nil)
 				interrupt(w)
-				o := w.rehearse(t.Context(), oneMachine...)
+				o := runRehearsal(t.Context(), w, oneMachine...)
 				if o.code != console.ExitOK || o.approvals != 2 {
 					t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
 				}
-				w.wantNothingLeft()
-				if said := w.writ("status", "--url", w.Service.URL); !strings.Contains(said, "No request waits") {
+				wantNothingLeft(w)
+				if said := runWrit(w, "status", "--url", w.Service.URL); !strings.Contains(said, "No request waits") {
 					t.Errorf("requests are left:\n%s", said)
 				}
 				for _, r := range w.Sim.Requests() {
@@ -82,7 +81,7 @@ func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
 }
 
 // addCopy makes a guest that has all that a clone of a test guest has, and its name too.
-func (w *world) addCopy(of pvesim.Guest, vmid int) pvesim.Guest {
+func addCopy(w *servicetest.World, of pvesim.Guest, vmid int) pvesim.Guest {
 	w.T.Helper()
 	g, err := w.Sim.AddGuest(pvesim.Guest{
 		Kind: of.Kind, VMID: vmid, Node: of.Node, Name: of.Name,
@@ -94,7 +93,7 @@ func (w *world) addCopy(of pvesim.Guest, vmid int) pvesim.Guest {
 	return g
 }
 
-func (w *world) wantUntouched(before pvesim.Guest) {
+func wantUntouched(w *servicetest.World, before pvesim.Guest) {
 	w.T.Helper()
 	now, _ := w.Sim.Guest(before.VMID)
 	if before.VMID == 0 || !reflect.DeepEqual(now, before) {
@@ -109,20 +108,20 @@ func (w *world) wantUntouched(before pvesim.Guest) {
 
 func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for name, prepare := range map[string]func(w *world, own pvesim.Guest) (other pvesim.Guest){
-		"a clone": func(w *world, own pvesim.Guest) pvesim.Guest { return w.addCopy(own, own.VMID+1) },
-		"a restored copy": func(w *world, own pvesim.Guest) pvesim.Guest {
+	for name, prepare := range map[string]func(w *servicetest.World, own pvesim.Guest) (other pvesim.Guest){
+		"a clone": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest { return addCopy(w, own, own.VMID+1) },
+		"a restored copy": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest {
 			g, err := w.Sim.AddGuest(pvesim.Guest{
 				Kind: own.Kind, VMID: own.VMID + 1, Name: own.Name, MACs: own.MACs, UUID: own.UUID, Description: guestNotes,
 			})
 			must(w.T, err)
 			return g
 		},
-		"a clone that has taken the number": func(w *world, own pvesim.Guest) pvesim.Guest {
+		"a clone that has taken the number": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest {
 			w.Sim.DestroyGuest(own.VMID)
-			return w.addCopy(own, own.VMID)
+			return addCopy(w, own, own.VMID)
 		},
-		"a test guest that people use": func(w *world, own pvesim.Guest) pvesim.Guest {
+		"a test guest that people use": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest {
 			w.Sim.PowerGuest(own.VMID, true)
 			return own
 		},
@@ -130,15 +129,15 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
-				w.interruptAt(1)
-				own, _ := w.testGuest()
+				interruptAt(w, 1)
+				own, _ := testGuest(w)
 				other, _ := w.Sim.Guest(prepare(w, own).VMID)
 				rows := []string{allPassed}
 				if other.VMID != own.VMID {
 					rows = append(rows, removed)
 				}
-				w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, rows...)
-				w.wantUntouched(other)
+				runRehearsal(t.Context(), w, oneMachine...).want(t, console.ExitOK, rows...)
+				wantUntouched(w, other)
 			})
 		})
 	}
@@ -169,23 +168,23 @@ func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
 				var other pvesim.Guest
-				w.intercept(func(r *http.Request) {
-					own, made := w.testGuest()
+				w.Intercept(func(r *http.Request) {
+					own, made := testGuest(w)
 					if !made || other.VMID != 0 || !isMoment(r, own) {
 						return
 					}
 					w.Sim.DestroyGuest(own.VMID)
-					if w.addCopy(own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
+					if addCopy(w, own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
 						w.Sim.AddSnapshot(own.VMID, snapshotName, "")
 					}
 					other, _ = w.Sim.Guest(own.VMID)
 				})
-				o := w.rehearse(t.Context(), oneMachine...)
-				w.intercept(nil)
+				o := runRehearsal(t.Context(), w, oneMachine...)
+				w.Intercept(nil)
 				if o.code != console.ExitFailed || o.approvals != 0 {
 					t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
 				}
-				w.wantUntouched(other)
+				wantUntouched(w, other)
 			})
 		})
 	}
@@ -199,23 +198,23 @@ func TestGuestThatTakesTheNumberSurvivesAnApproval(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
 				var others []pvesim.Guest
 				asked := 0
-				w.decide = func(ids []string) {
+				decide := func(ids []string) {
 					if asked++; asked == i+1 {
 						for _, own := range w.Sim.Guests() {
 							w.Sim.DestroyGuest(own.VMID)
-							w.addCopy(own, own.VMID)
+							addCopy(w, own, own.VMID)
 							w.Sim.AddSnapshot(own.VMID, snapshotName, "")
 						}
 						others = w.Sim.Guests()
 					}
-					w.try(slices.Concat([]string{"approve", "--url", w.Service.URL, "--key", w.Path("alice"), "--yes"}, ids)...)
+					tryWrit(w, slices.Concat([]string{"approve", "--url", w.Service.URL, "--key", w.Path("alice"), "--yes"}, ids)...)
 				}
-				o := w.rehearse(t.Context(), "--storage", "local-lvm", "--json")
+				o := rehearseWith(t.Context(), w, runOptions{decide: decide}, "--storage", "local-lvm", "--json")
 				if o.code != console.ExitFailed || len(others) != 2 {
 					t.Errorf("got exit code %d with %d other guests:\n%s%s", o.code, len(others), o.errs, o.out)
 				}
 				for _, other := range others {
-					w.wantUntouched(other)
+					wantUntouched(w, other)
 				}
 			})
 		})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -33,16 +34,16 @@ func TestRehearsalPassesOnLVMThinAndZFS(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, release, nil)
 				var vmids []string
-				w.decide = func(ids []string) {
+				decide := func(ids []string) {
 					for _, g := range w.Sim.Guests() {
 						vmids = append(vmids, strconv.Itoa(g.VMID))
 						if g.Kind == pvesim.LXC && !strings.Contains(g.Config["net0"], "bridge=vmbr0") {
 							t.Errorf("a real host refuses changes of a container with net0: %s", g.Config["net0"])
 						}
 					}
-					w.approve("alice", ids)
+					approveAs(w, "alice", ids)
 				}
-				o := w.rehearse(t.Context(), "--storage", "local-lvm, local-zfs", "--json")
+				o := rehearseWith(t.Context(), w, runOptions{decide: decide}, "--storage", "local-lvm, local-zfs", "--json")
 				o.want(t, console.ExitOK, allPassed, allPassed, allPassed)
 				var tried []string
 				for _, g := range o.report.Guests {
@@ -57,13 +58,13 @@ func TestRehearsalPassesOnLVMThinAndZFS(t *testing.T) {
 				wantNoNames(t, o.out, vmids...)
 
 				// A container on ZFS, and the table for people.
-				o = w.rehearse(t.Context(), "--storage", "local-zfs")
+				o = rehearseWith(t.Context(), w, runOptions{decide: decide}, "--storage", "local-zfs")
 				const row = "2  CT     zfspool  passed  passed  passed  passed    passed    passed\n"
 				if o.code != console.ExitOK || !strings.Contains(o.out, row) || !strings.Contains(o.out, "Proxmox VE "+release) {
 					t.Errorf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
 				}
 				wantNoNames(t, o.out, vmids...)
-				w.wantNothingLeft()
+				wantNothingLeft(w)
 				wantLossesOnlyByService(t, w, 5)
 			})
 		})
@@ -81,7 +82,7 @@ func wantNoNames(t *testing.T, report string, more ...string) {
 
 // wantLossesOnlyByService checks that attempts of the service have rolled back and destroyed each guest, and that the ledger
 // accounts for them.
-func wantLossesOnlyByService(t *testing.T, w *world, guests int) {
+func wantLossesOnlyByService(t *testing.T, w *servicetest.World, guests int) {
 	t.Helper()
 	counts := make(map[cluster.EffectKind]int)
 	for _, e := range w.Sim.Effects() {
@@ -104,12 +105,12 @@ func TestRehearsalObeysNextIDAndTokenPolicy(t *testing.T) {
 			"next-id": "lower=500,upper=503,enforce=1,unique=1", "token-policy": "require-privilege-separation=1,max-lifetime=86400",
 		})
 		for range 3 { // each run uses up a VMID
-			w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed)
+			runRehearsal(t.Context(), w, oneMachine...).want(t, console.ExitOK, allPassed)
 		}
-		if o := w.rehearse(t.Context(), oneMachine...); o.code != console.ExitFailed || !strings.Contains(o.errs, "too few VMIDs") {
+		if o := runRehearsal(t.Context(), w, oneMachine...); o.code != console.ExitFailed || !strings.Contains(o.errs, "too few VMIDs") {
 			t.Errorf("got exit code %d:\n%s", o.code, o.errs)
 		}
-		w.wantNothingLeft()
+		wantNothingLeft(w)
 	})
 }
 
@@ -149,11 +150,10 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 		t.Run(fmt.Sprint(c.step, ": ", c.why), func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.3", nil)
-				w.stepTimeout = 30 * time.Second
 				var last pvesim.Guest
 				undone := false
-				w.intercept(func(r *http.Request) {
-					if g, found := w.testGuest(); found {
+				w.Intercept(func(r *http.Request) {
+					if g, found := testGuest(w); found {
 						last = g
 					}
 					happened := slices.ContainsFunc(w.Sim.Effects(), func(e cluster.Effect) bool { return e.Kind == c.after })
@@ -163,7 +163,7 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 						undone = true
 					}
 				})
-				o := w.rehearse(t.Context(), oneMachine...)
+				o := rehearseWith(t.Context(), w, runOptions{stepTimeout: 30 * time.Second}, oneMachine...)
 				if o.code != console.ExitFailed || len(o.report.Guests) != 1 || o.report.Passed {
 					t.Fatalf("got exit code %d:\n%s%s", o.code, o.errs, o.out)
 				}
@@ -193,13 +193,13 @@ func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
 		const words = "storage local-lvm on pve1 is on fire"
 		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: words})
 		must(t, err)
-		o := w.rehearse(t.Context(), oneMachine...)
+		o := runRehearsal(t.Context(), w, oneMachine...)
 		o.want(t, console.ExitFailed, "passed passed passed failed skipped passed")
 		if !strings.Contains(o.errs, words) {
 			t.Errorf("the user isn't told why:\n%s", o.errs)
 		}
 		wantNoNames(t, o.out)
-		w.wantNothingLeft()
+		wantNothingLeft(w)
 	})
 }
 
@@ -218,13 +218,13 @@ func TestRollbackNeedsAChangeToUndo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
-				w.intercept(func(r *http.Request) {
+				w.Intercept(func(r *http.Request) {
 					if byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPut {
 						c.answer.Kind, c.answer.Method = cluster.FaultAnswer, http.MethodPut
 						_, _ = w.Sim.Inject(c.answer)
 					}
 				})
-				w.rehearse(t.Context(), oneMachine...).want(t, c.code, c.row)
+				runRehearsal(t.Context(), w, oneMachine...).want(t, c.code, c.row)
 			})
 		})
 	}
@@ -288,8 +288,8 @@ func TestStepsFollowThePolicy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
-				w.changePolicy(c.change)
-				o := w.rehearse(t.Context(), oneMachine...)
+				changePolicy(w, c.change)
+				o := runRehearsal(t.Context(), w, oneMachine...)
 				o.want(t, c.code, c.row)
 				if !strings.Contains(o.out, c.why) || o.report.Remaining != c.remaining || len(w.Sim.Guests()) != c.remaining {
 					t.Errorf("got %d guests, want %d and %q:\n%s", len(w.Sim.Guests()), c.remaining, c.why, o.out)
@@ -305,10 +305,10 @@ func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		w.Sim.AddPool("test", "")
-		w.changePolicy(func(doc *gate.PolicyDocument) {
+		changePolicy(w, func(doc *gate.PolicyDocument) {
 			editRules(doc, func(r *gate.Rule) { r.On = gate.On{Pools: []string{"test"}} })
 		})
-		w.rehearse(t.Context(), append(oneMachine, "--pool", "test")...).want(t, console.ExitOK, allPassed)
+		runRehearsal(t.Context(), w, append(oneMachine, "--pool", "test")...).want(t, console.ExitOK, allPassed)
 	})
 }
 
@@ -317,27 +317,26 @@ func TestRehearsalWithASecondPerson(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
-		w.writ("keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
+		runWrit(w, "keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
 		key, err := os.ReadFile(w.Path("ben.pub"))
 		must(t, err)
-		w.changePolicy(func(doc *gate.PolicyDocument) {
+		changePolicy(w, func(doc *gate.PolicyDocument) {
 			doc.People["ben"] = gate.Person{Keys: []gate.Key{{Key: strings.TrimSpace(string(key)), Format: "ssh"}}}
 			editRole(doc, "operator", func(r *gate.Role) { r.Holders, r.RequesterCounts = []string{"alice", "ben"}, false })
 			editRole(doc, "owner", func(r *gate.Role) { r.RequesterCounts = false })
 		})
-		w.decide = func(ids []string) { w.approve("ben", ids) }
-		o := w.rehearse(t.Context(), oneMachine...)
+		decide := func(ids []string) { approveAs(w, "ben", ids) }
+		o := rehearseWith(t.Context(), w, runOptions{decide: decide}, oneMachine...)
 		o.want(t, console.ExitOK, "passed passed passed passed passed skipped")
-		if g, _ := w.testGuest(); !g.Protection || !strings.Contains(o.out, "let another person run") {
+		if g, _ := testGuest(w); !g.Protection || !strings.Contains(o.out, "let another person run") {
 			t.Errorf("want a guest in the recycle bin, and why:\n%s", o.out)
 		}
 
-		w.decide = func(ids []string) { w.approve("alice", ids) }
-		o = w.rehearse(t.Context(), append(oneMachine, "--as", "ben")...)
+		o = runRehearsal(t.Context(), w, append(oneMachine, "--as", "ben")...)
 		if o.want(t, console.ExitOK, allPassed, removed); o.approvals != 2 {
 			t.Errorf("got %d approvals, want 2", o.approvals)
 		}
-		w.wantNothingLeft()
+		wantNothingLeft(w)
 	})
 }
 
@@ -350,14 +349,14 @@ func TestNothingIsLostWithoutApproval(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newWorld(t, "9.2", nil)
-				w.decide = func(ids []string) {
+				decide := func(ids []string) {
 					if c.decline {
-						w.writ("decline", "--url", w.Service.URL, ids[0])
+						runWrit(w, "decline", "--url", w.Service.URL, ids[0])
 					}
 				}
-				o := w.rehearse(t.Context(), append(oneMachine, "--wait", c.wait)...)
+				o := rehearseWith(t.Context(), w, runOptions{decide: decide}, append(oneMachine, "--wait", c.wait)...)
 				o.want(t, console.ExitRefused, "passed passed passed passed skipped skipped")
-				g, _ := w.testGuest()
+				g, _ := testGuest(w)
 				if g.Config["memory"] != memoryAfterwards || o.report.Remaining != 1 || strings.Count(o.out, why) != 2 {
 					t.Errorf("got %+v\n%s", g, o.out)
 				}
@@ -371,7 +370,7 @@ func TestRehearsalMakesNothingIfItCannotBegin(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		refused := func(code int, want string, args ...string) {
 			t.Helper()
-			if o := w.rehearse(t.Context(), args...); o.code != code || !strings.Contains(o.errs, want) {
+			if o := runRehearsal(t.Context(), w, args...); o.code != code || !strings.Contains(o.errs, want) {
 				t.Errorf("%q: got exit code %d, want %d and %q:\n%s", args, o.code, code, want, o.errs)
 			}
 		}
@@ -421,7 +420,7 @@ func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 				}
 			}
 		}
-		suggests := func() bool { return strings.Contains(w.writ("status", "--url", w.Service.URL), "writ rehearse") }
+		suggests := func() bool { return strings.Contains(runWrit(w, "status", "--url", w.Service.URL), "writ rehearse") }
 		restart()
 		awaitEvent(notice.StreamPrefix+"hook", 0)
 		if suggests() {
@@ -441,15 +440,15 @@ func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
 
 		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmsnapshot", Text: "failed"})
 		must(t, err)
-		if w.rehearse(t.Context(), oneMachine...); !suggests() {
+		if runRehearsal(t.Context(), w, oneMachine...); !suggests() {
 			t.Error("a failed rehearsal ends the suggestion")
 		}
-		if w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, allPassed); suggests() {
+		if runRehearsal(t.Context(), w, oneMachine...).want(t, console.ExitOK, allPassed); suggests() {
 			t.Error("status still suggests a rehearsal after one has passed")
 		}
 
 		// Notices keep their order, so a second one about the release would come before this one.
-		w.changePolicy(func(doc *gate.PolicyDocument) { delete(doc.Roles, "owner") })
+		changePolicy(w, func(doc *gate.PolicyDocument) { delete(doc.Roles, "owner") })
 		for body := range notices {
 			if strings.Contains(body, string(notice.HostChanged)) {
 				t.Errorf("got a second notice: %s", body)

@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -27,18 +28,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A world is a simulated host with LVM-thin, ZFS and a template, and a service with the policy that writ setup writes.
-type world struct {
-	*servicetest.World
-
-	// decide answers each call for an approval. By default, alice approves.
-	decide      func(ids []string)
-	stepTimeout time.Duration
-
-	busy   chan struct{}         // is full while the host serves a request; waiting for a mutex would stop the bubble's clock
-	before func(r *http.Request) // is called before the host gets a request
-}
-
 func TestMain(m *testing.M) {
 	machinetest.Isolate()
 	// Rehearsals mostly wait, so more of them run at once than there are processors.
@@ -55,33 +44,27 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func newWorld(t *testing.T, release string, options map[string]string) *world {
+// newWorld returns a host with LVM-thin, ZFS and a template, and a service with the policy that writ setup writes.
+func newWorld(t *testing.T, release string, options map[string]string) *servicetest.World {
 	t.Helper()
-	w := &world{World: servicetest.NewStockSite(t, pvesim.Options{Release: release}, pvesim.Listen{Plain: true})}
-	w.busy, w.stepTimeout = make(chan struct{}, 1), time.Minute
+	w := servicetest.NewStockSite(t, pvesim.Options{Release: release}, pvesim.Listen{Plain: true})
 	sim := w.Sim
-	w.decide = func(ids []string) { w.approve("alice", ids) }
 
 	sim.AddZFS()
 	must(t, sim.AddVolume(pvesim.Volume{VolID: "local:vztmpl/alpine.tar.xz", Node: "pve1", Size: 3 << 20, Content: "vztmpl"}))
 	for name, value := range options {
 		sim.SetOption(name, value)
 	}
-	api := sim.Handler()
+	api := w.HostHandler()
 	server := bubbletest.Serve(t, http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if byAdministrator(r) {
 			bubbletest.Tick() // a keep also bars the requests of its own instant
 		}
-		w.busy <- struct{}{}
-		defer func() { <-w.busy }()
-		if w.before != nil {
-			w.before(r)
-		}
 		api.ServeHTTP(rw, r)
 	}))
 
-	w.writ("keygen", "--out", w.Path("alice"), "--person", "alice", "--no-passphrase")
-	w.writ("setup", "--config", w.Path("site/writ.yaml"), "--url", server.URL, "--person", "alice", "--key", w.Path("alice.pub"),
+	runWrit(w, "keygen", "--out", w.Path("alice"), "--person", "alice", "--no-passphrase")
+	runWrit(w, "setup", "--config", w.Path("site/writ.yaml"), "--url", server.URL, "--person", "alice", "--key", w.Path("alice.pub"),
 		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--yes", "--no-guest",
 		"--recycle-bin", "14d", "--approve-stop", "no", "--complete-policy", "yes")
 	w.Load(w.Path("site/writ.yaml"), "WRIT_LISTEN=127.0.0.1:0")
@@ -90,14 +73,8 @@ func newWorld(t *testing.T, release string, options map[string]string) *world {
 	return w
 }
 
-func (w *world) intercept(before func(r *http.Request)) {
-	w.busy <- struct{}{}
-	defer func() { <-w.busy }()
-	w.before = before
-}
-
-// try runs another command.
-func (w *world) try(args ...string) (code int, said string) {
+// tryWrit runs another command.
+func tryWrit(w *servicetest.World, args ...string) (code int, said string) {
 	w.T.Helper()
 	defer bubbletest.Tick()
 	return writtest.Run(w.T, func(c *console.Console) []*cobra.Command {
@@ -105,23 +82,23 @@ func (w *world) try(args ...string) (code int, said string) {
 	}, args...)
 }
 
-// writ runs another command, which must succeed.
-func (w *world) writ(args ...string) string {
+// runWrit runs another command, which must succeed.
+func runWrit(w *servicetest.World, args ...string) string {
 	w.T.Helper()
-	code, said := w.try(args...)
+	code, said := tryWrit(w, args...)
 	if code != console.ExitOK {
 		w.T.Fatalf("writ %s: exit code %d\n%s", strings.Join(args, " "), code, said)
 	}
 	return said
 }
 
-func (w *world) approve(person string, ids []string) {
+func approveAs(w *servicetest.World, person string, ids []string) {
 	w.T.Helper()
-	w.writ(append([]string{"approve", "--url", w.Service.URL, "--key", w.Path(person), "--yes"}, ids...)...)
+	runWrit(w, append([]string{"approve", "--url", w.Service.URL, "--key", w.Path(person), "--yes"}, ids...)...)
 }
 
 // changePolicy edits the policy, and puts it in force.
-func (w *world) changePolicy(change func(doc *gate.PolicyDocument)) {
+func changePolicy(w *servicetest.World, change func(doc *gate.PolicyDocument)) {
 	w.T.Helper()
 	file, err := config.ReadPolicy(w.Conf.Policy.Path)
 	must(w.T, err)
@@ -143,26 +120,39 @@ type outcome struct {
 
 // A listener collects standard error, and plays the people whom it asks for approvals.
 type listener struct {
-	w *world
-	o *outcome
+	decide func(ids []string)
+	o      *outcome
 }
 
 func (l listener) Write(text []byte) (int, error) {
 	l.o.errs += string(text)
 	if ids, asks := strings.CutPrefix(string(text), "  writ approve "); asks {
 		l.o.approvals++
-		l.w.decide(strings.Fields(ids))
+		l.decide(strings.Fields(ids))
 	}
 	return len(text), nil
 }
 
-// rehearse runs the command as alice, unless the arguments name another person.
-func (w *world) rehearse(ctx context.Context, args ...string) *outcome {
+// runRehearsal runs the command as alice, unless the arguments name another person.
+func runRehearsal(ctx context.Context, w *servicetest.World, args ...string) *outcome {
 	w.T.Helper()
+	return rehearseWith(ctx, w, runOptions{}, args...)
+}
+
+type runOptions struct {
+	decide      func(ids []string) // answers each call for an approval; by default, alice approves
+	stepTimeout time.Duration      // a minute by default
+}
+
+func rehearseWith(ctx context.Context, w *servicetest.World, opts runOptions, args ...string) *outcome {
+	w.T.Helper()
+	if opts.decide == nil {
+		opts.decide = func(ids []string) { approveAs(w, "alice", ids) }
+	}
 	o := new(outcome)
 	var out strings.Builder
-	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: listener{w, o}, Now: time.Now}
-	cmd := newCommand(c, "writ test", w.stepTimeout)
+	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: listener{opts.decide, o}, Now: time.Now}
+	cmd := newCommand(c, "writ test", cmp.Or(opts.stepTimeout, time.Minute))
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.Flags().BoolVar(&c.JSON, "json", false, "")
 	cmd.SetArgs(append([]string{"--config", w.Path("site/writ.yaml"), "--admin-password-file", w.Path(servicetest.RootPasswordFile), "--as", "alice"}, args...))
@@ -200,7 +190,7 @@ const (
 )
 
 // testGuest returns a guest that a rehearsal has made.
-func (w *world) testGuest() (pvesim.Guest, bool) {
+func testGuest(w *servicetest.World) (pvesim.Guest, bool) {
 	for _, g := range w.Sim.Guests() {
 		if strings.HasPrefix(g.Name, "writ-rehearsal-") {
 			return g, true
@@ -210,9 +200,9 @@ func (w *world) testGuest() (pvesim.Guest, bool) {
 }
 
 // wantNothingLeft checks that the host has no test guest and no disk of one.
-func (w *world) wantNothingLeft() {
+func wantNothingLeft(w *servicetest.World) {
 	w.T.Helper()
-	if g, found := w.testGuest(); found {
+	if g, found := testGuest(w); found {
 		w.T.Errorf("%s is still on the host", g.Name)
 	}
 	for _, v := range w.Sim.Volumes() {

@@ -32,22 +32,25 @@ func TestSetupNeedsPasswordOnlyToChangeHost(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes")
-	plain := site{World: s.World, flags: []string{"setup", "--config", s.Path("writ.yaml"), "--yes"}}
-	before := s.files()
-	plain.setup(2, "the password of root@pam", "--recycle-bin", "14d") // the recycle bin needs more rights
-	if s.files() != before {
-		t.Fatalf("the files have changed:\n%s", s.files())
+	wantSetup(s, 0, "", "--yes")
+	withoutPassword := func(wantCode int, wantText string, flags ...string) {
+		t.Helper()
+		wantCommand(s, wantCode, wantText, append([]string{"setup", "--yes"}, flags...)...)
 	}
-	s.setup(0, "pveum role", "--yes", "--recycle-bin", "14d")
-	plain.setup(0, "after 30d in the recycle bin", "--recycle-bin", "30d")
-	plain.setup(0, "now allowed: guest-stop", "--approve-stop", "no")
-	s.setup(0, "", "--yes", "--complete-policy", "yes")
-	plain.setup(0, "This makes the policy weaker", "--recycle-bin", "none") // other classes need the same rights
+	before := configAndPolicy(s)
+	withoutPassword(2, "the password of root@pam", "--recycle-bin", "14d") // the recycle bin needs more rights
+	if configAndPolicy(s) != before {
+		t.Fatalf("the files have changed:\n%s", configAndPolicy(s))
+	}
+	wantSetup(s, 0, "pveum role", "--yes", "--recycle-bin", "14d")
+	withoutPassword(0, "after 30d in the recycle bin", "--recycle-bin", "30d")
+	withoutPassword(0, "now allowed: guest-stop", "--approve-stop", "no")
+	wantSetup(s, 0, "", "--yes", "--complete-policy", "yes")
+	withoutPassword(0, "This makes the policy weaker", "--recycle-bin", "none") // other classes need the same rights
 
 	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	p.Set(fourEyes, "roles", "four-eyes")
 	must(t, p.Write())
-	s.setup(0, "role four-eyes needs 1 of alice (not the requester) for backup-delete", "--yes") // doctor's warning
+	wantSetup(s, 0, "role four-eyes needs 1 of alice (not the requester) for backup-delete", "--yes") // doctor's warning
 }

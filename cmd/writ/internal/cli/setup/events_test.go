@@ -9,16 +9,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// connection runs setup, and returns the connection string that it prints.
-func (s site) connection(flags ...string) *url.URL {
+// eventsConnection runs setup, and returns the connection string that it prints.
+func eventsConnection(s *servicetest.World, flags ...string) *url.URL {
 	s.T.Helper()
-	code, said := s.run(append(flags, "--yes")...)
+	code, said := runSetup(s, append(flags, "--yes")...)
 	u, err := url.Parse(regexp.MustCompile(`esdb://.*`).FindString(said))
 	if code != 0 || err != nil || u.Host == "" {
 		s.T.Fatalf("exit code %d, and no connection string:\n%s", code, said)
@@ -30,10 +31,10 @@ func TestEventsKeepPasswordAndCertificate(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	s := newSite(t)
 	cert := newCertificate(t, s.Path("page"), inDays(90), "writ.example.org")
-	first := s.connection(append(ownPorts(t), "--certificate", cert, "--events", "yes")...)
+	first := eventsConnection(s, append(ownPorts(t), "--certificate", cert, "--events", "yes")...)
 	verify := func(u *url.URL) {
 		t.Helper()
-		tls, roots := s.config().Serve.EventsTLS, x509.NewCertPool()
+		tls, roots := configOf(s).Serve.EventsTLS, x509.NewCertPool()
 		pair, err := files.ReadKeyPair(tls.CertFile, tls.KeyFile)
 		must(t, err)
 		authority := u.Query().Get("tlsCAFile")
@@ -48,18 +49,18 @@ func TestEventsKeepPasswordAndCertificate(t *testing.T) {
 	}
 	authority := read(t, s.Path(eventsAuthorityName))
 	must(t, os.Remove(s.Path(eventsAuthorityName))) // as after a restore
-	if again := s.connection("--events", "yes"); again.String() != first.String() || read(t, s.Path(eventsAuthorityName)) != authority {
+	if again := eventsConnection(s, "--events", "yes"); again.String() != first.String() || read(t, s.Path(eventsAuthorityName)) != authority {
 		t.Errorf("a second run has changed %s to %s, or the authority", first, again)
 	}
 	cert = newCertificate(t, s.Path("page"), inDays(90), "other.example.org")
-	moved := s.connection("--certificate", cert, "--events", "yes")
+	moved := eventsConnection(s, "--certificate", cert, "--events", "yes")
 	if verify(moved); moved.Hostname() != "other.example.org" || moved.User.String() != first.User.String() {
 		t.Errorf("got %s after %s", moved, first)
 	}
-	if s.setup(0, "", "--yes", "--events", "no"); s.config().Serve.EventsListen != "" {
-		t.Errorf("got\n%s", s.files())
+	if wantSetup(s, 0, "", "--yes", "--events", "no"); configOf(s).Serve.EventsListen != "" {
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
-	if s.connection("--events", "yes").User.String() == first.User.String() {
+	if eventsConnection(s, "--events", "yes").User.String() == first.User.String() {
 		t.Error("the old password works again")
 	}
 }
@@ -67,14 +68,14 @@ func TestEventsKeepPasswordAndCertificate(t *testing.T) {
 func TestEventsLeaveOwnSettingsAlone(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes")
+	wantSetup(s, 0, "", "--yes")
 	must(t, files.Replace(s.Path("writ.yaml"), []byte(read(t, s.Path("writ.yaml"))+"serve: {events_listen: '127.0.0.1:2999'}\n")))
-	before := s.files()
-	if got := s.connection("--events", "yes").String(); got != "esdb://localhost:2999?tls=false" || s.files() != before {
-		t.Errorf("got %s, and\n%s", got, s.files())
+	before := configAndPolicy(s)
+	if got := eventsConnection(s, "--events", "yes").String(); got != "esdb://localhost:2999?tls=false" || configAndPolicy(s) != before {
+		t.Errorf("got %s, and\n%s", got, configAndPolicy(s))
 	}
-	if s.setup(0, "", "--yes", "--events", "no"); s.config().Serve.EventsListen != "" {
-		t.Errorf("got\n%s", s.files())
+	if wantSetup(s, 0, "", "--yes", "--events", "no"); configOf(s).Serve.EventsListen != "" {
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 }
 
@@ -83,18 +84,18 @@ func TestSealsUseMailAccountOfNotices(t *testing.T) {
 	t.Parallel()
 	server, mail := writtest.MailServer(t)
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--notices", "ops@example.org", "--mail-server", server,
+	wantSetup(s, 0, "", "--yes", "--notices", "ops@example.org", "--mail-server", server,
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
 	<-mail
-	s.setup(0, "Sent a test notice.", "--yes", "--seals", "Audit <audit@example.org>")
+	wantSetup(s, 0, "Sent a test notice.", "--yes", "--seals", "Audit <audit@example.org>")
 	if text := <-mail; !strings.Contains(text, "RCPT TO:<audit@example.org>") || !strings.Contains(text, "AUTH PLAIN") || len(mail) > 0 {
 		t.Errorf("got %d more mails after\n%s", len(mail), text)
 	}
-	n := s.config().Notify
+	n := configOf(s).Notify
 	if len(n) != 2 || !slices.Equal(n[1].Of, []notice.Kind{notice.Seal}) || read(t, n[1].SecretFile) != "a b\n" {
 		t.Fatalf("got %+v", n)
 	}
-	if s.setup(0, "", "--yes", "--notices", "none", "--seals", "none"); len(s.config().Notify) != 0 {
-		t.Errorf("got\n%s", s.files())
+	if wantSetup(s, 0, "", "--yes", "--notices", "none", "--seals", "none"); len(configOf(s).Notify) != 0 {
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 }

@@ -56,7 +56,7 @@ func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
 		slices.Concat(mail, []string{"--mail-user", "writ", "--notices-secret-file", ""}),
 	} {
 		dir := t.TempDir()
-		code, said := s.run(slices.Concat([]string{"--yes", "--config", filepath.Join(dir, "writ.yaml")}, flags)...)
+		code, said := runSetup(s, slices.Concat([]string{"--yes", "--config", filepath.Join(dir, "writ.yaml")}, flags)...)
 		if written, _ := os.ReadDir(dir); code != 2 || !strings.Contains(said, flags[len(flags)-2]) || len(written) > 0 {
 			t.Errorf("%q: exit code %d, and %d files were written:\n%s", flags, code, len(written), said)
 		}
@@ -67,9 +67,9 @@ func TestSecondSetupNamesFlagsThatItIgnores(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")
-	s.setup(0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")
-	before, other := s.files(), newAlice(t).line
+	wantSetup(s, 0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")
+	wantSetup(s, 0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")
+	before, other := configAndPolicy(s), newAlice(t).line
 	for want, flags := range map[string][]string{
 		"the key was not added. Add this line to the keys of ben":   {"--person", "ben", "--key", writtest.File(t, "ben.pub", other+"\n")},
 		"the key was not added. Add this line to the keys of alice": {"--key", other, "--notices", "none"},
@@ -77,8 +77,8 @@ func TestSecondSetupNamesFlagsThatItIgnores(t *testing.T) {
 		"--vmids: ":       {"--vmids", "100-299"},
 		"--within: ":      {"--within", "qemu/101"},
 	} {
-		code, said := s.run(append(flags, "--yes")...)
-		if code != 0 || !strings.Contains(said, want) || !strings.Contains(said, "read the warnings above") || s.files() != before {
+		code, said := runSetup(s, append(flags, "--yes")...)
+		if code != 0 || !strings.Contains(said, want) || !strings.Contains(said, "read the warnings above") || configAndPolicy(s) != before {
 			t.Errorf("%q: exit code %d, want 0, %q, and no change:\n%s", flags, code, want, said)
 		}
 	}

@@ -36,55 +36,48 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A site is a machine on which setup runs.
-type site struct {
-	*servicetest.World
-
-	flags []string // those that every version of setup has
-}
-
 // newSite returns a site whose host has one guest.
-func newSite(t *testing.T) site {
+func newSite(t *testing.T) *servicetest.World {
 	t.Helper()
 	s := newSiteWithNodes(t, "127.0.0.1:0", "pve1")
 	must(t, simcluster.SeedGuests(s.Sim, []string{"pve1"}, 1))
-	s.flags = append(s.flags, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"])
+	s.SetupArgs = append(s.SetupArgs, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"])
 	return s
 }
 
 // newSiteWithNodes returns a site whose flags don't name the host yet.
-func newSiteWithNodes(t *testing.T, addresses string, nodes ...string) site {
+func newSiteWithNodes(t *testing.T, addresses string, nodes ...string) *servicetest.World {
 	t.Helper()
 	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: addresses})
-	s := site{World: w.AddMachine("etc")}
-	s.flags = []string{
+	s := w.AddMachine("etc")
+	s.SetupArgs = []string{
 		"setup", "--config", s.Path("writ.yaml"), "--key", newAlice(t).line, "--person", "alice",
 		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest",
 	}
 	return s
 }
 
-func (s site) run(flags ...string) (code int, said string) {
+func runSetup(s *servicetest.World, flags ...string) (code int, said string) {
 	s.T.Helper()
-	return writtest.Run(s.T, withNeighbours, slices.Concat(s.flags, flags)...)
+	return writtest.Run(s.T, withNeighbours, slices.Concat(s.SetupArgs, flags)...)
 }
 
-// setup runs setup, and checks its exit code and output.
-func (s site) setup(wantCode int, wantText string, flags ...string) {
+// wantSetup runs setup, and checks its exit code and output.
+func wantSetup(s *servicetest.World, wantCode int, wantText string, flags ...string) {
 	s.T.Helper()
-	if code, said := s.run(flags...); code != wantCode || !strings.Contains(said, wantText) {
+	if code, said := runSetup(s, flags...); code != wantCode || !strings.Contains(said, wantText) {
 		s.T.Fatalf("%v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
 	}
 }
 
-func (s site) config() *config.Config {
+func configOf(s *servicetest.World) *config.Config {
 	s.T.Helper()
 	c, err := config.Load(s.Path("writ.yaml"), nil)
 	must(s.T, err)
 	return c
 }
 
-func (s site) files() string {
+func configAndPolicy(s *servicetest.World) string {
 	return read(s.T, s.Path("writ.yaml")) + read(s.T, s.Path("policy.yaml"))
 }
 
@@ -107,9 +100,9 @@ func inDays(n int) time.Time {
 	return time.Now().Add(time.Duration(n) * 24 * time.Hour).Truncate(time.Second)
 }
 
-func (s site) copyExpires(want time.Time) {
+func wantCopyExpiry(s *servicetest.World, want time.Time) {
 	s.T.Helper()
-	c := s.config()
+	c := configOf(s)
 	pair, err := files.ReadKeyPair(c.TLS.CertFile, c.TLS.KeyFile)
 	must(s.T, err)
 	if mode := files.Stat(c.TLS.KeyFile).Mode(); !pair.Leaf.NotAfter.Equal(want) || mode.Perm() != 0o600 {
@@ -121,37 +114,37 @@ func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "All is set up.", "--yes")
-	if c := s.config(); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" ||
+	wantSetup(s, 0, "All is set up.", "--yes")
+	if c := configOf(s); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" ||
 		config.PolicyOrNil(c.Policy.Path).Document().HasUndo() {
-		t.Fatalf("with the flags of earlier versions:\n%s", s.files())
+		t.Fatalf("with the flags of earlier versions:\n%s", configAndPolicy(s))
 	}
-	before := s.files()
-	s.setup(0, "All is set up.", "--yes")
-	s.setup(0, "Nothing needs to change.", "--yes", "--notices", "none")
-	s.setup(2, "+         undo: 30d", "--diff", "--recycle-bin", "30 days") // it shows the change, and can't ask
-	if s.files() != before {
-		t.Fatalf("the files have changed:\n%s", s.files())
+	before := configAndPolicy(s)
+	wantSetup(s, 0, "All is set up.", "--yes")
+	wantSetup(s, 0, "Nothing needs to change.", "--yes", "--notices", "none")
+	wantSetup(s, 2, "+         undo: 30d", "--diff", "--recycle-bin", "30 days") // it shows the change, and can't ask
+	if configAndPolicy(s) != before {
+		t.Fatalf("the files have changed:\n%s", configAndPolicy(s))
 	}
-	s.setup(0, "pveum role", "--yes", "--recycle-bin", "30 days")
-	if c, doc := s.config(), config.PolicyOrNil(s.Path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
+	wantSetup(s, 0, "pveum role", "--yes", "--recycle-bin", "30 days")
+	if c, doc := configOf(s), config.PolicyOrNil(s.Path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" ||
 		!doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
-		t.Fatalf("after --recycle-bin:\n%s", s.files())
+		t.Fatalf("after --recycle-bin:\n%s", configAndPolicy(s))
 	}
-	s.setup(0, "guest-reboot", "--yes", "--complete-policy", "yes", "--approve-stop", "no")
-	s.setup(0, "Without approval, no longer allowed: guest-stop", "--yes", "--approve-stop", "yes")
+	wantSetup(s, 0, "guest-reboot", "--yes", "--complete-policy", "yes", "--approve-stop", "no")
+	wantSetup(s, 0, "Without approval, no longer allowed: guest-stop", "--yes", "--approve-stop", "yes")
 }
 
 func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "To add the phone later", "--yes", "--certificate", "none")
-	c := s.config()
+	wantSetup(s, 0, "To add the phone later", "--yes", "--certificate", "none")
+	c := configOf(s)
 	doc := config.PolicyOrNil(c.Policy.Path).Document()
 	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") ||
 		!strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
 		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 2 {
-		t.Errorf("got\n%s", s.files())
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 }
 
@@ -159,32 +152,32 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 	t.Parallel()
 	s, first, second := newSite(t), inDays(10), inDays(90)
 	stem := filepath.Join(t.TempDir(), "my certificate")
-	s.setup(2, "expired on", "--yes", "--certificate", newCertificate(t, stem, inDays(-1), "writ.example.org"))
-	s.setup(2, "--name is required", "--yes", "--certificate", newCertificate(t, stem, first, "*.example.org"))
-	s.setup(2, "not writ.example.com", "--yes", "--certificate", stem+".crt", "--name", "writ.example.com")
-	s.setup(0, "doesn't trust the certificate", "--yes", "--certificate", stem+".crt", "--name", "Writ.example.org")
-	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://writ.example.org:") ||
+	wantSetup(s, 2, "expired on", "--yes", "--certificate", newCertificate(t, stem, inDays(-1), "writ.example.org"))
+	wantSetup(s, 2, "--name is required", "--yes", "--certificate", newCertificate(t, stem, first, "*.example.org"))
+	wantSetup(s, 2, "not writ.example.com", "--yes", "--certificate", stem+".crt", "--name", "writ.example.com")
+	wantSetup(s, 0, "doesn't trust the certificate", "--yes", "--certificate", stem+".crt", "--name", "Writ.example.org")
+	if c := configOf(s); !strings.HasPrefix(c.Serve.URL, "https://writ.example.org:") ||
 		!strings.HasPrefix(c.Host.Proxmox.WebURL, "https://writ.example.org:") {
-		t.Errorf("got\n%s", s.files())
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
-	s.copyExpires(first)
+	wantCopyExpiry(s, first)
 	newCertificate(t, stem, second, "other.example.org")
-	s.setup(1, "not for writ.example.org", "--renew-certificate")
-	s.copyExpires(first)
+	wantSetup(s, 1, "not for writ.example.org", "--renew-certificate")
+	wantCopyExpiry(s, first)
 	if last, _, err := renewal.Last(s.Dir()); last.Failures != 1 || !strings.Contains(last.Error, "not for writ.example.org") {
 		t.Errorf("the service would learn %+v, %v", last, err)
 	}
 	newCertificate(t, stem, second, "writ.example.org")
-	s.setup(0, "was renewed", "--renew-certificate")
-	s.copyExpires(second)
+	wantSetup(s, 0, "was renewed", "--renew-certificate")
+	wantCopyExpiry(s, second)
 	if last, found, err := renewal.Last(s.Dir()); !found || last.Failures > 0 {
 		t.Errorf("after the renewal, the service would learn %+v, %v", last, err)
 	}
 
-	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
-	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||
+	wantSetup(s, 0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
+	if c := configOf(s); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" ||
 		!strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.Path(pagecert.CopyName)) {
-		t.Errorf("behind a proxy:\n%s", s.files())
+		t.Errorf("behind a proxy:\n%s", configAndPolicy(s))
 	}
 }
 
@@ -207,28 +200,28 @@ esac
 			fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))
 	}
 	status("NeedsLogin", "null")
-	s.setup(2, "Tailscale is not running", "--yes", "--certificate", "tailscale")
+	wantSetup(s, 2, "Tailscale is not running", "--yes", "--certificate", "tailscale")
 	status("Running", "null")
-	s.setup(2, "turn on MagicDNS and HTTPS", "--yes", "--certificate", "tailscale")
+	wantSetup(s, 2, "turn on MagicDNS and HTTPS", "--yes", "--certificate", "tailscale")
 	status("Running", `["pve1.tail1234.ts.net"]`)
 	if found := new(guide).findRoute(t.Context()); found != "tailscale" {
 		t.Errorf("the default is %s", found)
 	}
-	s.setup(0, "All is set up.", "--yes", "--certificate", "tailscale")
-	c := s.config()
+	wantSetup(s, 0, "All is set up.", "--yes", "--certificate", "tailscale")
+	c := configOf(s)
 	if !strings.HasPrefix(c.Serve.URL, "https://pve1.tail1234.ts.net:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.7:") {
-		t.Errorf("got\n%s", s.files())
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 	newCertificate(t, filepath.Join(dir, "ts"), until.Add(time.Hour), "pve1.tail1234.ts.net")
-	s.setup(0, "was renewed", "--renew-certificate")
-	s.copyExpires(until.Add(time.Hour))
+	wantSetup(s, 0, "was renewed", "--renew-certificate")
+	wantCopyExpiry(s, until.Add(time.Hour))
 }
 
 func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
+	wantSetup(s, 0, "", "--yes", "--certificate", "https://writ.example.org")
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
 	point, err := private.PublicKey.Bytes()
@@ -238,15 +231,15 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 	must(t, err)
 	p.AddKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
 	must(t, p.Write())
-	before := s.files()
+	before := configAndPolicy(s)
 	for _, other := range []string{"https://new.example.org", "https://writ.example.org:444", "none"} {
-		s.setup(2, "the passkeys of ben only work on https://writ.example.org,", "--yes", "--certificate", other)
+		wantSetup(s, 2, "the passkeys of ben only work on https://writ.example.org,", "--yes", "--certificate", other)
 	}
-	if s.files() != before {
-		t.Errorf("got\n%s", s.files())
+	if configAndPolicy(s) != before {
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
-	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
-	s.setup(0, "https://new.example.org", "--yes", "--certificate", "https://new.example.org", "--change-name")
+	wantSetup(s, 0, "", "--yes", "--certificate", "https://writ.example.org")
+	wantSetup(s, 0, "https://new.example.org", "--yes", "--certificate", "https://new.example.org", "--change-name")
 }
 
 func TestSetupSendsTestNotice(t *testing.T) {
@@ -261,23 +254,23 @@ func TestSetupSendsTestNotice(t *testing.T) {
 	}))
 	defer ntfy.Close()
 	s := newSite(t)
-	s.setup(1, "the test notice was not sent", "--yes", "--notices", ntfy.URL+"/mine")
-	if n := s.config().Notify; len(n) != 0 || !files.Missing(s.Path("ntfy-address")) {
+	wantSetup(s, 1, "the test notice was not sent", "--yes", "--notices", ntfy.URL+"/mine")
+	if n := configOf(s).Notify; len(n) != 0 || !files.Missing(s.Path("ntfy-address")) {
 		t.Errorf("a recipient that refused the test was saved: %+v", n)
 	}
-	s.setup(0, "Sent a test notice.", "--yes", "--notices", ntfy.URL+"/mine", "--notices-secret-file", writtest.File(t, "token", "tk_1\n"))
-	if body := <-got; !strings.Contains(body, `"topic":"mine"`) || strings.Contains(s.files(), "/mine") || len(s.config().Notify) != 1 {
-		t.Errorf("got the notice %s, and\n%s", body, s.files())
+	wantSetup(s, 0, "Sent a test notice.", "--yes", "--notices", ntfy.URL+"/mine", "--notices-secret-file", writtest.File(t, "token", "tk_1\n"))
+	if body := <-got; !strings.Contains(body, `"topic":"mine"`) || strings.Contains(configAndPolicy(s), "/mine") || len(configOf(s).Notify) != 1 {
+		t.Errorf("got the notice %s, and\n%s", body, configAndPolicy(s))
 	}
 	ntfy.Close() // no mail server is there either
-	s.setup(1, "the test notice was not sent", "--yes", "--notices",
+	wantSetup(s, 1, "the test notice was not sent", "--yes", "--notices",
 		"Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
-	if n := s.config().Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.Path("mail-password")) {
+	if n := configOf(s).Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.Path("mail-password")) {
 		t.Errorf("got %+v, want the recipient that works", n)
 	}
-	s.setup(0, "", "--yes", "--notices", "none")
-	if n := s.config().Notify; len(n) != 0 {
+	wantSetup(s, 0, "", "--yes", "--notices", "none")
+	if n := configOf(s).Notify; len(n) != 0 {
 		t.Errorf("got %+v, want no recipient", n)
 	}
 }
@@ -327,11 +320,11 @@ func TestSetupFindsGuestByMACAddress(t *testing.T) {
 func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes")
-	pin := s.flags[slices.Index(s.flags, "--fingerprint")+1]
-	s.pin(strings.Repeat("AA:", 31) + "AA")
-	s.setup(0, "certificate differs", "--yes")
-	if got := s.config().Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
+	wantSetup(s, 0, "", "--yes")
+	pin := s.SetupArgs[slices.Index(s.SetupArgs, "--fingerprint")+1]
+	pinCertificate(s, strings.Repeat("AA:", 31)+"AA")
+	wantSetup(s, 0, "certificate differs", "--yes")
+	if got := configOf(s).Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
 		t.Errorf("got %v, want %s", got, pin)
 	}
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"io"
 	"net"
 	"os"
@@ -11,57 +12,58 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// A movingSite is an installation that setup has made on node pve1, and whose machine a test exchanges. Its tests can't run in
-// parallel.
-type movingSite struct {
-	site
+// A localRelay stands for 127.0.0.1, which leads to the node that this machine is.
+type localRelay struct {
+	net.Listener
 
-	port     string
-	loopback net.Listener // stands for 127.0.0.1, which leads to the node that this machine is
-	leadsTo  atomic.Pointer[string]
-	backup   string
+	port    string
+	leadsTo atomic.Pointer[string]
 }
+
+// backupFile lies outside the folder that loseFiles empties.
+const backupFile = "../backup.tar.gz"
 
 var nodeIPs = map[string]string{"pve1": "127.0.0.1", "pve2": "127.0.0.2"}
 
-func newMovingSite(t *testing.T, nodes []string, flags ...string) *movingSite {
+// setUpOnNode runs setup on node pve1, and makes a backup. Its tests can't run in parallel.
+func setUpOnNode(t *testing.T, nodes []string, flags ...string) (*servicetest.World, *localRelay) {
 	t.Helper()
 	slowtest.OnlyInCI(t)
-	s := &movingSite{site: newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2", nodes...)}
-	_, s.port, _ = net.SplitHostPort(hosttrust.AddressOf(s.Host))
+	s, local := newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2", nodes...), new(localRelay)
+	_, local.port, _ = net.SplitHostPort(hosttrust.AddressOf(s.Host))
 	var err error
-	s.loopback, err = new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.9:"+s.port)
+	local.Listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.9:"+local.port)
 	must(t, err)
-	t.Cleanup(func() { _ = s.loopback.Close() })
-	go s.forward()
+	t.Cleanup(func() { _ = local.Close() })
+	go local.forward(t.Context())
 	folder, api := machine.NodeFolder, machine.NodeAPI
 	t.Cleanup(func() { machine.NodeFolder, machine.NodeAPI = folder, api })
-	machine.NodeAPI = "https://" + s.loopback.Addr().String()
+	machine.NodeAPI = "https://" + local.Addr().String()
 
-	s.become("pve1")
-	s.flags = append(s.flags, "--yes")
-	s.setup(0, "This machine is a node", flags...)
-	s.backup = filepath.Join(t.TempDir(), "backup.tar.gz")
-	s.command(0, "Wrote", "backup", s.backup)
+	becomeNode(s, local, "pve1")
+	s.SetupArgs = append(s.SetupArgs, "--yes")
+	wantSetup(s, 0, "This machine is a node", flags...)
+	wantCommand(s, 0, "Wrote", "backup", s.Path(backupFile))
 	t.Cleanup(s.Stop)
-	return s
+	return s, local
 }
 
-func (s *movingSite) forward() {
+func (local *localRelay) forward(ctx context.Context) {
 	for {
-		in, err := s.loopback.Accept()
+		in, err := local.Accept()
 		if err != nil {
 			return
 		}
 		go func() {
 			defer func() { _ = in.Close() }()
-			out, err := new(net.Dialer).DialContext(s.T.Context(), "tcp", *s.leadsTo.Load())
+			out, err := new(net.Dialer).DialContext(ctx, "tcp", *local.leadsTo.Load())
 			if err != nil {
 				return
 			}
@@ -74,24 +76,24 @@ func (s *movingSite) forward() {
 	}
 }
 
-// become gives this machine the files and the loopback address of a node.
-func (s *movingSite) become(node string) {
+// becomeNode gives this machine the files and the loopback address of a node.
+func becomeNode(s *servicetest.World, local *localRelay, node string) {
 	s.T.Helper()
-	address, root := net.JoinHostPort(nodeIPs[node], s.port), s.T.TempDir()
-	s.leadsTo.Store(&address)
+	address, root := net.JoinHostPort(nodeIPs[node], local.port), s.T.TempDir()
+	local.leadsTo.Store(&address)
 	machine.NodeFolder = filepath.Join(root, "local")
 	must(s.T, os.MkdirAll(filepath.Join(root, "nodes", node), 0o700))
 	must(s.T, os.Symlink(filepath.Join("nodes", node), machine.NodeFolder))
-	own := s.renew(node, pvesim.Renewal{Issuer: pvesim.ClusterIssuer})
+	own := renewNode(s, node, pvesim.Renewal{Issuer: pvesim.ClusterIssuer})
 	must(s.T, os.WriteFile(filepath.Join(machine.NodeFolder, "pve-ssl.pem"), []byte(own.PEM), 0o600))
 }
 
-func (s *movingSite) leaveCluster() {
-	must(s.T, s.loopback.Close())
+func leaveCluster(s *servicetest.World, local *localRelay) {
+	must(s.T, local.Close())
 	machine.NodeFolder = filepath.Join(s.T.TempDir(), "none")
 }
 
-func (s *movingSite) command(wantCode int, wantText string, args ...string) string {
+func wantCommand(s *servicetest.World, wantCode int, wantText string, args ...string) string {
 	s.T.Helper()
 	code, said := writtest.Run(s.T, withNeighbours, append(args, "--config", s.Path("writ.yaml"))...)
 	if code != wantCode || !strings.Contains(said, wantText) {
@@ -100,20 +102,20 @@ func (s *movingSite) command(wantCode int, wantText string, args ...string) stri
 	return said
 }
 
-func (s *movingSite) loseFiles() {
+func loseFiles(s *servicetest.World) {
 	must(s.T, os.RemoveAll(s.Dir()))
 	must(s.T, os.Mkdir(s.Dir(), 0o700))
 }
 
-func (s *movingSite) restore(wantCode int, wantText string, flags ...string) string {
+func wantRestore(s *servicetest.World, wantCode int, wantText string, flags ...string) string {
 	s.T.Helper()
-	return s.command(wantCode, wantText, append([]string{"restore", s.backup, "--yes", "--within", "none"}, flags...)...)
+	return wantCommand(s, wantCode, wantText, append([]string{"restore", s.Path(backupFile), "--yes", "--within", "none"}, flags...)...)
 }
 
 // wantEveryNodeAtItsAddress checks that each address leads to its node, with a certificate that the service trusts.
-func (s *movingSite) wantEveryNodeAtItsAddress() {
+func wantEveryNodeAtItsAddress(s *servicetest.World) {
 	s.T.Helper()
-	c := s.config()
+	c := configOf(s)
 	host, err := pvehost.Open(c, nil)
 	must(s.T, err)
 	defer host.Close()
@@ -122,88 +124,88 @@ func (s *movingSite) wantEveryNodeAtItsAddress() {
 			s.T.Errorf("%s of node %q is answered by node %q: %v", e.URL, e.For, e.Node, e.Err)
 		}
 	}
-	s.restart()
-	s.wantTrusted("after the move")
+	restartService(s)
+	wantTrusted(s, "after the move")
 }
 
 func TestRestoreOnAnotherNode(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1", "pve2"})
-	s.loseFiles()
-	s.become("pve2")
-	s.restore(0, "Node pve1 was the old machine, and has the address https://127.0.0.1:"+s.port)
-	s.wantEveryNodeAtItsAddress()
+	s, local := setUpOnNode(t, []string{"pve1", "pve2"})
+	loseFiles(s)
+	becomeNode(s, local, "pve2")
+	wantRestore(s, 0, "Node pve1 was the old machine, and has the address https://127.0.0.1:"+local.port)
+	wantEveryNodeAtItsAddress(s)
 }
 
 func TestRestoreOnTheSameNodeKeepsAddresses(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1", "pve2"})
-	before := s.files()
-	s.loseFiles()
-	s.restore(0, "Restored ledger")
-	if s.files() != before {
-		t.Errorf("the files have changed:\n%s", s.files())
+	s, _ := setUpOnNode(t, []string{"pve1", "pve2"})
+	before := configAndPolicy(s)
+	loseFiles(s)
+	wantRestore(s, 0, "Restored ledger")
+	if configAndPolicy(s) != before {
+		t.Errorf("the files have changed:\n%s", configAndPolicy(s))
 	}
 }
 
 func TestRestoreOffTheClusterUsesAnotherNode(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1", "pve2"})
-	s.loseFiles()
-	s.leaveCluster()
-	s.restore(0, "which is node pve2")
-	s.wantEveryNodeAtItsAddress()
+	s, local := setUpOnNode(t, []string{"pve1", "pve2"})
+	loseFiles(s)
+	leaveCluster(s, local)
+	wantRestore(s, 0, "which is node pve2")
+	wantEveryNodeAtItsAddress(s)
 }
 
 func TestRestoreOffASingleNodeNeedsItsAddress(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1"})
-	s.loseFiles()
-	s.leaveCluster()
-	s.restore(1, "add --url")
-	s.restore(0, "which is node pve1", "--url", s.Cluster.URL) // the cluster's authority covers the certificate
-	s.wantEveryNodeAtItsAddress()
+	s, local := setUpOnNode(t, []string{"pve1"})
+	loseFiles(s)
+	leaveCluster(s, local)
+	wantRestore(s, 1, "add --url")
+	wantRestore(s, 0, "which is node pve1", "--url", s.Cluster.URL) // the cluster's authority covers the certificate
+	wantEveryNodeAtItsAddress(s)
 }
 
 func TestRestoreOnlyTrustsComparedCertificate(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1"})
-	s.loseFiles()
-	s.leaveCluster()
-	unknown := s.renew("pve1", stranger)
-	s.restore(2, "add --fingerprint "+unknown.Fingerprint, "--url", s.Cluster.URL)
-	s.restore(0, "which is node pve1", "--url", s.Cluster.URL, "--fingerprint", unknown.Fingerprint)
-	s.wantEveryNodeAtItsAddress()
+	s, local := setUpOnNode(t, []string{"pve1"})
+	loseFiles(s)
+	leaveCluster(s, local)
+	unknown := renewNode(s, "pve1", stranger)
+	wantRestore(s, 2, "add --fingerprint "+unknown.Fingerprint, "--url", s.Cluster.URL)
+	wantRestore(s, 0, "which is node pve1", "--url", s.Cluster.URL, "--fingerprint", unknown.Fingerprint)
+	wantEveryNodeAtItsAddress(s)
 }
 
 func TestRestoreWarnsOfCertificateThatItCannotRenew(t *testing.T) {
 	certificate := newCertificate(t, filepath.Join(t.TempDir(), "page"), inDays(30), "pve1.example.org")
-	s := newMovingSite(t, []string{"pve1"}, "--certificate", certificate)
-	s.loseFiles()
+	s, _ := setUpOnNode(t, []string{"pve1"}, "--certificate", certificate)
+	loseFiles(s)
 	newCertificate(t, strings.TrimSuffix(certificate, ".crt"), inDays(30), "pve2.example.org")
-	said := s.restore(0, "can't renew the page's certificate: the certificate is not for pve1.example.org")
+	said := wantRestore(s, 0, "can't renew the page's certificate: the certificate is not for pve1.example.org")
 	if !strings.Contains(said, "The page's address is https://pve1.example.org:") {
 		t.Errorf("restore doesn't name the page's address:\n%s", said)
 	}
 }
 
 func TestTrustDoesNotTakeThisNodeForAnother(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1", "pve2"})
-	s.become("pve2")
+	s, local := setUpOnNode(t, []string{"pve1", "pve2"})
+	becomeNode(s, local, "pve2")
 	before := read(t, s.Path(hosttrust.FileName))
-	s.trust(0, "", "--this-node")
-	s.trust(2, "The configuration is from node pve1, and this machine is node pve2")
+	runTrust(s, 0, "", "--this-node")
+	runTrust(s, 2, "The configuration is from node pve1, and this machine is node pve2")
 	if after := read(t, s.Path(hosttrust.FileName)); after != before {
 		t.Fatalf("the certificate of pve2 was recorded for pve1:\n%s", after)
 	}
-	s.trust(0, "Restart the service", "--yes")
-	s.wantEveryNodeAtItsAddress()
+	runTrust(s, 0, "Restart the service", "--yes")
+	wantEveryNodeAtItsAddress(s)
 }
 
 func TestBackupDoesNotMistakeMissingFolderForFile(t *testing.T) {
-	s := newMovingSite(t, []string{"pve1"})
+	s, _ := setUpOnNode(t, []string{"pve1"})
 	share := filepath.Join(t.TempDir(), "share")
-	s.command(1, "there is no folder", "backup", share+"/")
+	wantCommand(s, 1, "there is no folder", "backup", share+"/")
 	if _, err := os.Lstat(share); err == nil {
 		t.Fatal("the refused backup has left a file")
 	}
-	s.command(0, "Warning: there is no folder", "backup", share)
-	if said := s.command(0, "Wrote", "backup", share+".tar.gz"); strings.Contains(said, "Warning") {
+	wantCommand(s, 0, "Warning: there is no folder", "backup", share)
+	if said := wantCommand(s, 0, "Wrote", "backup", share+".tar.gz"); strings.Contains(said, "Warning") {
 		t.Errorf("a name with an extension gets a warning:\n%s", said)
 	}
 }

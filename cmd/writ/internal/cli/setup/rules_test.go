@@ -142,7 +142,7 @@ func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
 	t.Parallel()
 	const warning = "no role has unfreeze: true"
 	s := newSite(t)
-	if code, said := s.run("--yes", "--recycle-bin", "14d"); code != 0 || strings.Contains(said, warning) {
+	if code, said := runSetup(s, "--yes", "--recycle-bin", "14d"); code != 0 || strings.Contains(said, warning) {
 		t.Fatalf("exit code %d:\n%s", code, said)
 	}
 	p, err := readPolicyDraft(s.Path("policy.yaml"))
@@ -150,7 +150,7 @@ func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
 	p.Set("", "roles", ownerRole, "unfreeze")
 	p.Set("", "roles", "resolver", "unfreeze")
 	must(t, p.Write())
-	if code, said := s.run("--yes"); code != 0 || !strings.Contains(said, warning) {
+	if code, said := runSetup(s, "--yes"); code != 0 || !strings.Contains(said, warning) {
 		t.Errorf("exit code %d, want 0 and a warning:\n%s", code, said)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -23,7 +24,7 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-func (s site) edit(name, old, replacement string) {
+func editFile(s *servicetest.World, name, old, replacement string) {
 	s.T.Helper()
 	text := read(s.T, s.Path(name))
 	if !strings.Contains(text, old) {
@@ -32,10 +33,10 @@ func (s site) edit(name, old, replacement string) {
 	must(s.T, os.WriteFile(s.Path(name), []byte(strings.Replace(text, old, replacement, 1)), 0o600))
 }
 
-// mayWipe checks the rights on the host, and what doctor and a plan say about them.
-func (s site) mayWipe(want bool) {
+// wantWipeRights checks the rights on the host, and what doctor and a plan say about them.
+func wantWipeRights(s *servicetest.World, want bool) {
 	s.T.Helper()
-	c := s.config()
+	c := configOf(s)
 	settings, _ := pvehost.Settings(c)
 	host, err := pvehost.New(settings, nil)
 	must(s.T, err)
@@ -75,29 +76,29 @@ func TestSetupGrantsWipeRightsOnlyWithFlag(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--recycle-bin", "14d")
+	wantSetup(s, 0, "", "--yes", "--recycle-bin", "14d")
 	if !allows(read(t, s.Path("policy.yaml")), op.StorageWipe) {
 		t.Error("the policy doesn't cover storage-wipe")
 	}
-	s.mayWipe(false)
-	s.setup(0, "nearly an administrator's rights", "--yes", "--wipe-rights", "yes")
-	s.setup(0, "", "--yes", "--recycle-bin", "30d") // without the flag they stay
-	s.mayWipe(true)
-	s.setup(0, "", "--yes", "--wipe-rights", "no")
-	s.mayWipe(false)
+	wantWipeRights(s, false)
+	wantSetup(s, 0, "nearly an administrator's rights", "--yes", "--wipe-rights", "yes")
+	wantSetup(s, 0, "", "--yes", "--recycle-bin", "30d") // without the flag they stay
+	wantWipeRights(s, true)
+	wantSetup(s, 0, "", "--yes", "--wipe-rights", "no")
+	wantWipeRights(s, false)
 }
 
 func TestSetupRejectsUnconfirmedCertificateOfHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes")
+	wantSetup(s, 0, "", "--yes")
 	other := strings.Repeat("AA:", 31) + "AA"
-	s.pin(other)
-	before := s.files()
-	s.setup(1, "shows another certificate", "--yes", "--fingerprint", other)
-	s.setup(2, "can't be confirmed", "--yes", "--fingerprint", "")
-	if s.files() != before {
-		t.Errorf("got\n%s", s.files())
+	pinCertificate(s, other)
+	before := configAndPolicy(s)
+	wantSetup(s, 1, "shows another certificate", "--yes", "--fingerprint", other)
+	wantSetup(s, 2, "can't be confirmed", "--yes", "--fingerprint", "")
+	if configAndPolicy(s) != before {
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 }
 
@@ -105,22 +106,22 @@ func TestSetupKeepsHandEditedFiles(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--recycle-bin", "14d")
-	s.edit("policy.yaml", "undo: 14d", "undo: 14d # agreed in May\n        backup: exists\n        protect_backup: true")
+	wantSetup(s, 0, "", "--yes", "--recycle-bin", "14d")
+	editFile(s, "policy.yaml", "undo: 14d", "undo: 14d # agreed in May\n        backup: exists\n        protect_backup: true")
 	for _, name := range []string{"writ.yaml", "policy.yaml"} {
 		must(t, os.WriteFile(s.Path(name), []byte(writtest.SavedAs("# Zoë's notes\n" + read(t, s.Path(name)))["by Windows"]), 0o600))
 	}
-	before := s.files()
-	if s.setup(0, "", "--yes", "--recycle-bin", "14d"); s.files() != before {
-		t.Errorf("the same answer has changed the files:\n%s", s.files())
+	before := configAndPolicy(s)
+	if wantSetup(s, 0, "", "--yes", "--recycle-bin", "14d"); configAndPolicy(s) != before {
+		t.Errorf("the same answer has changed the files:\n%s", configAndPolicy(s))
 	}
-	s.setup(0, "", "--yes", "--recycle-bin", "30d", "--certificate", "none")
-	if got := s.files(); strings.Count(got, "# Zoë's notes") != 2 || !strings.Contains(got, "undo: 30d # agreed in May") {
+	wantSetup(s, 0, "", "--yes", "--recycle-bin", "30d", "--certificate", "none")
+	if got := configAndPolicy(s); strings.Count(got, "# Zoë's notes") != 2 || !strings.Contains(got, "undo: 30d # agreed in May") {
 		t.Errorf("got\n%s", got)
 	}
-	s.setup(0, "protect_backup", "--diff", "--yes", "--recycle-bin", "none")
+	wantSetup(s, 0, "protect_backup", "--diff", "--yes", "--recycle-bin", "none")
 	if config.PolicyOrNil(s.Path("policy.yaml")).Document().HasUndo() {
-		t.Errorf("got\n%s", s.files())
+		t.Errorf("got\n%s", configAndPolicy(s))
 	}
 }
 
@@ -130,14 +131,14 @@ func TestSetupKeepsOwnFileWithNameOfCopy(t *testing.T) {
 	s := newSite(t)
 	cert := newCertificate(t, s.Path("mine"), inDays(90), "writ.example.org")
 	must(t, os.WriteFile(s.Path(pagecert.CopyName), []byte(read(t, cert)), 0o644))
-	s.setup(2, "give it another name", "--yes", "--certificate", s.Path(pagecert.CopyName), "--certificate-key", s.Path("mine.key"))
-	s.setup(2, "give it another name", "--yes", "--certificate", cert)
+	wantSetup(s, 2, "give it another name", "--yes", "--certificate", s.Path(pagecert.CopyName), "--certificate-key", s.Path("mine.key"))
+	wantSetup(s, 2, "give it another name", "--yes", "--certificate", cert)
 	if read(t, s.Path(pagecert.CopyName)) != read(t, cert) {
 		t.Fatal("the file was overwritten")
 	}
 	must(t, os.Remove(s.Path(pagecert.CopyName)))
-	s.setup(0, "", "--yes", "--certificate", cert)
-	s.setup(2, "name the original", "--yes", "--certificate", s.Path(pagecert.CopyName))
+	wantSetup(s, 0, "", "--yes", "--certificate", cert)
+	wantSetup(s, 2, "name the original", "--yes", "--certificate", s.Path(pagecert.CopyName))
 }
 
 const serviceUID = 64_900
@@ -149,14 +150,14 @@ func TestRenewalAsRootRejectsSourceOfAnotherUser(t *testing.T) {
 		t.Skip("only root gives files to others")
 	}
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--certificate", newCertificate(t, filepath.Join(t.TempDir(), "mine"), inDays(90), "writ.example.org"))
+	wantSetup(s, 0, "", "--yes", "--certificate", newCertificate(t, filepath.Join(t.TempDir(), "mine"), inDays(90), "writ.example.org"))
 	for _, path := range []string{s.Path(pagecert.SourceName), s.Path("writ.yaml"), s.Dir()} {
 		must(t, os.Chown(path, serviceUID, serviceUID))
-		s.setup(1, "another user than root can change "+path+":", "--renew-certificate")
+		wantSetup(s, 1, "another user than root can change "+path+":", "--renew-certificate")
 		must(t, os.Chown(path, 0, 0))
 	}
 	must(t, os.Chmod(s.Path(pagecert.SourceName), 0o666))
-	s.setup(1, "another user than root", "--renew-certificate")
+	wantSetup(s, 1, "another user than root", "--renew-certificate")
 }
 
 // Without a network device, this machine can't resolve its own name in the tailnet.
@@ -187,9 +188,9 @@ func TestSetupSavesLoginAtMailServer(t *testing.T) {
 	t.Parallel()
 	server, _ := writtest.MailServer(t)
 	s := newSite(t)
-	s.setup(0, "Sent a test notice.", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", server,
+	wantSetup(s, 0, "Sent a test notice.", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", server,
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
-	n := s.config().Notify[0]
+	n := configOf(s).Notify[0]
 	if n.Mail.To[0] != "ops@example.org" || n.Mail.From != "writ@example.org" || read(t, n.SecretFile) != "a b\n" {
 		t.Errorf("got %+v", n)
 	}
@@ -198,7 +199,7 @@ func TestSetupSavesLoginAtMailServer(t *testing.T) {
 func TestSetupSendsTestMail(t *testing.T) {
 	t.Parallel()
 	server, mail := writtest.MailServer(t)
-	newSite(t).setup(0, "Sent a test notice.", "--yes", "--notices", "ops@example.org", "--mail-server", server)
+	wantSetup(newSite(t), 0, "Sent a test notice.", "--yes", "--notices", "ops@example.org", "--mail-server", server)
 	select {
 	case text := <-mail:
 		if !strings.Contains(text, "RCPT TO:<ops@example.org>") || !strings.Contains(text, "\nSubject: ") {
@@ -213,10 +214,10 @@ func TestSetupSendsTestMail(t *testing.T) {
 func TestInviteRejectsNameOfAnothersToken(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
-	s.setup(0, "", "--yes", "--certificate", "none")
+	wantSetup(s, 0, "", "--yes", "--certificate", "none")
 	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) +
 		", created: 2026-01-01T00:00:00Z}\n"
-	must(t, files.Replace(s.config().TokensFile, []byte(tokens)))
+	must(t, files.Replace(configOf(s).TokensFile, []byte(tokens)))
 	code, said := writtest.Run(t, withNeighbours, "invite", "ben", "--config", s.Path("writ.yaml"))
 	if code != 2 || !strings.Contains(said, "belongs to alice") {
 		t.Errorf("exit code %d:\n%s", code, said)

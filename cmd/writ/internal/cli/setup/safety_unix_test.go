@@ -24,9 +24,9 @@ func TestServiceCanReadSecretOfNotices(t *testing.T) {
 	ntfy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer ntfy.Close()
 	s := newSite(t)
-	s.setup(0, "", "--yes")
-	must(t, os.Chown(s.config().Store.HighWater, serviceUID, serviceUID))
-	_, said := s.run("--yes", "--notices", ntfy.URL+"/mine")
+	wantSetup(s, 0, "", "--yes")
+	must(t, os.Chown(configOf(s).Store.HighWater, serviceUID, serviceUID))
+	_, said := runSetup(s, "--yes", "--notices", ntfy.URL+"/mine")
 	info := files.Stat(s.Path("ntfy-address"))
 	if info == nil || info.Sys().(*syscall.Stat_t).Uid != serviceUID || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %+v, want a file for the service alone:\n%s", info, said)
@@ -40,7 +40,7 @@ func TestSetupReadsPasswordFromPipe(t *testing.T) {
 	r, w, err := os.Pipe()
 	must(t, err)
 	defer r.Close()
-	_, err = w.WriteString(read(t, s.flags[slices.Index(s.flags, "--admin-password-file")+1]))
+	_, err = w.WriteString(read(t, s.SetupArgs[slices.Index(s.SetupArgs, "--admin-password-file")+1]))
 	must(t, errors.Join(err, w.Close()))
-	s.setup(0, "All is set up.", "--yes", "--admin-password-file", fmt.Sprint("/dev/fd/", r.Fd()))
+	wantSetup(s, 0, "All is set up.", "--yes", "--admin-password-file", fmt.Sprint("/dev/fd/", r.Fd()))
 }

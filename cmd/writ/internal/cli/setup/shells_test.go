@@ -37,7 +37,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	t.Parallel()
 	const step = "writ setup --complete-policy yes"
 	s := newSite(t)
-	code, said := s.run("--yes", "--certificate", "none")
+	code, said := runSetup(s, "--yes", "--certificate", "none")
 	p, err := readPolicyDraft(s.Path("policy.yaml"))
 	must(t, err)
 	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.Path).ShellPasses("pve1") {
@@ -46,11 +46,11 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	everyday.SetShellsPass(p.Change, false)
 	p.Text = strings.Replace(p.Text, yamledit.List(class.Topics()), "[retention]", 1)
 	must(t, p.Write())
-	code, said = s.run("--yes")
+	code, said = runSetup(s, "--yes")
 	if code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.Path) != p.Text {
 		t.Errorf("an older policy: exit code %d, want no change, and doctor's advice:\n%s", code, said)
 	}
-	s.setup(0, "vmid-reuse", "--yes", "--complete-policy", "yes")
+	wantSetup(s, 0, "vmid-reuse", "--yes", "--complete-policy", "yes")
 	if policy := config.PolicyOrNil(p.Path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
 		t.Errorf("want every topic, and approval for shells, in\n%s", read(t, p.Path))
 	}

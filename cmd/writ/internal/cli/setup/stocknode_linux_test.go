@@ -22,6 +22,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
@@ -128,24 +129,23 @@ func pressEnter(t *testing.T, flags []string, first ...string) *enterPresser {
 	return screen
 }
 
-// without returns the site's flags, except for one with its value.
-func (s site) without(flag string) []string {
-	i := slices.Index(s.flags, flag)
-	return slices.Concat(s.flags[:i], s.flags[i+2:])
+// without returns a command line without one flag and its value.
+func without(args []string, flag string) []string {
+	i := slices.Index(args, flag)
+	return slices.Concat(args[:i], args[i+2:])
 }
 
 // asOnNode returns the flags that a node would make unnecessary, and free ports.
-func (s site) asOnNode() []string {
-	s.flags = s.without("--key")
-	s.flags = s.without("--person")
-	flags := slices.DeleteFunc(s.flags[1:], func(flag string) bool { return flag == "--no-guest" })
+func asOnNode(s *servicetest.World) []string {
+	args := without(without(s.SetupArgs, "--key"), "--person")
+	flags := slices.DeleteFunc(args[1:], func(flag string) bool { return flag == "--no-guest" })
 	return append(flags, ownPorts(s.T)...)
 }
 
 func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	playStockNode(t)
-	typed := pressEnter(t, newSite(t).asOnNode(), "d", "1", "5", "7")
+	typed := pressEnter(t, asOnNode(newSite(t)), "d", "1", "5", "7")
 	got := regexp.MustCompile(`(?m)^\w+ \w+|^Certificate \[own\]`).FindAllString(strings.Join(typed.questions, "\n"), -1)
 	want := "Your name, Destroy removed, Passphrase for, Go on, Go on, Your name, Go on, Certificate [own], Go on, " +
 		"Your public, Passphrase for, Go on"
@@ -167,7 +167,7 @@ func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	s := newSite(t)
-	pressEnter(t, s.asOnNode())
+	pressEnter(t, asOnNode(s))
 	code, said := writtest.Run(t, Commands, "setup", "--config", s.Path("writ.yaml"), "--yes", "--empty-bin", "yes")
 	if code != 0 || !strings.Contains(said, "is in force") || strings.Contains(said, "Warning:") || strings.Contains(said, "firewall") {
 		t.Errorf("exit code %d:\n%s", code, said)
@@ -177,7 +177,7 @@ func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
 func TestPressingEnterOnStockNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
-	typed := pressEnter(t, s.asOnNode())
+	typed := pressEnter(t, asOnNode(s))
 	screen := typed.String()
 	t.Logf("%d questions, %d words:\n%s", len(typed.questions), len(strings.Fields(screen)), screen)
 	// The password is the fifth, and has a file here.
@@ -204,10 +204,10 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	if strings.Contains(screen, "id_rsa") || strings.Contains(screen, "writ invite") {
 		t.Errorf("setup offers the cluster's key, or a passkey:\n%s", screen)
 	}
-	c := s.config()
+	c := configOf(s)
 	if !strings.HasPrefix(c.Host.Proxmox.WebURL, "https://"+host+":") || !strings.HasPrefix(c.Serve.ProxmoxListen, "0.0.0.0:") ||
 		!strings.HasPrefix(c.Serve.URL, "https://pve1.writ.test:") {
-		t.Errorf("workstations can't reach this:\n%s", s.files())
+		t.Errorf("workstations can't reach this:\n%s", configAndPolicy(s))
 	}
 	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(machine.NodeFolder, "pve-ssl.pem"))) {
 		t.Error("the service doesn't have the node's certificate")
@@ -238,9 +238,9 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_"+currentUserName())
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
-	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) ||
+	if !strings.Contains(configAndPolicy(s), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) ||
 		files.Stat(key).Mode().Perm() != 0o600 {
-		t.Errorf("the new key has the mode %s, or isn't in\n%s", files.Stat(key).Mode(), s.files())
+		t.Errorf("the new key has the mode %s, or isn't in\n%s", files.Stat(key).Mode(), configAndPolicy(s))
 	}
 }
 
@@ -248,9 +248,9 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	s := newSite(t)
-	s.flags = s.without("--key")
-	s.setup(2, "--key is required", "--yes")
-	s.setup(0, "of alice is the one that the cluster's nodes use", "--yes", "--key", machine.NodeKeyFile)
+	s.SetupArgs = without(s.SetupArgs, "--key")
+	wantSetup(s, 2, "--key is required", "--yes")
+	wantSetup(s, 0, "of alice is the one that the cluster's nodes use", "--yes", "--key", machine.NodeKeyFile)
 
 	other := newRSAKey(t)
 	for line, want := range map[string]bool{
