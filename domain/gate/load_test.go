@@ -103,6 +103,20 @@ func TestWhichPolicyFilesLoad(t *testing.T) {
 	golden.Compare(t, "testdata/load.txt", table.String())
 }
 
+// A file doesn't name the version that it was edited from, so a takeover assumes the nearest one. A plain rule that rejected every
+// reversal of another instance's change would ignore the first file, and frank's key would stay valid.
+func TestTakeoverDistinguishesNewRemovalFromOldFile(t *testing.T) {
+	var h gate.History
+	for _, changes := range []string{"usual", "frank", "frank undo=30d"} {
+		h = append(h, gate.Loaded{Instance: "other", Policy: variant(changes)})
+	}
+	for file, loads := range map[string]bool{"undo=30d": true, "quorum=3": false} {
+		if err := h.CheckLoad(variant(file), gate.Occasion{Now: now, Instance: "me"}); (err == nil) != loads {
+			t.Errorf("%s: got %v, want it to load: %t", file, err, loads)
+		}
+	}
+}
+
 func TestChangeOfPeopleDoesNotHideAWithdrawnRole(t *testing.T) {
 	withEmergency := func(changes string) gate.PolicyDocument {
 		doc := variant(changes)
