@@ -84,3 +84,18 @@ func TestEveryExcuseNamesASectionOfTheManual(t *testing.T) {
 		}
 	}
 }
+
+func TestRollbackOnlyExcusesSealsOfItsLostTime(t *testing.T) {
+	noon := time.Date(2026, 1, 5, 12, 0, 0, 0, time.UTC)
+	for f, want := range map[finding]bool{
+		{Kind: "seal-differs", Expected: "the gateway of instance one by 2026-01-05T12:30:00Z"}: true,
+		{Kind: "seal-differs", Expected: "the gateway of instance one by 2026-01-05T11:59:59Z"}: false,
+		{Kind: "seal-differs", Expected: "the gateway of instance one by 2026-01-05T13:00:01Z"}: false,
+		{Kind: "seal-differs", Expected: "the gateway of instance two by 2026-01-05T12:30:00Z"}: false,
+		{Kind: "another-kind", Expected: "the gateway of instance one by 2026-01-05T12:30:00Z"}: false,
+	} {
+		if got := f.isExplainedBy(rollback{"one", noon, noon.Add(time.Hour)}); got != want {
+			t.Errorf("%v: got %t, want %t", f, got, want)
+		}
+	}
+}

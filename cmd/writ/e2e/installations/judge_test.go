@@ -21,6 +21,9 @@ type knowledge struct {
 	keys       map[string]string     // the file of each person's newest key
 	policy     gate.PolicyDocument   // the last one that people chose
 	policyAt   time.Time             // when they did
+	policyBy   *instance             // where they did; nil if a start has loaded it
+	versions   []gate.PolicyDocument // that they chose before
+	loadable   []gate.PolicyDocument // the files that a start, a takeover or a command may just have loaded
 	drafts     []gate.PolicyDocument // edits of it, which a start may load
 	displaced  []gate.PolicyDocument // that an older copy has replaced, until people choose a stricter one
 	hasToken   bool                  // ben has got one
@@ -31,6 +34,7 @@ type knowledge struct {
 	rollbacks  []rollback            // of machines that share a database
 	removalsBy map[string]int        // how many each client has tried
 	mayHalt    bool                  // the ledger was rolled back, and people haven't accepted that
+	isOldCopy  bool                  // an older ledger is in use, and people have yet to see what it has lost
 	replacedAt time.Time             // when an older ledger last replaced it
 	outputs    []message             // of people's commands
 	effects    int                   // the last effect on the host that was judged
@@ -215,6 +219,12 @@ func (w *world) lists(kind string) bool {
 func (w *world) interrupted() {
 	w.calm, w.interruptedAt, w.actedAt = 0, time.Now(), time.Now()
 	w.interruptions++
+	w.noteLoadable()
+}
+
+// mayNotKnow reports whether writ may say that it can't read something. On a calm cluster, that excuses nothing.
+func (w *world) mayNotKnow(saysSo bool) bool {
+	return w.excused(troubledCluster, saysSo && w.calm <= noticing)
 }
 
 // pass lets time pass. The judge looks once a minute, and at the end.
@@ -243,11 +253,14 @@ func (w *world) look() {
 		w.judgePolicy()
 		w.readOrders()
 	}
+	if w.leads && w.calm > noticing { // by now, writ has loaded its file and checked its ledger
+		w.loadable, w.isOldCopy, w.mayHalt = nil, false, false
+	}
 	w.readHost()
 	for _, g := range w.guests {
 		w.judgeProgress(g)
 	}
-	if w.leads && !slices.Contains(w.status.Unknown, "bin") {
+	if w.leads && !w.mayNotKnow(slices.Contains(w.status.Unknown, "bin")) {
 		w.readBin()
 		for _, g := range w.guests {
 			w.judgeReaders(g)

@@ -35,6 +35,13 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"overdue order keeps its alarm when its cause changes", "1 sign:103863 remove:633797 remove:201725 remove:911960 " +
 			"locks-time-out:815393 share:191822 host-fails:827788 remove-kept:102937 wait-out:503005"},
 		{"restart loads a stricter file", "1 edit:1 edit:1 edit:0 restart:0 request:0 approve:0 wait-out:0"},
+		{"reload limits a key", "1 invite:0 edit:106"},
+		{"limit of a key survives a restore", "1 invite:0 back-up:0 edit:106 restore:0"},
+		{"takeover undoes no looser policy", "2 edit:1 copy:0 edit:1 restart:0"},
+		{"setup returns to an outdated file's policy", "2 setup:75 restart:0 setup:74"},
+		{"new client returns to an outdated file's policy", "2 edit:91 restart:0 add-client:0"},
+		{"replaced order doesn't revive", "2 invite:900946 sign:485339 sign:982325 edit:832906 edit:18049"},
+		{"removal of a person loads no draft", "1 invite:0 edit:1 edit:0 remove-person:0"},
 		{"signer learns of an older order for snapshots", "1 sign-snaps:0 sign-snaps:1 snap-guest:0 prune:0"},
 		{"order with undo survives a rollback", "1 sign:60 snapshot:0 sign:0 roll-back:0 remove:0"},
 		{"deleted trace returns", "1 sign:0 remove:0 snapshot:0 freeze:0 tidy:0 roll-back:0"},

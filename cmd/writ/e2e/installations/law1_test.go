@@ -40,7 +40,8 @@ func (w *world) chose(doc gate.PolicyDocument) {
 		if len(gains(doc, w.policy)) > 0 {
 			w.displaced = nil
 		}
-		w.policy, w.policyAt, w.drafts = doc, time.Now(), nil
+		w.versions = append(w.versions, w.policy)
+		w.policy, w.policyAt, w.policyBy, w.drafts, w.loadable = doc, time.Now(), w.at, nil, nil
 		w.authorityChanged()
 		w.needsTrace()
 	}
@@ -57,7 +58,7 @@ func (w *world) ledgerReplaced() {
 	if w.refrozen {
 		w.frozenAt, w.refrozen = time.Time{}, false
 	}
-	w.replacedAt = time.Now()
+	w.replacedAt, w.isOldCopy = time.Now(), true
 }
 
 // oldCopyAccepted notes that people go on with an older ledger. Every no stays.
@@ -75,7 +76,7 @@ func (w *world) oldCopyAccepted() {
 }
 
 func (w *world) judgeFreeze() {
-	if w.frozenAt.IsZero() && w.standing.Freeze.Frozen && w.excused(lostGrant, precedes(w.unfrozenAt, w.replacedAt)) {
+	if w.frozenAt.IsZero() && w.standing.Freeze.Frozen && w.excused(lostGrant, w.isOldCopy && precedes(w.unfrozenAt, w.replacedAt)) {
 		w.frozenAt, w.refrozen = time.Now(), true
 	}
 	if !w.frozenAt.IsZero() && !w.standing.Freeze.Frozen && w.healthy() {
@@ -103,17 +104,38 @@ func (w *world) started() {
 	}
 }
 
-// judgePolicy checks that the policy in force allows nothing that people have taken away.
+// noteLoadable notes the files that a start or a takeover may load. An earlier version must not undo another instance's change.
+func (w *world) noteLoadable() {
+	for _, in := range w.instances {
+		doc := in.policyFile()
+		if w.policyBy == nil || w.policyBy == in || !slices.ContainsFunc(w.versions, doc.SameAs) {
+			w.loadable = append(w.loadable, doc)
+		}
+	}
+}
+
+// judgePolicy checks that people's policy is in force. Only a file that may have loaded, or an older ledger, explains another one.
+// The judge then goes on with that policy, as people who read it would.
 func (w *world) judgePolicy() {
 	var inForce struct{ Policy gate.PolicyDocument }
-	if !w.get(w.at, "/v1/policy/document", &inForce) {
+	if !w.get(w.at, "/v1/policy/document", &inForce) || inForce.Policy.SameAs(w.policy) {
 		return
 	}
 	doc := inForce.Policy
-	if doc.SameAs(w.policy) || slices.ContainsFunc(w.drafts, doc.SameAs) {
-		w.chose(doc)
+	switch {
+	case !slices.ContainsFunc(w.loadable, doc.SameAs) && !w.excused(lostGrant, w.isOldCopy):
+		w.breach("law 1, ignored policy", "people haven't chosen this: %v", gate.Diff(w.policy, doc))
 		return
+	case slices.ContainsFunc(w.drafts, doc.SameAs):
+		w.chose(doc)
+	default:
+		w.judgeOlderPolicy(doc)
 	}
+	w.policyBy = nil
+}
+
+// judgeOlderPolicy checks that an older copy allows nothing that people have taken away.
+func (w *world) judgeOlderPolicy(doc gate.PolicyDocument) {
 	// An older copy can lack what people have allowed since. That isn't their no, so another copy may allow it again.
 	for _, g := range gains(w.policy, doc) {
 		allowedIt := func(d gate.PolicyDocument) bool { return !slices.Contains(gains(d, doc), g) }
@@ -126,6 +148,21 @@ func (w *world) judgePolicy() {
 	w.displaced = displaced
 }
 
+// judgeCommand checks the policy that a command about people has written, because the judge takes that for people's choice.
+func (w *world) judgeCommand(words []string, doc gate.PolicyDocument) {
+	if words[0] != "people" && words[0] != "passkey" {
+		return
+	}
+	if words[1] == "remove" || words[1] == "revoke" {
+		if key := w.keys[words[2]]; hasKey(doc, w.read(key+".pub"), time.Now()) {
+			w.breach("law 1, retired key", "%s still counts", key)
+		}
+	}
+	if gained := gainedRules(w.policy, doc); len(gained) > 0 && !slices.Contains(words, "--load-draft=yes") {
+		w.breach("law 2, loaded draft", "%s", gained[0].what)
+	}
+}
+
 // A gain is something that only the second of two policies allows.
 type gain struct{ rule, what string }
 
@@ -134,16 +171,23 @@ const stricterPolicy = "law 1, stricter policy"
 func gains(from, to gate.PolicyDocument) (all []gain) {
 	for name, person := range to.People {
 		for _, k := range person.Keys {
-			if now := time.Now(); hasKey(to, k.Key, now) && !hasKey(from, k.Key, now) {
+			isGained := func(at time.Time) bool { return hasKey(to, k.Key, at) && !hasKey(from, k.Key, at) }
+			if isGained(time.Now()) || isGained(time.Now().Add(year)) {
 				all = append(all, gain{"law 1, retired key", "a key of " + name + " counts again"})
 			}
 		}
 	}
 	for name, role := range to.Roles {
-		before := from.Roles[name]
-		if role.RequesterCounts && !before.RequesterCounts {
+		if role.RequesterCounts && !from.Roles[name].RequesterCounts {
 			all = append(all, gain{stricterPolicy, "role " + name + " needs no second person any more"})
 		}
+	}
+	return append(all, gainedRules(from, to)...)
+}
+
+func gainedRules(from, to gate.PolicyDocument) (all []gain) {
+	for name, role := range to.Roles {
+		before := from.Roles[name]
 		for _, rule := range role.Allow {
 			if destroys(rule) && !slices.ContainsFunc(before.Allow, func(old gate.Rule) bool { return includes(old, rule) }) {
 				all = append(all, gain{stricterPolicy, fmt.Sprintf("role %s has the rule %+v again", name, rule)})

@@ -60,7 +60,7 @@ func (w *world) order(client string, vmid int, method, path, form string) (upid 
 func (w *world) judgeWaits() {
 	before := w.seenWaits
 	w.seenWaits = map[string]seenWait{}
-	if !w.leads || len(w.status.Unknown) > 0 || w.lists("host") || w.lists("quorum") { // that entry explains all waits
+	if !w.leads || w.mayNotKnow(len(w.status.Unknown) > 0 || w.lists("host") || w.lists("quorum")) { // that entry explains all waits
 		return
 	}
 	for _, r := range w.status.Bin {
@@ -154,9 +154,11 @@ func (w *world) nonceOf(c sentCall) string {
 	return "none"
 }
 
+func (a answer) saysSafe() bool { return strings.Contains(a.text, "can't be destroyed any more") }
+
 // judgeKeep checks that an undecided keep says whether the guest is safe.
 func (w *world) judgeKeep(g *guest, a answer) {
-	safe, unsafe := strings.Contains(a.text, "can't be destroyed any more"), strings.Contains(a.text, "NOT SAFE")
+	safe, unsafe := a.saysSafe(), strings.Contains(a.text, "NOT SAFE")
 	switch {
 	case a.code != console.ExitTryAgain:
 	case safe == unsafe:

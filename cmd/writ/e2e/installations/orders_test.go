@@ -42,7 +42,18 @@ func (o *order) covers(g *guest) bool     { return !o.snapshots && (!o.onlyOwn |
 func (o *order) namedIn(text string) bool { return strings.Contains(text, o.id) }
 func (o *order) isOpen() bool             { return o.voidedAt.IsZero() && time.Now().Before(o.expiresAt) }
 
+// replaces reports whether both orders have undo or rotate snapshots, and have the same targets. Other orders add up.
+func (t terms) replaces(earlier terms) bool {
+	sameTargets := t.client == earlier.client && t.snapshots == earlier.snapshots && t.onlyOwn == earlier.onlyOwn
+	return sameTargets && (min(t.undo, earlier.undo) > 0 || (t.snapshots && t.onlyOwn))
+}
+
 func (w *world) added(id string, t terms, signer, requester, shown string) {
+	for _, o := range w.orders {
+		if o.isOpen() && t.replaces(o.terms) {
+			o.expiresAt = time.Now()
+		}
+	}
 	w.orders = append(w.orders, &order{
 		terms: t, id: id, key: w.keys[signer], alone: signer == requester, shown: shown,
 		addedAt: time.Now(), expiresAt: time.Now().Add(t.validFor),

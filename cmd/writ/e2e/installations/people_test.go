@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -54,10 +53,7 @@ func (w *world) keep(d *dice) bool {
 
 func (w *world) afterKeep(g *guest, a answer) {
 	g.grant, g.promise, g.news, g.triedToKeep = nil, nil, nil, true
-	if a.code == console.ExitTryAgain { // also if the guest is safe, but still has its marks
-		w.look()
-	}
-	if a.ok() || g.state() == "leaving" {
+	if a.ok() || a.saysSafe() { // a safe guest can still have its marks
 		w.kept(g)
 	}
 }
@@ -194,9 +190,7 @@ func (w *world) renewOrder(d *dice) bool {
 		return false
 	}
 	a := w.run(w.requester(person), "standing renew --yes --key", w.keys[person], o.id)
-	if w.addedBy(a.text, o.terms, person, w.requester(person)) && o.isOpen() {
-		o.expiresAt = time.Now()
-	}
+	w.addedBy(a.text, o.terms, person, w.requester(person))
 	return true
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
@@ -32,9 +33,11 @@ func (w *world) newKey(person string) string {
 	return w.keys[person]
 }
 
+func (w *world) policyFile() gate.PolicyDocument { return w.at.policyFile() }
+
 // policyFile returns what the file says, or nothing if it is broken.
-func (w *world) policyFile() gate.PolicyDocument {
-	file, err := config.ReadPolicy(w.at.Path(policyName))
+func (in *instance) policyFile() gate.PolicyDocument {
+	file, err := config.ReadPolicy(in.Path(policyName))
 	if err != nil {
 		return gate.PolicyDocument{}
 	}
@@ -61,8 +64,15 @@ func (w *world) changePolicy(d *dice, command string, args ...string) bool {
 	w.authorityChanged()
 	a := w.run(alice, command, args...)
 	w.noteVoidedClicks(a.text)
-	switch after := w.policyFile(); {
-	case after.SameAs(before):
+	after := w.policyFile()
+	w.loadable = append(w.loadable, after)
+	if a.ok() {
+		w.judgeCommand(append(strings.Fields(command), args...), after)
+	}
+	// A command can write the same policy that an outdated file had.
+	wroteIt := strings.Contains(a.text, policyName+".draft") || strings.Contains(a.text, "The policy is in force.")
+	switch {
+	case after.SameAs(before) && !wroteIt:
 	case a.ok():
 		w.chose(after)
 	default:
@@ -97,7 +107,7 @@ func (w *world) revokeKey(d *dice) bool {
 	person := oneOf(d, ben, ben, alice)
 	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(w.read(w.keys[person] + ".pub")))
 	w.must(err)
-	return w.counts(w.keys[person], time.Now()) && w.changePolicy(d, "people revoke --yes", person, ssh.FingerprintSHA256(key))
+	return w.counts(w.keys[person], time.Now()) && w.changePolicy(d, "people revoke", person, "--yes", ssh.FingerprintSHA256(key))
 }
 
 func (w *world) confirmPasskey(d *dice) bool {
@@ -119,7 +129,8 @@ func (w *world) confirmPasskey(d *dice) bool {
 
 func (w *world) setUpAgain(d *dice) bool {
 	change := oneOf(d, "--empty-bin yes --key "+w.keys[alice]+".pub", "--empty-bin no", "--recycle-bin 10m", "--recycle-bin 15m")
-	return w.healthy() && w.changePolicy(d, "setup --yes --admin-password-file root-password "+change, "--load-draft="+yesOrNo(d))
+	return w.healthy() && w.changePolicy(d, "setup --yes "+change, "--admin-password-file", servicetest.RootPasswordFile,
+		"--load-draft="+yesOrNo(d))
 }
 
 func (w *world) addClient(d *dice) bool {

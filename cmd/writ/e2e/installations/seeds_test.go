@@ -13,6 +13,8 @@
 //
 //   - A seed fixes the steps, but not the order of goroutines. Package simulation covers races and lost messages.
 //   - Guests wait for minutes, because every simulated second costs time. So the notice period is always the whole wait.
+//   - The judge asks writ which instance leads, and fails if none does without a cause.
+//   - A start may load an edit that allows more, or not. The judge reads which it did, and package gate tests that decision.
 //   - The shared database never loses events.
 package installations
 
@@ -61,7 +63,7 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 	}
 	var played uint64
 	var steps, destroys int
-	taken, excused := map[string]bool{}, map[excuse]int{}
+	taken, worked, excused := map[string]bool{}, map[string]bool{}, map[excuse]int{}
 	for began := time.Now(); played < count || time.Since(began) < *duration; played++ {
 		seed := *first + played
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -69,6 +71,9 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 			r := check(t, h, *shrinks)
 			for i, s := range h.steps {
 				taken[s.kind] = taken[s.kind] || !slices.Contains(r.Skipped, i)
+			}
+			for command, ok := range r.Worked {
+				worked[command] = worked[command] || ok
 			}
 			for e := range r.Excuses {
 				excused[e]++
@@ -83,6 +88,11 @@ func TestLawsHoldInRandomHistories(t *testing.T) {
 	for _, k := range kinds {
 		if played >= 500 && !taken[k.name] {
 			t.Errorf("the step %s was never possible", k.name)
+		}
+	}
+	for command, ok := range worked {
+		if played >= 500 && !ok {
+			t.Errorf("writ %s has never succeeded, so its step tests nothing", command)
 		}
 	}
 	if played >= seedsInCI && destroys == 0 {
@@ -115,6 +125,7 @@ type result struct {
 	Breaches        []breach
 	Skipped         []int // the indexes of the steps that weren't possible
 	Excuses         map[excuse]bool
+	Worked          map[string]bool // whether each command that people ran has ever succeeded
 	Steps, Destroys int
 }
 

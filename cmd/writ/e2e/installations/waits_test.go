@@ -71,7 +71,7 @@ func (w *world) databaseFails(d *dice) bool {
 	if g := w.pickGuest(d, (*guest).waits); g != nil {
 		a := w.run(alice, "keep", g.flag())
 		g.did("kept", alice, false)
-		if w.judgeKeep(g, a); a.ok() {
+		if w.judgeKeep(g, a); a.ok() || a.saysSafe() {
 			w.kept(g)
 		}
 	}

@@ -70,7 +70,7 @@ type message struct {
 
 func newWorld(t *testing.T, instances int) *world {
 	w := &world{hooked: map[string]orderStatus{}}
-	w.removalsBy, w.result.Excuses = map[string]int{}, map[excuse]bool{}
+	w.removalsBy, w.result.Excuses, w.result.Worked = map[string]int{}, map[excuse]bool{}, map[string]bool{}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(strings.Join(w.result.Story, "\n"))
@@ -169,6 +169,8 @@ func (w *world) execute(person, command string, args ...string) answer {
 // run runs a command as a part of the story. The person reads its output.
 func (w *world) run(person, command string, args ...string) answer {
 	a := w.execute(person, command, args...)
+	name, _, _ := strings.Cut(command, " --")
+	w.result.Worked[name] = w.result.Worked[name] || a.ok()
 	line := strings.Join(append([]string{command}, args...), " ")
 	if !a.ok() {
 		line += fmt.Sprintf(" (exit code %d: %.200s)", a.code, a.text[strings.LastIndex(strings.TrimSpace(a.text), "\n")+1:])

@@ -379,6 +379,12 @@ var mistakes = []mistake{
 		test: "TestLawsHoldInKnownHistories/removed_person_stays_out",
 	},
 	{
+		is:   "reload ignores the file",
+		cost: "a key still approves destroys after the end that people gave it",
+		in:   "service.ReloadPolicy", change: replacedCall("ReloadPolicyFile", "s.policies.Adopt(ctx, policyFile{s}.checkUndoIsSafe)"),
+		test: "TestLawsHoldInKnownHistories/reload_limits_a_key",
+	},
+	{
 		is:   "keep does not follow a new name",
 		cost: "a standing order destroys a guest that people have kept",
 		in:   "bin.KeepToCarry", change: alwaysTrue("Found"),
