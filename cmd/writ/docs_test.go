@@ -3,8 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"go/ast"
 	"go/parser"
@@ -29,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/porttest"
 )
@@ -140,8 +139,9 @@ func TestDocsCurlCommands(t *testing.T) {
 // fails or reads the following line as input.
 func TestReadmeCommands(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash")
+	needTools(t, "bash", "curl")
 	text, walk := readmesWalk(t)
+	walk = strings.ReplaceAll(walk, "127.0.0.1:7426", porttest.Free(t))
 	const theEnd = "kill %1 %2"
 	for _, row := range regexp.MustCompile("(?m)\\| `(writ .*)` \\|$").FindAllStringSubmatch(text, -1) {
 		walk += row[1] + "\n" // from the table below the walk
@@ -182,10 +182,13 @@ func TestReadmeCommands(t *testing.T) {
 	if got, want := eventsIn(said.String()), eventsIn(text); len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("the walk prints the events %q, and the README shows %q", got, want)
 	}
-	if !regexp.MustCompile(`qemu 101.* waiting `).MatchString(said.String()) {
+	if !regexp.MustCompile(`qemu 100.* waiting `).MatchString(said.String()) {
 		t.Errorf("got\n%s\nwant the guest listed in the recycle bin", said.String())
 	}
-	checkDestroyedOnce(t, filepath.Join(dir, "sim"))
+	if strings.Contains(said.String(), request.NoBinLabel) {
+		t.Errorf("the README promises undo, but its walk prints\n%s", said.String())
+	}
+	checkStoppedOnce(t, filepath.Join(dir, "sim"))
 
 	if _, err := io.WriteString(in, theEnd+"\nwait\n"); err != nil {
 		t.Fatal(err)
@@ -227,32 +230,28 @@ func readmesWalk(t *testing.T) (readme, walk string) {
 	return string(data), walk
 }
 
-// checkDestroyedOnce asks the cluster of a folder what really happened there.
-func checkDestroyedOnce(t *testing.T, dir string) {
+// checkStoppedOnce asks the cluster of a folder what really happened there.
+func checkStoppedOnce(t *testing.T, dir string) {
 	t.Helper()
 	c, err := config.Load(filepath.Join(dir, simcluster.ConfigName), nil)
 	must(t, err)
-	pem, err := os.ReadFile(c.Host.Proxmox.CAFile)
-	must(t, err)
-	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM(pem)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS12}}}
-	if n := guestsOf(t, client, c.Host.Proxmox.URL); n != 2 {
-		t.Errorf("%d guests are left, want 2 of 3", n)
+	client := new(http.Client)
+	if n := guestsOf(t, client, c.Host.Proxmox.URL); n != 3 {
+		t.Errorf("%d guests are left, want all 3", n)
 	}
 	resp, err := client.Get(c.Host.Proxmox.URL + "/sim/effects") //nolint:noctx // the server ends with the test
 	must(t, err)
 	defer resp.Body.Close()
 	var effects []cluster.Effect
 	must(t, json.NewDecoder(resp.Body).Decode(&effects))
-	destroyed := 0
+	stopped := 0
 	for _, e := range effects {
-		if e.Kind == cluster.GuestDestroyed {
-			destroyed++
+		if e.Kind == cluster.GuestStopped {
+			stopped++
 		}
 	}
-	if destroyed != 1 {
-		t.Errorf("%d guests were destroyed, want one: %+v", destroyed, effects)
+	if stopped != 1 {
+		t.Errorf("got %d stops, want one: %+v", stopped, effects)
 	}
 }
 
