@@ -41,7 +41,7 @@ func TestProtectedBackupKeepsItsNotes(t *testing.T) {
 				o.A.Nonce = op.Nonce(fmt.Sprintf("%032x", i+1))
 				o.L.Nonce, o.L.OpID = o.A.Nonce, string(o.A.Nonce[12:])
 				_, o.L.Credential, _ = o.X.Request(o.A, o.L.Observed)
-				if _, err := o.X.Launch(t.Context(), o.A, o.L); err != nil || strings.Contains(o.L.Request.Query, "geheim") {
+				if _, err := o.Launch(t.Context()); err != nil || strings.Contains(o.L.Request.Query, "geheim") {
 					t.Fatalf("got %v for %+v; want success, without the notes on record", err, o.L.Request)
 				}
 				if f, err := o.X.Probe(t.Context(), o.L, "OK", nil); err != nil || f.Evidence.Effect != op.EffectDone {
@@ -87,7 +87,7 @@ func TestLimitOfProtectedBackups(t *testing.T) {
 				strings.Contains(got.Lacks, "raise the storage's max-protected-backups") != c.full {
 				t.Errorf("search: got %+v, %v; want no room: %t", got, err, c.full)
 			}
-			if _, err := o.X.Launch(t.Context(), o.A, o.L); (err != nil) != c.full || (c.full && !host.IsDefinite(err)) {
+			if _, err := o.Launch(t.Context()); (err != nil) != c.full || (c.full && !host.IsDefinite(err)) {
 				t.Errorf("launch: got %v; want a definite error: %t", err, c.full)
 			}
 		})

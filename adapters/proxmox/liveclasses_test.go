@@ -193,7 +193,7 @@ func TestLiveReusedVMID(t *testing.T) {
 					if !told {
 						r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: o.L.Request.Method, Path: o.L.Request.Path})
 					}
-					upid, err := o.X.Launch(t.Context(), o.A, o.L)
+					upid, err := o.Launch(t.Context())
 					r.Sim.DestroyGuest(107)
 					if again {
 						r.Impostor(kind)
@@ -258,7 +258,7 @@ func TestLiveRepeatedDelivery(t *testing.T) {
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		o := r.Order(r.Live(class, kind))
 		r.Fault(cluster.Fault{Kind: cluster.FaultRepeat, Method: o.L.Request.Method, Path: o.L.Request.Path})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -278,7 +278,7 @@ func TestLiveFence(t *testing.T) {
 		held := r.Fault(cluster.Fault{
 			Kind: cluster.FaultHold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: cluster.PointQueue, ClientGone: true,
 		})
-		_, err := o.X.Launch(t.Context(), o.A, o.L)
+		_, err := o.Launch(t.Context())
 		proxmoxtest.WantKind(t, err, "ambiguous")
 		f, err := proxmoxtest.RaiseFence(t.Context(), o.X, o.L)
 		if err != nil {

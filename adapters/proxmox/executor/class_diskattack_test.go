@@ -157,7 +157,7 @@ func TestWipeDiskBusyBesideAnotherWipe(t *testing.T) {
 				o := r.Order(proxmoxtest.WipeDisk())
 				r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "wipedisk", Stage: cluster.StageWipe, Text: text})
 				second := r.Fault(wipeFault(cluster.Fault{Kind: cluster.FaultRepeat, Delay: time.Nanosecond}))
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				<-second.Reached()
 				for limit := time.Now().Add(20 * time.Second); o.Wipes() < 2; {
 					if time.Now().After(limit) {
@@ -206,7 +206,7 @@ func TestWipeDiskLoginKeepsThePassword(t *testing.T) {
 			o := r.Order(proxmoxtest.WipeDisk())
 			f.Kind, f.Method, f.Path = cluster.FaultAnswer, "POST", "/access/ticket"
 			r.Fault(f)
-			_, err = o.X.Launch(t.Context(), o.A, o.L)
+			_, err = o.Launch(t.Context())
 			if !host.IsDefinite(err) {
 				t.Fatalf("got %v, want a definite error", err)
 			}

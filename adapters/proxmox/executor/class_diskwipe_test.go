@@ -339,7 +339,7 @@ func TestWipeDiskIsSettledWithoutThePassword(t *testing.T) {
 	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 		r.WithDisk()
 		o := r.Order(proxmoxtest.WipeDisk())
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Conf.WipePassword = ""
 		if r.Own {
 			r.Host = r.Another(func(*proxmox.Config) {})
@@ -408,7 +408,7 @@ func TestWipeDiskAfterwards(t *testing.T) {
 			r.WithDisk()
 			r.Host.SyncTimeout = 100 * time.Millisecond
 			o := r.Order(proxmoxtest.WipeDisk())
-			upid, err := o.X.Launch(t.Context(), o.A, o.L)
+			upid, err := o.Launch(t.Context())
 			c.do(r)
 			o.Settle(upid, err).Want(t, "none", c.effect, c.says)
 		})
@@ -429,7 +429,7 @@ func TestWipeDiskBesideOthers(t *testing.T) {
 		r.Fault(cluster.Fault{
 			Kind: cluster.TaskFail, TaskType: "wipedisk", Stage: cluster.StageZero, Text: "error wiping '/dev/sdb': exit code 1",
 		})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" })
 		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "someone has used it since")
 	})
@@ -442,7 +442,7 @@ func TestWipeDiskLogsInForEachWipe(t *testing.T) {
 	for range 2 {
 		r.Plug()
 		o := r.Order(proxmoxtest.WipeDisk())
-		if _, err := o.X.Launch(t.Context(), o.A, o.L); err != nil {
+		if _, err := o.Launch(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}

@@ -31,7 +31,7 @@ func TestProbeAfterHARecovery(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				o := order(r)
 				r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: cluster.StageStart})
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				r.Sim.EditGuest(107, map[string]string{"lock": ""})
 				takeOver(r)
 				o.Settle(upid, err).Want(t, "none", op.EffectUnknown,
@@ -55,7 +55,7 @@ func TestProbeAfterRemoteMigration(t *testing.T) {
 				proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 					o := order(r)
 					r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: cluster.StageStart})
-					upid, err := o.X.Launch(t.Context(), o.A, o.L)
+					upid, err := o.Launch(t.Context())
 					r.Add(r.Sim.MoveGuest(107, "pve2"))
 					r.Sim.DestroyGuest(107)
 					o.Settle(upid, err).Want(t, "none", op.EffectUnknown)

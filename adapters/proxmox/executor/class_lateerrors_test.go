@@ -34,7 +34,7 @@ func TestConfigChangedDuringTaskIsNoProof(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				o := r.Order(r.Live(c.class, c.kind))
 				held := r.Fault(cluster.Fault{Kind: cluster.TaskHold, VMID: 107, Stage: c.stage})
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				c.meanwhile(r)
 				held.Release()
 				o.Settle(upid, err).Want(t, "none", op.EffectPartial, c.text)

@@ -278,7 +278,7 @@ func TestWipeAnswerLost(t *testing.T) {
 		r.Pools()
 		o := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool))
 		r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/disks/**"})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.ByHand(proxmoxtest.ZFSPool)()
 		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't tell who destroyed it")
 	})
@@ -348,7 +348,7 @@ func TestWipeMadeAgain(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.Pools()
 	o := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool))
-	upid, err := o.X.Launch(t.Context(), o.A, o.L)
+	upid, err := o.Launch(t.Context())
 	e := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: 1 << 20, Members: []string{"/dev/sdb"}})
 	if e != nil {
 		t.Fatal(e)
@@ -370,7 +370,7 @@ func TestWipeBeforeReboot(t *testing.T) {
 			o := r.Order(in)
 			typ, _, _ := strings.Cut(proxmoxtest.TaskOf[p], ":")
 			r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: typ, Stage: cluster.StageStart})
-			upid, err := o.X.Launch(t.Context(), o.A, o.L)
+			upid, err := o.Launch(t.Context())
 			r.Node("pve1", pvesim.NodeControl{Up: new(false)})
 			r.Node("pve1", pvesim.NodeControl{Up: new(true)})
 			r.ByHand(p)() // what is not listed looks the same

@@ -205,7 +205,7 @@ func TestPowerFindings(t *testing.T) {
 				r.Guest(c.kind, proxmoxtest.Powered(c.class))
 				o := r.Order(proxmoxtest.GuestIntent(c.class, c.kind))
 				c.before(r)
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				c.after(r)
 				e := o.Settle(upid, err)
 				e.Want(t, proxmoxtest.LaunchKind(err), c.want, c.says)
@@ -304,7 +304,7 @@ func TestRebootWaitsForStart(t *testing.T) {
 		r.Guest(pvesim.QEMU, proxmoxtest.Running)
 		o := r.Order(proxmoxtest.GuestIntent(op.GuestReboot, pvesim.QEMU))
 		start := r.Fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmstart", Stage: cluster.StageStart})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -341,7 +341,7 @@ func TestResumeHibernatedMachine(t *testing.T) {
 		r.Volume(pvesim.Volume{VolID: memory, VMID: 107, Size: 1 << 30})
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Lock, g.Config = "suspended", map[string]string{"vmstate": memory} })
 		o := r.Order(proxmoxtest.GuestIntent(op.GuestResume, pvesim.QEMU))
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Task(upid)
 		r.Sim.EditGuest(107, map[string]string{"vmstate": ""})
 		o.Settle(upid, err).Want(t, "none", op.EffectDone, "the guest is running")

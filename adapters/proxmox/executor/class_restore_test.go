@@ -204,7 +204,7 @@ func TestRestoreRightsOfMalformedBackup(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.VMID, g.Disks, g.MACs, g.Config = 106, []string{"local-lvm:1"}, nil, config })
 			o := r.Order(proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(106)))
-			_, _ = o.X.Launch(t.Context(), o.A, o.L)
+			_, _ = o.Launch(t.Context())
 			for _, q := range r.Sim.Requests()[r.Asked:] {
 				if strings.HasSuffix(q.Path, "/access/acl") && strings.Contains(q.Query, "..") {
 					t.Errorf("rights: got %s", q.Query)
@@ -384,7 +384,7 @@ func TestRestoreHiddenGuestIsNotLost(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	o := r.Restore(pvesim.LXC)
 	r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: "header", Text: "write error"})
-	upid, err := o.X.Launch(t.Context(), o.A, o.L)
+	upid, err := o.Launch(t.Context())
 	r.Sim.Grant("/vms/107", "svc@pve", "NoAccess", false)
 	e := o.Settle(upid, err)
 	e.Want(t, "none", op.EffectUnknown)
@@ -398,7 +398,7 @@ func TestRestoreBesideOthers(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		o := r.Restore(pvesim.QEMU)
 		r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "POST", Path: "/nodes/*/qemu"})
-		_, err := o.X.Launch(t.Context(), o.A, o.L)
+		_, err := o.Launch(t.Context())
 		r.Sim.DestroyGuest(107)
 		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Name, g.Disks = "other", []string{"local-lvm:2", "local:3"} })
 		o.Settle("", err).Want(t, "ambiguous", op.EffectUnknown)
@@ -406,7 +406,7 @@ func TestRestoreBesideOthers(t *testing.T) {
 	t.Run("destroyed after it was restored", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		o := r.Restore(pvesim.QEMU)
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Sim.DestroyGuest(107)
 		o.Settle(upid, err).Want(t, "none", op.EffectDone, "and since")
 	})
@@ -420,7 +420,7 @@ func TestRestoreDeliveredTwice(t *testing.T) {
 	o := r.Restore(pvesim.QEMU)
 	r.Sim.PowerGuest(107, true)
 	second := r.Fault(cluster.Fault{Kind: cluster.FaultRepeat, Method: "POST", Path: "/nodes/*/qemu", Delay: 4 * time.Second})
-	upid, err := o.X.Launch(t.Context(), o.A, o.L)
+	upid, err := o.Launch(t.Context())
 	r.Sim.PowerGuest(107, false)
 	if err != nil {
 		t.Fatal(err)

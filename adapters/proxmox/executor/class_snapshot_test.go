@@ -304,7 +304,7 @@ func TestSnapshotFindings(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				o := r.Order(r.Live(c.class, c.kind))
 				c.before(r)
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				c.after(r)
 				o.Settle(upid, err).Want(t, proxmoxtest.LaunchKind(err), c.want, c.says)
 			})
@@ -323,7 +323,7 @@ func TestSnapshotKilledByReboot(t *testing.T) {
 	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 		o := r.Order(r.Live(op.SnapshotDelete, pvesim.QEMU))
 		r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: cluster.StageStart})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Node("pve1", pvesim.NodeControl{Up: &down})
 		r.Node("pve1", pvesim.NodeControl{Up: &up})
 		o.Settle(upid, err).Want(t, "none", op.EffectNone, "and whole")
@@ -340,7 +340,7 @@ func TestRollbackWithoutATrace(t *testing.T) {
 		in.Params.Snapshot = proxmoxtest.Before
 		o := r.Order(in)
 		r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: cluster.StageEnd})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Node("pve1", pvesim.NodeControl{Up: &down})
 		r.Node("pve1", pvesim.NodeControl{Up: &up})
 		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "it could look the same after a rollback")
@@ -361,7 +361,7 @@ func TestRollbackOfGuestUnlockedSince(t *testing.T) {
 					in.Params.Snapshot = proxmoxtest.Before
 					o := r.Order(in)
 					r.Fault(fault)
-					upid, err := o.X.Launch(t.Context(), o.A, o.L)
+					upid, err := o.Launch(t.Context())
 					r.Node("pve1", pvesim.NodeControl{Up: new(false)})
 					r.Node("pve1", pvesim.NodeControl{Up: new(true)})
 					r.Sim.EditGuest(107, map[string]string{"lock": ""})

@@ -15,7 +15,7 @@ func TestWipeLeavesPool(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.Pools()
 	o := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool))
-	upid, err := o.X.Launch(t.Context(), o.A, o.L)
+	upid, err := o.Launch(t.Context())
 	e := r.Sim.AddDiskPool(pvesim.DiskPool{
 		Node: "pve1", Kind: storage.PoolZFS, Name: "tank", Size: o.L.Observed.Pool.Size, Members: o.L.Observed.Pool.Members,
 	})
@@ -30,7 +30,7 @@ func TestBackupByAnotherTask(t *testing.T) {
 	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 		o := r.Dump(pvesim.QEMU)
 		r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: "vzdump", Stage: "job"})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		r.Backup(107)
 		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "can't tell whether the attempt made one of them", "unexpected status")
 	})
@@ -40,7 +40,7 @@ func TestDeletedSnapshotRecreated(t *testing.T) {
 	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 		o := r.Order(r.Live(op.SnapshotDelete, pvesim.QEMU))
 		r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: "end", Text: "out of memory"})
-		upid, err := o.X.Launch(t.Context(), o.A, o.L)
+		upid, err := o.Launch(t.Context())
 		byRoot("POST", "/nodes/pve1/qemu/107/snapshot?snapname=before-upgrade")(r)
 		o.Settle(upid, err).Want(t, "none", op.EffectDone, "has no such snapshot before-upgrade any more")
 	})

@@ -55,7 +55,7 @@ func TestVolumeMigrated(t *testing.T) {
 				r.Guest(pvesim.QEMU)
 				o := r.Orphan()
 				c.before(r)
-				upid, err := o.X.Launch(t.Context(), o.A, o.L)
+				upid, err := o.Launch(t.Context())
 				c.after(r)
 				o.Settle(upid, err).Want(t, "none", c.want, c.says...)
 			})
@@ -75,7 +75,7 @@ func TestVolumeOnUnmountedShare(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	o := r.OldBackup()
 	r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: "imgdel", Stage: "lock"})
-	upid, err := o.X.Launch(t.Context(), o.A, o.L)
+	upid, err := o.Launch(t.Context())
 	r.DropBackup()
 	o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "lists nothing at all", "unexpected status")
 }

@@ -121,7 +121,7 @@ func TestFailedDestroyFromBinEnds(t *testing.T) {
 			r.Sim.EditGuest(107, map[string]string{"protection": "1"})
 			r.Fault(busy)
 			o := r.Order(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.LXC))
-			upid, err := o.X.Launch(t.Context(), o.A, o.L)
+			upid, err := o.Launch(t.Context())
 			r.Sim.EditGuest(107, c.meanwhile)
 			o.Settle(upid, err).Want(t, "none", c.want, "writ removed its protection")
 		})

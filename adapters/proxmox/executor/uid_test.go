@@ -90,6 +90,6 @@ func TestDestroyIsRejectedIfHostCannotRecordVMID(t *testing.T) {
 	r.Guest(pvesim.QEMU)
 	o := r.Order(op.Intent{Class: op.GuestDestroy, Target: proxmoxtest.Target(op.QEMU, 107)})
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
-	_, err := o.X.Launch(t.Context(), o.A, o.L)
+	_, err := o.Launch(t.Context())
 	proxmoxtest.WantKind(t, err, "definite")
 }

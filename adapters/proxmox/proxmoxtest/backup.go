@@ -83,7 +83,7 @@ func (r *ClassRig) SwapBackup() {
 func (o *Order) PlayAt(stage string, do func()) Ending {
 	o.r.T.Helper()
 	held := o.r.Fault(cluster.Fault{Kind: cluster.TaskHold, Auth: o.L.Credential, Stage: stage})
-	upid, err := o.X.Launch(o.r.T.Context(), o.A, o.L)
+	upid, err := o.Launch(o.r.T.Context())
 	if err != nil {
 		o.r.T.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package proxmoxtest
 
 import (
+	"context"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -123,6 +124,11 @@ func (r *ClassRig) Order(in op.Intent) *Order {
 	return o
 }
 
+// Launch sends the announced call.
+func (o *Order) Launch(ctx context.Context) (upid string, err error) {
+	return o.X.Launch(ctx, o.A, o.L)
+}
+
 func (o *Order) Announce(seen op.Observed) {
 	o.r.T.Helper()
 	req, credential, err := o.X.Request(o.A, seen)
@@ -162,7 +168,7 @@ func (e Ending) Reasons() string { return strings.Join(e.Finding.Evidence.Reason
 // It checks that the conclusion is true.
 func (o *Order) Play() Ending {
 	o.r.T.Helper()
-	upid, err := o.X.Launch(o.r.T.Context(), o.A, o.L)
+	upid, err := o.Launch(o.r.T.Context())
 	return o.Settle(upid, err)
 }
 
@@ -176,7 +182,7 @@ func (o *Order) PlayAfter(meanwhile func()) Ending {
 	}
 	answered := make(chan answer, 1)
 	go func() {
-		upid, err := o.X.Launch(o.r.T.Context(), o.A, o.L)
+		upid, err := o.Launch(o.r.T.Context())
 		answered <- answer{upid, err}
 	}()
 	select {
