@@ -29,6 +29,9 @@ func (c *hostConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
+// net/http finds this method by a type assertion.
+var _ interface{ CloseWrite() error } = (*hostConn)(nil)
+
 // CloseWrite lets a client that is still sending read the last answer.
 func (c *hostConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {

@@ -155,6 +155,9 @@ func (p *Conn) Write(b []byte) (int, error) {
 	return p.Conn.Write(b)
 }
 
+// net/http finds this method by a type assertion.
+var _ interface{ CloseWrite() error } = (*Conn)(nil)
+
 // CloseWrite lets the server finish a response while the client is still sending. After a full close, the client's kernel would
 // drop the response.
 func (p *Conn) CloseWrite() error {

@@ -4,10 +4,14 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // A Screen collects output as a terminal of 80 columns.
 type Screen struct{ strings.Builder }
+
+var _ console.Screen = (*Screen)(nil)
 
 // Columns tells tables how wide they may be.
 func (*Screen) Columns() int { return 80 }

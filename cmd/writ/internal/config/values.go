@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding"
 	"fmt"
 	"strconv"
 	"strings"
@@ -8,6 +9,14 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
+)
+
+// The readers of YAML and of variables find these parsers by type assertions.
+var (
+	_ encoding.TextUnmarshaler = (*Duration)(nil)
+	_ encoding.TextUnmarshaler = (*DurationOrNone)(nil)
+	_ encoding.TextUnmarshaler = (*ByteSize)(nil)
+	_ encoding.TextUnmarshaler = (*GuestRef)(nil)
 )
 
 // A Duration is written as 90s, 2m or 1d.

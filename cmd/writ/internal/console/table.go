@@ -25,12 +25,15 @@ type Table struct {
 // NewTable returns a table that is printed to w.
 func NewTable(w io.Writer) *Table { return &Table{w: w, width: terminalWidth(w)} }
 
-// terminalWidth returns 0 if w isn't a terminal. A writer with the method Columns stands for one.
+// A Screen is a writer that stands for a terminal.
+type Screen interface{ Columns() int }
+
+// terminalWidth returns 0 if w is neither a terminal nor a [Screen].
 func terminalWidth(w io.Writer) int {
 	if safe, ok := w.(SafeWriter); ok {
 		w = safe.W
 	}
-	if screen, ok := w.(interface{ Columns() int }); ok {
+	if screen, ok := w.(Screen); ok {
 		return screen.Columns()
 	}
 	f, ok := w.(*os.File)
