@@ -62,40 +62,55 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.noteCoverage(entries, now)
-	before, alarms := t.since, t.alarms
+	oldSince, oldAlarms := t.since, t.alarms
 	t.since, t.alarms = make(map[string]time.Time, len(entries)), make(map[string]string)
 	for _, e := range entries {
-		// An order keeps its alarm if its cause changes. Otherwise people would get a false all-clear, and then a second alarm.
-		for _, n := range slices.Backward(e.orders) {
-			if subject, alarmed := alarms[n]; alarmed {
-				e.Subject, t.alarms[n] = subject, subject
-				t.listed[e.Topic()] = sighting{now, e.Text}
-			}
-		}
+		e.Subject = t.carryAlarms(e, oldAlarms, now)
 		t.listed[e.Topic()] = sighting{now, e.Text}
 		key := string(e.Kind) + " " + e.Subject + e.Edition
-		if _, split := t.since[key]; split && e.Kind == Overdue {
-			continue
+		if _, seen := t.since[key]; seen && e.Kind == Overdue {
+			continue // the orders of one alarm now have several causes
 		}
-		since, known := before[key]
-		if !known {
-			since = now
-		}
-		t.since[key] = since
-		switch {
-		case e.Notify == WhenFirstSeen, e.Notify == OnceIfLasting && now.Sub(since) >= GracePeriod:
-			due = append(due, Occurrence{e, key, since})
-			for _, n := range e.orders {
-				t.alarms[n] = cmp.Or(t.alarms[n], e.Subject)
-			}
-		case e.Notify == IfLasting && now.Sub(since) >= GracePeriod:
-			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})
+		t.since[key] = cmp.Or(oldSince[key], now)
+		if o := (Occurrence{e, key, t.since[key]}); o.isDue(now) {
+			due = append(due, t.raise(o))
 		}
 	}
 	if now.Sub(t.began) < GracePeriod {
 		clear(t.alarms) // a standby doesn't know the causes, so its subjects aren't those of the leader's alarms
 	}
 	return due
+}
+
+// carryAlarms keeps the alarms of an entry's orders alive, and returns the subject of the first, or else the entry's own.
+// Otherwise a change of an order's cause would send people a false all-clear, and then a second alarm.
+func (t *Tracker) carryAlarms(e Entry, oldAlarms map[string]string, now time.Time) string {
+	for _, n := range slices.Backward(e.orders) {
+		if subject, alarmed := oldAlarms[n]; alarmed {
+			e.Subject, t.alarms[n] = subject, subject
+			t.listed[e.Topic()] = sighting{now, e.Text}
+		}
+	}
+	return e.Subject
+}
+
+func (o Occurrence) isDue(now time.Time) bool {
+	if o.Notify == IfLasting || o.Notify == OnceIfLasting {
+		return now.Sub(o.Since) >= GracePeriod
+	}
+	return o.Notify == WhenFirstSeen
+}
+
+// raise returns a due occurrence with its final key. If people are only notified once, it remembers the alarm of each order.
+func (t *Tracker) raise(o Occurrence) Occurrence {
+	if o.Notify == IfLasting { // a problem that returns gets a new notice
+		o.Key = fmt.Sprint(o.Key, " ", o.Since.Unix())
+		return o
+	}
+	for _, n := range o.orders {
+		t.alarms[n] = cmp.Or(t.alarms[n], o.Subject)
+	}
+	return o
 }
 
 // noteCoverage remembers whether the list could have missed problems.
