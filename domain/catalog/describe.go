@@ -115,7 +115,7 @@ func requestWithdrawn(e *request.Withdrawn) string {
 	if e.By == "" {
 		return "can no longer run: " + e.Reason
 	}
-	return fmt.Sprintf("withdrawn by %s: %s", e.By, e.Reason)
+	return fmt.Sprintf("ended by %s: %s", e.By, e.Reason)
 }
 
 func waitOrder(n op.Nonce, o bin.Order) string {

@@ -17,7 +17,7 @@ func TestDescribe(t *testing.T) {
 			"alice asks for guest-destroy of qemu 105 (node pve1), by way of bot",
 		},
 		{"RequestApproved", `{"person":"bob","handed_in_by":"desk"}`, "signed by bob; submitted by desk"},
-		{"RequestWithdrawn", `{"by":"alice","reason":"no"}`, "withdrawn by alice: no"},
+		{"RequestWithdrawn", `{"by":"alice","reason":"no"}`, "ended by alice: no"},
 		{"RequestWithdrawn", `{"reason":"the gate refuses it"}`, "can no longer run: the gate refuses it"},
 		{"ClientOrdered", ordered + `}`, "tofu ordered guest-destroy of qemu 105 (node pve1): op 6f1c9a0e…"},
 		{"ClientOrdered", ordered + `,"needless":true}`, "tofu ordered guest-destroy of qemu 105 (node pve1); there was nothing to do"},

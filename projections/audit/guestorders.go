@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/audit/launch"
@@ -109,12 +108,7 @@ func (t *teller) ordered(f *GuestFact) *guestOrder {
 	return o
 }
 
-func actor(caller string) string {
-	if caller == "" || caller == gate.Tokenless {
-		return "An unidentified caller"
-	}
-	return caller
-}
+func actor(caller string) string { return cmp.Or(caller, "An unidentified caller") }
 
 func because(what, reason string) string {
 	if reason == "" || reason == request.NoReason {
@@ -279,9 +273,7 @@ func (s *GuestStory) enterBin(f *GuestFact) {
 
 func (s *GuestStory) kept(f *GuestFact) {
 	words := "was kept"
-	if f.By == gate.Tokenless {
-		words += " by an unidentified caller"
-	} else if f.By != "" {
+	if f.By != "" {
 		words += " by " + f.By
 	}
 	// A keep first withdraws the guest's order, but people did only one thing.

@@ -203,7 +203,7 @@ func TestWhyIncludesTheRequest(t *testing.T) {
 				f.tell(&request.Withdrawn{Header: f.header(), By: "bot", Reason: "still needed"})
 			},
 			[]string{request.TypeMade, op.TypeVoided, request.TypeWithdrawn},
-			[]string{`"declined"`, "withdrawn by bot: still needed"},
+			[]string{"bot ended the request (declined): still needed"},
 		},
 		"expired": {
 			func(f *filed) { f.now = f.now.Add(2 * time.Hour); f.tell(&request.Expired{Header: f.header()}) },

@@ -108,6 +108,9 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	}
 	waited, guestHeadline := guestSteps(events, given)
 	if guestHeadline != "" {
+		if strings.Contains(guestHeadline, guestStates[bin.StateKept]) { // say it once
+			s.Headline = strings.TrimSuffix(s.Headline, " (kept)")
+		}
 		s.Headline += "; " + guestHeadline
 		streams := guestStreamsOf(events)
 		s.waitingGuest = strings.TrimPrefix(streams[len(streams)-1], bin.StreamPrefix)

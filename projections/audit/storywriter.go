@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -349,10 +350,7 @@ func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, 
 			}
 			headline = "it was requested and submitted"
 		case *request.Withdrawn:
-			text = fmt.Sprintf("The outcome is %q. The request was withdrawn by %s: %s", t.ended, ev.By, ev.Reason)
-			if ev.By == "" {
-				text = fmt.Sprintf("The service ended the request (%s): %s", t.ended, ev.Reason)
-			}
+			text = fmt.Sprintf("%s ended the request (%s): %s", cmp.Or(ev.By, "The service"), t.ended, ev.Reason)
 			headline = "it was requested, and the request has ended (" + t.ended + ")"
 		case *request.Expired:
 			text = "The request expired."
