@@ -79,6 +79,11 @@ linters:
           msg: wait for what you wait for, with a timer that ctx can end
         - pattern: ^context\.(Background|TODO)$
           msg: take the caller's context
+        # These fields are older than an order's status, and can disagree with it.
+        - pattern: ^(request\.(Request|Recycled)|requests\.(OpRequest|RecycledGuest)|notice\.waitingTarget)\.(State|Missing|RunsAt|DestroyedAt|IsOpen)$
+          msg: readers decide by OrderStatus
+        - pattern: ^((request|keeper)\.Wait|requests\.GuestWait)\.State$
+          msg: readers decide by OrderStatus
     gosec:
       excludes:
         - G104 # covered by errcheck
@@ -252,6 +257,15 @@ linters:
       # no time.
       - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
+        text: use of `(time|context)\.
+      # These compute, publish or test the fields that are older than an order's status.
+      - path: ^(domain/request|domain/bin/keeper|adapters/httpapi/requests|cmd/writ/e2e)/|_test\.go$
+        linters: [forbidigo]
+        text: OrderStatus
+      # These find a request or a guest, and write to its own stream.
+      - path: ^cmd/writ/internal/(apiclient/requests|cli/requests/(approve|together|keep))\.go$
+        linters: [forbidigo]
+        text: OrderStatus
       # Tests use their own files and random numbers.
       - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
         linters: [gosec]

@@ -15,7 +15,8 @@ import (
 
 var (
 	descOpenRequests = desc("writ_requests_open",
-		"Open requests of the ledger. state: needs-approval, or approved (it waits for its day, or can't run yet).", "state")
+		"Open requests of the ledger, except stranded ones. state: needs-approval, or approved "+
+			"(it waits for its day, or can't run yet).", "state")
 	descOldestRequest = desc(
 		"writ_requests_open_oldest_seconds", "Age of the oldest open request in each state; 0 if there is none.",
 		"state",
@@ -59,8 +60,11 @@ func (o openRequests) Collect(ch chan<- prometheus.Metric) {
 	counts := map[string]float64{needsApproval: 0, approved: 0}
 	oldest := make(map[string]time.Duration)
 	for i := range all {
-		state := approved
-		if all[i].Missing != "" {
+		state, s := approved, all[i].OrderStatus()
+		if s.IsOver() { // no approval helps a stranded order, and it never runs
+			continue
+		}
+		if s.LacksApprovals() {
 			state = needsApproval
 		}
 		counts[state]++
@@ -93,9 +97,10 @@ func (list recycleBin) Collect(ch chan<- prometheus.Metric) {
 	held := make(map[string]int64)
 	for i := range guests {
 		g := &guests[i]
-		counts[g.Wait.State]++
-		if g.Wait.State == bin.StateLeaving {
-			continue // it is kept, so its space won't be freed
+		s := g.OrderStatus()
+		counts[s.Guest]++
+		if s.GuestKept() {
+			continue // its space won't be freed
 		}
 		for storage, size := range g.Sizes {
 			held[storage] += size

@@ -38,11 +38,16 @@ func TestReadersUseOneWordForAnEnd(t *testing.T) {
 				"status " + id, "requests show " + id, "requests --all", "ops --all", "ops show " + id, "changes", "applied",
 				"audit why " + id,
 			} {
-				said := strings.Replace(outputOf(w, line), "The request was withdrawn by", "", 1) // the audit describes each event
+				said := outputOf(w, line)
 				if !strings.Contains(said, word) || strings.Contains(said, other) || strings.Contains(said, "withdr") {
 					t.Errorf("writ %s: want only %q, got\n%s", line, word, said)
 				}
 			}
+			if said := outputOf(w, "audit why 105"); !strings.Contains(said, "local") || strings.Contains(said, "unidentified") ||
+				strings.Contains(said, "(kept);") {
+				t.Errorf("want one name for the caller, and no repeated outcome, got\n%s", said)
+			}
+			run(w, "keep no-such", 1, "writ bin")
 			if said := outputOf(w, "--json requests show "+id); !strings.Contains(said, `"state":"withdrawn"`) {
 				t.Errorf("the released state has changed: %s", said)
 			}

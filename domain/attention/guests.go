@@ -25,23 +25,23 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
 			Requesters: []string{g.AskedBy, g.RequestedBy},
 		}
-		switch state := g.Wait.State; {
-		case g.Wait.Detaching, state == bin.StateDestroying && g.Wait.Remark != "":
+		switch s := g.OrderStatus(); {
+		case g.Wait.Detaching, s.Guest == bin.StateDestroying && g.Wait.Remark != "":
 			e.Kind, e.Notify = Background, IfLasting
 			e.Text = name + " may be unprotected in the recycle bin: " + cmp.Or(g.Wait.Remark, "a volume is being detached")
 			e.Remedy = "writ protects it again as soon as it can. If this lasts, remove the cause"
-		case state == bin.StateStranded:
+		case s.Guest == bin.StateStranded:
 			e.Kind = Stuck
 			e.Text = name + " is stranded in the recycle bin"
 			e.Remedy = "Keep it, or request it again"
-			if g.Status != nil && g.Status.Damage != nil {
+			if s.Damage != nil {
 				e.Text += ". Its destroy has failed, and it may have lost disks or snapshots"
 				e.Remedy = "See writ bin for the details. Then keep it, or request it again"
 			}
-		case state == bin.StateWaiting && g.Wait.Failures >= triesOfGuest && (g.Status == nil || !g.Status.IsOverdue(now)):
+		case s.Guest == bin.StateWaiting && g.Wait.Failures >= triesOfGuest && !s.IsOverdue(now):
 			e.Kind, e.NeedsHost = Background, true // without a notice, because some nodes are off every night
 			e.Text, e.Remedy = name+" can't be checked in the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
-		case state == bin.StateLeaving && g.Wait.Failures >= triesOfGuest:
+		case s.Guest == bin.StateLeaving && g.Wait.Failures >= triesOfGuest:
 			e.Kind, e.Notify, e.NeedsHost = Background, IfLasting, true
 			e.Text = name + " was kept, but still has the marks of the recycle bin: " + g.Wait.Remark
 			e.Remedy = "Remove the cause. writ keeps trying"

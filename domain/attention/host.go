@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/text"
@@ -92,7 +91,7 @@ func OfStorages(uses []StorageUse, guests []request.Recycled) (all []Entry) {
 }
 
 func (u StorageUse) holds(g *request.Recycled) bool {
-	if g.Wait.State == bin.StateLeaving || (!u.Shared && cmp.Or(g.Wait.Node, g.Node) != u.Node) {
+	if g.OrderStatus().GuestKept() || (!u.Shared && cmp.Or(g.Wait.Node, g.Node) != u.Node) {
 		return false
 	}
 	return slices.ContainsFunc(g.Plan.TakesAway, func(item op.PlanItem) bool {

@@ -12,8 +12,7 @@ func OfRequests(open []request.Request, _ time.Time) (all []Entry) {
 	var hopeless []*request.Request
 	for i := range open {
 		r := &open[i]
-		isStranded := r.Status != nil && r.Status.Phase == request.PhaseStranded // no approval helps, and OfBin lists it
-		if !isStranded && r.Missing != "" && len(r.MaySign) < max(1, r.Needed-len(r.Approvals)) {
+		if r.OrderStatus().LacksApprovals() && len(r.MaySign) < max(1, r.Needed-len(r.Approvals)) {
 			hopeless = append(hopeless, r)
 		}
 	}

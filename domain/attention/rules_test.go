@@ -54,7 +54,7 @@ func TestOverdueOrdersShareOneEntryForEachCause(t *testing.T) {
 
 func TestOnlyHalfDestroyedGuestIsListedWithAWarning(t *testing.T) {
 	for _, damage := range []*request.Damage{nil, {}} {
-		r := request.Request{Wait: &request.Wait{State: bin.StateStranded}, Status: &request.Status{Damage: damage}}
+		r := request.Request{Wait: &request.Wait{}, Status: &request.Status{Guest: bin.StateStranded, Damage: damage}}
 		if got := attention.OfBin([]request.Recycled{{Request: r}}, 0, now)[0].Text; strings.Contains(got, "may have lost") != (damage != nil) {
 			t.Errorf("damaged: %t, got %q", damage != nil, got)
 		}

@@ -17,7 +17,7 @@ var guestSetAside = Description{
 	Needs:         []Condition{AsOrdered, Unprotected, Unlocked, Stopped, IdleInHA, NothingPending},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},
-	Order:         "Into the recycle bin", Outcome: "into the recycle bin",
+	Order:         "Into the recycle bin", Outcome: "put into the recycle bin",
 }
 
 // guestKeep takes a guest out of the recycle bin, and restores its notes and autostart.

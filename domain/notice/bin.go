@@ -31,16 +31,20 @@ func stayText(r request.Request, g op.Guest) string {
 	if r.Since.IsZero() {
 		verb = "goes into"
 	}
-	return fmt.Sprintf("It %s the recycle bin %s.%s%s", verb, untilText(r, cmp.Or(r.RunsAt, r.NotBefore)), toKeepIt, keepCommand(g))
+	return fmt.Sprintf("It %s the recycle bin %s.%s%s", verb, untilText(r), toKeepIt, keepCommand(g))
 }
 
 // untilText says how long a guest stays. It names the day of a held guest, too, because the hold can end any time.
-func untilText(r request.Request, day time.Time) string {
-	if r.Status != nil && r.Status.IsHeld() {
-		return "at least until " + clockTime(day)
+func untilText(r request.Request) string {
+	if r.OrderStatus().IsHeld() {
+		return "at least until " + dayText(r)
 	}
-	return "until " + clockTime(day)
+	return "until " + dayText(r)
 }
+
+// dayText says when a waiting order runs at the earliest. Notices are timed by the recorded day instead, because this one follows
+// the clock while approvals are late.
+func dayText(r request.Request) string { return clockTime(r.OrderStatus().RunsAt) }
 
 func keepCommand(g op.Guest) string { return fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID) }
 
@@ -65,7 +69,7 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 		Details: map[string]string{
 			"request": w.Nonce.Short(), "target": w.target.String(), "requested_by": w.RequestedBy,
 			"asked_by": w.AskedBy, "by_agent": strconv.FormatBool(w.ByAgent),
-			"state": string(w.Wait.State), "day": w.Wait.Day.UTC().Format(time.RFC3339),
+			"state": string(w.OrderStatus().Guest), "day": w.Wait.Day.UTC().Format(time.RFC3339),
 		},
 		Nonce: w.Nonce, view: view, ofWait: true,
 	}
@@ -85,27 +89,56 @@ func (w waitingTarget) stays(now time.Time, why string) Notice {
 }
 
 func (w waitingTarget) unlessAlarmed(n Notice, now time.Time) Notice {
-	if w.Status != nil && w.Status.IsOverdue(now) {
+	if w.OrderStatus().IsOverdue(now) {
 		n.coveredBy = Alarm
 	}
 	return n
 }
 
-func (w waitingTarget) isHeld() bool { return w.Status != nil && w.Status.IsHeld() }
+func (w waitingTarget) isHeld() bool { return w.OrderStatus().IsHeld() }
+
+// waitsInBin reports whether the guest's days have begun, and its order can still run.
+func (w waitingTarget) waitsInBin() bool {
+	s := w.OrderStatus()
+	return s.Phase == request.PhaseWaiting && (s.Guest == bin.StateWaiting || s.Guest == bin.StateDue)
+}
+
+// whyItStays returns why a guest is still waiting after its day. It is empty if the guest may only be late, such as after an outage.
+func (w waitingTarget) whyItStays(now time.Time) string {
+	switch s := w.OrderStatus(); {
+	case !now.After(w.Wait.Day.Add(cannotGo)):
+		return ""
+	case s.LacksApprovals():
+		return w.withBackupNote(s.MissingApprovals)
+	case s.Guest != bin.StateDue, s.WaitsFor == request.NeedQueue:
+		return ""
+	case s.WaitsFor == request.NeedBackup:
+		return w.Why // empty until writ has searched
+	default:
+		return s.Why
+	}
+}
+
+func (w waitingTarget) withBackupNote(text string) string {
+	if w.NoBackup {
+		return text + "\n" + w.Why
+	}
+	return text
+}
 
 // reminder returns the notice that the guest's day is near. A guest that is held gets one, too, because its hold can end any time.
 func (w waitingTarget) reminder(at time.Time, text string) Notice {
-	title := fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(w.Wait.Day))
+	title := fmt.Sprintf("%s is destroyed at %s", w.name, dayText(w.Request))
 	if w.isHeld() {
-		title = fmt.Sprintf("%s is due at %s, but is held back for now", w.name, clockTime(w.Wait.Day))
-		text += "\nIt is " + Plain(w.Status.WaitText())
+		title = fmt.Sprintf("%s is due at %s, but is held back for now", w.name, dayText(w.Request))
+		text += "\nIt is " + Plain(w.OrderStatus().WaitText())
 	}
 	return w.notice(fmt.Sprint("tomorrow-", w.Wait.AnnouncedDay()), at, title, text)
 }
 
 // entered returns the notice that the guest is in the recycle bin.
 func (w waitingTarget) entered(text string) Notice {
-	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin %s", w.name, untilText(w.Request, w.Wait.Day)), text)
+	n := w.notice("in", w.Since, fmt.Sprintf("%s is in the recycle bin %s", w.name, untilText(w.Request)), text)
 	n.alsoFor = RequestWaiting
 	return n
 }
@@ -144,16 +177,16 @@ func (w waitingTarget) isHeldOnItsWayIn(now time.Time) bool {
 // delayNotice returns the notice that the guest is held, that its day has moved, or that its order can't run any more; nil
 // otherwise.
 func (w waitingTarget) delayNotice(now time.Time) *Notice {
-	switch wait := w.Wait; {
-	case wait.State == bin.StateStranded:
+	switch wait, s := w.Wait, w.OrderStatus(); {
+	case s.Guest == bin.StateStranded:
 		title := "The request for " + w.name + " can't run any more"
 		if w.SetAside != "" && !w.Since.IsZero() {
 			title = w.name + " can't be destroyed and stays in the recycle bin"
 		}
 		return new(w.problem(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
-	case wait.State == bin.StateEntering && w.isHeldOnItsWayIn(now):
+	case s.Guest == bin.StateEntering && w.isHeldOnItsWayIn(now):
 		return new(w.unlessAlarmed(w.problem("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)), now))
-	case wait.State == bin.StateWaiting && wait.Cause != "":
+	case s.Guest == bin.StateWaiting && wait.Cause != "":
 		title := fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day))
 		return new(w.notice(fmt.Sprint("moved-", wait.AnnouncedDay()), now, title, Plain(wait.Why)))
 	}
@@ -169,15 +202,14 @@ func OfWait(r request.Request, d signedop.Document, now time.Time) *Notice {
 	return waitingTarget{r, d.Target, nameOf(d)}.delayNotice(now)
 }
 
-// OfRecycled returns the notices about a guest in the recycle bin, by its recorded state: when it is put there, when its day
+// OfRecycled returns the notices about a guest in the recycle bin, by its order's status: when it is put there, when its day
 // moves, a day before it is destroyed, and if it can't be.
 func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	w := waitingTarget{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprint("Guest ", r.Guest.VMID))}
 	if r.StandingOrder != "" {
 		return ofStanding(w, now)
 	}
-	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
-	if waits && !r.AtOnce {
+	if w.waitsInBin() && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)
 		n := w.entered(why)
 		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", intro: why, view: "bin"}
@@ -189,27 +221,20 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	if n := w.delayNotice(now); n != nil {
 		all = append(all, *n)
 	}
-	dayBefore := day.Add(-24 * time.Hour)
-	held := r.Wait.State == bin.StateDue && r.Why != ""
-	isLastDay := !now.Before(dayBefore) && now.Before(day)
-	switch {
-	case !waits:
-	case now.After(day.Add(cannotGo)) && (r.Missing != "" || held): // without a reason it may only be late, such as after an outage
-		why := cmp.Or(r.Missing, r.Why)
-		if r.Missing != "" && r.NoBackup {
-			why += "\n" + r.Why
-		}
+	dayBefore := r.Wait.Day.Add(-24 * time.Hour)
+	isLastDay := !now.Before(dayBefore) && now.Before(r.Wait.Day)
+	switch why := w.whyItStays(now); {
+	case !w.waitsInBin():
+	case why != "":
 		all = append(all, w.stays(now, why))
 	case !r.Wait.JustMoved() && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
-		if r.Missing != "" {
-			text = "Only if it is approved: " + r.Missing + ". An approval this late moves its day."
-		} else if s := r.Status; s != nil && s.WaitsFor == request.NeedApproval {
+		if s := r.OrderStatus(); s.LacksApprovals() {
+			text = "Only if it is approved: " + s.MissingApprovals + ". An approval this late moves its day."
+		} else if s.WaitsFor == request.NeedApproval {
 			text = "Only if it is approved again, because a key expires before its day."
 		}
-		if r.NoBackup {
-			text += "\n" + r.Why
-		}
+		text = w.withBackupNote(text)
 		n := w.reminder(dayBefore, text)
 		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", intro: text, view: "bin"}
 		if w.isHeld() {

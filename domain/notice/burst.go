@@ -59,13 +59,13 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 		switch {
 		case w.Since.IsZero(): // it hasn't reached the recycle bin
 			all = append(all, *n)
-		case w.Wait.State == bin.StateStranded:
+		case w.OrderStatus().Guest == bin.StateStranded:
 			add(*n, "stranded "+string(w.Wait.Cause), w.Wait.At, "", theirs+"can't be destroyed and stay in the recycle bin")
 		default:
 			add(*n, "moved", time.Time{}, "", theirs+"have a later day")
 		}
 	}
-	if w.Wait.State != bin.StateWaiting && w.Wait.State != bin.StateDue {
+	if !w.waitsInBin() {
 		return all
 	}
 	why := fmt.Sprintf("Removed by %s, %s. No one is asked before the destroy.", w.AskedBy, w.UnderStandingOrder())
@@ -74,20 +74,17 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 	if w.isHeld() {
 		fate = "due"
 	}
-	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is "+fate+" at "+clockTime(day))
+	add(in, "in", w.Since, w.AskedBy+" removed ", " guests. The first is "+fate+" at "+dayText(w.Request))
 
 	lead := min(24*time.Hour, wait/2)
-	switch due := day.Add(-lead); {
-	case w.Wait.State == bin.StateDue && w.Why != "" && now.After(day.Add(cannotGo)):
-		n := w.stays(now, w.Why)
+	switch due, cause := day.Add(-lead), w.whyItStays(now); {
+	case cause != "":
+		n := w.stays(now, cause)
 		add(n, "stays", day.Add(cannotGo), "", theirs+"can't be destroyed and stay in the recycle bin")
 	case !w.Wait.JustMoved() && !now.Before(due.Add(-lead/2)) && now.Before(day):
 		// A reminder is ready early, so that the first one that is due takes those of the same night along.
-		text := why
-		if w.NoBackup {
-			text += "\n" + w.Why
-		}
-		add(w.reminder(due, text), "reminder "+fate, due, "", theirs+"are "+fate+" from "+clockTime(day)+" on")
+		text := w.withBackupNote(why)
+		add(w.reminder(due, text), "reminder "+fate, due, "", theirs+"are "+fate+" from "+dayText(w.Request)+" on")
 		reminder := &all[len(all)-1].burst
 		reminder.quietAt, reminder.overdueAt = due, due
 	}

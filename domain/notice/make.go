@@ -17,7 +17,7 @@ import (
 
 // OfRequest returns the notice that a request waits for approval; nil if no one can approve it any more.
 func OfRequest(r request.Request, d signedop.Document) *Notice {
-	if r.State != request.StateOpen || len(r.MaySign) == 0 {
+	if r.OrderStatus().Phase != request.PhaseWaiting || len(r.MaySign) == 0 {
 		return nil
 	}
 	m := batchMember{

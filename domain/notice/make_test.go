@@ -75,7 +75,7 @@ func TestNoticesOfTheRecycleBin(t *testing.T) {
 		"its day has come": {after, request.Wait{State: bin.StateDue}, "", []string{in}},
 		"being destroyed":  {after, request.Wait{State: bin.StateDestroying}, "", nil},
 		"not approved":     {after, request.Wait{State: bin.StateWaiting}, lacks, []string{in, stays}},
-		"held":             {after, request.Wait{State: bin.StateDue, Why: "it is locked"}, "", []string{in, stays}},
+		"held":             {after, request.Wait{State: bin.StateDue, Why: "it is locked"}, "", []string{"old-shop is in the recycle bin at least", stays}},
 		"without a backup": {before, request.Wait{State: bin.StateWaiting, Why: "no backup"}, "", []string{in, tomorrow}},
 		"lacks both":       {after, request.Wait{State: bin.StateWaiting, Why: "no backup"}, lacks, []string{in, stays}},
 		"being kept":       {after, request.Wait{State: bin.StateLeaving, Why: "needed"}, "", nil},

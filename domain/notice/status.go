@@ -67,7 +67,8 @@ func (d *delivery) noticeOf(ctx context.Context, e eventstore.Recorded) (*Notice
 func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	at := e.Head().At
 	w := waitingTarget{r, d.Target, nameOf(d)}
-	w.Wait = &request.Wait{State: bin.StateStranded, At: at, Day: r.RunsAt}
+	w.Wait = &request.Wait{At: at, Day: r.RunsAt} //nolint:forbidigo // the status of a stranded order has no day
+	w.Status = &request.Status{Phase: request.PhaseStranded, Guest: bin.StateStranded}
 	var n *Notice
 	switch e := e.(type) {
 	case *bin.Kept:
@@ -76,10 +77,12 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 		if r.SetAside == "" || r.AtOnce {
 			return nil
 		}
-		r.Wait = &request.Wait{State: bin.StateWaiting, At: at, Day: e.Day}
+		r.Wait = &request.Wait{At: at, Day: e.Day}
+		r.Status = waitingUntil(r, e.Day)
 		n = &OfRecycled(request.Recycled{Request: r, Guest: *d.Target.Guest, Node: e.Node, Name: d.Expect.Name, Cause: d.Reason}, at)[0]
 	case *bin.DayMoved:
-		w.Wait = &request.Wait{State: bin.StateWaiting, At: at, Day: e.Day, Cause: e.Cause, Why: e.Reason}
+		w.Wait = &request.Wait{At: at, Day: e.Day, Cause: e.Cause, Why: e.Reason}
+		w.Status = waitingUntil(r, e.Day)
 	case *bin.Stranded:
 		w.Wait.Cause, w.Wait.Why = e.Cause, e.Reason
 	case *bin.Failed:
@@ -91,6 +94,13 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 		n.ofWait = false
 	}
 	return n
+}
+
+// waitingUntil returns an order's status as of an event that set its day, with the holds that it has now.
+func waitingUntil(r request.Request, day time.Time) *request.Status {
+	s := r.OrderStatus()
+	s.Phase, s.Outcome, s.Guest, s.RunsAt = request.PhaseWaiting, "", bin.StateWaiting, day
+	return &s
 }
 
 // OfPastRequest returns the notice of a request that was decided before OfRequest's notice could be sent; nil for other requests.

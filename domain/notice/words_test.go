@@ -91,9 +91,11 @@ var jargon = regexp.MustCompile(`(?i)\b(nonces?|quorate|fenc(e|es|ed)|epoch)\b`)
 func TestNoticesUseEverydayWords(t *testing.T) {
 	const recorded = "the cluster is not quorate; the fence could not be raised"
 	r, d := requestFor(1, "old")
-	r.Plan.Obstacles, r.Wait = op.Obstacles{{Text: recorded}}, &request.Wait{State: bin.StateStranded, Why: recorded}
-	all := append(notice.OfRecycled(request.Recycled{Request: r}, time.Now()),
-		*notice.OfWait(r, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
+	r.Plan.Obstacles = op.Obstacles{{Text: recorded}}
+	stranded := r
+	stranded.Wait = &request.Wait{State: bin.StateStranded, Why: recorded}
+	all := append(notice.OfRecycled(request.Recycled{Request: stranded}, time.Now()),
+		*notice.OfWait(stranded, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
 	for _, about := range class.All() {
 		if d.Class = op.Class(about.Name); !about.Benign {
 			h := op.Header{Class: d.Class, Target: d.Target}

@@ -164,7 +164,7 @@ func (h History) notOpen() error {
 	case *Submitted:
 		return refused(reasonNotOpen, "", "enough people have signed already: its op is on record")
 	case *Withdrawn:
-		return refused(reasonNotOpen, "", "the request was withdrawn: %s", e.Reason)
+		return refused(reasonNotOpen, "", "the request has ended: %s", e.Reason)
 	}
 	return refused(reasonNotOpen, "", "the request has expired: make a new one")
 }

@@ -25,16 +25,6 @@ const (
 	notApproved   = "no one approved it within a day"
 )
 
-// HasLapsed reports whether a request has ended because its time ran out. One that only makes its guest wait with the first
-// approval is recorded as withdrawn by the service.
-func (r Request) HasLapsed() bool {
-	endedByService := r.State == StateWithdrawn && r.EndedBy == ""
-	neverWaited := r.SetAside != "" && r.Since.IsZero() && r.Wait == nil
-	unanswered := len(r.Approvals) == 0 && r.StandingOrder == "" && r.EndedAt.Sub(r.MadeAt) >= firstApprovalTimeout
-	lackedFirstApproval := endedByService && neverWaited && unanswered
-	return r.State == StateExpired || lackedFirstApproval
-}
-
 // inBin reports whether the request is for a guest in the recycle bin.
 func (h History) inBin() bool { return h.Order.SetAside != "" }
 

@@ -196,6 +196,9 @@ func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Reques
 		r.Replaces, r.NoBackup = g.Replaces(), d.keeper.LacksBackup(g)
 	}
 	r.addDayAndReason(&in, status, h.End, count.Enough, now)
+	if p == nil && status.Phase == PhaseWaiting { // StatusOf has predicted nothing, and the order must not seem approved
+		status.MissingApprovals, status.RunsAt = r.Missing, r.RunsAt
+	}
 	return r
 }
 

@@ -91,6 +91,8 @@ type Status struct {
 	Needed        int      `json:"needed,omitzero" doc:"How many people must approve a waiting order."`
 	StandingOrder op.Nonce `json:"standing_order,omitempty"`
 
+	MissingApprovals string `json:"missing_approvals,omitempty" doc:"Which approvals a waiting order lacks now, for people. It is also set if waits_for names something else, such as a halt."`
+
 	Outcome    Outcome   `json:"outcome,omitempty" enum:"succeeded,failed,kept,declined,replaced,expired,refused,vanished,canceled" doc:"How the order ended. vanished: something else destroyed its guest. canceled: the service ended it for another reason. Callers can repeat an order that failed without an effect, or that the gateway refused."`
 	EndedAt    time.Time `json:"ended_at,omitzero"`
 	EndedBy    string    `json:"ended_by,omitempty" doc:"The caller that declined the order, or kept its guest."`
@@ -121,6 +123,10 @@ func (s Status) HeldBy() Need {
 	}
 	return s.AlsoWaitsFor
 }
+
+// LacksApprovals reports whether a waiting order has too few approvals now. An order that has enough still waits for approval if
+// a key expires before its day.
+func (s Status) LacksApprovals() bool { return s.MissingApprovals != "" }
 
 // HasBegun reports whether the order's op is running, or has run.
 func (s Status) HasBegun() bool {

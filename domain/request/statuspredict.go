@@ -17,7 +17,7 @@ import (
 func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	h := in.Request
 	approved := h.isStanding() || in.countApprovals(s, p, now)
-	s.RunsAt = in.dayUnder(p, approved, now)
+	s.MissingApprovals, s.RunsAt = s.Why, in.dayUnder(p, approved, now)
 	if approved && !h.isStanding() && s.RunsAt.After(now) {
 		approved = in.countApprovals(s, p, s.RunsAt) // a key can expire before the day
 	}

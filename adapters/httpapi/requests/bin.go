@@ -140,9 +140,10 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()
 		}
-		g.OutcomeUnknown = r.Wait.State == bin.StateDestroying && a.isIndeterminate(r.Nonce)
+		s := r.OrderStatus()
+		g.OutcomeUnknown = s.Guest == bin.StateDestroying && a.isIndeterminate(r.Nonce)
 		out.Body.Guests = append(out.Body.Guests, g)
-		if r.Wait.State != bin.StateLeaving {
+		if !s.GuestKept() {
 			for storage, size := range r.Sizes {
 				held[storage] += size
 			}

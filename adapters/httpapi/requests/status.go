@@ -8,68 +8,48 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// Clients decide by an order's status. Older services don't send one, so this file estimates it from their fields.
+// Clients decide by an order's status. Older services send none, or only a part, so this file completes it from their fields.
 
 // OrderStatus returns the status of the request's order.
 func (r *OpRequest) OrderStatus() request.Status {
-	if r.Status != nil {
-		return *r.Status
-	}
-	s := request.Status{Phase: request.PhaseEnded, RunsAt: cmp.Or(r.RunsAt, r.NotBefore), EndedBy: r.EndedBy, Why: r.Why}
-	if r.Wait != nil {
-		s.Guest = bin.State(r.Wait.State)
-	}
-	switch state := request.State(r.State); {
-	case s.GuestKept():
-		s.Outcome = request.OutcomeKept
-	case s.Guest == bin.StateStranded:
-		s.Phase = request.PhaseStranded
-	case r.Op != nil && r.Op.Problem != nil:
-		s.Outcome = request.OutcomeFailed
-	case r.Op != nil && r.Op.Answer != nil && r.Op.Answer.State == op.StateSucceeded.String():
-		s.Outcome = request.OutcomeSucceeded
-	case state == request.StateSubmitted, s.Guest == bin.StateDestroying:
-		s.Phase = request.PhaseRunning
-	case state == request.StateExpired:
-		s.Outcome = request.OutcomeExpired
-	case state == request.StateWithdrawn && r.EndedBy != "":
-		s.Outcome = request.OutcomeDeclined
-	case state == request.StateWithdrawn:
-		s.Outcome = request.OutcomeCanceled
-	default:
-		s.Phase, s.WaitsFor = request.PhaseWaiting, r.estimateNeed(s.Guest)
+	s := statusOf(request.Request{
+		Status: r.Status, State: request.State(r.State), RunsAt: r.RunsAt, NotBefore: r.NotBefore,
+		Missing: r.Missing, EndedBy: r.EndedBy, Why: r.Why,
+	}, r.Wait)
+	switch {
+	case r.Status != nil || r.Op == nil || s.IsOver():
+	case r.Op.Problem != nil:
+		s.Phase, s.Outcome = request.PhaseEnded, request.OutcomeFailed
+	case r.Op.Answer != nil && r.Op.Answer.State == op.StateSucceeded.String():
+		s.Phase, s.Outcome = request.PhaseEnded, request.OutcomeSucceeded
 	}
 	return s
 }
 
-func (r *OpRequest) estimateNeed(guest bin.State) request.Need {
-	switch {
-	case r.Missing != "":
-		return request.NeedApproval
-	case guest == bin.StateEntering || guest == bin.StateWaiting:
-		return request.NeedDay
-	case guest == bin.StateDue && r.Why != "":
-		return request.NeedObstacle
+func statusOf(r request.Request, w *GuestWait) request.Status {
+	if w != nil {
+		r.Wait = &request.Wait{State: bin.State(w.State), Day: w.Day}
 	}
-	return request.NeedLaunch
+	s := r.OrderStatus()
+	if s.Phase == request.PhaseWaiting {
+		s.MissingApprovals, s.RunsAt = cmp.Or(s.MissingApprovals, r.Missing), cmp.Or(s.RunsAt, r.RunsAt)
+	}
+	return s
 }
 
 // IsWaiting reports whether the request's order can still run, and hasn't begun.
 func (r *OpRequest) IsWaiting() bool { return r.OrderStatus().Phase == request.PhaseWaiting }
 
-// IsOpen reports whether the request still accepts signatures. Its order is waiting, or stranded.
+// IsOpen reports whether the request has no end on record. It is for clients that sign requests, or page through their list.
 func (r *OpRequest) IsOpen() bool { return request.State(r.State) == request.StateOpen }
 
-// IsSubmitted reports whether the order's op is this request's own. Another writ can use a request's nonce, and the status then
-// describes that writ.
-func (r *OpRequest) IsSubmitted() bool { return request.State(r.State) == request.StateSubmitted }
-
-// NeverRuns reports whether the request is stranded, or has ended without an op of its own.
+// NeverRuns reports whether the request is stranded, or has ended without an op of its own. The status alone can't say that:
+// if another writ has used the request's nonce, it describes that writ.
 func (r *OpRequest) NeverRuns() bool {
 	if s := r.OrderStatus(); r.IsOpen() {
 		return s.IsOver() && !s.HasBegun()
 	}
-	return !r.IsSubmitted()
+	return request.State(r.State) != request.StateSubmitted
 }
 
 // Word returns the status of a request that never runs, such as "declined". For other requests it returns "open" or "submitted".
@@ -86,12 +66,11 @@ func (r *OpRequest) Word() string {
 
 // OrderStatus returns the status of the guest's order.
 func (g *RecycledGuest) OrderStatus() request.Status {
-	r := OpRequest{Status: g.Status, State: g.State, Wait: &g.Wait, RunsAt: g.DestroyedAt, Missing: g.Missing, Why: g.Why}
-	s := r.OrderStatus()
+	s := statusOf(request.Request{
+		Status: g.Status, State: request.State(g.State), RunsAt: g.DestroyedAt, Missing: g.Missing, NoBackup: g.NoBackup, Why: g.Why,
+	}, &g.Wait)
 	if g.OutcomeUnknown { // a standby only reports it here
 		s.WaitsFor = request.NeedSettlement
-	} else if g.Status == nil && g.NoBackup && g.Missing == "" {
-		s.WaitsFor = request.NeedBackup
 	}
 	return s
 }

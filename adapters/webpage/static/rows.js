@@ -4,8 +4,8 @@ import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
 import {
-  askerText, capital, fullStop, guestState, holdText, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain,
-  questionText, targetText, underOrderOf, whyText,
+  askerText, capital, fullStop, guestState, holdText, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain, questionText,
+  runsAt, targetText, underOrderOf, whyText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -30,7 +30,7 @@ function requestRow(r, me) {
     state: signedText(r),
     small: guestState(r) === 'stranded' ? 'Stranded'
       : lacksApproval(r) ? ['Expires ', time(r.expires_at)]
-      : r.class === 'host-call' ? 'Runs when it is repeated' : holdText(r) || ['Runs ', time(r.runs_at)],
+      : r.class === 'host-call' ? 'Runs when it is repeated' : holdText(r) || ['Runs ', time(runsAt(r))],
   });
 }
 

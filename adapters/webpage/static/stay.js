@@ -5,7 +5,7 @@ import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, guestState, holdText, lacksApproval, noReason, targetText } from './words.js';
+import { fullStop, guestState, holdText, lacksApproval, noReason, runsAt, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ status, missing, signed, needed }) {
@@ -169,16 +169,16 @@ export function requester({ get, post, go, session, signal }, draw) {
 }
 
 // stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` and `again` are buttons.
-export function stayNote(g, keep, again) {
+export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
   const state = guestState(g);
   const title = {
     entering: 'It is on its way into the recycle bin',
-    waiting: holdText(g) ? 'It stays in the recycle bin for now' : ['In the recycle bin until ', time(g.destroyed_at, 'within')],
+    waiting: holdText(g) ? 'It stays in the recycle bin for now' : ['In the recycle bin until ', time(runsAt(g), 'within')],
     due: 'Its day has come', gone: 'It was destroyed',
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [g.missing && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
+  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
     .filter(Boolean).join(' ');
   return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),

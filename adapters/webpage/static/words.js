@@ -54,11 +54,11 @@ export const orderText = op => (op.class === 'host-call' && titleOf(op)) || `${a
 
 // The recycle bin has its own words and signs, because nothing is lost or changed there.
 const recycling = {
-  'guest-set-aside': { how: 'put into the recycle bin', is: { word: 'Recycle bin', sign: 'bin', colour: 'quiet' } },
-  'guest-keep': { how: 'kept', is: { word: 'Kept', sign: 'kept', colour: 'safe' } },
+  'guest-set-aside': { word: 'Recycle bin', sign: 'bin', colour: 'quiet' },
+  'guest-keep': { word: 'Kept', sign: 'kept', colour: 'safe' },
 };
 
-const done = op => `${recycling[op.class]?.how ?? about(op)?.outcome ?? `changed (${op.class})`}${means(op)}`;
+const done = op => `${about(op)?.outcome ?? `changed (${op.class})`}${means(op)}`;
 
 // questionText asks what people have to settle: 'Was web-3 destroyed?'
 export const questionText = op => `Was ${objectText(op)} ${done(op)}?`;
@@ -70,7 +70,7 @@ export function newsText(op, unknown = false) {
   const what = sentence(objectText(op)), how = done(op);
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText(op))} was protected`;
-  if (op.state === 'voided' && isKept(op)) return `${sentence(targetText(op))} was kept`;
+  if (isKept(op)) return `${sentence(targetText(op))} was kept`;
   if (isRetried(op)) return `${what} was not ${how} yet`;
   return {
     succeeded: `${what} was ${how}`,
@@ -109,10 +109,10 @@ function isUnknown(op) {
 export function outcomeOf(op, unknown = false) {
   if (unknown || isUnknown(op)) return { word: 'Unknown', sign: 'unknown', colour: 'look' };
   if (isBlocked(op)) return { word: 'Blocked', sign: 'shield', colour: 'safe' };
-  if (op.state === 'voided' && isKept(op)) return { word: 'Kept', sign: 'kept', colour: 'safe' };
+  if (isKept(op)) return { word: 'Kept', sign: 'kept', colour: 'safe' };
   if (isRetried(op)) return { word: 'Waiting', sign: 'running', colour: 'quiet' };
   return {
-    succeeded: recycling[op.class]?.is ?? {
+    succeeded: recycling[op.class] ?? {
       word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet',
     },
     failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
@@ -241,17 +241,22 @@ const holds = { unfreeze: 'Not during the freeze', resume: 'Not while writ is ha
 export const comingDay = ({ status }) =>
   status?.phase === 'waiting' && !holdText({ status }) && Date.parse(status.runs_at) > Date.now() && status.runs_at;
 
-// lacksApproval reports whether an order needs another approval, perhaps because a key expires before its day. The status only
-// names the first need, which can be the end of a halt.
-export const lacksApproval = ({ status, missing }) => status?.waits_for === 'approval' || Boolean(missing);
+// missingApprovals says which approvals an order lacks now. The status is only missing while a record can't be read.
+export const missingApprovals = ({ status, missing }) => status ? status.missing_approvals : missing;
 
-// isOpen reports whether a request still accepts signatures.
-export const isOpen = request => request.state === 'open';
+// lacksApproval reports whether an order needs another approval, perhaps because a key expires before its day.
+export const lacksApproval = order => order.status?.waits_for === 'approval' || Boolean(missingApprovals(order));
+
+// runsAt returns when an order runs at the earliest. Check holdText before you show it.
+export const runsAt = order => order.status?.runs_at ?? order.runs_at ?? order.destroyed_at;
+
+// isOpen reports whether a request can still be decided. A stranded one can only be declined.
+export const isOpen = request => request.state === 'open' && request.status?.phase !== 'ended';
 
 // isSubmitted reports whether the operation is the request's own. If another writ has used its nonce, the status describes that writ.
 export const isSubmitted = request => request.state === 'submitted';
 
-// guestState returns the state of an order's guest. The status is only missing while a record can't be read.
+// guestState returns the state of an order's guest.
 export const guestState = ({ status, wait }) => wait && (status?.phase === 'stranded' ? 'stranded' : status?.guest ?? wait.state);
 
 // fateText says what happens to an approved guest in the recycle bin.

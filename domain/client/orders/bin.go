@@ -105,18 +105,20 @@ func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string
 	return cmp.Or(r.Wait.Remark, "writ is removing the protection"), nil
 }
 
-// stateOf describes the recorded state of a request's guest.
+// stateOf describes the state of a request's guest.
 func stateOf(r request.Request, to Caller) string {
-	state := string(r.Wait.State)
-	switch r.Wait.State { //nolint:exhaustive // the others need no more words
-	case bin.StateWaiting:
-		if r.Status != nil && r.Status.IsHeld() {
-			state += ", and held there for now"
-		} else {
-			state += " until " + text.Minute(r.RunsAt) + " at the earliest"
-		}
-	case bin.StateDestroying:
+	s := r.OrderStatus()
+	state := string(s.Guest)
+	switch {
+	case s.Guest == bin.StateDestroying:
 		state = "being destroyed"
+	case s.IsOver() && !s.HasBegun():
+		state = s.Word()
+	case s.Guest != bin.StateWaiting, s.HasBegun():
+	case s.IsHeld():
+		state += ", and held there for now"
+	default:
+		state += " until " + text.Minute(s.RunsAt) + " at the earliest"
 	}
 	if r.Wait.Why != "" && !to.isLimited() {
 		state += " (" + r.Wait.Why + ")"

@@ -32,6 +32,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	if err != nil {
 		return nil, err
 	}
+	s := r.OrderStatus()
 	day, began := r.NotBefore, false
 	lines := approvalLines(r)
 	for _, e := range events {
@@ -66,7 +67,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	}
 	if r.StandingOrder != "" {
 		fate := "will be destroyed on " + text.Minute(day)
-		if r.Status != nil && r.Status.IsHeld() {
+		if s.IsHeld() {
 			fate = "is held there for now"
 		}
 		log = []string{
@@ -86,18 +87,18 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	for _, line := range lines {
 		log = append(log, text.Minute(line.at)+": "+line.text)
 	}
-	if s := r.Status; s != nil && s.GuestKept() && s.Damage != nil {
+	if s.GuestKept() && s.Damage != nil {
 		if !reader.SeesGuests { // as in describe
 			s.Damage.Finding = "check them before you use it"
 		}
 		log = append(log, s.Damage.String())
 	}
-	if s := r.Status; s != nil && s.GuestKept() && d.cfg.KeepWarning != nil {
-		if warning := d.cfg.KeepWarning(ctx, s.Target.Owner()); warning != "" {
+	if s.GuestKept() && d.cfg.KeepWarning != nil {
+		if warning := d.cfg.KeepWarning(ctx, r.Plan.Target.Owner()); warning != "" {
 			log = append(log, warning)
 		}
 	}
-	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
+	if len(events) == 0 && s.Phase != request.PhaseWaiting { // an older version has ended its stay
 		log = append(log, "the guest has left the recycle bin since")
 	}
 	return append(log, LastLine(OK)), nil

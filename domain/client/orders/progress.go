@@ -100,7 +100,7 @@ func (d *Desk) addWaits(ctx context.Context, t *Task) error {
 		return nil
 	}
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: t.Order.Client, ReadsAll: true}, t.Order.Nonce) // which applies the policy
-	if t.awaitsCall = err == nil && r.Missing == ""; t.awaitsCall {
+	if t.awaitsCall = err == nil && !r.OrderStatus().LacksApprovals(); t.awaitsCall {
 		t.Waits = "approved: do the same again to carry it out"
 	}
 	return err

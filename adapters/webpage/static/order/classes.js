@@ -20,7 +20,7 @@ export const classes = [
   {"name":"backup-create","benign":true,"on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"order":"Make","outcome":"made","part":"backup","headline":"","losses":[]},
   {"name":"backup-offline","on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"run":true,"order":"Shut down and back up","outcome":"backed up","headline":"SHUT DOWN FOR A BACKUP {target}","losses":["whatever it is doing; it is started again"]},
   {"name":"host-call","on":[],"params":[{"name":"call","required":true},{"name":"caller","required":true},{"name":"form"},{"name":"old"}],"order":"Carry out","outcome":"carried out","headline":"","losses":[]},
-  {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"into the recycle bin","headline":"","losses":[]},
+  {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"put into the recycle bin","headline":"","losses":[]},
   {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"},{"name":"autostart"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
   {"name":"backup-protect","benign":true,"on":["volume"],"params":[{"name":"set_aside","required":true}],"order":"Protect","outcome":"protected","headline":"","losses":[]},
 ];

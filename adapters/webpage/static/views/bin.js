@@ -8,7 +8,7 @@ import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
 import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, capital, countText, fullStop, guestState, holdText, kindText, lacksApproval, targetText } from '../words.js';
+import { askerText, capital, countText, fullStop, guestState, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
 
@@ -154,7 +154,7 @@ function dayOf(g) {
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
   }
-  const at = new Date(g.destroyed_at), near = at - Date.now() < soon;
+  const at = new Date(runsAt(g)), near = at - Date.now() < soon;
   return [
     element('span', {},
       near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at), ', ', time(at)),

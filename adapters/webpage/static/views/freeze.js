@@ -7,7 +7,7 @@ import { payloadOf, readUnfreeze, unfreezes } from '../order/document.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { time } from '../time.js';
-import { guestState, listText } from '../words.js';
+import { guestState, listText, runsAt } from '../words.js';
 
 const validFor = 600; // seconds, unless the role allows less
 
@@ -52,7 +52,7 @@ export async function show(place, _params, context) {
       const { blocked, waits_for: need, also_waits_for: later } = g.status ?? {};
       if (need === 'approval') return 'once it is approved';
       if (blocked || need === 'resume' || later === 'obstacle') return 'once nothing else holds it back';
-      if (new Date(g.wait.day) > Date.now()) return time(g.destroyed_at, 'within');
+      if (new Date(runsAt(g)) > Date.now()) return time(runsAt(g), 'within');
       return 'overdue, so within a day. If its request expires first, it is stranded';
     };
     const item = g => element('li', {}, `${g.name ?? 'Guest'} (${g.target.guest.vmid}), removed by ${g.asked_by}: `, when(g));

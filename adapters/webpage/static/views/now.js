@@ -8,7 +8,7 @@ import { passkeysOf } from '../order/signing.js';
 import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
 import { keeper, missingText } from '../stay.js';
 import { byDay } from '../time.js';
-import { countText, fullStop, guestState, holdText, lacksApproval, named, questionText, targetText } from '../words.js';
+import { countText, fullStop, guestState, holdText, lacksApproval, named, questionText, runsAt, targetText } from '../words.js';
 
 const lately = 8;
 
@@ -45,8 +45,8 @@ export async function show(place, _params, context) {
 
   function draw() {
     const { requests, next } = asked;
-    const yours = requests.filter(r => r.may_sign.includes(me)).sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
-    const others = requests.filter(r => !yours.includes(r) && (r.missing || !r.set_aside)); // approved ones wait in the recycle bin
+    const yours = requests.filter(r => lacksApproval(r) && r.may_sign.includes(me)).sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
+    const others = requests.filter(r => !yours.includes(r) && (lacksApproval(r) || !r.set_aside)); // the recycle bin shows the rest
     const unsettled = recovery.ops.filter(o => o.indeterminate || o.corrupt);
     const running = recovery.ops.filter(o => !unsettled.includes(o));
     const fresh = requests.length + recovery.ops.length + ended.ops.length === 0;
@@ -102,7 +102,7 @@ const hasDay = g => ['entering', 'waiting', 'due'].includes(guestState(g)) && !h
 
 // recycled lists the guests that are destroyed next.
 const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h2', {}, 'Recycle bin'),
-  factList(byDay(guests.filter(hasDay).slice(0, 5), g => g.destroyed_at)
+  factList(byDay(guests.filter(hasDay).slice(0, 5), runsAt)
     .map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
       element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
       g.size > 0 && `, ${sized(g.size)}`,

@@ -16,8 +16,8 @@ import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
-  askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText, named, nameNow,
-  newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
+  askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText,
+  missingApprovals, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
 } from '../words.js';
 
 export async function show(place, [nonce], context) {
@@ -83,8 +83,8 @@ export async function show(place, [nonce], context) {
       : 'The request';
     const first = shutdown?.order.signed && shutdown.order;
     const inBin = stay && (deciding && declines()
-      ? stayNote({ ...stay, missing: '', why: stay.why || 'If you decline, it is kept' }, undefined, again.button(stay))
-      : stayNote({ ...stay, missing: '' }, keep.button(stay), again.button(stay)));
+      ? stayNote({ ...stay, why: stay.why || 'If you decline, it is kept' }, undefined, again.button(stay), { countsApprovals: false })
+      : stayNote(stay, keep.button(stay), again.button(stay), { countsApprovals: false }));
     renew(place,
       element('div', { class: open ? 'column request' : 'column', key: 'column' },
         element('header', { class: 'head' }, open && hasNoUndo(order) && noUndoBand(', no undo'),
@@ -109,7 +109,7 @@ export async function show(place, [nonce], context) {
 
   // approved reports whether enough people have signed, and the operation waits for its day.
   function approved() {
-    return isOpen(request) && !request.missing;
+    return isOpen(request) && !stranded() && !missingApprovals(request);
   }
 
   // stranded reports whether the order can't run any more, even with all approvals.
@@ -128,8 +128,8 @@ export async function show(place, [nonce], context) {
     const { outcome, ended_by: by } = request.status ?? {};
     return {
       headline: !isOpen(request) ? newsText({ ...request, state: 'voided' })
-        : !approved() ? `${orderText(request)}?`
-        : stay ? `${targetText(request)} is in the recycle bin`
+        : !approved() && !stranded() ? `${orderText(request)}?`
+        : stay && (stay.since || !stranded()) ? `${targetText(request)} is in the recycle bin`
         : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
         : holdText(request) || request.status?.waits_for === 'approval' ? `${orderText(request)}: the request is held back`
         : newsText({ ...request, state: 'approved' }),
@@ -146,7 +146,7 @@ export async function show(place, [nonce], context) {
           : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
-      body: isOpen(request) && warnings(request, guest, plan, approved()),
+      body: isOpen(request) && warnings(request, guest, plan, approved() || stranded()),
     };
   }
 
@@ -325,7 +325,7 @@ function besides(request, guest, fresh, me, inBin) {
   const warned = backupWarning(fresh ?? plan) && typeof backupOf(fresh ?? plan) === 'string'; // the warning has said it all
   const day = !request.set_aside && comingDay(request);
   return element('section', { class: 'unsigned', key: 'besides' },
-    element('h2', {}, request.missing ? 'Not part of what you sign' : 'Not signed'),
+    element('h2', {}, missingApprovals(request) ? 'Not part of what you sign' : 'Not signed'),
     factList([
       ['Backup', hasBackups && !warned && backupFact(fresh ?? plan)],
       ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan))],
@@ -367,7 +367,8 @@ function background(request, guest, session) {
 const howSigned = a => a.off_web ? ', in a terminal' : ', with a passkey';
 
 // approvals lists who has approved an open request, and who still can.
-function approvals({ approvals, may_sign: may, needed, missing, why, expires_at: end }, me) {
+function approvals(request, me) {
+  const { approvals, may_sign: may, needed, why, expires_at: end } = request, missing = missingApprovals(request);
   const who = listText(may.includes(me) ? ['you', ...may.filter(person => person !== me)] : may, 'or');
   const count = missingText({ missing, needed, signed: approvals.length });
   return [

@@ -55,7 +55,7 @@ func sceneRegret() scene {
 			}
 			var goes []int // without an approval
 			for _, g := range left {
-				if g.Standing != nil && g.Missing == "" && g.Wait.State == string(bin.StateWaiting) {
+				if s := g.OrderStatus(); g.Standing != nil && !s.LacksApprovals() && s.Guest == bin.StateWaiting {
 					goes = append(goes, g.Target.Guest.VMID)
 				}
 			}
@@ -140,7 +140,7 @@ func (w *world) recycled(ctx context.Context) ([]requests.RecycledGuest, error) 
 }
 
 func waitOf(g requests.RecycledGuest) time.Duration {
-	return g.DestroyedAt.Sub(g.Since).Round(time.Hour)
+	return g.OrderStatus().RunsAt.Sub(g.Since).Round(time.Hour)
 }
 
 // removeAndAwait removes the controller's machine, and waits for the task.

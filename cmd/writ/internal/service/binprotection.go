@@ -32,7 +32,7 @@ func (l look) unprotected(ctx context.Context, guests []request.Recycled) (all [
 	defer cancel()
 	for _, i := range rand.Perm(len(guests)) { //nolint:gosec // shuffled, so that a timeout doesn't always skip the same guests
 		g := &guests[i]
-		if ctx.Err() != nil || g.Wait.Detaching || !slices.Contains([]bin.State{bin.StateWaiting, bin.StateDue}, g.Wait.State) {
+		if ctx.Err() != nil || g.Wait.Detaching || !slices.Contains([]bin.State{bin.StateWaiting, bin.StateDue}, g.OrderStatus().Guest) {
 			continue
 		}
 		config, err := s.Host.PeekConfig(ctx, op.Target{Node: g.Node, Guest: &g.Guest})

@@ -304,6 +304,11 @@ test('a held guest has no day, even while it lacks approvals', () => {
   }
 });
 
+test('the status says whether approvals are missing, even during a halt', () => {
+  assert.match(missingText({ status: { waits_for: 'resume', missing_approvals: '1 more' }, signed: 1, needed: 2 }), /^1.approval/);
+  assert.equal(missingText({ status: { phase: 'stranded' }, missing: '1 more', signed: 1, needed: 2 }), '');
+});
+
 test('an approval is missing if its key expires before the day', () => {
   assert.match(missingText({ status: { waits_for: 'approval' }, signed: 2, needed: 2 }), /^1.approval missing/);
 });

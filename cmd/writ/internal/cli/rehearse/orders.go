@@ -120,7 +120,7 @@ func stateOf(r *requests.OpRequest) bin.State {
 	if r.Wait == nil {
 		return bin.StateNone
 	}
-	return bin.State(r.Wait.State)
+	return r.OrderStatus().Guest
 }
 
 // waitFailure returns the verdict for a guest that is in another state than the step should leave it in.
@@ -128,7 +128,7 @@ func waitFailure(w *requests.GuestWait) error {
 	if w == nil {
 		return failure("the service didn't make the guest wait", "")
 	}
-	why := "the service says that the guest is " + w.State
+	why := "the service says that the guest is " + w.State //nolint:forbidigo // only printed
 	if w.Cause != "" {
 		why += " (" + w.Cause + ")"
 	}
@@ -206,7 +206,7 @@ func (d *drill) peopleHaveDecided(ctx context.Context, nonces []string) bool {
 }
 
 func lacksApprovals(r *requests.OpRequest) bool {
-	return r.IsWaiting() && r.Missing != ""
+	return r.OrderStatus().LacksApprovals()
 }
 
 func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
@@ -234,7 +234,7 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 
 // awaitOp waits for the operation of a guest's pending request.
 func (d *drill) awaitOp(ctx context.Context, g *guest) error {
-	asked := &requests.OpRequest{Nonce: g.pending.Nonce} // without a state, so it is read again
+	asked := &requests.OpRequest{Nonce: g.pending.Nonce} // it seems to be waiting, so it is read again
 	g.pending = nil
 	r, err := d.follow(ctx, asked, hasEnded)
 	if err != nil {
@@ -263,11 +263,11 @@ func succeeded(r *requests.OpRequest) bool {
 
 // hasEnded reports whether there is nothing more to wait for, once people have had their time.
 func hasEnded(r *requests.OpRequest) bool {
-	if r.IsSubmitted() {
-		return succeeded(r) || (r.Op != nil && r.Op.Problem != nil)
+	if r.Op != nil {
+		return succeeded(r) || r.Op.Problem != nil
 	}
-	wasRead := r.State != ""
-	return wasRead && (r.NeverRuns() || lacksApprovals(r))
+	s := r.OrderStatus()
+	return s.IsOver() || s.LacksApprovals()
 }
 
 func opFailure(p *route.Problem) error {

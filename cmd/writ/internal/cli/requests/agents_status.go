@@ -23,9 +23,9 @@ func waitOf(r requests.OpRequest) *waitView {
 	if r.Wait == nil {
 		return nil
 	}
-	v := &waitView{State: waitState(r.Wait.State), Why: short(r.Wait.Why, maxText)}
+	v := &waitView{State: waitState(r.Wait.State), Why: short(r.Wait.Why, maxText)} //nolint:forbidigo // released output
 	if s := r.OrderStatus(); s.Phase == request.PhaseWaiting && !s.IsHeld() {
-		v.Day = r.RunsAt
+		v.Day = s.RunsAt
 	}
 	return v
 }
@@ -35,11 +35,6 @@ func stateOf(r requests.OpRequest) bin.State {
 		return bin.StateNone
 	}
 	return r.OrderStatus().Guest
-}
-
-// needsApproval reports whether a request lacks approvals, and could run with them.
-func needsApproval(r requests.OpRequest) bool {
-	return r.IsWaiting() && r.Missing != ""
 }
 
 // statusOf describes the status of a request and its guest.

@@ -136,7 +136,7 @@ func (s *server) request(
 // howToApprove says what people do with a request.
 func howToApprove(r requests.OpRequest, v requestView) string {
 	switch {
-	case !needsApproval(r):
+	case !r.OrderStatus().LacksApprovals():
 		return v.Status
 	case v.Link == "":
 		return v.Status + " They approve it with: writ approve " + v.Request
@@ -210,7 +210,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	if err != nil {
 		return nil, explanation{}, err
 	}
-	out := explanation{State: requestState(r.State), Wait: waitOf(r), Why: []string{}}
+	out := explanation{State: requestState(r.State), Wait: waitOf(r), Why: []string{}} //nolint:forbidigo // released output
 	add := func(all ...string) {
 		for _, text := range all {
 			if text != "" {
@@ -228,9 +228,9 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	case r.Op != nil && r.Op.Answer != nil:
 		add(r.Op.Answer.Outcome + ": " + r.Op.Answer.Detail)
 		out.Next = "It was not refused."
-	case r.IsOpen():
+	case r.IsWaiting():
 		add(r.Obstacles...)
-		add(r.Why, r.Missing)
+		add(r.Why, r.OrderStatus().MissingApprovals)
 		out.Next = statusOf(r)
 		if len(r.Obstacles) > 0 {
 			out.Next += " The obstacles that are listed must be removed."
@@ -272,7 +272,7 @@ func (s *server) post(ctx context.Context, header http.Header, path string, body
 
 func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) requestView {
 	v := viewOf(r)
-	if needsApproval(r) {
+	if r.OrderStatus().LacksApprovals() {
 		v.Link = s.service.RequestLink(ctx, op.Nonce(r.Nonce))
 	}
 	return v
@@ -281,7 +281,7 @@ func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) request
 func viewOf(r requests.OpRequest) requestView {
 	v := requestView{
 		Request:   r.Nonce,
-		State:     requestState(r.State),
+		State:     requestState(r.State), //nolint:forbidigo // released output
 		Class:     op.Class(r.Class),
 		Target:    apiclient.TargetText(r.Target, ""),
 		Reason:    r.Reason,

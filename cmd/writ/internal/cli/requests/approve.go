@@ -135,7 +135,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	interactive := !a.JSON && console.IsTerminal(a.Out)
-	if o.Request.IsOpen() || !interactive {
+	if o.Request.IsWaiting() || !interactive {
 		return nil
 	}
 	return a.follow(ctx, c, o.Request)
@@ -204,7 +204,7 @@ func lastSignature(raw []byte) (signatureBody, error) {
 
 func approvedText(w io.Writer, r *requests.OpRequest) {
 	short := op.Nonce(r.Nonce).Short()
-	if r.IsOpen() {
+	if r.IsWaiting() {
 		fmt.Fprintf(w, "signed: request %s\n", short)
 		signersText(w, r)
 		return

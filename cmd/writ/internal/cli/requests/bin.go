@@ -89,7 +89,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 			size = console.HumanBytes(g.Size)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
-			apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g),
+			apiclient.TargetText(g.Target, g.Name), g.OrderStatus().Guest, destroyed(g),
 			size, console.OneLine(request.ShownRequester(g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
@@ -112,8 +112,9 @@ func binText(w io.Writer, list requests.RecycledList) {
 
 // destroyed says when a guest is destroyed, and what is missing for that.
 func destroyed(g *requests.RecycledGuest) string {
-	day := console.Time(g.DestroyedAt)
-	switch s := g.OrderStatus(); {
+	s := g.OrderStatus()
+	day := console.Time(s.RunsAt)
+	switch {
 	case s.GuestKept(), s.Outcome == request.OutcomeKept:
 		return "no: it was kept"
 	case s.WaitsFor == request.NeedSettlement:
@@ -233,7 +234,7 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []order.NamedGu
 	}
 	found, err := c.FindGuests(ctx, name)
 	if err != nil {
-		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w", name, err)
+		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w\nTo list the guests there: writ bin", name, err)
 	}
 	return found[0], nil
 }

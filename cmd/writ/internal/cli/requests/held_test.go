@@ -41,3 +41,13 @@ func TestAgentsReadTheSameOutcomeAsPeople(t *testing.T) {
 		t.Errorf("an agent reads %q, and people %q", got, r.Word())
 	}
 }
+
+func TestOlderServiceStillShowsMissingApprovals(t *testing.T) {
+	for _, s := range []*request.Status{nil, {Phase: request.PhaseWaiting, WaitsFor: request.NeedApproval}} {
+		var shown strings.Builder
+		signersText(&shown, &requests.OpRequest{State: "open", Missing: "1 more", Status: s})
+		if !strings.Contains(shown.String(), "missing   1 more") {
+			t.Errorf("with the status %+v: got %q", s, shown.String())
+		}
+	}
+}

@@ -84,17 +84,20 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	for _, s := range r.Approvals {
 		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, console.Time(s.At))
 	}
-	if !r.IsOpen() {
+	if r.OrderStatus().Phase == request.PhaseStranded {
+		waitText(w, r)
+	}
+	if !r.IsWaiting() {
 		return
 	}
 	if r.After != "" {
 		fmt.Fprintf(w, "  first     the guest is shut down (request %s)\n", op.Nonce(r.After).Short())
 	}
 	waitText(w, r)
-	if needsApproval(*r) {
-		fmt.Fprintf(w, "  missing   %s\n", r.Missing)
+	if s := r.OrderStatus(); s.LacksApprovals() {
+		fmt.Fprintf(w, "  missing   %s\n", s.MissingApprovals)
 	}
-	if r.IsWaiting() && len(r.MaySign) > 0 {
+	if len(r.MaySign) > 0 {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
 	if r.Why != "" {

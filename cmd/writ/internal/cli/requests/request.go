@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -235,7 +236,7 @@ func requestedText(w io.Writer, r *requests.OpRequest) {
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)
 	fmt.Fprintf(w, "  nonce     %s\n", r.Nonce)
 	signersText(w, r)
-	if !r.IsOpen() {
+	if !r.IsWaiting() {
 		endedText(w, r)
 	}
 }
@@ -257,6 +258,8 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 func endedText(w io.Writer, r *requests.OpRequest) { endText(w, r, r.Word()) }
 
 // recordedEndText is endedText for the commands whose first word released scripts read. That word is the state on record.
+//
+//nolint:forbidigo // released output
 func recordedEndText(w io.Writer, r *requests.OpRequest) {
 	if r.IsOpen() { // it is stranded
 		endedText(w, r)
@@ -278,5 +281,7 @@ func endText(w io.Writer, r *requests.OpRequest, word string) {
 	if word != r.Word() {
 		fmt.Fprintf(w, "  outcome   %s\n", r.Word())
 	}
-	guestText(w, r)
+	if word != string(request.PhaseStranded) { // which is the guest's state, too
+		guestText(w, r)
+	}
 }

@@ -99,7 +99,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 func stateColumn(r *requests.OpRequest, now time.Time) string {
 	state, s := r.Word(), r.OrderStatus()
 	switch left := r.ExpiresAt.Sub(now).Round(time.Minute); {
-	case r.IsSubmitted() && r.Status != nil:
+	case state == string(request.StateSubmitted) && r.Status != nil:
 		return state + ", " + s.Word()
 	case r.Wait != nil && s.Guest != bin.StateWaiting && state != kept && state != string(s.Guest):
 		return state + ", " + string(s.Guest)
@@ -108,8 +108,8 @@ func stateColumn(r *requests.OpRequest, now time.Time) string {
 		return state + ", can't run"
 	case s.IsHeld():
 		return state + ", held back"
-	case dayOf(r).After(now):
-		return state + ", runs from " + console.Time(dayOf(r))
+	case s.RunsAt.After(now):
+		return state + ", runs from " + console.Time(s.RunsAt)
 	case left > 0:
 		return fmt.Sprintf("%s, %d:%02d h left", state, int(left.Hours()), int(left.Minutes())%60)
 	}

@@ -86,7 +86,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	if v.said.Plan != nil {
 		plan = v.said.Plan.Op()
 	}
-	if v.said.IsOpen() {
+	if v.said.IsWaiting() {
 		order.WarnOfNoUndo(w, v.order)
 	}
 	if v.differs != "" {
@@ -216,7 +216,7 @@ func backupText(p op.Plan) string {
 
 // obstaclesText warns of what would make the operation fail now, and of earlier decisions about its guest.
 func obstaclesText(w io.Writer, r *requests.OpRequest) {
-	if r.IsOpen() && r.Plan != nil {
+	if r.IsWaiting() && r.Plan != nil {
 		order.PlanWarnings(w, r.Plan.Op())
 	}
 	order.PlanTexts(w, "WARNING: it can't run now, the service says. Signatures don't change that:", r.Obstacles)

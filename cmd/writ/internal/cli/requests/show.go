@@ -36,7 +36,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 			}
 			return a.Show(r, func(w io.Writer) {
 				v.print(w, a.Now())
-				if !r.IsOpen() {
+				if !r.IsWaiting() {
 					fmt.Fprintln(w)
 					endedText(console.SafeWriter{W: w}, &r)
 				}

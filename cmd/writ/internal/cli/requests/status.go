@@ -192,7 +192,7 @@ func (s *status) countRunning(queue ops.Recovery) {
 func (s *status) addRequests(open []requests.OpRequest) {
 	for _, r := range open {
 		switch {
-		case !needsApproval(r):
+		case !r.OrderStatus().LacksApprovals():
 		case s.Person == "" || slices.Contains(r.MaySign, s.Person):
 			s.ToApprove = append(s.ToApprove, r)
 		default:

@@ -1,10 +1,8 @@
 package requests
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -26,24 +24,21 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	if r.Replaces != "" {
 		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
 	}
-	switch s, day := r.OrderStatus(), dayOf(r); {
+	switch s := r.OrderStatus(); {
 	case s.IsOver(), s.Blocked:
 	case s.IsHeld():
 		fmt.Fprintf(w, "  runs      not yet: it is waiting for %s\n", s.HeldBy().What())
 	case r.AtOnce:
 		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
-	case day.After(r.MadeAt):
+	case s.RunsAt.After(r.MadeAt):
 		keep := "to keep the target, decline the request"
 		if r.SetAside != "" && r.Target.Guest != nil {
 			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it",
 				r.Target.Guest.Type, r.Target.Guest.VMID)
 		}
-		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", console.Time(day), keep)
+		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", console.Time(s.RunsAt), keep)
 	}
 }
-
-// dayOf returns when a request's operation runs at the earliest. Older services only report not_before.
-func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefore) }
 
 const kept = "kept"
 
@@ -65,7 +60,8 @@ func stateText(r *requests.OpRequest) string {
 		means[bin.StateLeaving] += ", but it still has the marks of the recycle bin"
 		means[bin.StateGone] = "it was destroyed"
 	}
-	return r.Wait.State + ": " + means[bin.State(r.Wait.State)]
+	state := r.Wait.State //nolint:forbidigo // only printed; the status omits that a kept guest has vanished since
+	return state + ": " + means[bin.State(state)]
 }
 
 // guestText prints the state of the guest of a request that has ended.

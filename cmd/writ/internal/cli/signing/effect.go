@@ -53,15 +53,16 @@ func (a *app) showReleased(ctx context.Context, file *order.File, configFile str
 	title := "\n  These guests will be destroyed, unless you keep them with writ keep:\n"
 	for i := range list.Guests {
 		g := &list.Guests[i]
-		when := "on " + console.Time(g.DestroyedAt) + " at the earliest"
-		switch s := g.OrderStatus(); {
+		s := g.OrderStatus()
+		when := "on " + console.Time(s.RunsAt) + " at the earliest"
+		switch {
 		case s.IsOver():
 			continue
 		case s.WaitsFor == request.NeedApproval:
 			when = "once it is approved"
 		case s.Blocked, s.WaitsFor == request.NeedResume, s.AlsoWaitsFor == request.NeedObstacle:
 			when = "once nothing else holds it back"
-		case !g.Wait.Day.After(a.Now()):
+		case !s.RunsAt.After(a.Now()):
 			when = "overdue, so within a day. If its request expires first, it is stranded"
 		}
 		fmt.Fprintf(w, "%s    %s, removed by %s: %s\n", title, apiclient.TargetText(g.Target, g.Name), g.AskedBy, when)
