@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -105,19 +106,21 @@ func TestCollectorsGetClientCertificates(t *testing.T) {
 }
 
 func TestNotifyTestHasLinkAndDetailsLikeRealNotices(t *testing.T) {
-	t.Setenv("WRIT_SERVE_URL", "https://writ.example.org")
-	got := make(chan []byte, 1)
-	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		got <- body
-	}))
-	t.Cleanup(hook.Close)
-	code, said := runNotifyTest(t, "type: webhook, secret_file: secret",
-		map[string]string{"url": hook.URL, "secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"})
-	if code != 0 {
-		t.Fatal(said)
-	}
-	if body := string(<-got); !strings.Contains(body, `"link":"https://writ.example.org/#/"`) || !strings.Contains(body, `"details":{`) {
-		t.Errorf("got %s", body)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		t.Setenv("WRIT_SERVE_URL", "https://writ.example.org")
+		got := make(chan []byte, 1)
+		hook := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			got <- body
+		}))
+		t.Cleanup(hook.Close)
+		code, said := runNotifyTest(t, "type: webhook, secret_file: secret",
+			map[string]string{"url": hook.URL, "secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"})
+		if code != 0 {
+			t.Fatal(said)
+		}
+		if body := string(<-got); !strings.Contains(body, `"link":"https://writ.example.org/#/"`) || !strings.Contains(body, `"details":{`) {
+			t.Errorf("got %s", body)
+		}
+	})
 }

@@ -173,37 +173,38 @@ func TestExportFromRunningService(t *testing.T) {
 
 // Otherwise the next run would resume after them, and the manifest would cover them.
 func TestExportDiscardsAlteredEvents(t *testing.T) {
-	t.Parallel()
-	store := storetest.NewMemory("3f9c2ab41d6e4a70")
-	for n := range uint64(20) {
-		viewtest.NewStory(t, store, viewtest.Nonce(n)).Started()
-	}
-	var whole bytes.Buffer
-	if _, err := audit.NewExporter(&whole, store.LedgerID(), eventstore.Cursor{}).Export(t.Context(), store, nil); err != nil {
-		t.Fatal(err)
-	}
-	answer := bytes.Replace(whole.Bytes(), []byte(`"type":"OpStarted"`), []byte(`"type":"OpStartled"`), 1)
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(route.LedgerHeader, "3f9c2ab41d6e4a70:memory")
-		_, _ = w.Write(answer)
-	}))
-	defer s.Close()
-	out := filepath.Join(t.TempDir(), "ledger.ndjson")
-	export := func() (int, string) {
-		var errs strings.Builder
-		code := run(t.Context(), []string{"audit", "export", "--url", s.URL, "--out", out}, strings.NewReader(""), io.Discard, &errs)
-		return code, errs.String()
-	}
-	if code, says := export(); code != console.ExitFailed || !strings.Contains(says, "altered in transit") {
-		t.Fatalf("altered: got exit code %d and %s", code, says)
-	}
-	answer = whole.Bytes()
-	if code, says := export(); code != console.ExitOK {
-		t.Fatalf("asked again: got exit code %d and %s", code, says)
-	}
-	if got, err := os.ReadFile(out); err != nil || !bytes.Equal(got, whole.Bytes()) {
-		t.Errorf("the export differs from the ledger's (%v)", err)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		store := storetest.NewMemory("3f9c2ab41d6e4a70")
+		for n := range uint64(20) {
+			viewtest.NewStory(t, store, viewtest.Nonce(n)).Started()
+		}
+		var whole bytes.Buffer
+		if _, err := audit.NewExporter(&whole, store.LedgerID(), eventstore.Cursor{}).Export(t.Context(), store, nil); err != nil {
+			t.Fatal(err)
+		}
+		answer := bytes.Replace(whole.Bytes(), []byte(`"type":"OpStarted"`), []byte(`"type":"OpStartled"`), 1)
+		s := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(route.LedgerHeader, "3f9c2ab41d6e4a70:memory")
+			_, _ = w.Write(answer)
+		}))
+		defer s.Close()
+		out := filepath.Join(t.TempDir(), "ledger.ndjson")
+		export := func() (int, string) {
+			var errs strings.Builder
+			code := run(t.Context(), []string{"audit", "export", "--url", s.URL, "--out", out}, strings.NewReader(""), io.Discard, &errs)
+			return code, errs.String()
+		}
+		if code, says := export(); code != console.ExitFailed || !strings.Contains(says, "altered in transit") {
+			t.Fatalf("altered: got exit code %d and %s", code, says)
+		}
+		answer = whole.Bytes()
+		if code, says := export(); code != console.ExitOK {
+			t.Fatalf("asked again: got exit code %d and %s", code, says)
+		}
+		if got, err := os.ReadFile(out); err != nil || !bytes.Equal(got, whole.Bytes()) {
+			t.Errorf("the export differs from the ledger's (%v)", err)
+		}
+	})
 }
 
 func TestConcurrentExportsDontShareAFile(t *testing.T) {

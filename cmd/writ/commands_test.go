@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -54,31 +54,33 @@ func TestHelpGroupsCommands(t *testing.T) {
 
 // As doctor does, they use the configuration of the machine without being told.
 func TestCommandsFindConfiguration(t *testing.T) {
-	var asked atomic.Value
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked.Store(r.URL.Path)
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}))
-	defer service.Close()
-	path := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
-	text := read(t, path) + "listen: " + strings.TrimPrefix(service.URL, "http://") + "\n"
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("WRIT_CONFIG", path)
-	// The token's secret is missing there, so the host is not asked.
-	secret := filepath.Join(filepath.Dir(path), "token-secret")
-	for _, line := range []string{
-		"plan --qemu 100", "sign --qemu 100 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned --out " +
-			filepath.Join(t.TempDir(), "x.writ"),
-	} {
-		if said, code := runs(t, strings.Fields(line)...); code == 0 || !strings.Contains(said, secret) {
-			t.Errorf("writ %s: exit code %d, and it does not look for %s:\n%s", line, code, secret, said)
+	bubbletest.Run(t, func(t *testing.T) {
+		var asked atomic.Value
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			asked.Store(r.URL.Path)
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}))
+		defer service.Close()
+		path := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
+		text := read(t, path) + "listen: " + strings.TrimPrefix(service.URL, "http://") + "\n"
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if said, code := runs(t, "request", "--qemu", "100", "--reason", "x"); code == 0 || asked.Load() != "/v1/requests" {
-		t.Errorf("writ request: exit code %d, and the service was asked for %v:\n%s", code, asked.Load(), said)
-	}
+		t.Setenv("WRIT_CONFIG", path)
+		// The token's secret is missing there, so the host is not asked.
+		secret := filepath.Join(filepath.Dir(path), "token-secret")
+		for _, line := range []string{
+			"plan --qemu 100", "sign --qemu 100 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned --out " +
+				filepath.Join(t.TempDir(), "x.writ"),
+		} {
+			if said, code := runs(t, strings.Fields(line)...); code == 0 || !strings.Contains(said, secret) {
+				t.Errorf("writ %s: exit code %d, and it does not look for %s:\n%s", line, code, secret, said)
+			}
+		}
+		if said, code := runs(t, "request", "--qemu", "100", "--reason", "x"); code == 0 || asked.Load() != "/v1/requests" {
+			t.Errorf("writ request: exit code %d, and the service was asked for %v:\n%s", code, asked.Load(), said)
+		}
+	})
 }
 
 func TestHelpFits80Columns(t *testing.T) {
@@ -233,43 +235,44 @@ func TestVersion(t *testing.T) {
 }
 
 func TestNotifyTestTriesEveryRecipient(t *testing.T) {
-	t.Parallel()
-	var sent atomic.Int32
-	hooks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		sent.Add(1)
-		if r.URL.Path == "/wrong" {
-			w.WriteHeader(http.StatusNotFound)
+	bubbletest.Run(t, func(t *testing.T) {
+		var sent atomic.Int32
+		hooks := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			sent.Add(1)
+			if r.URL.Path == "/wrong" {
+				w.WriteHeader(http.StatusNotFound)
+			}
+		}))
+		t.Cleanup(hooks.Close)
+		path := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
+		notify := func(args ...string) (code int, out string) {
+			var stdout, stderr bytes.Buffer
+			code = run(context.Background(), append([]string{"notify", "test", "--config", path}, args...),
+				strings.NewReader(""), &stdout, &stderr)
+			return code, stdout.String() + stderr.String()
 		}
-	}))
-	t.Cleanup(hooks.Close)
-	path := sitetest.New(t, filepath.Join(t.TempDir(), "w"))
-	notify := func(args ...string) (code int, out string) {
-		var stdout, stderr bytes.Buffer
-		code = run(context.Background(), append([]string{"notify", "test", "--config", path}, args...),
-			strings.NewReader(""), &stdout, &stderr)
-		return code, stdout.String() + stderr.String()
-	}
-	if code, out := notify(); code != 1 || !strings.Contains(out, "lists no recipients") {
-		t.Errorf("without recipients: got %d and %q", code, out)
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text = append(text, "\nnotify:\n"+
-		"  - {name: good, type: slack, url_file: "+writtest.File(t, "good", hooks.URL+"/right\n")+"}\n"+
-		"  - {name: bad, type: slack, url_file: "+writtest.File(t, "bad", hooks.URL+"/wrong\n")+"}\n"...)
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if code, out := notify(); code != 1 || !strings.Contains(out, "good  taken") ||
-		!strings.Contains(out, "bad   FAILED: ") || strings.Contains(out, "/wrong") {
-		t.Errorf("got %d and %q", code, out)
-	}
-	if code, out := notify("good"); code != 0 || sent.Load() != 3 {
-		t.Errorf("one by name: got %d and %q, %d sent in all", code, out, sent.Load())
-	}
-	if code, out := notify("nobody"); code != 2 || !strings.Contains(out, `"nobody"`) {
-		t.Errorf("an unknown name: got %d and %q", code, out)
-	}
+		if code, out := notify(); code != 1 || !strings.Contains(out, "lists no recipients") {
+			t.Errorf("without recipients: got %d and %q", code, out)
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, "\nnotify:\n"+
+			"  - {name: good, type: slack, url_file: "+writtest.File(t, "good", hooks.URL+"/right\n")+"}\n"+
+			"  - {name: bad, type: slack, url_file: "+writtest.File(t, "bad", hooks.URL+"/wrong\n")+"}\n"...)
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if code, out := notify(); code != 1 || !strings.Contains(out, "good  taken") ||
+			!strings.Contains(out, "bad   FAILED: ") || strings.Contains(out, "/wrong") {
+			t.Errorf("got %d and %q", code, out)
+		}
+		if code, out := notify("good"); code != 0 || sent.Load() != 3 {
+			t.Errorf("one by name: got %d and %q, %d sent in all", code, out, sent.Load())
+		}
+		if code, out := notify("nobody"); code != 2 || !strings.Contains(out, `"nobody"`) {
+			t.Errorf("an unknown name: got %d and %q", code, out)
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -56,28 +57,30 @@ func caughtUp(w http.ResponseWriter, _ string) {
 
 // The service disconnects slow readers, such as a pager.
 func TestTailSurvivesDisconnects(t *testing.T) {
-	t.Parallel()
-	said := &teller{anEvent(t, 1, "A", "{}"), anEvent(t, 2, "B", "{}"), caughtUp}
-	srv := httptest.NewServer(said)
-	defer srv.Close()
-	var out, errs bytes.Buffer
-	code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
-	if code != console.ExitOK || strings.Count(out.String(), "\n") != 2 || errs.Len() > 0 {
-		t.Errorf("code %d, shown %q and %q; want both events and nothing else", code, &out, &errs)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		said := &teller{anEvent(t, 1, "A", "{}"), anEvent(t, 2, "B", "{}"), caughtUp}
+		srv := bubbletest.Serve(t, said)
+		defer srv.Close()
+		var out, errs bytes.Buffer
+		code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
+		if code != console.ExitOK || strings.Count(out.String(), "\n") != 2 || errs.Len() > 0 {
+			t.Errorf("code %d, shown %q and %q; want both events and nothing else", code, &out, &errs)
+		}
+	})
 }
 
 // Without --follow it doesn't wait for a service that is down.
 func TestTailReportsMissingEvents(t *testing.T) {
-	t.Parallel()
-	said := &teller{anEvent(t, 1, "A", "{}"), func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) }}
-	srv := httptest.NewServer(said)
-	defer srv.Close()
-	var out, errs bytes.Buffer
-	code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
-	if code != console.ExitFailed || !strings.Contains(errs.String(), "the rest comes with --from l:s:1") {
-		t.Errorf("code %d, said %q; want %d and where to go on", code, &errs, console.ExitFailed)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		said := &teller{anEvent(t, 1, "A", "{}"), func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) }}
+		srv := bubbletest.Serve(t, said)
+		defer srv.Close()
+		var out, errs bytes.Buffer
+		code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
+		if code != console.ExitFailed || !strings.Contains(errs.String(), "the rest comes with --from l:s:1") {
+			t.Errorf("code %d, said %q; want %d and where to go on", code, &errs, console.ExitFailed)
+		}
+	})
 }
 
 // until ends a context when a text was written.
@@ -98,38 +101,40 @@ func (u *until) Write(b []byte) (int, error) {
 // A proxy answers while the service restarts.
 func TestTailFollowsAcrossProxyErrors(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	t.Parallel()
-	said := &teller{anEvent(t, 1, "A", "{}"), func(w http.ResponseWriter, _ string) {
-		w.Header().Set("Content-Type", "text/html")
-		w.WriteHeader(http.StatusBadGateway)
-		_, _ = io.WriteString(w, "<h1>502 Bad Gateway</h1>")
-	}, anEvent(t, 2, "B", "{}")}
-	srv := httptest.NewServer(said)
-	defer srv.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	out, errs := &until{text: " B ", end: cancel}, &bytes.Buffer{}
-	code := run(ctx, []string{"events", "tail", "--follow", "--url", srv.URL}, strings.NewReader(""), out, errs)
-	if code != console.ExitOK || !strings.Contains(out.written.String(), " B ") {
-		t.Errorf("code %d, shown %q, said %q; want both events", code, &out.written, errs)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		said := &teller{anEvent(t, 1, "A", "{}"), func(w http.ResponseWriter, _ string) {
+			w.Header().Set("Content-Type", "text/html")
+			w.WriteHeader(http.StatusBadGateway)
+			_, _ = io.WriteString(w, "<h1>502 Bad Gateway</h1>")
+		}, anEvent(t, 2, "B", "{}")}
+		srv := bubbletest.Serve(t, said)
+		defer srv.Close()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		out, errs := &until{text: " B ", end: cancel}, &bytes.Buffer{}
+		code := run(ctx, []string{"events", "tail", "--follow", "--url", srv.URL}, strings.NewReader(""), out, errs)
+		if code != console.ExitOK || !strings.Contains(out.written.String(), " B ") {
+			t.Errorf("code %d, shown %q, said %q; want both events", code, &out.written, errs)
+		}
+	})
 }
 
 // Reasons are free text, and must not be able to fake events.
 func TestTailPrintsEventsOnOneLine(t *testing.T) {
-	t.Parallel()
-	said := &teller{
-		anEvent(t, 1, "OpRefused",
-			`{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"x\n2026-11-23T09:00:00Z  op-6f1c9a0e…  3  OpSucceeded"}`),
-		caughtUp,
-	}
-	srv := httptest.NewServer(said)
-	defer srv.Close()
-	var out, errs bytes.Buffer
-	code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
-	if code != console.ExitOK || strings.Count(out.String(), "\n") != 1 || !strings.Contains(out.String(), "expired: x 2026") {
-		t.Errorf("code %d, shown %q, said %q; want one line", code, &out, &errs)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		said := &teller{
+			anEvent(t, 1, "OpRefused",
+				`{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"x\n2026-11-23T09:00:00Z  op-6f1c9a0e…  3  OpSucceeded"}`),
+			caughtUp,
+		}
+		srv := bubbletest.Serve(t, said)
+		defer srv.Close()
+		var out, errs bytes.Buffer
+		code := run(t.Context(), []string{"events", "tail", "--url", srv.URL}, strings.NewReader(""), &out, &errs)
+		if code != console.ExitOK || strings.Count(out.String(), "\n") != 1 || !strings.Contains(out.String(), "expired: x 2026") {
+			t.Errorf("code %d, shown %q, said %q; want one line", code, &out, &errs)
+		}
+	})
 }
 
 // --follow once retried forever, and submit called the result undecided.

@@ -30,7 +30,7 @@ type sentService struct {
 func serviceThat(t *testing.T, answer func(n int, w http.ResponseWriter, r *http.Request)) *sentService {
 	t.Helper()
 	s := &sentService{}
-	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Server = bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		answer(int(s.got.Add(1)), w, r)
 	}))
@@ -142,36 +142,38 @@ func TestSubmitWithoutRetrySendsOnce(t *testing.T) {
 }
 
 func TestSubmitRetriesWhileUndecided(t *testing.T) {
-	t.Parallel()
-	var bodies []string
-	s := serviceThat(t, nil)
-	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		b, _ := io.ReadAll(r.Body)
-		bodies = append(bodies, string(b))
-		switch s.got.Add(1) {
-		case 1:
-			panic(http.ErrAbortHandler)
-		case 2:
-			say(w, 503, problemOf(503, "unavailable"))
-		default:
-			say(w, 200, ops.Answer{Outcome: "already-applied"})
+	bubbletest.Run(t, func(t *testing.T) {
+		var bodies []string
+		s := serviceThat(t, nil)
+		s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			b, _ := io.ReadAll(r.Body)
+			bodies = append(bodies, string(b))
+			switch s.got.Add(1) {
+			case 1:
+				panic(http.ErrAbortHandler)
+			case 2:
+				say(w, 503, problemOf(503, "unavailable"))
+			default:
+				say(w, 200, ops.Answer{Outcome: "already-applied"})
+			}
+		})
+		code, out, errs := runSubmit(t, "--json", "--retry", "1m", "--url", s.URL)
+		if code != 0 || !strings.Contains(out, `"tries":3`) {
+			t.Errorf("exit code %d: %s%s; want 0 after three tries", code, out, errs)
+		}
+		if len(bodies) != 3 || bodies[0] != bodies[1] || bodies[1] != bodies[2] {
+			t.Errorf("sent %q, want three times the same", bodies)
 		}
 	})
-	code, out, errs := runSubmit(t, "--json", "--retry", "1m", "--url", s.URL)
-	if code != 0 || !strings.Contains(out, `"tries":3`) {
-		t.Errorf("exit code %d: %s%s; want 0 after three tries", code, out, errs)
-	}
-	if len(bodies) != 3 || bodies[0] != bodies[1] || bodies[1] != bodies[2] {
-		t.Errorf("sent %q, want three times the same", bodies)
-	}
 }
 
 func TestSubmitStopsRetryingAfterAnswer(t *testing.T) {
-	t.Parallel()
-	s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) { say(w, 412, problemOf(412, "precondition")) })
-	if code, _, _ := runSubmit(t, "--retry", "1m", "--url", s.URL); code != console.ExitPrecondition || s.got.Load() != 1 {
-		t.Errorf("exit code %d after %d tries, want %d after one", code, s.got.Load(), console.ExitPrecondition)
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) { say(w, 412, problemOf(412, "precondition")) })
+		if code, _, _ := runSubmit(t, "--retry", "1m", "--url", s.URL); code != console.ExitPrecondition || s.got.Load() != 1 {
+			t.Errorf("exit code %d after %d tries, want %d after one", code, s.got.Load(), console.ExitPrecondition)
+		}
+	})
 }
 
 func TestSubmitRemovesControlCharacters(t *testing.T) {
@@ -187,25 +189,26 @@ func TestSubmitRemovesControlCharacters(t *testing.T) {
 }
 
 func TestRecoveryListsProtectedGuests(t *testing.T) {
-	t.Parallel()
-	s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		say(w, http.StatusOK, ops.Recovery{Surveyed: true, CaughtUp: true, Fenced: []ops.FencedGuest{
-			{
-				Nonce: strings.Repeat("ab", 16), Class: "guest-destroy",
-				Target: ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 105}}, Name: "web-3", Detail: "until 03:12",
-			},
-			{Nonce: strings.Repeat("cd", 16), Class: "guest-destroy", Detail: "qm set 105 --delete protection", LeftToPeople: true},
-		}})
-	})
-	said := mustRun(t, "recovery", "ls", "--url", s.URL)
-	for _, want := range []string{
-		"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ takes care of it: until 03:12",
-		"guest-destroy cdcdcdcd…: LEFT TO YOU: qm set 105 --delete protection",
-	} {
-		if !strings.Contains(said, want) {
-			t.Errorf("got\n%s\nwant it to say %q", said, want)
+	bubbletest.Run(t, func(t *testing.T) {
+		s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+			say(w, http.StatusOK, ops.Recovery{Surveyed: true, CaughtUp: true, Fenced: []ops.FencedGuest{
+				{
+					Nonce: strings.Repeat("ab", 16), Class: "guest-destroy",
+					Target: ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 105}}, Name: "web-3", Detail: "until 03:12",
+				},
+				{Nonce: strings.Repeat("cd", 16), Class: "guest-destroy", Detail: "qm set 105 --delete protection", LeftToPeople: true},
+			}})
+		})
+		said := mustRun(t, "recovery", "ls", "--url", s.URL)
+		for _, want := range []string{
+			"No op is in flight.", "qemu 105 (web-3) on pve1, guest-destroy abababab…: writ takes care of it: until 03:12",
+			"guest-destroy cdcdcdcd…: LEFT TO YOU: qm set 105 --delete protection",
+		} {
+			if !strings.Contains(said, want) {
+				t.Errorf("got\n%s\nwant it to say %q", said, want)
+			}
 		}
-	}
+	})
 }
 
 // With a rare filter, a page may be empty although more follow.

@@ -346,17 +346,19 @@ func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 
 // The manual's examples for curl export both variables.
 func TestCommandsWorkWithExportedURLAndToken(t *testing.T) {
-	m := newTeam(t)
-	at := setupFolder(t)
-	wantRun(m, "token create reader --scope read --out "+at("reader"), 0)
-	t.Setenv(config.URLVariable, m.Service.URL)
-	wantRun(m, "ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
-	t.Setenv(config.TokenVariable, read(t, at("reader")))
-	wantRun(m, "ops ls", 0)
-	wantRun(m, "doctor", 0)
-	wantRun(m, "backup "+at("backup.tar.gz"), 0)
-	wantRun(m, "audit verify", 1, "reader lacks the scope backup", "writ token create")
-	wantRun(m, "token create auditor --scope backup --out "+at("auditor"), 0)
-	t.Setenv(config.TokenVariable, read(t, at("auditor")))
-	wantRun(m, "audit verify", 0, "SOUND")
+	bubbletest.Run(t, func(t *testing.T) {
+		m := newTeam(t)
+		at := setupFolder(t)
+		wantRun(m, "token create reader --scope read --out "+at("reader"), 0)
+		t.Setenv(config.URLVariable, m.Service.URL)
+		wantRun(m, "ops ls", 1, "sign-in required", "$WRIT_TOKEN only goes to")
+		t.Setenv(config.TokenVariable, read(t, at("reader")))
+		wantRun(m, "ops ls", 0)
+		wantRun(m, "doctor", 0)
+		wantRun(m, "backup "+at("backup.tar.gz"), 0)
+		wantRun(m, "audit verify", 1, "reader lacks the scope backup", "writ token create")
+		wantRun(m, "token create auditor --scope backup --out "+at("auditor"), 0)
+		t.Setenv(config.TokenVariable, read(t, at("auditor")))
+		wantRun(m, "audit verify", 0, "SOUND")
+	})
 }
