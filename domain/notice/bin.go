@@ -103,20 +103,19 @@ func (w waitingTarget) waitsInBin() bool {
 	return s.Phase == request.PhaseWaiting && (s.Guest == bin.StateWaiting || s.Guest == bin.StateDue)
 }
 
-// whyItStays returns why a guest is still waiting after its day. It is empty if the guest may only be late, such as after an outage.
-func (w waitingTarget) whyItStays(now time.Time) string {
+// whyItStays returns what holds a guest back after its day. Without an obstacle, it may only be late, such as after an outage.
+func (w waitingTarget) whyItStays(now time.Time) (why op.Obstacle) {
 	switch s := w.OrderStatus(); {
 	case !now.After(w.Wait.Day.Add(cannotGo)):
-		return ""
 	case s.LacksApprovals():
-		return w.withBackupNote(s.MissingApprovals)
+		why.Text = w.withBackupNote(s.MissingApprovals)
 	case s.Guest != bin.StateDue, s.WaitsFor == request.NeedQueue:
-		return ""
 	case s.WaitsFor == request.NeedBackup:
-		return w.Why // empty until writ has searched
+		why.Text = w.Why // empty until writ has searched
 	default:
-		return s.Why
+		why.Text = s.Why
 	}
+	return why
 }
 
 func (w waitingTarget) withBackupNote(text string) string {
@@ -225,8 +224,8 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	isLastDay := !now.Before(dayBefore) && now.Before(r.Wait.Day)
 	switch why := w.whyItStays(now); {
 	case !w.waitsInBin():
-	case why != "":
-		all = append(all, w.stays(now, why))
+	case why.Exists():
+		all = append(all, w.stays(now, why.Text))
 	case !r.Wait.JustMoved() && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
 		if s := r.OrderStatus(); s.LacksApprovals() {

@@ -78,8 +78,8 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 
 	lead := min(24*time.Hour, wait/2)
 	switch due, cause := day.Add(-lead), w.whyItStays(now); {
-	case cause != "":
-		n := w.stays(now, cause)
+	case cause.Exists():
+		n := w.stays(now, cause.Text)
 		add(n, "stays", day.Add(cannotGo), "", theirs+"can't be destroyed and stay in the recycle bin")
 	case !w.Wait.JustMoved() && !now.Before(due.Add(-lead/2)) && now.Before(day):
 		// A reminder is ready early, so that the first one that is due takes those of the same night along.
