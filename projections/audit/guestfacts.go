@@ -27,7 +27,8 @@ type GuestFact struct {
 	By       string    `json:"by,omitzero"`
 	Text     string    `json:"text,omitzero"`
 
-	// Identity is what the host showed. In a claim, it is only what the signers expected.
+	// Identity is what the host showed. In a claim, it is only what the signers expected. In a carried keep, it is what the guest
+	// was about to get.
 	Identity *op.Identity `json:"identity,omitzero"`
 	Intent   *op.Intent   `json:"intent,omitzero"`
 	For      string       `json:"for,omitzero"`     // the requester that a document names
@@ -167,8 +168,11 @@ func (f *GuestFact) readWait(ev bin.Event) bool {
 			f.Text += ". That happened on the host, and writ didn't record who did it"
 		}
 	case *bin.KeepCarried:
-		f.Order, f.Name, f.Text = "", e.Identity.Name, e.Text()+". The record doesn't show who kept it"
-		return e.Keep == nil
+		if f.Order = ""; e.Keep != nil {
+			f.Identity = &op.Identity{Name: e.Identity.Name, SMBIOSUUID: e.Identity.SMBIOSUUID}
+		} else {
+			f.Name, f.Text = e.Identity.Name, e.Text()+". The record doesn't show who kept it"
+		}
 	case *bin.MarksRemoved:
 		f.Name = e.Identity.Name
 	case *bin.Vanished, *bin.Destroyed:

@@ -59,7 +59,7 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 		return t.begin(f).learn(f, id)
 	}
 	edits := t.editsBetween(s.lastSeen, f.At)
-	match := s.match(id, len(edits) > 0)
+	match := s.match(id, len(edits) > 0 || s.wasCarriedTo(id))
 	switch {
 	case s.Fate == FateMissing && match == op.MatchSame:
 		s.Fate, s.became, s.GoneAt = FateExists, "", time.Time{}
@@ -76,6 +76,17 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 			fmt.Sprintf("By now, its name had changed from %s to %s. The record doesn't show who changed it", s.id.Name, id.Name))
 	}
 	return s.learn(f, id)
+}
+
+// wasCarriedTo reports whether a client has given the kept guest this new hostname or UUID. The ledger shows that even if the call
+// passed another instance's gateway.
+func (s *GuestStory) wasCarriedTo(id op.Identity) bool {
+	return slices.ContainsFunc(s.carriedTo, func(next op.Identity) bool {
+		if id.Type == op.LXC {
+			return next.Name == id.Name && id.Name != s.id.Name
+		}
+		return next.SMBIOSUUID == id.SMBIOSUUID && namesDiffer(id.SMBIOSUUID, s.id.SMBIOSUUID)
+	})
 }
 
 func namesDiffer(a, b string) bool { return a != "" && b != "" && a != b }

@@ -46,6 +46,7 @@ type GuestStory struct {
 	Doubts   []string     `json:"doubts" nullable:"false" doc:"What the record can't tell."`
 
 	id                  op.Identity
+	carriedTo           []op.Identity // the new identities that its keep covers
 	firstSeen, lastSeen time.Time
 	inBinSince          time.Time
 	createdBy           string // the host's task
@@ -88,7 +89,11 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 		case outside.TypeDestroyed:
 			t.destroyedOutside(f)
 		case bin.TypeKeepCarried:
-			t.see(f, op.Identity{Name: f.Name}).kept(f)
+			if f.Identity == nil {
+				t.see(f, op.Identity{Name: f.Name}).kept(f)
+			} else if s := t.newest(); s != nil {
+				s.carriedTo = append(s.carriedTo, *f.Identity)
+			}
 		default:
 			t.followOrder(f)
 		}

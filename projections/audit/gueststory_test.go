@@ -32,6 +32,7 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 			Type: outside.TypeDestroyed, Outside: &outside.Destroyed{Target: target, Name: "db", UPID: upid, Time: minute(at).Add(time.Second)},
 		}
 	}
+	carried := audit.GuestFact{Type: bin.TypeKeepCarried, Identity: &op.Identity{SMBIOSUUID: "2"}}
 	staleFile := seen(op.TypeStarted, "db", "1")
 	staleFile.Name = "pay"
 	for name, c := range map[string]struct {
@@ -42,6 +43,8 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 		"renamed, or another":        {facts{asked("db", ""), asked("pay", "")}, "[db pay] exists?"},
 		"replaced unnoticed":         {facts{db, asked("db", "2")}, "[db] missing [db] exists"},
 		"destroyed, and restored":    {facts{db, launched, then(op.TypeSucceeded), asked("pay", "1")}, "[db] destroyed [pay] exists"},
+		"kept, and given a UUID":     {facts{db, then(bin.TypeKept), carried, asked("db", "2")}, "[db] kept"},
+		"replaced after that":        {facts{db, then(bin.TypeKept), carried, asked("db", "3")}, "[db] missing [db] exists"},
 		"in flight":                  {facts{db, launched}, "[db] unknown"},
 		"only destroyed outside":     {facts{lost("task", 0)}, "[db] destroyed-outside"},
 		"kept, then destroyed":       {facts{db, then(bin.TypeKept), lost("task", 1)}, "[db] destroyed-outside"},

@@ -154,6 +154,9 @@ func (w *world) changeGuest(d *dice) bool {
 	client := w.pickClient(d)
 	g.touch(changedGuest)
 	g.looksNew = true
+	if g.keptAt.IsZero() {
+		g.editedVia = append(g.editedVia, w.at)
+	}
 	for _, form := range oneOf(d, forms, forms[:1], forms[1:], []string{strings.Join(forms, "&")}) {
 		err := w.call(client, http.MethodPut, g.path()+"/config", form, nil)
 		w.say("%s sets %s of %s%s", client, strings.ReplaceAll(form, "%3D", "="), g, outcome(err))

@@ -19,6 +19,7 @@ const (
 	oldMachine
 	lostChanges
 	lostRecords
+	otherGateway
 	voidedByRestore
 	changedGuest
 	failedDestroy
@@ -36,6 +37,7 @@ var excuses = map[excuse]struct{ page, heading, limit string }{
 	oldMachine:      {"incidents", "The machine is lost", "after a restore, the old machine must stay off"},
 	lostChanges:     {"limitations", "Lost replies and old copies", "a rollback loses the gateway's changes that a database has sealed"},
 	lostRecords:     {"limitations", "Lost replies and old copies", "an older ledger lacks the later requests, outcomes and leftovers"},
+	otherGateway:    {"audit", "A guest's story", "a story lacks the changes that passed another instance"},
 	voidedByRestore: {"incidents", "The machine is lost", "a restore voids all orders, and strands the guests that wait"},
 	changedGuest:    {"requests", "States", "a guest that changes while it waits is stranded or kept"},
 	failedDestroy:   {"requests", "States", "a guest whose destroy fails is stranded"},

@@ -104,11 +104,12 @@ type guest struct {
 	protectedAt   time.Time // when the host last showed it protected
 	markedAt      time.Time // when the host last got its marks of the recycle bin; zero after their removal
 	snapshots     []*guestSnapshot
-	sharer        *guest // another guest that uses its disk
-	isBusy        bool   // its disk can't be deleted
-	looksNew      bool   // its VMID has had another identity
-	isHeir        bool   // its VMID has had another guest
-	replaced      bool   // another guest has its VMID
+	sharer        *guest      // another guest that uses its disk
+	isBusy        bool        // its disk can't be deleted
+	looksNew      bool        // its VMID has had another identity
+	editedVia     []*instance // whose gateways have changed its identity before any keep
+	isHeir        bool        // its VMID has had another guest
+	replaced      bool        // another guest has its VMID
 	hasWaited     bool
 	forgotten     bool // the ledger was replaced after it was made
 	isTools       bool // the tool has created it

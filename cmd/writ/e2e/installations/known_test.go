@@ -25,6 +25,8 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"edit names the guests that it releases", "1 request:0 approve:0 edit:1 wait:3 edit:1 wait:3"},
 		{"removed person stays out", "2 invite:0 copy:0 snapshot:0 remove-person:0 roll-back:0 restart:0"},
 		{"keep survives a new name", "1 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
+		{"story follows a kept guest across a takeover", "2 request:506745 decline:227273 change:870559 restart:986072 remove-kept:648535"},
+		{"story follows a kept machine, too", "2 request:0 decline:0 change:1 restart:0 remove-kept:0"},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},
 		{"void hands no guest to an older order", "1 sign:60 sign:0 remove:0 void:0 remove:1"},
 		{"rule for a tool drops no backup", "1 edit:276 request:0 approve:0 wait-out:0"},

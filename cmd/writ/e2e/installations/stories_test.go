@@ -52,6 +52,8 @@ func (w *world) judgeStories() {
 			w.judgeStory(g, story{Fate: "exists"})
 		case len(own) == 1:
 			w.judgeStory(g, own[0])
+		case w.excused(otherGateway, slices.ContainsFunc(g.editedVia, func(in *instance) bool { return in != w.at })):
+		case w.excused(lostChanges, len(g.editedVia) > 0 && len(w.rollbacks) > 0):
 		case !w.excused(lostRecords, g.forgotten):
 			w.breach("law 6, split story", "%s has several stories: %+v", g, own)
 		}

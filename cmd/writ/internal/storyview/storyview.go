@@ -30,7 +30,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 1 }
+func (View) Format() int { return 2 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
