@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
@@ -86,11 +87,7 @@ func reason(call opCall, m client.Meaning, why string) string {
 		}
 	}
 	said = slices.DeleteFunc(append(said, why), func(s string) bool { return s == "" })
-	text := strings.Join(said, ". ")
-	if len(text) > maxReason {
-		text = strings.ToValidUTF8(text[:maxReason], "")
-	}
-	return text
+	return text.Clip(strings.Join(said, ". "), maxReason) // a plain cut could end in a space, which no document allows
 }
 
 // buttonLabel is what the host's page writes on the button for a class.
