@@ -43,6 +43,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"setup returns to an outdated file's policy", "2 setup:75 restart:0 setup:74"},
 		{"new client returns to an outdated file's policy", "2 edit:91 restart:0 add-client:0"},
 		{"replaced order doesn't revive", "2 invite:900946 sign:485339 sign:982325 edit:832906 edit:18049"},
+		{"long reason refuses no removal", "1 edit:453447 sign-snaps:212250 sign-snaps:761080 sign-snaps:177976 remove:467286"},
 		{"removal of a person loads no draft", "1 invite:0 edit:1 edit:0 remove-person:0"},
 		{"signer learns of an older order for snapshots", "1 sign-snaps:0 sign-snaps:1 snap-guest:0 prune:0"},
 		{"order with undo survives a rollback", "1 sign:60 snapshot:0 sign:0 roll-back:0 remove:0"},
