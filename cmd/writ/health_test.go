@@ -28,8 +28,8 @@ func newSetUpSite(t *testing.T, flags ...string) (s *servicetest.World, before *
 	s = servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{})
 	addAlicesKey(s)
 	before = hostUsers(s)
-	s.SetupArgs = setupArgs(s.Path, clusterOf(s), flags...)
-	mustRun(t, s.SetupArgs...)
+	s.Setup = &servicetest.Command{Args: setupArgs(s.Path, clusterOf(s), flags...)}
+	mustRun(t, s.Setup.Args...)
 	return s, before
 }
 
@@ -164,8 +164,8 @@ func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
 		}
 	}
 	whileServing(s, func(running *service.Service) { await(running, `"nodes"`) })
-	mustRun(t, append(s.SetupArgs, "--undo")...)
-	mustRun(t, s.SetupArgs...)
+	mustRun(t, append(s.Setup.Args, "--undo")...)
+	mustRun(t, s.Setup.Args...)
 	// The service reports this guest after it has judged the task of setup.
 	_, err := s.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 777})
 	must(t, err)

@@ -4,13 +4,13 @@ import "net/http"
 
 // HostHandler returns the cluster's API for a test that calls [World.Intercept]. It serves one request at a time.
 func (w *World) HostHandler() http.Handler {
-	w.busy = make(chan struct{}, 1)
+	w.busy, w.before = make(chan struct{}, 1), new(func(*http.Request))
 	api := w.Sim.Handler()
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		w.busy <- struct{}{}
 		defer func() { <-w.busy }()
-		if w.before != nil {
-			w.before(r)
+		if before := *w.before; before != nil {
+			before(r)
 		}
 		api.ServeHTTP(rw, r)
 	})
@@ -20,5 +20,5 @@ func (w *World) HostHandler() http.Handler {
 func (w *World) Intercept(before func(r *http.Request)) {
 	w.busy <- struct{}{}
 	defer func() { <-w.busy }()
-	w.before = before
+	*w.before = before
 }

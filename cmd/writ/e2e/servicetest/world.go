@@ -42,7 +42,7 @@ type World struct {
 	Conf    *config.Config
 
 	Gateway, Host string   // URLs
-	SetupArgs     []string // the command line with which a test runs writ setup
+	Setup         *Command // how a test runs writ setup; nil if it doesn't
 
 	Behind *atomic.Int64 // how far the host's clock is behind
 	Calls  *sitetest.HostCalls
@@ -54,9 +54,12 @@ type World struct {
 	Away     atomic.Bool  // the collector of Collect refuses everything
 
 	dir    string
-	busy   chan struct{}         // is full while HostHandler serves a request; waiting for a mutex would stop the bubble's clock
-	before func(r *http.Request) // see Intercept
+	busy   chan struct{}          // is full while HostHandler serves a request; waiting for a mutex would stop the bubble's clock
+	before *func(r *http.Request) // see Intercept
 }
+
+// A Command is a command line.
+type Command struct{ Args []string }
 
 func NewWorld(t *testing.T, nodes ...string) *World {
 	t.Helper()

@@ -27,7 +27,7 @@ func Claimed(name string) pvesim.Volume {
 }
 
 // LoadWait returns the state of a guest in the recycle bin.
-func LoadWait(t testing.TB, store eventstore.Store, vmid int) bin.Guest {
+func LoadWait(t *testing.T, store eventstore.Store, vmid int) bin.Guest {
 	t.Helper()
 	g, err := bin.Load(t.Context(), store, bin.GuestStream(vmid))
 	if err != nil {

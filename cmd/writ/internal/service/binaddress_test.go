@@ -95,7 +95,7 @@ func TestStandingOrderLeavesDestroyOfSuccessorsAddressToPeople(t *testing.T) {
 		s.must(ciTool{"", handlerTransport{s.startGateway()}, ciPoll, tokenHeader()}.remove(t.Context(), firstInBin))
 		s.wantWaiting(1)
 		sleep(ciUndo + time.Minute)
-		if g := sitetest.LoadWait(t, s.service.Store, firstInBin); g.State != bin.StateStranded ||
+		if g := s.loadWait(firstInBin); g.State != bin.StateStranded ||
 			!strings.Contains(g.Reason, "has the same MAC address") {
 			t.Errorf("the guest is %s (%s), want it stranded", g.State, g.Reason)
 		}

@@ -61,7 +61,7 @@ func (s *binSite) inject(f cluster.Fault) *cluster.InjectedFault {
 // crashedDetach records that a detach has begun, as a process that then crashes does.
 func (s *binSite) crashedDetach() {
 	s.tb.Helper()
-	g := sitetest.LoadWait(s.tb, s.service.Store, 105)
+	g := s.loadWait(105)
 	plan, err := s.service.Host.PlanDetach(s.tb.Context(), g.Order.Target, []string{"scsi1"})
 	s.must(err)
 	began := g.BeginDetach("csi", plan)
@@ -213,7 +213,7 @@ func (s *binSite) loseDestroy() op.Op {
 	s.inject(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: onPVE1})
 	for range 600 {
 		s.pass(time.Second)
-		o, err := journal.LoadOp(s.tb.Context(), s.service.Store, s.service.Store.LedgerID(), sitetest.LoadWait(s.tb, s.service.Store, 105).Request)
+		o, err := journal.LoadOp(s.tb.Context(), s.service.Store, s.service.Store.LedgerID(), s.loadWait(105).Request)
 		s.must(err)
 		if o.FenceStands() {
 			return o

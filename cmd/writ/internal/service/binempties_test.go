@@ -117,7 +117,7 @@ func TestStatusListsGuestWhoseProtectionIsLifted(t *testing.T) {
 	withDisks(t, "the host refuses to set it again", func(s *binSite) {
 		s.removeWorker()
 		s.mustDetach(func() {
-			g := sitetest.LoadWait(s.tb, s.service.Store, 105)
+			g := s.loadWait(105)
 			if seen, err := s.service.Host.ReadGuest(s.tb.Context(), g.Order.Target); err != nil || g.KeepPending(seen, false) {
 				s.tb.Errorf("the detach counts as a keep, or: %v", err)
 			}
@@ -218,7 +218,7 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 			s.must(remove(105))
 			c.meanwhile(s)
 			wantHeld := func() {
-				got, err := s.service.Desk.Status(s.tb.Context(), request.Caller{ReadsAll: true}, sitetest.LoadWait(s.tb, s.service.Store, 105).Request)
+				got, err := s.service.Desk.Status(s.tb.Context(), request.Caller{ReadsAll: true}, s.loadWait(105).Request)
 				held := !got.WillRun && strings.Contains(got.Remedy, "writ keep 105")
 				if err != nil || held != (name == "the clone is kept") {
 					s.tb.Errorf("the template's status is %+v, %v", got, err)
@@ -227,7 +227,7 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 			wantHeld()
 			sleep(ciUndo + 15*time.Second)
 			wantHeld()
-			if g := sitetest.LoadWait(s.tb, s.service.Store, 105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
+			if g := s.loadWait(105); g.State != c.want || (c.want == bin.StateDue && g.Attempt > 0) {
 				s.tb.Errorf("the template is %s after %d attempts (%s), want %s", g.State, g.Attempt, g.Reason, c.want)
 			}
 		})
@@ -258,7 +258,7 @@ func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
 				s.requestApproved(spec)
 			}
 			sleep(ciUndo + c.after)
-			first, second := sitetest.LoadWait(s.tb, s.service.Store, 106), sitetest.LoadWait(s.tb, s.service.Store, 105)
+			first, second := s.loadWait(106), s.loadWait(105)
 			if got := fmt.Sprint(first.State, " ", second.State); got != c.want {
 				s.tb.Errorf("got %s, want %s", got, c.want)
 			}
@@ -281,4 +281,11 @@ func TestStrandedGuestNamesWhatHasChanged(t *testing.T) {
 			s.wantOnItsDay(want)
 		})
 	}
+}
+
+func (s *binSite) loadWait(vmid int) bin.Guest {
+	s.tb.Helper()
+	g, err := bin.Load(s.tb.Context(), s.service.Store, bin.GuestStream(vmid))
+	s.must(err)
+	return g
 }

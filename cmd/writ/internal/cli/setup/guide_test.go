@@ -41,7 +41,7 @@ func newSite(t *testing.T) *servicetest.World {
 	t.Helper()
 	s := newSiteWithNodes(t, "127.0.0.1:0", "pve1")
 	must(t, simcluster.SeedGuests(s.Sim, []string{"pve1"}, 1))
-	s.SetupArgs = append(s.SetupArgs, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"])
+	s.Setup.Args = append(s.Setup.Args, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"])
 	return s
 }
 
@@ -50,7 +50,8 @@ func newSiteWithNodes(t *testing.T, addresses string, nodes ...string) *servicet
 	t.Helper()
 	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: nodes}, pvesim.Listen{Addr: addresses})
 	s := w.AddMachine("etc")
-	s.SetupArgs = []string{
+	s.Setup = new(servicetest.Command)
+	s.Setup.Args = []string{
 		"setup", "--config", s.Path("writ.yaml"), "--key", newAlice(t).line, "--person", "alice",
 		"--admin-password-file", w.Path(servicetest.RootPasswordFile), "--no-guest",
 	}
@@ -59,7 +60,7 @@ func newSiteWithNodes(t *testing.T, addresses string, nodes ...string) *servicet
 
 func runSetup(s *servicetest.World, flags ...string) (code int, said string) {
 	s.T.Helper()
-	return writtest.Run(s.T, withNeighbours, slices.Concat(s.SetupArgs, flags)...)
+	return writtest.Run(s.T, withNeighbours, slices.Concat(s.Setup.Args, flags)...)
 }
 
 // wantSetup runs setup, and checks its exit code and output.
@@ -321,7 +322,7 @@ func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "", "--yes")
-	pin := s.SetupArgs[slices.Index(s.SetupArgs, "--fingerprint")+1]
+	pin := s.Setup.Args[slices.Index(s.Setup.Args, "--fingerprint")+1]
 	pinCertificate(s, strings.Repeat("AA:", 31)+"AA")
 	wantSetup(s, 0, "certificate differs", "--yes")
 	if got := configOf(s).Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {

@@ -48,7 +48,7 @@ func setUpOnNode(t *testing.T, nodes []string, flags ...string) (*servicetest.Wo
 	machine.NodeAPI = "https://" + local.Addr().String()
 
 	becomeNode(s, local, "pve1")
-	s.SetupArgs = append(s.SetupArgs, "--yes")
+	s.Setup.Args = append(s.Setup.Args, "--yes")
 	wantSetup(s, 0, "This machine is a node", flags...)
 	wantCommand(s, 0, "Wrote", "backup", s.Path(backupFile))
 	t.Cleanup(s.Stop)

@@ -40,7 +40,7 @@ func TestSetupReadsPasswordFromPipe(t *testing.T) {
 	r, w, err := os.Pipe()
 	must(t, err)
 	defer r.Close()
-	_, err = w.WriteString(read(t, s.SetupArgs[slices.Index(s.SetupArgs, "--admin-password-file")+1]))
+	_, err = w.WriteString(read(t, s.Setup.Args[slices.Index(s.Setup.Args, "--admin-password-file")+1]))
 	must(t, errors.Join(err, w.Close()))
 	wantSetup(s, 0, "All is set up.", "--yes", "--admin-password-file", fmt.Sprint("/dev/fd/", r.Fd()))
 }

@@ -137,7 +137,7 @@ func without(args []string, flag string) []string {
 
 // asOnNode returns the flags that a node would make unnecessary, and free ports.
 func asOnNode(s *servicetest.World) []string {
-	args := without(without(s.SetupArgs, "--key"), "--person")
+	args := without(without(s.Setup.Args, "--key"), "--person")
 	flags := slices.DeleteFunc(args[1:], func(flag string) bool { return flag == "--no-guest" })
 	return append(flags, ownPorts(s.T)...)
 }
@@ -248,7 +248,7 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	s := newSite(t)
-	s.SetupArgs = without(s.SetupArgs, "--key")
+	s.Setup.Args = without(s.Setup.Args, "--key")
 	wantSetup(s, 2, "--key is required", "--yes")
 	wantSetup(s, 0, "of alice is the one that the cluster's nodes use", "--yes", "--key", machine.NodeKeyFile)
 

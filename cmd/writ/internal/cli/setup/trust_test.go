@@ -29,7 +29,7 @@ func newRenewing(t *testing.T, first *pvesim.Renewal, nodes ...string) *servicet
 	if first != nil {
 		fingerprint = renewNode(r, "pve1", *first).Fingerprint
 	}
-	r.SetupArgs = append(r.SetupArgs, "--url", r.Host, "--yes")
+	r.Setup.Args = append(r.Setup.Args, "--url", r.Host, "--yes")
 	wantSetup(r, 0, "All is set up.", "--fingerprint", fingerprint)
 	restartService(r)
 	<-r.Service.Ready()
