@@ -100,6 +100,8 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 		}
 	case stop.State == op.StateVoided:
 		why = op.Because("the guest's shutdown was withdrawn: " + stop.Voided.Reason)
+	case stop.State == op.StateFailedClean && stop.Failed.Kind == op.KindPrecondition: // force wouldn't help
+		why = op.Becausef("the guest's shutdown has failed: %s; make a new request", stop.Failed.Message)
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
 		why = op.Becausef("the guest's shutdown has failed: %s; "+
 			"if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)

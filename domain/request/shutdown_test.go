@@ -227,6 +227,21 @@ func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
 	})
 }
 
+func TestForceIsNotAdvisedForAGuestThatHasStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStopWorld(t)
+		r := w.make(agent, destroyRunning())
+		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
+		if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err != nil {
+			t.Fatal(err)
+		}
+		w.reconcileFor(time.Minute)
+		if why := w.status(r.Nonce).Why; !strings.HasSuffix(why, "make a new request") {
+			t.Errorf("got %q", why)
+		}
+	})
+}
+
 func TestStoppedGuestNeedsNoShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStopWorld(t)

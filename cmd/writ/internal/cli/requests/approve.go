@@ -135,7 +135,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	interactive := !a.JSON && console.IsTerminal(a.Out)
-	if o.Request.IsWaiting() || !interactive {
+	if o.Request.IsOpen() || !interactive {
 		return nil
 	}
 	return a.follow(ctx, c, o.Request)
@@ -204,9 +204,12 @@ func lastSignature(raw []byte) (signatureBody, error) {
 
 func approvedText(w io.Writer, r *requests.OpRequest) {
 	short := op.Nonce(r.Nonce).Short()
-	if r.IsWaiting() {
+	if r.IsOpen() {
 		fmt.Fprintf(w, "signed: request %s\n", short)
 		signersText(w, r)
+		if r.NeverRuns() {
+			endedText(w, r)
+		}
 		return
 	}
 	fmt.Fprintf(w, "request %s has all signatures that it needs, and is %s\n", short, r.Word())

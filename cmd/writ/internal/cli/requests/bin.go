@@ -135,6 +135,8 @@ func destroyed(g *requests.RecycledGuest) string {
 		return day + ", if approved"
 	case s.WaitsFor == request.NeedBackup:
 		return day + ", if backed up"
+	case s.WaitsFor == request.NeedShutdown:
+		return day + " at the earliest, if shut down"
 	case s.WaitsFor == request.NeedQueue:
 		return "after others on its storage"
 	case s.Guest == bin.StateDue:

@@ -149,3 +149,18 @@ func TestApproverReadsTheRealDay(t *testing.T) {
 		t.Errorf("got %q, want no day for a stranded guest", text.String())
 	}
 }
+
+func TestApproveNamesTheWayOutOfAStrandedOrder(t *testing.T) {
+	var text strings.Builder
+	approvedText(&text, &requests.OpRequest{State: "open", Why: "keep it", Wait: &requests.GuestWait{State: "stranded", Why: "keep it"}})
+	if got := text.String(); !strings.HasPrefix(got, "signed: ") || !strings.Contains(got, "stranded: keep it") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestBinPromisesNoTimeBeforeAShutdown(t *testing.T) {
+	g := requests.RecycledGuest{Status: &request.Status{Phase: request.PhaseWaiting, WaitsFor: request.NeedShutdown}}
+	if got := destroyed(&g); !strings.HasSuffix(got, "if shut down") {
+		t.Errorf("got %q", got)
+	}
+}
