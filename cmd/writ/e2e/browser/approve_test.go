@@ -187,7 +187,7 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 	w.bob.meets(`return path.startsWith('/v1/requests?') ? new Promise(() => {}) : real(path, options)`)
 	withdraw(asked[1])
 	w.bob.clicks("Approve all 3")
-	w.bob.sees("Approve two requests together?", "declined")
+	w.bob.sees("Approve two requests together?", "has ended: still needed")
 	w.bob.seesNo("batch-1")
 	w.bob.clicks("Approve all 2")
 	w.bob.sees("Nothing is left to approve here", "Your approval is on record")
