@@ -60,6 +60,10 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 	}
 	edits := t.editsBetween(s.lastSeen, f.At)
 	match := s.match(id, len(edits) > 0 || s.wasCarriedTo(id))
+	isRenamed := namesDiffer(s.id.Name, id.Name) && !slices.ContainsFunc(edits, func(c change.Change) bool { return newName(c) == id.Name })
+	if len(edits) > 0 && isRenamed && match == op.MatchPerhapsSame && s.match(id, false) != op.MatchSame {
+		match = op.MatchPerhapsOther // the edits don't explain this guest
+	}
 	switch {
 	case s.Fate == FateMissing && match == op.MatchSame:
 		s.Fate, s.became, s.GoneAt = FateExists, "", time.Time{}
@@ -71,7 +75,7 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 	case s.lastSeen.IsZero() && s.Fate == FateExists:
 		s.became = "" // see owner
 	}
-	if namesDiffer(s.id.Name, id.Name) && !slices.ContainsFunc(edits, func(c change.Change) bool { return newName(c) == id.Name }) {
+	if isRenamed {
 		s.add(&GuestFact{At: f.At, Position: f.Position}, "renamed", "",
 			fmt.Sprintf("By now, its name had changed from %s to %s. The record doesn't show who changed it", s.id.Name, id.Name))
 	}
