@@ -27,6 +27,10 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"keep survives a new name", "1 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
 		{"story follows a kept guest across a takeover", "2 request:506745 decline:227273 change:870559 restart:986072 remove-kept:648535"},
 		{"story follows a kept machine, too", "2 request:0 decline:0 change:1 restart:0 remove-kept:0"},
+		{
+			"story doubts an edited guest's heir",
+			"1 remove:517945 remove:262045 start:123607 remove:662459 remove:91234 remove:854182 change:678043 remove:703610 reuse:897819 remove:100153",
+		},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},
 		{"void hands no guest to an older order", "1 sign:60 sign:0 remove:0 void:0 remove:1"},
 		{"rule for a tool drops no backup", "1 edit:276 request:0 approve:0 wait-out:0"},
