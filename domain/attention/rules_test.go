@@ -118,3 +118,18 @@ func TestLastColleagueLeavingNeedsAttention(t *testing.T) {
 		})
 	}
 }
+
+func TestChangingCauseDoesNotPostponeTheAlarm(t *testing.T) {
+	var tracker attention.Tracker
+	start, keys := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC), make(map[string]int)
+	for minute := range 10 {
+		at := start.Add(time.Duration(minute) * time.Minute)
+		s := request.Status{Nonce: "0123456789", WaitsFor: request.NeedObstacle, OverdueAt: start, Why: []string{"locked", "timeout"}[minute%2]}
+		for _, o := range tracker.Update(attention.OfOverdue([]attention.Order{{Status: s}}, at), at) {
+			keys[o.Key]++
+		}
+		if want := minute / 5; len(keys) != want {
+			t.Fatalf("after %d minutes: got the alarms %v, want %d", minute, keys, want)
+		}
+	}
+}

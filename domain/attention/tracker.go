@@ -45,7 +45,8 @@ type Tracker struct {
 	mu       sync.Mutex
 	since    map[string]time.Time
 	listed   map[Topic]sighting
-	alarms   map[string]string // the subject of each overdue order's alarm, by nonce
+	alarms   map[string]string    // the subject of each overdue order's alarm, by nonce
+	overdue  map[string]time.Time // since when each order has been listed, whatever its cause
 	updated  time.Time
 	began    time.Time // since when this instance has been doing all background work
 	obscured time.Time // when the list was last incomplete
@@ -62,6 +63,7 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.noteCoverage(entries, now)
+	t.noteOverdue(entries, now)
 	oldSince, oldAlarms := t.since, t.alarms
 	t.since, t.alarms = make(map[string]time.Time, len(entries)), make(map[string]string)
 	for _, e := range entries {
@@ -72,14 +74,34 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 			continue // the orders of one alarm now have several causes
 		}
 		t.since[key] = cmp.Or(oldSince[key], now)
+		for _, n := range e.orders { // otherwise an order whose cause keeps changing would never raise an alarm
+			if t.overdue[n].Before(t.since[key]) {
+				t.since[key] = t.overdue[n]
+			}
+		}
 		if o := (Occurrence{e, key, t.since[key]}); o.isDue(now) {
 			due = append(due, t.raise(o))
 		}
 	}
 	if now.Sub(t.began) < GracePeriod {
-		clear(t.alarms) // a standby doesn't know the causes, so its subjects aren't those of the leader's alarms
+		clear(t.alarms) // a standby doesn't know all causes, so its subjects may not be those of the leader's alarms
 	}
 	return due
+}
+
+// noteOverdue remembers since when each order has been listed. Time as a standby doesn't count: a new leader must first find the
+// causes, or it would repeat an alarm under another subject.
+func (t *Tracker) noteOverdue(entries []Entry, now time.Time) {
+	before := t.overdue
+	if has(entries, Standby) {
+		before = nil
+	}
+	t.overdue = make(map[string]time.Time)
+	for _, e := range entries {
+		for _, n := range e.orders {
+			t.overdue[n] = cmp.Or(before[n], now)
+		}
+	}
 }
 
 // carryAlarms keeps the alarms of an entry's orders alive, and returns the subject of the first, or else the entry's own.
