@@ -71,7 +71,7 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 	case s.IsGone() || match == op.MatchOther:
 		return t.begin(f).learn(f, id)
 	case match == op.MatchPerhapsOther:
-		s.doubt("The record can't tell whether it was changed on the host before %s, or another guest got its number", toSecond(f.At))
+		s.mayBeAnother(f.At)
 	case s.lastSeen.IsZero() && s.Fate == FateExists:
 		s.became = "" // see owner
 	}
@@ -80,6 +80,24 @@ func (t *teller) see(f *GuestFact, id op.Identity) *GuestStory {
 			fmt.Sprintf("By now, its name had changed from %s to %s. The record doesn't show who changed it", s.id.Name, id.Name))
 	}
 	return s.learn(f, id)
+}
+
+// seeCall notes the name that a call at the gateway found. A call has no other evidence, so the rest of the record must explain that name.
+func (t *teller) seeCall(s *GuestStory, c change.Change) {
+	name := c.Name
+	for _, edit := range t.editsBetween(c.At, s.firstSeen) { // the ledger may only know a later name
+		if edit.Name == name {
+			name = cmp.Or(newName(edit), name)
+		}
+	}
+	if c.Name != "" && len(s.Names) > 0 && !s.hadName(c.Name) && !s.hadName(name) {
+		s.mayBeAnother(slices.MaxFunc([]time.Time{c.At, s.firstSeen}, time.Time.Compare))
+	}
+	s.wasCalled(c.Name, c.At)
+}
+
+func (s *GuestStory) mayBeAnother(at time.Time) {
+	s.doubt("The record can't tell whether it was changed on the host before %s, or another guest got its number", toSecond(at))
 }
 
 // wasCarriedTo reports whether a client has given the kept guest this new hostname or UUID. The ledger shows that even if the call
@@ -131,8 +149,10 @@ func (s *GuestStory) learn(f *GuestFact, id op.Identity) *GuestStory {
 	return s
 }
 
+func (s *GuestStory) hadName(name string) bool { return slices.Contains(s.Names, SafeLine(name)) }
+
 func (s *GuestStory) wasCalled(name string, at time.Time) {
-	if name != "" && !slices.Contains(s.Names, SafeLine(name)) {
+	if name != "" && !s.hadName(name) {
 		s.Names = append(s.Names, SafeLine(name))
 	}
 	if name != "" && (s.id.Name == "" || !at.Before(s.lastSeen)) {
@@ -209,7 +229,7 @@ func (t *teller) lostOutside(f *GuestFact) *GuestStory {
 // wasGone reports whether a call came after the end of a guest. The end of a missing guest is unknown, so the names decide.
 func (t *teller) wasGone(i int, c change.Change) bool {
 	s := t.stories[i]
-	namesNext := i+1 < len(t.stories) && slices.Contains(t.stories[i+1].Names, c.Name) && !slices.Contains(s.Names, c.Name)
+	namesNext := i+1 < len(t.stories) && t.stories[i+1].hadName(c.Name) && !s.hadName(c.Name)
 	return s.IsGone() && (c.At.After(s.GoneAt) || (namesNext && c.At.After(s.lastSeen)))
 }
 

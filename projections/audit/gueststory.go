@@ -164,7 +164,7 @@ func (t *teller) addChanges() {
 			t.begin(f).id.Type = op.GuestType(path[1])
 		}
 		s, by := t.stories[i], cmp.Or(c.Client, strings.TrimSuffix(c.User+"!"+c.Token, "!"))
-		s.wasCalled(c.Name, c.At)
+		t.seeCall(s, c)
 		what := c.Call
 		what.Path, what.Name = path[3], ""
 		if c.Outcome != change.Done {

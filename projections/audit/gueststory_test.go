@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
@@ -61,12 +62,57 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 			f.VMID, f.At = 105, minute(i)
 			record.Add(f)
 		}
-		var got []string
-		for _, s := range record.Stories() {
-			got = append(got, fmt.Sprintf("%v %s%s", s.Names, s.Fate, strings.Repeat("?", len(s.Doubts))))
-		}
-		if strings.Join(got, " ") != c.want {
+		if got := outlineOf(record); got != c.want {
 			t.Errorf("%s: got %v, want %s", name, got, c.want)
+		}
+	}
+}
+
+// outlineOf returns the names and the fate of each story, and a question mark for each doubt.
+func outlineOf(record *audit.GuestRecord) string {
+	var all []string
+	for _, s := range record.Stories() {
+		all = append(all, fmt.Sprintf("%v %s%s", s.Names, s.Fate, strings.Repeat("?", len(s.Doubts))))
+	}
+	return strings.Join(all, " ")
+}
+
+func TestStoryDoubtsAChangeUnderAnUnexplainedName(t *testing.T) {
+	guest := op.Guest{Type: op.QEMU, VMID: 105}
+	// "db=1" is a request for db, with the UUID 1. "db" is a change to db, and "db>pay" renames it.
+	for steps, want := range map[string]string{
+		"db=1 db":                 "[db] exists",
+		"db=1 db>pay pay":         "[db pay] exists",
+		"db=1 pay pay=1":          "[db pay] exists",
+		"db db>pay pay>web web=1": "[web db pay] exists",
+		"db=1 pay pay=2":          "[db] missing [pay] exists",
+		"db=1 pay pay":            "[db pay] exists?",
+		"db=1 pay>web":            "[db pay web] exists?",
+		"db=1 pay>web web=2":      "[db web pay] exists?",
+		"db pay":                  "[db pay] exists?",
+		"db pay=1":                "[pay db] exists?",
+		"db pay>web web=1":        "[web db pay] exists?",
+	} {
+		record := audit.NewGuestRecord("105")
+		for i, step := range strings.Fields(steps) {
+			at := time.Date(2026, 11, 23, 9, i, 0, 0, time.UTC)
+			if name, uuid, isRequest := strings.Cut(step, "="); isRequest {
+				record.Add(audit.GuestFact{
+					Type: request.TypeMade, VMID: 105, At: at, Order: nonce(step), Name: name,
+					Intent:   &op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &guest}},
+					Identity: &op.Identity{Guest: guest, Name: name, SMBIOSUUID: uuid},
+				})
+				continue
+			}
+			name, next, renames := strings.Cut(step, ">")
+			call := change.Call{Method: "PUT", Path: "/nodes/pve1/qemu/105/config", Name: name}
+			if renames {
+				call.Params = []change.Param{{Name: "name", Value: &next}}
+			}
+			record.AddChange(change.Change{At: at, Call: call, Outcome: change.Done})
+		}
+		if got := outlineOf(record); got != want {
+			t.Errorf("%s: got %s, want %s", steps, got, want)
 		}
 	}
 }
