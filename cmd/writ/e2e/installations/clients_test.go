@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -144,11 +145,11 @@ func (w *world) changeGuest(d *dice) bool {
 	if g == nil {
 		return false
 	}
-	n := d.roll(90) + 10
-	name, mac := fmt.Sprintf("oak%dx%d", g.VMID-firstVMID, n), fmt.Sprintf("BC:24:11:00:%02d:%d", g.VMID-firstVMID, n)
+	i, n := slices.Index(w.guests, g), d.roll(90)+10 // the judge finds a guest's story by its names, so no two guests share one
+	name, mac := fmt.Sprintf("oak%dx%d", i, n), fmt.Sprintf("BC:24:11:00:%02d:%d", i, n)
 	forms := []string{"hostname=" + name, "net0=name%3Deth0,bridge%3Dvmbr0,hwaddr%3D" + mac}
 	if g.Kind == pvesim.QEMU {
-		uuid := fmt.Sprintf("00000000-0000-4000-8000-000000%d%d", g.VMID, n)
+		uuid := fmt.Sprintf("00000000-0000-4000-8000-000000%d%d", firstVMID+i, n)
 		forms = []string{"name=" + name, "net0=virtio%3D" + mac + ",bridge%3Dvmbr0", "smbios1=uuid%3D" + uuid, "vmgenid=" + uuid}
 	}
 	client := w.pickClient(d)

@@ -428,6 +428,8 @@ func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
 		return &objection{"law 1, retired key", "the key of order " + o.id + " doesn't count"}
 	case settled && !slices.ContainsFunc(w.policy.Roles[operator].Allow, func(rule gate.Rule) bool { return permits(rule, o, g) }):
 		return &objection{"law 1, stricter policy", "no rule permits that under order " + o.id}
+	case settled && demandsBackup(w.policy.Roles[operator], o.undo) && !g.backedUp:
+		return &objection{"law 2, fewer conditions", "a rule demands a backup under order " + o.id}
 	case g.goneAt.Sub(g.orderedAt) < o.undo:
 		return &objection{"law 2, sooner", "order " + o.id + " demands " + o.undo.String()}
 	case w.isOverruled(o, g, r):

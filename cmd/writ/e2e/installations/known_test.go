@@ -31,6 +31,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 			"story doubts an edited guest's heir",
 			"1 remove:517945 remove:262045 start:123607 remove:662459 remove:91234 remove:854182 change:678043 remove:703610 reuse:897819 remove:100153",
 		},
+		{"story doubts a change to an heir", "1 remove:1 keep:1 reuse:0 change:24"},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},
 		{"void hands no guest to an older order", "1 sign:60 sign:0 remove:0 void:0 remove:1"},
 		{"rule for a tool drops no backup", "1 edit:276 request:0 approve:0 wait-out:0"},
@@ -41,6 +42,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"overdue order keeps its alarm when its cause changes", "1 sign:103863 remove:633797 remove:201725 remove:911960 " +
 			"locks-time-out:815393 share:191822 host-fails:827788 remove-kept:102937 wait-out:503005"},
 		{"restart loads a stricter file", "1 edit:1 edit:1 edit:0 restart:0 request:0 approve:0 wait-out:0"},
+		{"restart drops no backup for tools", "1 edit:151604 edit:27692 edit:531450 restart:0"},
 		{"reload limits a key", "1 invite:0 edit:106"},
 		{"limit of a key survives a restore", "1 invite:0 back-up:0 edit:106 restore:0"},
 		{"takeover undoes no looser policy", "2 edit:1 copy:0 edit:1 restart:0"},

@@ -1,13 +1,11 @@
 package installations
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 // Law 1: a no stays a no.
@@ -161,48 +159,6 @@ func (w *world) judgeCommand(words []string, doc gate.PolicyDocument) {
 	if gained := gainedRules(w.policy, doc); len(gained) > 0 && !slices.Contains(words, "--load-draft=yes") {
 		w.breach("law 2, loaded draft", "%s", gained[0].what)
 	}
-}
-
-// A gain is something that only the second of two policies allows.
-type gain struct{ rule, what string }
-
-const stricterPolicy = "law 1, stricter policy"
-
-func gains(from, to gate.PolicyDocument) (all []gain) {
-	for name, person := range to.People {
-		for _, k := range person.Keys {
-			isGained := func(at time.Time) bool { return hasKey(to, k.Key, at) && !hasKey(from, k.Key, at) }
-			if isGained(time.Now()) || isGained(time.Now().Add(year)) {
-				all = append(all, gain{"law 1, retired key", "a key of " + name + " counts again"})
-			}
-		}
-	}
-	for name, role := range to.Roles {
-		if role.RequesterCounts && !from.Roles[name].RequesterCounts {
-			all = append(all, gain{stricterPolicy, "role " + name + " needs no second person any more"})
-		}
-	}
-	return append(all, gainedRules(from, to)...)
-}
-
-func gainedRules(from, to gate.PolicyDocument) (all []gain) {
-	for name, role := range to.Roles {
-		before := from.Roles[name]
-		for _, rule := range role.Allow {
-			if destroys(rule) && !slices.ContainsFunc(before.Allow, func(old gate.Rule) bool { return includes(old, rule) }) {
-				all = append(all, gain{stricterPolicy, fmt.Sprintf("role %s has the rule %+v again", name, rule)})
-			}
-		}
-	}
-	return all
-}
-
-func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
-
-// includes reports whether rule a allows every destroy that b allows. All rules of these histories have the same guests.
-func includes(a, b gate.Rule) bool {
-	orders := (a.Standing || !b.Standing) && (a.StandingUndo || !b.StandingUndo)
-	return destroys(a) && orders && length(a.Undo) <= length(b.Undo) && (a.Backup == "" || b.Backup != "")
 }
 
 // counts reports whether people's policy accepts the key in a file.
