@@ -131,3 +131,16 @@ func TestStandingOrdersOverHTTP(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemsSayWhyARetryDoesNotHelp(t *testing.T) {
+	s := newSite(t)
+	for _, err := range []*standing.UnavailableError{{}, {Halted: true}, {Damaged: true}} {
+		err.Why = "the ledger is away"
+		s.desk.err, s.standing.err = err, err
+		for _, c := range []call{requestCalls()["withdraw"], get("/v1/standing")} {
+			if p := problemOf(t, s.do(c)); p.Halted != err.Halted || p.Damaged != err.Damaged {
+				t.Errorf("%s: got %#v for %#v", c.path, p, err)
+			}
+		}
+	}
+}
