@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"encoding/pem"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -27,7 +27,6 @@ import (
 // The service may show another loss than the request is bound to, or the document of another
 // request.
 func TestApproveRejectsInconsistentRequests(t *testing.T) {
-	t.Parallel()
 	size := int64(32 << 30)
 	target := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	plan := op.Plan{Class: op.GuestDestroy, Target: target, TakesAway: []op.PlanItem{
@@ -37,7 +36,7 @@ func TestApproveRejectsInconsistentRequests(t *testing.T) {
 	}}
 	digest, err := plan.Digest()
 	must(t, err)
-	now := time.Now().UTC().Truncate(time.Second)
+	now := bubbletest.Start
 	order := signedop.Document{
 		Version: signedop.Version, Nonce: op.Nonce(strings.Repeat("6f1c9a0e", 4)),
 		Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestDestroy, Target: target,
@@ -68,31 +67,32 @@ func TestApproveRejectsInconsistentRequests(t *testing.T) {
 		}, false, "sign nothing"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			shown := ops.PlanOf(plan)
-			r := requests.OpRequest{
-				Nonce: string(order.Nonce), State: "open", RequestedBy: "alice", AskedBy: "alice", MadeAt: now, ExpiresAt: order.ExpiresAt,
-				Document: encode(t, order), Plan: &shown, Needed: 2, Approvals: []requests.Approval{}, MaySign: []string{"bob"},
-			}
-			x.spoil(&r)
-			var handedIn atomic.Int32
-			service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-				if req.Method == http.MethodPost {
-					handedIn.Add(1)
+			bubbletest.Run(t, func(t *testing.T) {
+				shown := ops.PlanOf(plan)
+				r := requests.OpRequest{
+					Nonce: string(order.Nonce), State: "open", RequestedBy: "alice", AskedBy: "alice", MadeAt: now, ExpiresAt: order.ExpiresAt,
+					Document: encode(t, order), Plan: &shown, Needed: 2, Approvals: []requests.Approval{}, MaySign: []string{"bob"},
 				}
-				if req.URL.Path == "/v1/policy" {
-					say(w, http.StatusOK, httpapi.PolicySummary{Keys: []httpapi.PolicyKey{{Fingerprint: fingerprint, Counts: true}}})
-					return
+				x.spoil(&r)
+				var handedIn atomic.Int32
+				service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+					if req.Method == http.MethodPost {
+						handedIn.Add(1)
+					}
+					if req.URL.Path == "/v1/policy" {
+						say(w, http.StatusOK, httpapi.PolicySummary{Keys: []httpapi.PolicyKey{{Fingerprint: fingerprint, Counts: true}}})
+						return
+					}
+					say(w, http.StatusOK, r)
+				}))
+				var out bytes.Buffer
+				code := run(context.Background(), []string{
+					"approve", string(order.Nonce), "--url", service.URL, "--key", key, "--yes",
+				}, strings.NewReader(""), &out, &out)
+				if signed := handedIn.Load() == 1; signed != x.signed || (code == 0) != x.signed || !strings.Contains(out.String(), x.say) {
+					t.Errorf("got exit code %d, signed: %t, want %t, and %q in\n%s", code, signed, x.signed, x.say, out.String())
 				}
-				say(w, http.StatusOK, r)
-			}))
-			defer service.Close()
-			var out bytes.Buffer
-			code := run(context.Background(), []string{
-				"approve", string(order.Nonce), "--url", service.URL, "--key", key, "--yes",
-			}, strings.NewReader(""), &out, &out)
-			if signed := handedIn.Load() == 1; signed != x.signed || (code == 0) != x.signed || !strings.Contains(out.String(), x.say) {
-				t.Errorf("got exit code %d, signed: %t, want %t, and %q in\n%s", code, signed, x.signed, x.say, out.String())
-			}
+			})
 		})
 	}
 }
@@ -118,7 +118,6 @@ func newKeyFile(t *testing.T) (file, fingerprint string) {
 
 // A guest must not be shut down for a destroy that isn't approved.
 func TestApproveSubmitsShutdownLast(t *testing.T) {
-	t.Parallel()
 	destroy, stop := op.Nonce(strings.Repeat("ab", 16)), op.Nonce(strings.Repeat("cd", 16))
 	key, _ := newKeyFile(t)
 	for name, tt := range map[string]struct {
@@ -129,28 +128,29 @@ func TestApproveSubmitsShutdownLast(t *testing.T) {
 		"unavailable": {http.StatusServiceUnavailable, []op.Nonce{destroy}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var signed []op.Nonce
-			service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				parts := strings.Split(r.URL.Path, "/")
-				if parts[2] != "requests" {
-					http.NotFound(w, r)
-					return
-				}
-				n, status := op.Nonce(parts[3]), http.StatusOK
-				var answer any = requestOf(t, n, map[op.Nonce]op.Nonce{destroy: stop}[n])
-				if r.Method == http.MethodPost {
-					signed = append(signed, n)
-					if n == destroy && tt.status != http.StatusOK {
-						status, answer = tt.status, route.NewProblem(tt.status, "self-approval", "it does not count")
+			bubbletest.Run(t, func(t *testing.T) {
+				var signed []op.Nonce
+				service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					parts := strings.Split(r.URL.Path, "/")
+					if parts[2] != "requests" {
+						http.NotFound(w, r)
+						return
 					}
+					n, status := op.Nonce(parts[3]), http.StatusOK
+					var answer any = requestOf(t, n, map[op.Nonce]op.Nonce{destroy: stop}[n])
+					if r.Method == http.MethodPost {
+						signed = append(signed, n)
+						if n == destroy && tt.status != http.StatusOK {
+							status, answer = tt.status, route.NewProblem(tt.status, "self-approval", "it does not count")
+						}
+					}
+					say(w, status, answer)
+				}))
+				said, code := runs(t, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
+				if !slices.Equal(signed, tt.want) || (code == 0) != (tt.status == http.StatusOK) {
+					t.Errorf("got exit code %d and signatures on %v, want %v:\n%s", code, signed, tt.want, said)
 				}
-				say(w, status, answer)
-			}))
-			defer service.Close()
-			said, code := runs(t, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
-			if !slices.Equal(signed, tt.want) || (code == 0) != (tt.status == http.StatusOK) {
-				t.Errorf("got exit code %d and signatures on %v, want %v:\n%s", code, signed, tt.want, said)
-			}
+			})
 		})
 	}
 }

@@ -26,7 +26,10 @@ import (
 // current is the network of the running bubble, or nil.
 var current atomic.Pointer[network]
 
-// Run runs test in a bubble, which begins on a Monday morning. Bubbles replace the process's network, so neither t nor its
+// Start is the Monday morning on which every bubble begins.
+var Start = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
+
+// Run runs test in a bubble. Bubbles replace the process's network, so neither t nor its
 // parents may be parallel. Call t.Run and t.Skip outside the bubble.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
@@ -36,7 +39,7 @@ func Run(t *testing.T, test func(t *testing.T)) {
 	emptyPools()
 	defer emptyPools()
 	synctest.Test(t, func(t *testing.T) {
-		clocktest.Pass(time.Until(time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)))
+		clocktest.Pass(time.Until(Start))
 		n := &network{t: t, listeners: map[string]*listener{}}
 		transport := http.RoundTripper(&http.Transport{DialContext: n.dial, DisableKeepAlives: true})
 		replace(t, &machine.Dial, n.dial)

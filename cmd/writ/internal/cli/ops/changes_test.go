@@ -3,11 +3,11 @@ package ops
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -37,21 +37,22 @@ func TestApprovedCallShowsItsValues(t *testing.T) {
 }
 
 func TestChangesAreListedByOlderService(t *testing.T) {
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("decisions") {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprint(w, `{"status":400,"reason":"invalid","detail":"query.decisions: unknown query parameter"}`)
-			return
+	bubbletest.Run(t, func(t *testing.T) {
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("decisions") {
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusBadRequest)
+				fmt.Fprint(w, `{"status":400,"reason":"invalid","detail":"query.decisions: unknown query parameter"}`)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"caught_up":true,"records_changes":true,"items":[{"gap":{"missed":1}}]}`)
+		}))
+		var out strings.Builder
+		cmd := newChangesLsCmd(&app{&console.Console{Out: &out, Err: &out}})
+		cmd.SetArgs([]string{"--url", service.URL})
+		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "1 change until") {
+			t.Errorf("got %q, error %v", &out, err)
 		}
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"caught_up":true,"records_changes":true,"items":[{"gap":{"missed":1}}]}`)
-	}))
-	defer service.Close()
-	var out strings.Builder
-	cmd := newChangesLsCmd(&app{&console.Console{Out: &out, Err: &out}})
-	cmd.SetArgs([]string{"--url", service.URL})
-	if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "1 change until") {
-		t.Errorf("got %q, error %v", &out, err)
-	}
+	})
 }

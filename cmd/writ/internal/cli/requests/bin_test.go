@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -67,7 +67,7 @@ func keepAt(t *testing.T, routes map[string]any) (string, int) {
 // keepWith is keepAt with other arguments. The time is that of day.
 func keepWith(t *testing.T, routes map[string]any, args ...string) (string, int) {
 	t.Helper()
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	service := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, ok := routes[r.Method+" "+r.URL.Path]
 		if w.Header().Set("Content-Type", "application/json"); !ok {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -77,15 +77,17 @@ func keepWith(t *testing.T, routes map[string]any, args ...string) (string, int)
 		if err := json.NewEncoder(w).Encode(answer); err != nil {
 			t.Error(err)
 		}
-	}))
-	defer service.Close()
+	})
 	var out strings.Builder
 	c := &console.Console{Out: &out, Err: &out, Now: func() time.Time { return day }}
 	cmd := newKeepCmd(&app{c})
 	cmd.Flags().BoolVar(&c.JSON, "json", false, "")
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetArgs(append([]string{"--url", service.URL}, args...))
-	err := cmd.ExecuteContext(t.Context())
+	var err error
+	bubbletest.Run(t, func(t *testing.T) {
+		cmd.SetArgs(append([]string{"--url", bubbletest.Serve(t, service).URL}, args...))
+		err = cmd.ExecuteContext(t.Context())
+	})
 	if exit, ok := errors.AsType[*console.ExitError](err); ok {
 		return out.String(), exit.Code
 	} else if err != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 )
 
 func TestStatusShowsUnreadableListsAsUnknown(t *testing.T) {
@@ -31,22 +31,23 @@ func TestStatusShowsUnreadableListsAsUnknown(t *testing.T) {
 }
 
 func TestStatusDoesNotWaitForLedgerThatIsDown(t *testing.T) {
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		switch r.URL.Path {
-		case "/v1/status":
-			fmt.Fprint(w, `{"attention": [{"kind": "ledger", "level": "stopped", "text": "No ledger", "remedy": "Start it"}]}`)
-		case "/v1/session", "/v1/bin":
-			fmt.Fprint(w, `{}`)
-		default:
-			<-r.Context().Done()
+	bubbletest.Run(t, func(t *testing.T) {
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			switch r.URL.Path {
+			case "/v1/status":
+				fmt.Fprint(w, `{"attention": [{"kind": "ledger", "level": "stopped", "text": "No ledger", "remedy": "Start it"}]}`)
+			case "/v1/session", "/v1/bin":
+				fmt.Fprint(w, `{}`)
+			default:
+				<-r.Context().Done()
+			}
+		}))
+		s, err := readStatus(t.Context(), &apiclient.Client{Base: service.URL, HTTP: http.DefaultClient})
+		if err != nil || s.OK || fmt.Sprint(s.Problems, s.Unknown) != "[No ledger. Start it] [running to_approve bin]" {
+			t.Errorf("got %+v, %v", s, err)
 		}
-	}))
-	defer service.Close()
-	s, err := readStatus(t.Context(), &apiclient.Client{Base: service.URL, HTTP: service.Client()})
-	if err != nil || s.OK || fmt.Sprint(s.Problems, s.Unknown) != "[No ledger. Start it] [running to_approve bin]" {
-		t.Errorf("got %+v, %v", s, err)
-	}
+	})
 }
 
 func TestSuggestionIsNoProblem(t *testing.T) {
