@@ -113,7 +113,7 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 			"stays protected until 2027-01-06 09:00 UTC, because a lost request",
 		},
 		{
-			requests.GuestWait{State: "leaving", Why: "the guest is locked"},
+			requests.GuestWait{State: "leaving", Why: "no reason given; the guest is locked"},
 			8,
 			"^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked",
 		},

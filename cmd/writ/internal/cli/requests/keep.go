@@ -164,6 +164,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 		}
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
-			"writ goes on trying to remove them. Keep it again to try now.\n", name, console.Plain(wait.Why))
+			"writ goes on trying to remove them. Keep it again to try now.\n",
+			name, console.Plain(strings.TrimPrefix(wait.Why, reason+"; ")))
 	}
 }
