@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/internal/region"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -48,8 +49,10 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 	if lost := on.Lost; lost != nil && !why.Exists() {
 		earlier := slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.At.After(lost.At) })
 		why = append(earlier, *lost).withdrawnIn(file, on.Now)
-		// The copy may lack the very version that the file is, so a weaker file never counts as a new edit.
-		if !why.Exists() && file.gainsOver(lost.Policy.withNewcomersOf(file), on.Now) {
+		// The copy may lack the very version that the file is, so a weaker file never counts as a new edit. New people and keys
+		// may load: had they been retired, they would have traces of their own. The loss of a role leaves none.
+		isNew := func(person string) bool { return !lost.Policy.HasPerson(person, on.Now) }
+		if !why.Exists() && file.gainsOver(lost.Policy.withNewcomersOf(file, isNew), on.Now) {
 			why = op.Because("allows more than the lost policy")
 		}
 	}
@@ -80,10 +83,7 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 	}
 	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return !e.appliedTo(newest).gainsOver(newest, now) })
 	inForce, inFile, withItsPeople := newest.powers(now), file.powers(now), newest.withPeopleOf(file).powers(now)
-	returns := func(old power, inForce Powers) bool {
-		sameDemands := inFile.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
-		return len(sameDemands) > 0 && sameDemands.haveTargetsOf(old) && !inForce.include(old)
-	}
+	gained, gainedByRules := inFile.beyond(inForce), inFile.beyond(withItsPeople)
 	const bringsBack = "would bring back what people have withdrawn (%s)"
 	for _, l := range slices.Backward(h) {
 		for _, back := range editsOf(newest, l.Policy) {
@@ -92,17 +92,33 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 			}
 		}
 		for _, old := range l.Policy.powers(now) {
-			if returns(old, inForce) { // as part of a wider rule
+			if gained.bringBack(old, inForce) {
 				return op.Becausef(bringsBack, old)
 			}
 		}
 		for _, old := range l.Policy.withPeopleOf(file).powers(now) {
-			if returns(old, withItsPeople) { // in an old file to which a person was added, for example
+			if gainedByRules.bringBack(old, withItsPeople) { // in an old file to which a person was added, for example
 				return op.Becausef(bringsBack, old)
+			}
+		}
+		for _, p := range gained {
+			_, had := l.Policy.Roles[p.role]
+			if _, has := newest.Roles[p.role]; had && !has {
+				return op.Becausef(bringsBack, "the role "+p.role)
 			}
 		}
 	}
 	return op.Obstacle{}
+}
+
+// bringBack reports whether the powers have the demands of an old one for any target that it has lost.
+func (all Powers) bringBack(old power, inForce Powers) bool {
+	same := all.where(func(p power) bool { return p.demandsAllOf(old) && old.demandsAllOf(p) })
+	if len(same) == 0 || inForce.include(old) {
+		return false
+	}
+	returning := region.And(old.region(), region.Any(same, power.region))
+	return !region.Any(inForce.where(old.demandsAllOf), power.region).Contains(returning)
 }
 
 // withPeopleOf returns the policy with the people, keys and holders of another one.

@@ -75,7 +75,9 @@ func TestWhichPolicyFilesLoad(t *testing.T) {
 		"undo=6s > usual > undo=6s vmids=100-999", "usual > undo=30d > undo=6s > usual", "usual > undo=6s > frank",
 		"usual > undo=6s quorum=3 > usual", "usual > holders=alice,bob > undo=30d", "callers=a,b > callers=a > callers=a,b,c",
 		"names=web-1* > names=web-* > names=web-1*", "at-once-rule vmids=500 > at-once-rule vmids=100-500 > at-once-rule vmids=500",
-		"frank > usual > template > frank", "usual > undo=6s > undo=6s > usual", "standing_undo > standing > standing_undo")
+		"frank > usual > template > frank", "usual > undo=6s > undo=6s > usual", "standing_undo > standing > standing_undo",
+		"undo=6s > usual > undo=6s vmids=100-149", "undo=6s > usual > undo=6s vmids=150-999", "undo=6s > usual > undo=6s vmids=200-999",
+		"holders=alice,bob > holders=alice,bob > usual")
 	var table strings.Builder
 	table.WriteString("Each heading has the recorded policies, and then the file. The last recorded policy comes from the same instance\n" +
 		"at a start, and from another instance at a takeover. A restore has lost it.\n")
@@ -134,5 +136,22 @@ func TestChangeOfPeopleDoesNotHideAWithdrawnRole(t *testing.T) {
 		if err := h[1:].CheckFile(withEmergency(people), now); err != nil {
 			t.Errorf("%s, with a role that is new: %v", people, err)
 		}
+	}
+}
+
+func TestEditDoesNotHideAWithdrawnRole(t *testing.T) {
+	withRole := func(name, changes string) gate.PolicyDocument {
+		doc := variant("usual")
+		doc.Roles[name] = variant("quorum=1 " + changes).Roles["operator"]
+		return doc
+	}
+	h := gate.History{{Policy: withRole("emergency", "")}, {Policy: variant("usual")}}
+	for _, edit := range [][2]string{{"emergency", "vmids=100-149 lifetime=1h"}, {"urgent", "vmids=100-149"}, {"urgent", "names=web-*"}} {
+		if h.CheckFile(withRole(edit[0], edit[1]), now) == nil {
+			t.Errorf("%v: the old file loads", edit)
+		}
+	}
+	if err := h.CheckFile(withRole("lab", "vmids=200-299"), now); err != nil {
+		t.Errorf("a new role for other guests: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ func (d PolicyDocument) gainsOver(before PolicyDocument, now time.Time) bool {
 
 // IsWeakerThan reports whether the policy gains a power over an earlier one. New people, keys and holders don't count.
 func (d PolicyDocument) IsWeakerThan(before PolicyDocument) bool {
-	return d.gainsOver(before.withNewcomersOf(d), always)
+	return d.gainsOver(before.withNewcomersOf(d, func(string) bool { return true }), always)
 }
 
 // MayBeStricterThan reports whether the policy loses a power of an earlier one.
@@ -28,8 +28,8 @@ func (d PolicyDocument) MayBeStricterThan(before PolicyDocument) bool {
 	return before.gainsOver(d, always)
 }
 
-// withNewcomersOf returns the policy with the people, keys and holders that a later one adds.
-func (d PolicyDocument) withNewcomersOf(later PolicyDocument) PolicyDocument {
+// withNewcomersOf returns the policy with the people and keys that a later one adds, and with those of its holders that count.
+func (d PolicyDocument) withNewcomersOf(later PolicyDocument, counts func(holder string) bool) PolicyDocument {
 	d = d.withOwnMaps()
 	for name, person := range later.People {
 		for _, k := range person.Keys {
@@ -39,7 +39,11 @@ func (d PolicyDocument) withNewcomersOf(later PolicyDocument) PolicyDocument {
 		}
 	}
 	for name, role := range d.Roles {
-		role.Holders = slices.Concat(role.Holders, later.Roles[name].Holders)
+		for _, holder := range later.Roles[name].Holders {
+			if counts(holder) {
+				role.Holders = append(slices.Clip(role.Holders), holder)
+			}
+		}
 		d.Roles[name] = role
 	}
 	return d

@@ -23,16 +23,18 @@ func policy(quorum int, holders ...string) gate.PolicyDocument {
 }
 
 func TestLostPolicyReplacesOnlyFilesThatAllowMore(t *testing.T) {
-	old := policy(2, "al", "ben")
+	old, withDi := policy(2, "al", "ben"), policy(2, "al", "di")
+	withDi.People["di"] = gate.Person{Keys: []gate.Key{{Key: "di"}}}
 	for name, c := range map[string]struct {
 		lost, file gate.PolicyDocument
 		want       bool
 	}{
-		"has a lower quorum":     {policy(3, "al", "ben"), old, true},
-		"brings back a holder":   {policy(2, "al"), old, true},
-		"is the lost policy":     {policy(2, "al"), policy(2, "al"), false},
-		"has gained a holder":    {policy(2, "al"), policy(2, "al", "cy"), false},
-		"is older, but stricter": {policy(1, "al", "ben"), old, false},
+		"has a lower quorum":      {policy(3, "al", "ben"), old, true},
+		"brings back a holder":    {policy(2, "al"), old, true},
+		"is the lost policy":      {policy(2, "al"), policy(2, "al"), false},
+		"has gained a person":     {policy(2, "al"), withDi, false},
+		"may bring back a holder": {policy(2, "al"), policy(2, "al", "cy"), true}, // of a version that the copy lacks
+		"is older, but stricter":  {policy(1, "al", "ben"), old, false},
 	} {
 		lost := restore.LostPolicy{Loaded: gate.Loaded{At: day(2), Policy: c.lost}, Known: gate.History{{At: day(1), Policy: old}}}
 		if got := lost.IsUndoneBy(c.file, day(3)); got != c.want {
