@@ -142,20 +142,26 @@ type MarksFound struct {
 // Type implements journal.Event.
 func (*MarksFound) Type() string { return TypeMarksFound }
 
-// KeepIfUnchecked records the keep that a guest shows, if the service has yet to check that guest after a restore. The check can come
-// a minute after the guest's node is back, and no order may use that gap. It reports whether the keep is new.
+// IsUnchecked reports whether the service has yet to check a guest after a restore. Until then, its stream may lack a removal or a
+// keep. The check can come a minute after the guest's node is back, and no order may use that gap.
+func IsUnchecked(ctx context.Context, store eventstore.Store, vmid int) (bool, error) {
+	rec, restored, err := journal.NewAppender(store, RestoreStream).Head(ctx)
+	if err != nil || !restored {
+		return false, err
+	}
+	found, err := op.DecodeAs(rec.Type, rec.Data, new(MarksFound))
+	return err == nil && slices.ContainsFunc(found.Guests, func(t op.Target) bool { return t.Owner() == vmid }), err
+}
+
+// KeepIfUnchecked records the keep that an unchecked guest shows. It reports whether the keep is new.
 func KeepIfUnchecked(
 	ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, seen op.Observed,
 ) (kept bool, _ error) {
 	if seen.InBin == "" || seen.Protection {
 		return false, nil
 	}
-	rec, restored, err := journal.NewAppender(store, RestoreStream).Head(ctx)
-	if err != nil || !restored {
-		return false, err
-	}
-	unchecked, err := op.DecodeAs(rec.Type, rec.Data, new(MarksFound))
-	if err != nil || !slices.ContainsFunc(unchecked.Guests, func(t op.Target) bool { return t.Owner() == seen.VMID }) {
+	unchecked, err := IsUnchecked(ctx, store, seen.VMID)
+	if !unchecked {
 		return false, err
 	}
 	err = CarryKeep(ctx, store, clock, who, GuestStream(seen.VMID), func(g Guest) *KeepCarried {

@@ -68,10 +68,8 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	if err := needsPeople(seen); err != nil {
 		return err
 	}
-	if kept, err := bin.KeepIfUnchecked(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, seen); err != nil {
-		return unavailable("the guest's keep can't be recorded: %v; nothing was done", err)
-	} else if kept {
-		return ErrKept
+	if err := d.checkAfterRestore(ctx, w.Intent.Target, seen); err != nil {
+		return err
 	}
 	if len(seen.NotSeen) > 0 { // a removal with undo doesn't get here: its guest enters the recycle bin, and is held on its day
 		return fmt.Errorf("%w: guests on a node that is off may use its disks", ErrNotCovered)
@@ -82,6 +80,26 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	w.Seen = seen
 	if seen.Node != "" {
 		w.Intent.Target.Node = seen.Node
+	}
+	return nil
+}
+
+// checkAfterRestore returns an error if a restore may have lost the removal or the keep of a target's guest. A guest only counts as
+// checked once its stream is up to date, and from then on the op's second look finds both.
+func (d *Desk) checkAfterRestore(ctx context.Context, target op.Target, seen op.Observed) error {
+	if target.Guest != nil && seen.InBin == "" { // a volume doesn't show its owner's marks
+		return nil
+	}
+	if kept, err := bin.KeepIfUnchecked(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, seen); err != nil {
+		return unavailable("the guest's keep can't be recorded: %v; nothing was done", err)
+	} else if kept {
+		return ErrKept
+	}
+	switch unchecked, err := bin.IsUnchecked(ctx, d.cfg.Store, target.Owner()); {
+	case err != nil:
+		return unavailable("the record of restores can't be read: %v; nothing was done", err)
+	case unchecked:
+		return fmt.Errorf("%w: writ was restored, and has yet to check whether guest %d is in the recycle bin", ErrNotCovered, target.Owner())
 	}
 	return nil
 }
