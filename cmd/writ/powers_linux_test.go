@@ -47,6 +47,25 @@ func TestSignersReadTheChangeInPowers(t *testing.T) {
 	})
 }
 
+func TestSignerReadsWhatAnOverruledOrderAllowsIfItIsAddedLater(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newLonelySite(t)
+		putKeyAtHome(s)
+		wantRun(s, "gateway client add tool --credential root@pam --yes --undo 14d", 0)
+		replaceIn(s, "site/policy.yaml", `(?m)^( +)standing_undo: true`, "$0\n${1}standing: true")
+		_, err := s.Service.ReloadPolicy(t.Context())
+		must(t, err)
+		const terms = "{client: tool, classes: [guest-destroy], on: {vmids: [100-199]}, only: {own: true}, limits: [{ops: 5, per: 1d}]}"
+		sign := "sign --config " + s.Conf.Source + " --standing " + writtest.File(t, "terms.yaml", terms)
+		for _, command := range []string{sign + " --requested-by alice --reason x --unsigned --out order", "cosign order --yes --key key"} {
+			said := wantRun(s, command, 0, "covers no removal", "your signature allows:\n  - tool can destroy its own guests")
+			if strings.Contains(said, "changes no powers") {
+				t.Errorf("got\n%s", said)
+			}
+		}
+	})
+}
+
 func TestSetupShowsTheChangeInPowers(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {

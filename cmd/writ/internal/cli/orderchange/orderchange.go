@@ -23,7 +23,9 @@ const readTimeout = 5 * time.Second
 // A Plan is what people are about to do.
 type Plan struct {
 	Sign *signedop.StandingOrder // it may still lack its nonce and audience
-	Void []op.Nonce
+	// InFile means that the order goes into a file, which people may add at any time while it is valid.
+	InFile bool
+	Void   []op.Nonce
 	// Policy is the policy afterwards; nil if it stays.
 	Policy *gate.PolicyDocument
 }
@@ -37,7 +39,8 @@ type Effect struct {
 	// Warnings name the orders that cover less than they say.
 	Warnings []string `json:"warnings,omitempty"`
 
-	kept []gate.Statement // the new order's powers, if they are no gain
+	kept  []gate.Statement // the new order's powers, if they are no gain
+	later []gate.Statement // its further powers, if it is only added after the other orders have ended
 }
 
 // Show prints the plan's effect, or a warning that it is unknown.
@@ -81,7 +84,14 @@ func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Ti
 			after.Orders = append(after.Orders, gate.RecordedOrder{Terms: signed, AddedAt: before.Now})
 		}
 	}
-	return compare(before, after, signed), nil
+	e = compare(before, after, signed)
+	if p.InFile {
+		alone := after
+		alone.Orders = after.Orders[len(before.Orders):]
+		further, _ := gate.Compare(gate.PowersOf(after).OfOrders(), gate.PowersOf(alone).OfOrders())
+		e.later = further.Statements(after.Now)
+	}
+	return e, nil
 }
 
 func compare(before, after gate.Situation, signed signedop.StandingOrder) Effect {
@@ -118,6 +128,8 @@ func remedy(s signedop.StandingOrder, by gate.Overruling) string {
 	switch {
 	case !by.Ended:
 		return "That stays so after the overruling order has ended."
+	case s.Undo == "":
+		return "To cover those guests again, void their remaining orders with undo, even replaced ones, and then sign a new order."
 	case s.IsRenewable():
 		return fmt.Sprintf("To cover those guests again: writ standing renew %.8s", s.Nonce)
 	}
@@ -174,7 +186,7 @@ func (e Effect) Print(to io.Writer) {
 			fmt.Fprintf(w, "  - %s\n", s.Sentence)
 		}
 	}
-	if len(e.Gained)+len(e.Lost) == 0 {
+	if len(e.Gained)+len(e.Lost)+len(e.later) == 0 {
 		fmt.Fprintln(w, "\nThis changes no powers.")
 	}
 	list("This adds these powers:", e.Gained)
@@ -190,4 +202,5 @@ func (e Effect) Print(to io.Writer) {
 	for _, warning := range e.Warnings {
 		fmt.Fprintf(w, "\n%s\n", warning)
 	}
+	list("Warning: this assumes that the file is added now. If the overruling orders end first, your signature allows:", e.later)
 }

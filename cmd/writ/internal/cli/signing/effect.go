@@ -33,7 +33,7 @@ func (a *app) showEffect(ctx context.Context, file *order.File, configFile strin
 		if service, err := serviceOf(ctx, configFile, terms.Audience); err != nil {
 			orderchange.WarnOfUnknown(a.Err, err)
 		} else {
-			orderchange.Plan{Sign: &terms}.Show(ctx, a.Err, service, a.Now())
+			orderchange.Plan{Sign: &terms, InFile: true}.Show(ctx, a.Err, service, a.Now())
 		}
 	}
 }
