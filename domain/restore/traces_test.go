@@ -33,10 +33,11 @@ func (all tokens) Forget(_ context.Context, credential string) error {
 	return nil
 }
 
+func noIndex(context.Context) ([]restore.TraceRef, eventstore.Position, error) { return nil, 0, nil }
+
 func TestRestoreRepeatsNewest500KeepsAndWarnsOfTheRest(t *testing.T) {
 	const id = "0123456789abcdef"
 	ctx, ledger, onHost := t.Context(), storetest.NewMemory(id), tokens{}
-	noIndex := func(context.Context) ([]restore.TraceRef, eventstore.Position, error) { return nil, 0, nil }
 	traces, err := restore.NewTraces(ctx, ledger, onHost, nil, noIndex)
 	if err != nil {
 		t.Fatal(err)
@@ -60,5 +61,18 @@ func TestRestoreRepeatsNewest500KeepsAndWarnsOfTheRest(t *testing.T) {
 	}
 	if got := strings.Join(since.Warnings(), "\n"); !strings.Contains(got, "last 500 keeps") {
 		t.Errorf("got the warnings %q, want the limit", got)
+	}
+}
+
+func TestOnlyAcceptedTracesOfTheServiceUserAreRewritten(t *testing.T) {
+	const own, foreign = "writ@pve!n-standing-1-r1-0123456789abcdef", "old@pve!n-standing-2-r1-0123456789abcdef"
+	onHost, accepted := tokens{}, map[string]eventstore.Position{own: 1, foreign: 1, "writ@pve!attempt": 1}
+	traces, err := restore.NewTraces(t.Context(), storetest.NewMemory("0123456789abcdef"), onHost, accepted, noIndex)
+	if err != nil {
+		t.Fatal(err)
+	}
+	traces.MaintainAccepted("writ@pve")
+	if err := traces.Sync(t.Context(), true); err != nil || !maps.Equal(onHost, tokens{own: true}) {
+		t.Errorf("got %v, %v; want only %s", onHost, err, own)
 	}
 }

@@ -51,7 +51,7 @@ func (t Trace) dictionary() []byte {
 
 // attachmentOf returns what a restore needs to know besides a trace's name, or nil.
 func (r register) attachmentOf(ctx context.Context, t Trace) []byte {
-	if t.IsPolicy() {
+	if t.IsPolicy() && !t.lost { // at the revision of a lost policy, this ledger may have another one
 		e, _, _ := eventAt(ctx, r.store, t.Stream, t.revision)
 		return e.Data
 	}

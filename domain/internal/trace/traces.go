@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +49,18 @@ func Follow(
 ) (*Traces, error) {
 	end, err := store.Newest(ctx)
 	return &Traces{register: newRegister(store, entries, accepted), index: index, writing: make(chan struct{}, 1), read: end}, err
+}
+
+// MaintainAccepted makes Sync also rewrite the traces that people have accepted as lost. Only those halt a second rollback to the same
+// copy. Call it before the first Sync. It skips the traces of other service users, because a copy under this user's name wouldn't count
+// as accepted, and would halt this ledger.
+func (t *Traces) MaintainAccepted(serviceUser string) {
+	for _, credential := range slices.Sorted(maps.Keys(t.register.accepted)) {
+		if trace, is := Parse(credential); is && strings.HasPrefix(credential, serviceUser+"!") {
+			trace.position, trace.lost = t.register.accepted[credential], true
+			t.own = append(t.own, trace)
+		}
+	}
 }
 
 // Missing reports whether the host may lack the trace of a decision. It doesn't ask the host.
