@@ -112,8 +112,8 @@ func compare(before, after gate.Situation, signed signedop.StandingOrder) Effect
 	overruled := after.Overrulings()
 	for _, c := range idle {
 		if c != op.GuestDestroy || !overruled[signed.Nonce].Wholly {
-			e.Warnings = append(e.Warnings, fmt.Sprintf("This order doesn't allow any %s. Compare its role, targets, undo and dates "+
-				"with: writ policy show", c))
+			e.Warnings = append(e.Warnings, fmt.Sprintf("This order doesn't allow any %s. It may do so after a change of the policy. "+
+				"Compare its role, targets, undo and dates with: writ policy show", c))
 		}
 	}
 	for _, o := range after.Orders {
