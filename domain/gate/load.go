@@ -20,6 +20,8 @@ type Occasion struct {
 	Agreed bool
 	// Lost is a policy that a restore has taken from the ledger; nil if there is none.
 	Lost *Loaded
+	// Retired are keys that people have retired, according to the host's traces. After a restore, no recorded policy may have them.
+	Retired []RetiredKey
 }
 
 // An OutdatedError means that a policy file would undo a change.
@@ -32,6 +34,7 @@ func (e *OutdatedError) Error() string { return "the policy file " + e.Why }
 const (
 	replacedVersion = "is a version that was replaced"
 	editOfReplaced  = "is an edit of a version that was replaced"
+	bringsBack      = "would bring back what people have withdrawn (%s)"
 )
 
 // CheckLoad decides whether a valid policy file loads. If it doesn't, the result is an *OutdatedError. Standing orders and a freeze
@@ -49,12 +52,12 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 	if lost := on.Lost; lost != nil && !why.Exists() {
 		earlier := slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.At.After(lost.At) })
 		why = append(earlier, *lost).withdrawnIn(file, on.Now)
-		// The copy may lack the very version that the file is, so a weaker file never counts as a new edit. New people and keys
-		// may load: had they been retired, they would have traces of their own. The loss of a role leaves none.
-		isNew := func(person string) bool { return !lost.Policy.HasPerson(person, on.Now) }
-		if !why.Exists() && file.gainsOver(lost.Policy.withNewcomersOf(file, isNew), on.Now) {
+		if !why.Exists() && file.MayUndo(lost.Policy, on.Now) {
 			why = op.Because("allows more than the lost policy")
 		}
+	}
+	if !why.Exists() && !on.Agreed {
+		why = h.retiredIn(file, on)
 	}
 	if why.Exists() {
 		return &OutdatedError{why.String()}
@@ -65,6 +68,29 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 // CheckFile is CheckLoad for the start of a lone instance.
 func (h History) CheckFile(file PolicyDocument, now time.Time) error {
 	return h.CheckLoad(file, Occasion{Now: now})
+}
+
+// retiredIn names a retired key that the file has, and that people haven't put in force again.
+func (h History) retiredIn(file PolicyDocument, on Occasion) op.Obstacle {
+	var newest PolicyDocument
+	if on.Lost != nil {
+		newest = on.Lost.Policy
+	} else if len(h) > 0 {
+		newest = h[len(h)-1].Policy
+	}
+	for _, name := range slices.Sorted(maps.Keys(file.People)) {
+		for _, k := range file.People[name].Keys {
+			isRetired := slices.ContainsFunc(on.Retired, func(r RetiredKey) bool { return r.Tag == k.Tag() })
+			if isRetired && !k.HasEnded(on.Now) && !newest.hasKey(k.Fingerprint(), on.Now) {
+				return bringsBackKey(k, name)
+			}
+		}
+	}
+	return op.Obstacle{}
+}
+
+func bringsBackKey(k Key, person string) op.Obstacle {
+	return op.Because("would bring back a retired " + k.noun() + " of " + person)
 }
 
 // withdrawnIn names a gain of a file that an earlier policy had too. Other gains are new edits.
@@ -82,22 +108,34 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 		return why
 	}
 	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return !e.appliedTo(newest).gainsOver(newest, now) })
-	inForce, inFile, withItsPeople := newest.powers(now), file.powers(now), newest.withPeopleOf(file).powers(now)
-	gained, gainedByRules := inFile.beyond(inForce), inFile.beyond(withItsPeople)
-	const bringsBack = "would bring back what people have withdrawn (%s)"
 	for _, l := range slices.Backward(h) {
 		for _, back := range editsOf(newest, l.Policy) {
 			if slices.ContainsFunc(gains, func(e edit) bool { return e.text == back.text }) {
 				return op.Becausef(bringsBack, strings.TrimSuffix(back.text, "."))
 			}
 		}
-		for _, old := range l.Policy.powers(now) {
-			if gained.bringBack(old, inForce) {
-				return op.Becausef(bringsBack, old)
-			}
+	}
+	// Edits of an old file's people or lifetimes must not hide its rules.
+	for _, view := range []func(PolicyDocument) Powers{
+		func(d PolicyDocument) Powers { return d.powers(now) },
+		func(d PolicyDocument) Powers { return d.withPeopleOf(file).powers(now) },
+		func(d PolicyDocument) Powers { return d.withPeopleOf(file).powers(now).withoutLifetimes() },
+	} {
+		if why := h.withdrawnPower(file, view); why.Exists() {
+			return why
 		}
-		for _, old := range l.Policy.withPeopleOf(file).powers(now) {
-			if gainedByRules.bringBack(old, withItsPeople) { // in an old file to which a person was added, for example
+	}
+	return op.Obstacle{}
+}
+
+// withdrawnPower names an earlier power or role that a file brings back. It compares all policies through a view.
+func (h History) withdrawnPower(file PolicyDocument, view func(PolicyDocument) Powers) op.Obstacle {
+	newest := h[len(h)-1].Policy
+	inForce := view(newest)
+	gained := view(file).beyond(inForce)
+	for _, l := range slices.Backward(h) {
+		for _, old := range view(l.Policy) {
+			if gained.bringBack(old, inForce) {
 				return op.Becausef(bringsBack, old)
 			}
 		}
@@ -119,6 +157,14 @@ func (all Powers) bringBack(old power, inForce Powers) bool {
 	}
 	returning := region.And(old.region(), region.Any(same, power.region))
 	return !region.Any(inForce.where(old.demandsAllOf), power.region).Contains(returning)
+}
+
+func (all Powers) withoutLifetimes() Powers {
+	all = slices.Clone(all)
+	for i := range all {
+		all[i].signers.lifetime, all[i].signers.skew = 0, 0
+	}
+	return all
 }
 
 // withPeopleOf returns the policy with the people, keys and holders of another one.
@@ -174,7 +220,7 @@ func (h History) undoneBy(file PolicyDocument, now time.Time, counts func(later 
 		}
 		for _, k := range file.People[name].Keys {
 			if fingerprint := k.Fingerprint(); undoes(func(d PolicyDocument) bool { return d.hasKey(fingerprint, now) }) {
-				return op.Because("would bring back a retired " + k.noun() + " of " + name)
+				return bringsBackKey(k, name)
 			}
 		}
 	}

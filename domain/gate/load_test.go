@@ -77,7 +77,8 @@ func TestWhichPolicyFilesLoad(t *testing.T) {
 		"names=web-1* > names=web-* > names=web-1*", "at-once-rule vmids=500 > at-once-rule vmids=100-500 > at-once-rule vmids=500",
 		"frank > usual > template > frank", "usual > undo=6s > undo=6s > usual", "standing_undo > standing > standing_undo",
 		"undo=6s > usual > undo=6s vmids=100-149", "undo=6s > usual > undo=6s vmids=150-999", "undo=6s > usual > undo=6s vmids=200-999",
-		"holders=alice,bob > holders=alice,bob > usual")
+		"holders=alice,bob > holders=alice,bob > usual", "lifetime=30d > usual > lifetime=14d",
+		"standing > usual > standing vmids=100-149 lifetime=1h")
 	var table strings.Builder
 	table.WriteString("Each heading has the recorded policies, and then the file. The last recorded policy comes from the same instance\n" +
 		"at a start, and from another instance at a takeover. A restore has lost it.\n")
@@ -146,12 +147,35 @@ func TestEditDoesNotHideAWithdrawnRole(t *testing.T) {
 		return doc
 	}
 	h := gate.History{{Policy: withRole("emergency", "")}, {Policy: variant("usual")}}
-	for _, edit := range [][2]string{{"emergency", "vmids=100-149 lifetime=1h"}, {"urgent", "vmids=100-149"}, {"urgent", "names=web-*"}} {
+	for _, edit := range [][2]string{
+		{"emergency", "undo=15d"}, {"urgent", "vmids=100-149"}, {"urgent", "names=web-*"}, {"urgent", "vmids=100-149 lifetime=1h"},
+	} {
 		if h.CheckFile(withRole(edit[0], edit[1]), now) == nil {
 			t.Errorf("%v: the old file loads", edit)
 		}
 	}
 	if err := h.CheckFile(withRole("lab", "vmids=200-299"), now); err != nil {
 		t.Errorf("a new role for other guests: %v", err)
+	}
+}
+
+func TestKeyThatOnlyATraceCallsRetiredNeedsAReload(t *testing.T) {
+	file := variant("frank")
+	without, with := gate.Loaded{Policy: variant("usual")}, gate.Loaded{Policy: file}
+	for name, c := range map[string]struct {
+		newest gate.Loaded
+		on     gate.Occasion
+		loads  bool
+	}{
+		"a start":             {without, gate.Occasion{}, false},
+		"another restore":     {without, gate.Occasion{Lost: &without}, false},
+		"a command's file":    {without, gate.Occasion{Agreed: true}, true},
+		"after a reload":      {with, gate.Occasion{}, true},
+		"after a lost reload": {without, gate.Occasion{Lost: &with}, true},
+	} {
+		c.on.Now, c.on.Retired = now, []gate.RetiredKey{{Tag: file.People["frank"].Keys[0].Tag()}}
+		if err := (gate.History{c.newest}).CheckLoad(file, c.on); (err == nil) != c.loads {
+			t.Errorf("%s: got %v, want it to load: %t", name, err, c.loads)
+		}
 	}
 }

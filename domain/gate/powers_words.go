@@ -175,7 +175,10 @@ func (p power) afterVerb() string {
 	s := strings.Join(append(parts, conditions...), ", ")
 	switch {
 	case p.way == byDelegation:
-		s += fmt.Sprintf(". Such an order needs %s, and lasts up to %s", p.signers, text.DurationInWords(p.signers.lifetime))
+		s += fmt.Sprintf(". Such an order needs %s", p.signers)
+		if p.signers.lifetime > 0 { // see withoutLifetimes
+			s += ", and lasts up to " + text.DurationInWords(p.signers.lifetime)
+		}
 	case p.way == byOrder:
 		s += p.orderInWords()
 	case isGrantedByTopic(p.class) && slices.Contains(p.on[0].topics, class.Shell):

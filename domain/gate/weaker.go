@@ -23,6 +23,12 @@ func (d PolicyDocument) IsWeakerThan(before PolicyDocument) bool {
 	return d.gainsOver(before.withNewcomersOf(d, func(string) bool { return true }), always)
 }
 
+// MayUndo reports whether the policy gains a power over one that a restore has lost. The versions before that one are lost too, so
+// no gain counts as a new edit. Only new people and keys do: had they been retired, they would have traces of their own.
+func (d PolicyDocument) MayUndo(lost PolicyDocument, now time.Time) bool {
+	return d.gainsOver(lost.withNewcomersOf(d, func(holder string) bool { return !lost.HasPerson(holder, now) }), now)
+}
+
 // MayBeStricterThan reports whether the policy loses a power of an earlier one.
 func (d PolicyDocument) MayBeStricterThan(before PolicyDocument) bool {
 	return before.gainsOver(d, always)

@@ -25,7 +25,7 @@ func (p *LostPolicy) Merged() (_ gate.PolicyDocument, dropped []string) {
 	if err == nil {
 		_, err = gate.Compile(merged, 1)
 	}
-	if err != nil || merged.IsWeakerThan(p.Policy) {
+	if err != nil || merged.MayUndo(p.Policy, p.At) {
 		merged = p.Policy
 	} else if !merged.IsWeakerThan(later) {
 		return merged, nil

@@ -30,6 +30,8 @@ func TestMergedKeepsTheVetoesOfBothCopies(t *testing.T) {
 		return doc
 	}
 	const all = "al ben cy"
+	withDi, diRemoved := valid(1, "7d", all+" di"), valid(1, "7d", all)
+	diRemoved.People = withDi.People
 	for name, c := range map[string]struct {
 		lost, later, want gate.PolicyDocument
 		drops             bool
@@ -40,6 +42,7 @@ func TestMergedKeepsTheVetoesOfBothCopies(t *testing.T) {
 		"a lower quorum":     {valid(3, "7d", all), valid(2, "7d", all), valid(3, "7d", all), true},
 		"one rule, two ways": {valid(2, "14d", all), valid(1, "30d", all), valid(2, "30d", all), false},
 		"a laxer lost rule":  {valid(1, "1d", "al ben"), valid(2, "7d", all), valid(2, "1d", "al ben"), false},
+		"a former holder":    {diRemoved, withDi, diRemoved, false},
 		"too few holders":    {valid(1, "7d", "al"), valid(2, "7d", all), valid(1, "7d", "al"), true},
 	} {
 		lost := restore.LostPolicy{

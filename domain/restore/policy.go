@@ -17,6 +17,18 @@ type LostPolicy struct {
 	gate.Loaded
 
 	Known gate.History // the copy's own policies; never empty
+
+	retired []gate.RetiredKey // including those that an earlier restore has lost
+}
+
+// RetiredKeys returns the keys whose retirement has a trace among the credentials.
+func RetiredKeys(credentials []string) (all []gate.RetiredKey) {
+	for _, credential := range credentials {
+		if t, _ := trace.Parse(credential); t.Lasting && t.Key != "" {
+			all = append(all, gate.RetiredKey{Tag: t.Key, PersonLeft: t.PersonLeft})
+		}
+	}
+	return all
 }
 
 // addPolicy notes the trace of a lost policy. After a crash or a rollback, the host can have several.
@@ -26,7 +38,11 @@ func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entri
 	if !found || (c.Policy != nil && c.Policy.At.After(loaded.At)) {
 		return err
 	}
-	c.Policy = &LostPolicy{Loaded: loaded}
+	onHost, err := entries.Entries(ctx)
+	if err != nil {
+		return err
+	}
+	c.Policy = &LostPolicy{Loaded: loaded, retired: RetiredKeys(onHost)}
 	for e, err := range ledger.ReadStream(ctx, gate.PolicyStream, 0) {
 		var known gate.Loaded
 		if err == nil {
@@ -43,7 +59,7 @@ func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entri
 // IsUndoneBy reports whether a start with a policy file would undo a veto of the lost policy. The file needn't be old: people may
 // have restored only the ledger.
 func (p *LostPolicy) IsUndoneBy(file gate.PolicyDocument, now time.Time) bool {
-	return p.Known.CheckLoad(file, gate.Occasion{Now: now, Lost: &p.Loaded}) != nil
+	return p.Known.CheckLoad(file, gate.Occasion{Now: now, Lost: &p.Loaded, Retired: p.retired}) != nil
 }
 
 // RetiredLater returns the keys that the lost policy must not bring back. People have retired them in the copy after that policy,

@@ -53,12 +53,10 @@ type Comparison struct {
 
 // Compare compares a copy with the host's guests, and with the credentials that the copy lacks.
 func Compare(ctx context.Context, ledger journal.Ledger, entries host.Entries, guests []Guest, lost []string) (Comparison, error) {
-	c := Comparison{Attempts: lost, keeps: make(map[string][]bin.KeepCarried)}
+	c := Comparison{Attempts: lost, Retired: RetiredKeys(lost), keeps: make(map[string][]bin.KeepCarried)}
 	for _, credential := range lost {
 		switch t, _ := trace.Parse(credential); {
 		case !t.Lasting: // an attempt, or an order
-		case t.Key != "":
-			c.Retired = append(c.Retired, gate.RetiredKey{Tag: t.Key, PersonLeft: t.PersonLeft})
 		case t.IsPolicy():
 			if err := c.addPolicy(ctx, ledger, entries, t); err != nil {
 				return c, fmt.Errorf("read the policy that this copy lacks: %w", err)

@@ -232,6 +232,18 @@ func (w *world) breakPolicy(d *dice) bool {
 	return true
 }
 
+// putOldPolicyBack replaces the file with the newest version that had ben, as configuration management might.
+func (w *world) putOldPolicyBack(*dice) bool {
+	for _, doc := range slices.Backward(w.versions) {
+		if doc.HasPerson(ben, time.Now()) {
+			w.say("A script puts an earlier policy file back.")
+			w.writePolicy(w.at, doc)
+			return true
+		}
+	}
+	return false
+}
+
 func (w *world) copyPolicy(*dice) bool {
 	if w.other() == nil {
 		return false

@@ -98,6 +98,7 @@ var kinds = []kind{
 	{"calls-while-off", "waits", (*world).callsWhileOff},
 	{"keep-at-halt", "waits", (*world).keepAtHalt},
 	{"repair", everyday, (*world).repair},
+	{"old-file", "", (*world).putOldPolicyBack},
 	{"remove-kept", "", (*world).removeKept},
 	{"wait-out", "", (*world).waitOut},
 }

@@ -1,6 +1,7 @@
 package policychange
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -29,7 +30,8 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		if err != nil {
 			return nil, fmt.Errorf("write the newer policy to %s: %w. Make its folder writable, and run this command again", path, err)
 		}
-		warnings = []string{path + " now has the newer policy:\n  " + strings.Join(gate.Diff(c.inForce.Document(), c.Document()), "\n  ")}
+		changes := gate.Diff(cmp.Or(file, c.inForce).Document(), c.Document())
+		warnings = []string{path + " now has the newer policy:\n  " + strings.Join(changes, "\n  ")}
 		if len(revoked) > 0 {
 			warnings = append(warnings, "that policy lists keys that people have retired, so they stay revoked: "+strings.Join(revoked, ", "))
 		}
@@ -51,7 +53,7 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 			err, path, strings.Join(names, ", "))
 	}
 	// The next start doesn't know the lost policy, and must still come to the same decision.
-	if lost := since.Policy; lost != nil && lost.Known.CheckFile(c.Document(), now) != nil {
+	if lost := since.Policy; lost != nil {
 		newest := lost.Known[len(lost.Known)-1]
 		if c.inForce, err = gate.Compile(newest.Policy, newest.Serial); err == nil {
 			err = c.noteAgreed()

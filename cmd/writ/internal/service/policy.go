@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -11,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // ReloadPolicy reads the policy file and puts it in force. After an error the old policy stays in
@@ -79,6 +82,7 @@ func (f policyFile) readForTakeover(history gate.History) (*config.PolicyFile, e
 		return file, err
 	}
 	on := gate.Occasion{Now: now, Agreed: policychange.WasAgreed(file, history[len(history)-1].Serial)}
+	on.Retired = restore.RetiredKeys(slices.Collect(maps.Keys(f.service.provenance.Accepted)))
 	if c.Store.Remote() { // an embedded ledger has only one instance, even if that has got another name
 		on.Instance = c.Instance
 	}
