@@ -47,7 +47,10 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 	} {
 		options = append(options, chromedp.Flag(flag, true))
 	}
-	options = append(options, chromedp.Flag("disable-features", "Translate,OptimizationHints,MediaRouter"),
+	// Each person has a window, for which Chromium would start further processes that render no page of writ's.
+	const unusedRenderers = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton," +
+		"PreloadTopChromeWebUI,SpareRendererForSitePerProcess"
+	options = append(options, chromedp.Flag("disable-features", "Translate,OptimizationHints,MediaRouter,"+unusedRenderers),
 		chromedp.Flag("password-store", "basic"))
 	allocator, _ := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ := chromedp.NewContext(allocator)

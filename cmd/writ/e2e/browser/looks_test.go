@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,12 +15,14 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// picturesKept is where each test run leaves its pictures. Git ignores the folder.
+// picturesKept is where failed tests leave their pictures. Git ignores the folder.
 const picturesKept = "../../../../.cache/pictures"
+
+var keepsLooks = flag.Bool("looks", false, "also keep pictures of the pages that pass, in .cache/pictures")
 
 var themes = []string{"light", "dark"}
 
-// looks checks what must be true of every page, and keeps pictures of it: it fits a screen of 320 px, its
+// looks checks what must be true of every page: it fits a screen of 320 px, its
 // texts can be read in both themes, and the keyboard reaches everything.
 func (p *person) looks(name string) {
 	p.t.Helper()
@@ -38,7 +41,10 @@ func (p *person) looks(name string) {
 		}
 	}
 	p.usesEverydayWords(name)
-	p.pictures(name)
+	p.prefers("light")
+	if *keepsLooks || p.t.Failed() {
+		p.pictures(name)
+	}
 	p.reachesAll(name)
 }
 
