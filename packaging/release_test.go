@@ -60,7 +60,7 @@ func TestPushedTagPublishesPackages(t *testing.T) {
 	}
 	all := strings.Join(runs, "\n")
 	for _, want := range []string{
-		".ci/run\n", ".ci/run vulnerabilities", ".ci/run systems package", ".ci/package --all dist", "gh release create",
+		".ci/run\n", ".ci/run vulnerabilities", ".ci/run systems package upgrade", ".ci/package --all dist", "gh release create",
 	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no step runs %q", want)

@@ -27,7 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          fetch-depth: 0 # the tests build the released versions
+          fetch-depth: 0 # the step api reads the last release
           persist-credentials: false
       - run: git config --system --add safe.directory '*' # the checkout belongs to the runner's user
       - run: .ci/run ${{ matrix.steps }}

@@ -36,7 +36,7 @@ jobs:
           git checkout -q "$commit"
       - run: .ci/run vulnerabilities
       - run: .ci/run
-      - run: .ci/run systems package
+      - run: .ci/run systems package upgrade
       - run: .ci/package --all dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

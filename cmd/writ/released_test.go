@@ -356,7 +356,7 @@ const (
 // Those in the folder third run with the third. There are the commands of TestServiceScript, and order of TestClassScript.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	slowtest.OnlyInCI(t)
+	slowtest.OnlyInLongRun(t)
 	must(t, requireTools("ssh-keygen"))
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},

@@ -44,6 +44,9 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 		idleEvents float64 // the most in a day
 	}{{"embedded", 1, false, 49}, {"database", 2, false, 49}, {"standby", 2, true, 5000}} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.instances > 1 {
+				slowtest.OnlyInLongRun(t)
+			}
 			inOwnProcess(t, c.instances, func(w *world) {
 				if !c.standby {
 					w.stopAll()
