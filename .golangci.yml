@@ -227,7 +227,7 @@ linters:
         # Commands import the service and its parts, never the reverse.
         service:
           list-mode: lax
-          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{bubbletest,cli,demo,policychange,simcluster,undoorder}/**"]
+          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{bubbletest,cli,demo,policychange,simcluster,standingpreset}/**"]
           deny:
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/cli, desc: the service runs without the commands}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/apiclient, desc: the service doesn't call its own API}
@@ -263,7 +263,7 @@ linters:
         linters: [forbidigo]
         text: OrderStatus
       # These find a request or a guest, and write to its own stream.
-      - path: ^cmd/writ/internal/(apiclient/requests|cli/requests/(approve|together|keep))\.go$
+      - path: ^cmd/writ/internal/(apiclient/requests|cli/approvals/(approve|together|keep))\.go$
         linters: [forbidigo]
         text: OrderStatus
       # Tests use their own files and random numbers.

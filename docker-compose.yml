@@ -46,7 +46,7 @@ services:
       WRIT_TLS_KEY_FILE: /run/secrets/writ.key
       SIMULATOR: ${SIMULATOR:-yes} # when it changes, Compose replaces the containers that have it
       STACK_PROJECT: ${COMPOSE_PROJECT_NAME:-writ}
-      # For stacks with generated secrets: see cmd/writ/internal/stack.
+      # For stacks with generated secrets: see cmd/writ/internal/composestack.
       STACK_SECRETS: /run/stack
       STACK_DATABASE: eventstore:2113
       STACK_PAGE_URL: ${PAGE_URL:-http://localhost:7420}

@@ -9,12 +9,12 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/rehearse"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -55,7 +55,7 @@ func newRootCmd(c *console.Console) *cobra.Command {
 		doctor.NewCommand(c), simcluster.NewCommand(c))
 	root.AddCommand(rehearse.NewCommand(c, root.Version))
 	root.AddCommand(slices.Concat(
-		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c),
+		apiclient.Commands(c), approvals.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c),
 		setup.Commands(c), people.Commands(c), backup.Commands(c), admin.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/composestack"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/stack"
 )
 
 // run is the program without its process, for tests.
@@ -65,5 +65,5 @@ func main() {
 		stop()
 	}()
 	c := &console.Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Now: time.Now}
-	os.Exit(stack.Run(ctx, c, os.Args[1:], run))
+	os.Exit(composestack.Run(ctx, c, os.Args[1:], run))
 }

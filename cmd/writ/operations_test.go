@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -298,7 +298,7 @@ func TestShowPlan(t *testing.T) {
 		Unknown: []op.PlanGap{{What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
 	}
 	var b strings.Builder
-	order.ShowPlan(console.SafeWriter{W: &b}, p)
+	writfile.ShowPlan(console.SafeWriter{W: &b}, p)
 	const want = `Plan of guest-destroy: virtual machine 105 "web-3" (node pve1)
 
   Taken away for good:
@@ -332,7 +332,7 @@ func TestShowPlan(t *testing.T) {
 		"No backup of the guest was seen": nil, "It is unknown whether": {unsure}, "": {unsure, backup},
 	} {
 		b.Reset()
-		order.PlanBackups(&b, op.Plan{Class: p.Class, TakesAway: p.TakesAway, Remains: remains})
+		writfile.PlanBackups(&b, op.Plan{Class: p.Class, TakesAway: p.TakesAway, Remains: remains})
 		if got := b.String(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("backups %v: got %q, want %q", remains, got, want)
 		}
@@ -340,7 +340,7 @@ func TestShowPlan(t *testing.T) {
 	p.Unknown = append(p.Unknown, op.PlanGap{What: "the pool", Why: "give Pool.Audit on /pool", TakenAway: true})
 	p.Remains = []op.PlanItem{backup}
 	b.Reset()
-	order.ShowPlan(console.SafeWriter{W: &b}, p)
+	writfile.ShowPlan(console.SafeWriter{W: &b}, p)
 	for text, there := range map[string]bool{
 		"No digest": true, "Digest of": false, "No backup": false, "It is unknown": false, "local:backup/a  size unknown": true,
 	} {

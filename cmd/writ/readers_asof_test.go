@@ -20,16 +20,16 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 func commands(c *console.Console) []*cobra.Command {
-	return slices.Concat(ops.Commands(c), requests.Commands(c, "test"), people.Commands(c), admin.Commands(c))
+	return slices.Concat(ops.Commands(c), approvals.Commands(c, "test"), people.Commands(c), admin.Commands(c))
 }
 
 func want(t *testing.T, code int, text string, args ...string) string {

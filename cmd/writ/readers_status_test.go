@@ -15,8 +15,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	opscli "github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
-	requestscli "github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/client"
@@ -34,7 +34,7 @@ import (
 func run(w *servicetest.World, line string, code int, want string) {
 	w.T.Helper()
 	commands := func(c *console.Console) []*cobra.Command {
-		return append(opscli.Commands(c), requestscli.Commands(c, "test")...)
+		return append(opscli.Commands(c), approvals.Commands(c, "test")...)
 	}
 	got, said := writtest.Run(w.T, commands, append(strings.Fields(line), "--url", w.Service.URL)...)
 	if got != code || !strings.Contains(said, want) {

@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -63,7 +63,7 @@ func TestCommandsAcceptCommonEncodings(t *testing.T) {
 		"--expect-name", "web-3", "--expect-smbios-uuid",
 		"5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", "--expect-volume", "local-lvm:vm-105-disk-0",
 		"--reason", "Zoë: retire it", "--unsigned", "--out", writ)
-	canonical, err := order.ReadFile(writ)
+	canonical, err := writfile.ReadFile(writ)
 	must(t, err)
 	policy := "version: 1\npeople:\n  alice:\n    keys:\n      - key: " + read(t, key+".pub") + "        format: ssh\n" +
 		"roles:\n  op:\n    holders: [alice]\n    quorum: 1\n    max_lifetime: 7d\n    requester_counts: true\n" +
@@ -83,7 +83,7 @@ func TestCommandsAcceptCommonEncodings(t *testing.T) {
 		}
 	}
 	for how, text := range writtest.SavedAs(strings.ReplaceAll(read(t, writ), ",", ",\n  ")) {
-		if f, err := order.ReadFile(writtest.File(t, "x.writ", text)); err != nil || string(f.Raw) != string(canonical.Raw) {
+		if f, err := writfile.ReadFile(writtest.File(t, "x.writ", text)); err != nil || string(f.Raw) != string(canonical.Raw) {
 			t.Errorf("a writ saved %s: %v", how, err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestCommandsAcceptCommonEncodings(t *testing.T) {
 		if said, code := sign("signed", "--attach", writtest.File(t, "s", copied(signature)), "--key-pub", key+".pub"); code != 0 {
 			t.Errorf("a signature copied %s: %s", how, said)
 		}
-		f, err := order.ReadFile(writtest.File(t, "x.writ", copied(wrapped(read(t, writ)))))
+		f, err := writfile.ReadFile(writtest.File(t, "x.writ", copied(wrapped(read(t, writ)))))
 		if err != nil || string(f.Raw) != string(canonical.Raw) {
 			t.Errorf("a writ copied %s: %v", how, err)
 		}
@@ -165,7 +165,7 @@ func TestWrongFilesAreExplained(t *testing.T) {
 		"half a key":         {read(t, key)[:200], "right", "damaged or cut off: copy all of it, from -----BEGIN to -----END"},
 		"an empty secret":    {read(t, key), "\n", "empty"},
 	} {
-		_, err := order.OpenKey(t.Context(), quiet, writtest.File(t, "k", c.key), writtest.File(t, "p", c.passphrase), signedop.SSH)
+		_, err := writfile.OpenKey(t.Context(), quiet, writtest.File(t, "k", c.key), writtest.File(t, "p", c.passphrase), signedop.SSH)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", what, err, c.want)
 		}
@@ -190,7 +190,7 @@ func TestWrongFilesAreExplained(t *testing.T) {
 	for how, text := range map[string]string{
 		"half": read(t, writ)[:200], "quoted by a spreadsheet": strings.ReplaceAll(read(t, writ), `"`, `""`), "another": "version: 1\n",
 	} {
-		_, err := order.ReadFile(writtest.File(t, "x.writ", text))
+		_, err := writfile.ReadFile(writtest.File(t, "x.writ", text))
 		if err == nil || !strings.Contains(err.Error(), "take the file itself, not a copy of its text") {
 			t.Errorf("a writ, %s: %v", how, err)
 		}

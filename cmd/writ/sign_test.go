@@ -20,7 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -105,7 +105,7 @@ func TestDescribe(t *testing.T) {
 		{"a stop, too late", stop, now.Add(24 * time.Hour)},
 	} {
 		fmt.Fprintf(&got, "# %s\n\n", c.name)
-		order.Describe(&got, c.d, c.now)
+		writfile.Describe(&got, c.d, c.now)
 		fmt.Fprintln(&got)
 	}
 	golden.Compare(t, "testdata/describe.txt", got.String())
@@ -169,12 +169,12 @@ func checkAgreement(t *testing.T, name string, now time.Time, policy *gate.Polic
 	t.Helper()
 	raw, err := signedop.Seal(d, signers...)
 	must(t, err)
-	file, err := order.ParseFile(raw)
+	file, err := writfile.ParseFile(raw)
 	must(t, err)
 	authentic, refusal := gate.Authenticate(now, policy, gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"},
 		gate.Submission{Intent: d.Intent(), Envelope: raw})
 	var people []string
-	views := order.CheckSignatures(now, policy, file)
+	views := writfile.CheckSignatures(now, policy, file)
 	for _, v := range views {
 		if *v.Counts == (v.Note != "") {
 			t.Errorf("%s: %+v: a signature counts, or there is a note why not", name, v)
@@ -290,7 +290,7 @@ func testSigner(t *testing.T, comment string) (signedop.Signer, string) {
 	if !ok {
 		t.Fatal("not an Ed25519 key")
 	}
-	line, err := order.PublicLine(public, comment)
+	line, err := writfile.PublicLine(public, comment)
 	must(t, err)
 	inner, err := ssh.NewSignerFromKey(private)
 	must(t, err)
@@ -311,7 +311,7 @@ func TestDescribeEveryClass(t *testing.T) {
 		told[d.Class] = true
 		fmt.Fprintf(&got, "# %s on %s\n\n", d.Class, d.Target)
 		var text bytes.Buffer
-		order.Describe(&text, d, d.NotBefore.Add(30*time.Minute))
+		writfile.Describe(&text, d, d.NotBefore.Add(30*time.Minute))
 		head, _, ok := strings.Cut(text.String(), "  Reason  ") // what follows is the same of each
 		if !ok {
 			t.Fatalf("%s: no reason in\n%s", d.Class, &text)

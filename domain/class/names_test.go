@@ -20,7 +20,7 @@ var mayNameHostCall = map[string]string{
 	"domain/gate/powers_words.go":            "names it in sentences about powers",
 	"adapters/gateway/call/hostcall.go":      "makes such ops",
 	"adapters/proxmox/executor/executor.go":  "registers its executor",
-	"cmd/writ/internal/everyday/edit.go":     "writes a rule for it",
+	"cmd/writ/internal/ownerrole/edit.go":    "writes a rule for it",
 	"cmd/writ/internal/cli/doctor/policy.go": "names it in a warning about the policy",
 	"cmd/writ/e2e/":                          "makes such ops for tests",
 	"projections/audit/":                     "doesn't use the descriptions, on purpose",

@@ -20,7 +20,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -124,7 +124,7 @@ func tellTheSameOrder(p *person) {
 	for i, got := range p.readings("order", payloads) {
 		d, name := orders[i], fmt.Sprintf("%s on %s", orders[i].Class, orders[i].Target)
 		var text bytes.Buffer
-		order.Describe(&text, d, d.NotBefore)
+		writfile.Describe(&text, d, d.NotBefore)
 		want, _, _ := strings.Cut(text.String(), "  Reason  ")
 		if got.Error != "" || got.Text != want {
 			t.Errorf("%s: got %s\n%s\nwant\n%s", name, got.Error, got.Text, want)
@@ -186,7 +186,7 @@ func tellTheSameClaim(p *person) {
 			t.Fatal(err)
 		}
 		var text strings.Builder
-		order.DescribeResolution(&text, r, at)
+		writfile.DescribeResolution(&text, r, at)
 		payloads, wants = append(payloads, payload), append(wants, text.String())
 	}
 	for i, got := range p.readings("resolution", payloads) {

@@ -21,7 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	cli "github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
@@ -240,7 +240,7 @@ func (s *site) requestBy(c hostClick) requests.OpRequest {
 // run runs a command of the terminal against the site, and returns its output.
 func (s *site) run(args ...string) string {
 	s.T.Helper()
-	commands := func(c *console.Console) []*cobra.Command { return cli.Commands(c, "test") }
+	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
 	code, said := writtest.Run(s.T, commands, append(args, "--url", s.url)...)
 	if code != console.ExitOK {
 		s.T.Fatalf("writ %s: exit code %d: %s", args, code, said)

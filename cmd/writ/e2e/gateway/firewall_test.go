@@ -8,13 +8,13 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
-		machine.NodeFolder = filepath.Join(t.TempDir(), "local")
+		defer func(link string) { localenv.NodeFolder = link }(localenv.NodeFolder)
+		localenv.NodeFolder = filepath.Join(t.TempDir(), "local")
 		w := servicetest.NewWorld(t, "pve1", "pve2")
 		w.Conf.Listen = "0.0.0.0:7420" // only the check reads it now
 		alice := pageOf(w, "alice")
@@ -31,7 +31,7 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 		}
 		passes("PUT", options, "enable=1") // writ is on no node
 		passes("PUT", options, "enable=0")
-		if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
+		if err := os.Symlink("nodes/pve1", localenv.NodeFolder); err != nil {
 			t.Fatal(err)
 		}
 		w.Calls.Take()

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // onTheNode is where refusals send people for work that the gateway doesn't do.
@@ -35,10 +35,10 @@ var refusedMaintenance = map[string]string{
 // and has every topic and storage, as setup writes it for several people.
 func TestMaintenanceCallsWorkOrNameAWayOut(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
-		machine.NodeFolder = filepath.Join(t.TempDir(), "local")
+		defer func(link string) { localenv.NodeFolder = link }(localenv.NodeFolder)
+		localenv.NodeFolder = filepath.Join(t.TempDir(), "local")
 		d := newMaintenance(t)
-		if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
+		if err := os.Symlink("nodes/pve1", localenv.NodeFolder); err != nil {
 			t.Fatal(err)
 		}
 		for run, advice := range refusedMaintenance {

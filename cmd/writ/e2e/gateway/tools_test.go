@@ -24,7 +24,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -266,7 +266,7 @@ func capmoxRound(ctx context.Context, c *proxmox.Client, vmid int) (done bool, e
 // newCapmox returns a gateway client like the Cluster API provider's, and a function that clones a machine.
 func newCapmox(w *servicetest.World) (c *proxmox.Client, made func() int) {
 	t := w.T
-	transport := &http.Transport{DialContext: machine.Dial, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	transport := &http.Transport{DialContext: localenv.Dial, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	t.Cleanup(transport.CloseIdleConnections)
 	c = proxmox.NewClient(w.Gateway+"/api2/json", proxmox.WithHTTPClient(&http.Client{Transport: bubbletest.Ticking(transport)}),
 		proxmox.WithAPIToken("terraform@pve!tf", "secret"))

@@ -22,15 +22,15 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 const (
@@ -93,7 +93,7 @@ func newWorld(t *testing.T, instances int) *world {
 
 // startRecipient starts the recipient of the manual's example and a webhook, and returns their configuration.
 func (w *world) startRecipient() string {
-	l, err := machine.Listen(w.T.Context(), "tcp", recipientAddress)
+	l, err := localenv.Listen(w.T.Context(), "tcp", recipientAddress)
 	w.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -148,7 +148,7 @@ func (w *world) execute(person, command string, args ...string) answer {
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "")
 	root.AddCommand(slices.Concat(
-		requests.Commands(c, "test"), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
+		approvals.Commands(c, "test"), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
 		backup.Commands(c), admin.Commands(c),
 	)...)
 	console.Strict(root)

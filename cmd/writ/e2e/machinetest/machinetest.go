@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -31,12 +31,12 @@ func Isolate() {
 
 // HideServices hides a node, an installed writ and Tailscale. It is enough for a process whose environment a test has set.
 func HideServices() {
-	machine.NodeFolder = filepath.Join(nowhere, "pve", "local")
-	machine.NodeKeyFile = filepath.Join(nowhere, "id_rsa.pub")
-	machine.NodeAPI = "https://127.0.0.1:0" // no server can have this port
-	machine.Config = filepath.Join(nowhere, "writ.yaml")
-	machine.Tailscale = filepath.Join(nowhere, "tailscale")
-	machine.Dial = dial
+	localenv.NodeFolder = filepath.Join(nowhere, "pve", "local")
+	localenv.NodeKeyFile = filepath.Join(nowhere, "id_rsa.pub")
+	localenv.NodeAPI = "https://127.0.0.1:0" // no server can have this port
+	localenv.Config = filepath.Join(nowhere, "writ.yaml")
+	localenv.Tailscale = filepath.Join(nowhere, "tailscale")
+	localenv.Dial = dial
 }
 
 // dial behaves as if nothing listened on the default ports of writ and Proxmox VE.
@@ -51,7 +51,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 // hideHome hides the user's keys and login. HOME stays, because go, git and npm need it. Tests may set another one.
 func hideHome() {
 	users, _ := os.UserHomeDir() // without one, there is nothing to hide
-	machine.Home = func() (string, error) {
+	localenv.Home = func() (string, error) {
 		home, err := os.UserHomeDir()
 		if home == users {
 			return nowhere, nil

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 func TestIsolateHidesUserAndDefaultPorts(t *testing.T) {
@@ -23,18 +23,18 @@ func TestIsolateHidesUserAndDefaultPorts(t *testing.T) {
 	if hidden, kept := os.Getenv("WRIT_URL"), os.Getenv("WRIT_TEST_PLAIN"); hidden != "" || kept != "writ" {
 		t.Errorf("got WRIT_URL=%q and WRIT_TEST_PLAIN=%q, want only the latter", hidden, kept)
 	}
-	if got, _ := machine.Home(); got == home {
+	if got, _ := localenv.Home(); got == home {
 		t.Error("the program sees the user's home")
 	}
 	for _, port := range []string{"7420", "8006"} {
 		// This network doesn't exist, so a real dialer fails with another error, and sends nothing.
-		if _, err := machine.Dial(t.Context(), "none", "127.0.0.1:"+port); !errors.Is(err, syscall.ECONNREFUSED) {
+		if _, err := localenv.Dial(t.Context(), "none", "127.0.0.1:"+port); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("port %s: got %v, want it refused", port, err)
 		}
 	}
 }
 
-// withoutMachine are the packages whose tests run no code that uses package machine.
+// withoutMachine are the packages whose tests run no code that uses package localenv.
 var withoutMachine = []string{"archive", "clock", "console", "files", "planted", "simulation"}
 
 func TestEveryPackageIsIsolated(t *testing.T) {
@@ -53,13 +53,13 @@ func TestEveryPackageIsIsolated(t *testing.T) {
 
 func TestProgramReachesMachineThroughOnePackage(t *testing.T) {
 	eachGoFile(t, func(path, text string) {
-		mayReach := strings.HasPrefix(filepath.Base(filepath.Dir(path)), "machine")
+		mayReach := slices.Contains([]string{"localenv", "machinetest"}, filepath.Base(filepath.Dir(path)))
 		if mayReach || strings.HasSuffix(path, "_test.go") {
 			return
 		}
 		for _, direct := range []string{"os.UserHomeDir", `"/etc/pve/local`, `"/root/`, `ctx, "tailscale"`} {
 			if strings.Contains(text, direct) {
-				t.Errorf("%s has %s: use package machine, which tests can redirect", path, direct)
+				t.Errorf("%s has %s: use package localenv, which tests can redirect", path, direct)
 			}
 		}
 	})

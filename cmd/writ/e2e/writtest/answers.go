@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // Answers starts a server that answers each path with fixed JSON, and returns its address.
 func Answers(t testing.TB, byPath map[string]string) string {
 	t.Helper()
-	l, err := machine.Listen(t.Context(), "tcp", "127.0.0.1:0") // in a bubble, this opens no socket
+	l, err := localenv.Listen(t.Context(), "tcp", "127.0.0.1:0") // in a bubble, this opens no socket
 	if err != nil {
 		t.Fatal(err)
 	}

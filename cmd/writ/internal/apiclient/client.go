@@ -29,7 +29,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // MaxReplyBytes bounds the size of replies.
@@ -209,7 +209,7 @@ func (f Flags) connect() (*Client, error) {
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}
-	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: machine.Dial})
+	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: localenv.Dial})
 	return c, nil
 }
 

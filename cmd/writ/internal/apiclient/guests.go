@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,13 +21,13 @@ func (c *Client) FindGuests(ctx context.Context, names ...string) ([]op.Guest, e
 	if err := c.Get(ctx, "/v1/guests", &list); err != nil {
 		return nil, fmt.Errorf("the guests can't be listed, so name the guest with --qemu VMID or --lxc VMID: %w", err)
 	}
-	all := make([]order.NamedGuest, len(list.Guests))
+	all := make([]writfile.NamedGuest, len(list.Guests))
 	for i, g := range list.Guests {
-		all[i] = order.NewNamedGuest(g.Type, g.VMID, g.Name)
+		all[i] = writfile.NewNamedGuest(g.Type, g.VMID, g.Name)
 	}
 	var found []op.Guest
 	for _, name := range names {
-		g, err := order.FindGuestOnHost(all, name, func(vmid int) (string, error) {
+		g, err := writfile.FindGuestOnHost(all, name, func(vmid int) (string, error) {
 			var detail ops.GuestDetail
 			err := c.Get(ctx, "/v1/guests/"+strconv.Itoa(vmid), &detail)
 			return detail.Name, err

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // Of returns the flags for the service of a configuration. $WRIT_URL has priority, because the
@@ -89,7 +89,7 @@ type socket struct {
 func (c *Client) viaSocket(path, person string) {
 	c.socket = &socket{person: person, http: newHTTP(&http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conn, err := machine.DialSocket(ctx, "unix", path)
+			conn, err := localenv.DialSocket(ctx, "unix", path)
 			if err != nil {
 				return nil, &closedSocketError{path, err}
 			}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // A login is what writ login has stored for this user. Paths are absolute.
@@ -45,7 +45,7 @@ func readLogin() (*login, error) {
 	if err != nil || files.Stat(path) == nil {
 		return nil, nil //nolint:nilerr // services and containers have no home folder
 	}
-	text, err := files.ReadText(path, order.MaxKeyFileBytes)
+	text, err := files.ReadText(path, writfile.MaxKeyFileBytes)
 	if err != nil {
 		return nil, err
 	}

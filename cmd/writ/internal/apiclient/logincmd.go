@@ -21,8 +21,8 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // Commands returns login and logout.
@@ -160,11 +160,11 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 		return slices.IndexFunc(listed, func(k httpapi.PolicyKey) bool { return k.Fingerprint == fingerprint && k.Counts })
 	}
 	if l.Key == "" && l.AgentKey == "" {
-		home, _ := machine.Home()
+		home, _ := localenv.Home()
 		public, _ := filepath.Glob(filepath.Join(home, ".ssh", "*.pub"))
 		for _, path := range public {
 			path = strings.TrimSuffix(path, ".pub")
-			if i := find(order.FingerprintOf(path)); i >= 0 && listed[i].Person == person {
+			if i := find(writfile.FingerprintOf(path)); i >= 0 && listed[i].Person == person {
 				l.Key, l.Format = path, listed[i].Format
 				break
 			}
@@ -173,10 +173,10 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 	}
 	fingerprint := l.AgentKey
 	if l.Key != "" {
-		if _, err := files.Read(l.Key, order.MaxKeyFileBytes); err != nil {
+		if _, err := files.Read(l.Key, writfile.MaxKeyFileBytes); err != nil {
 			return "", fmt.Errorf("--key: %w", err)
 		}
-		if fingerprint = order.FingerprintOf(l.Key); fingerprint == "" {
+		if fingerprint = writfile.FingerprintOf(l.Key); fingerprint == "" {
 			return "", fmt.Errorf(
 				"--key: %s is not a private key that writ can read: "+
 					"give the file without .pub, or --agent-key for a FIDO key",

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
@@ -42,9 +42,9 @@ func Run(t *testing.T, test func(t *testing.T)) {
 		clocktest.Pass(time.Until(Start))
 		n := &network{t: t, listeners: map[string]*listener{}}
 		transport := http.RoundTripper(&http.Transport{DialContext: n.dial, DisableKeepAlives: true})
-		replace(t, &machine.Dial, n.dial)
-		replace(t, &machine.DialSocket, n.dial)
-		replace(t, &machine.Listen, n.listen)
+		replace(t, &localenv.Dial, n.dial)
+		replace(t, &localenv.DialSocket, n.dial)
+		replace(t, &localenv.Listen, n.listen)
 		replace(t, &http.DefaultTransport, transport)
 		replace(t, &writtest.Client.Transport, Ticking(transport))
 		current.Store(n)

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/porttest"
@@ -39,7 +39,7 @@ func ServeCluster(tb testing.TB, sim *pvesim.Sim, how pvesim.Listen) *pvesim.Ser
 // Serve runs an HTTP server until the test ends.
 func Serve(tb testing.TB, handler http.Handler) *httptest.Server {
 	tb.Helper()
-	l, err := machine.Listen(tb.Context(), "tcp", "127.0.0.1:0")
+	l, err := localenv.Listen(tb.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // HostOf returns the name in a URL, or "".
@@ -28,6 +28,6 @@ func ParseWithin(typed string) (string, error) {
 
 // IsFree reports whether this machine can listen on a port of an address.
 func IsFree(host string, port int) bool {
-	l, err := machine.Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	l, err := localenv.Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	return err == nil && l.Close() == nil
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -130,7 +130,7 @@ const (
 
 // PackagedPath is the configuration of a packaged installation, used if the working folder has
 // none.
-const PackagedPath = machine.PackagedConfig
+const PackagedPath = localenv.PackagedConfig
 
 // DefaultListen is the default address for both the service and its clients.
 const DefaultListen = "127.0.0.1:7420"
@@ -260,8 +260,8 @@ func DefaultPath() string {
 		return path
 	}
 	if _, err := os.Stat(FileName); err != nil {
-		if _, err := os.Stat(machine.Config); err == nil {
-			return machine.Config
+		if _, err := os.Stat(localenv.Config); err == nil {
+			return localenv.Config
 		}
 	}
 	return FileName

@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 func TestDefaultPath(t *testing.T) {
 	t.Setenv(PathVariable, "")
 	t.Chdir(t.TempDir())
-	defer func(path string) { machine.Config = path }(machine.Config)
-	machine.Config = filepath.Join(t.TempDir(), FileName)
+	defer func(path string) { localenv.Config = path }(localenv.Config)
+	localenv.Config = filepath.Join(t.TempDir(), FileName)
 	expect := func(want string) {
 		t.Helper()
 		if got := DefaultPath(); got != want {
@@ -20,7 +20,7 @@ func TestDefaultPath(t *testing.T) {
 		}
 	}
 	expect(FileName) // neither exists
-	for _, file := range []string{machine.Config, FileName} {
+	for _, file := range []string{localenv.Config, FileName} {
 		must(t, os.WriteFile(file, nil, 0o600))
 		expect(file) // that of the working folder comes first
 	}

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -82,7 +82,7 @@ func (w *world) order(ctx context.Context, vmid int, reason string) (signedop.Do
 	}
 	now := w.show.now().UTC().Truncate(time.Second)
 	return signedop.Document{
-		Version: signedop.Version, Nonce: order.NewNonce(), Audience: w.site.Audience(), Class: op.GuestDestroy,
+		Version: signedop.Version, Nonce: writfile.NewNonce(), Audience: w.site.Audience(), Class: op.GuestDestroy,
 		Target:      target,
 		Expect:      signedop.ExpectSeen(op.Intent{Class: op.GuestDestroy, Target: target}, seen, false),
 		Role:        "operator",

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -224,7 +224,7 @@ func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
 func (w *world) letDestroy(ctx context.Context, s signedop.StandingOrder) (op.Nonce, error) {
 	now := w.show.now().UTC().Truncate(time.Second)
 	s.Version = signedop.StandingOrderVersion
-	s.Nonce = order.NewNonce()
+	s.Nonce = writfile.NewNonce()
 	s.Audience = w.site.Audience()
 	s.Classes, s.Limits = []op.Class{op.GuestDestroy}, []signedop.Limit{{Ops: 20, Per: "1h"}}
 	s.Role = "operator"

@@ -23,9 +23,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -185,14 +185,14 @@ func (w *world) makePeople(c *console.Console) error {
 		if err != nil {
 			return err
 		}
-		line, err := order.PublicLine(public, name)
+		line, err := writfile.PublicLine(public, name)
 		if err != nil {
 			return err
 		}
-		if err := order.WritePrivateKey(w.path(name+".key"), private, name, nil); err != nil {
+		if err := writfile.WritePrivateKey(w.path(name+".key"), private, name, nil); err != nil {
 			return err
 		}
-		signer, err := order.OpenKey(context.Background(), c, w.path(name+".key"), "", signedop.SSH)
+		signer, err := writfile.OpenKey(context.Background(), c, w.path(name+".key"), "", signedop.SSH)
 		if err != nil {
 			return err
 		}
@@ -231,7 +231,7 @@ func (w *world) writeConfig() error {
         undo: 14d
         standing_undo: true
 `)
-	w.token, w.scriptToken = string(order.NewNonce()), string(order.NewNonce())
+	w.token, w.scriptToken = string(writfile.NewNonce()), string(writfile.NewNonce())
 	var config strings.Builder
 	fmt.Fprintf(&config, `agent: %s
 instance: %s

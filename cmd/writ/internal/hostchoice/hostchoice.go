@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
@@ -22,7 +22,7 @@ import (
 // IsThisNode reports whether a certificate is one of this machine's own as a node. That is the comparison that people would
 // otherwise make.
 func IsThisNode(shown *api.Certificate) bool {
-	for _, path := range []string{pagecert.OfNode().CertFile, filepath.Join(machine.NodeFolder, "pve-ssl.pem")} {
+	for _, path := range []string{pagecert.OfNode().CertFile, filepath.Join(localenv.NodeFolder, "pve-ssl.pem")} {
 		text, _ := files.ReadCertificates(path) // other machines have no such file
 		if block, _ := pem.Decode(text); block != nil && shown != nil {
 			sum := sha256.Sum256(block.Bytes)
@@ -40,20 +40,20 @@ func FindThisNode(ctx context.Context) (string, *api.Certificate) {
 	if !thisnode.IsNode() {
 		return "", nil
 	}
-	shown, err := api.ShownCertificate(ctx, machine.NodeAPI)
+	shown, err := api.ShownCertificate(ctx, localenv.NodeAPI)
 	if err != nil || !IsThisNode(shown) {
 		return "", nil
 	}
 	pair, err := pagecert.OfNode().Read(ctx)
 	if err != nil {
-		return machine.NodeAPI, shown
+		return localenv.NodeAPI, shown
 	}
-	local, _ := url.Parse(machine.NodeAPI)
+	local, _ := url.Parse(localenv.NodeAPI)
 	named := "https://" + net.JoinHostPort(pagecert.NameIn(pair.Leaf), local.Port())
 	if again, err := api.ShownCertificate(ctx, named); err == nil && again.Trusted && again.Fingerprint == shown.Fingerprint {
 		return named, again
 	}
-	return machine.NodeAPI, shown
+	return localenv.NodeAPI, shown
 }
 
 // WithoutAPIPath removes what tools and browsers add to a node's address.

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
@@ -40,7 +40,7 @@ func PinnedHost(p config.Proxmox, url string, shown *api.Certificate) (*proxmox.
 	if err != nil {
 		return nil, err
 	}
-	conf := proxmox.Config{BaseURL: url, TokenID: p.TokenID, Secret: api.Secret(secret), ForSigner: true, Dial: machine.Dial}
+	conf := proxmox.Config{BaseURL: url, TokenID: p.TokenID, Secret: api.Secret(secret), ForSigner: true, Dial: localenv.Dial}
 	if shown != nil {
 		conf.Fingerprints = []string{shown.Fingerprint}
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
@@ -115,7 +115,7 @@ func Tailscale(ctx context.Context, timeout time.Duration, args ...string) ([]by
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var complaint bytes.Buffer
-	cmd := exec.CommandContext(ctx, machine.Tailscale, args...) //nolint:gosec // no shell reads the arguments
+	cmd := exec.CommandContext(ctx, localenv.Tailscale, args...) //nolint:gosec // no shell reads the arguments
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {
@@ -127,7 +127,7 @@ func Tailscale(ctx context.Context, timeout time.Duration, args ...string) ([]by
 // OfNode names the certificate that an administrator or ACME has given this node.
 func OfNode() Source {
 	return Source{
-		CertFile: filepath.Join(machine.NodeFolder, "pveproxy-ssl.pem"),
-		KeyFile:  filepath.Join(machine.NodeFolder, "pveproxy-ssl.key"),
+		CertFile: filepath.Join(localenv.NodeFolder, "pveproxy-ssl.pem"),
+		KeyFile:  filepath.Join(localenv.NodeFolder, "pveproxy-ssl.key"),
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
@@ -83,7 +83,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 	conf := proxmox.Config{
 		BaseURL: p.URL, Nodes: p.Nodes, TokenID: p.TokenID, ServiceUser: p.User, RolePrefix: p.RolePrefix, AttemptRole: p.AttemptRole,
 		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: trustfiles.New(c).TLSAt,
-		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch), Dial: machine.Dial,
+		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch), Dial: localenv.Dial,
 	}
 	var bad []*FileError
 	var err error

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -248,7 +248,7 @@ func (s *binSite) listBin(name string) {
 	s.tb.Helper()
 	var out bytes.Buffer
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(requests.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now}, "bench")...)
+	root.AddCommand(approvals.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now}, "bench")...)
 	root.SetArgs([]string{name, "--url", s.service.URL})
 	// writ status exits with 1 if anything needs attention.
 	if err := root.ExecuteContext(s.tb.Context()); !strings.Contains(out.String(), "web") {

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
@@ -70,7 +70,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
-	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), machine.Dial)
+	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), localenv.Dial)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Transport: transport, Now: clock.System{}.Now,
 		Clients: clients.current, Accepted: markKnown,
@@ -80,7 +80,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
 		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
 	})
-	listener, err := machine.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
+	listener, err := localenv.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
 	if err != nil {
 		return fmt.Errorf("serve.proxmox_listen: %w", err)
 	}

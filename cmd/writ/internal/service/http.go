@@ -20,10 +20,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
-	"github.com/writ-pve/writ/cmd/writ/internal/storyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
@@ -84,7 +84,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	}
 	listener := s.opts.Listener
 	if listener == nil {
-		if listener, err = machine.Listen(ctx, "tcp", c.Listen); err != nil {
+		if listener, err = localenv.Listen(ctx, "tcp", c.Listen); err != nil {
 			if errors.Is(err, syscall.EADDRINUSE) {
 				err = fmt.Errorf("%w. Another service may run there; for another port, in each shell: "+
 					"export %s=127.0.0.1:7421", err, config.ListenVariable)

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
 // startSocket serves the HTTP interface on the socket, too. The service also runs without it.
@@ -38,7 +38,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return nil, errors.New("another file has its name")
 	}
-	if conn, err := machine.DialSocket(ctx, "unix", path); err == nil {
+	if conn, err := localenv.DialSocket(ctx, "unix", path); err == nil {
 		return nil, errors.Join(errors.New("another service listens there"), conn.Close())
 	}
 	// A new socket has the mode that the umask leaves. In a private folder, no client can connect before it has its own.
@@ -52,7 +52,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one",
 			longest, maxSocketPath)
 	}
-	listener, err := machine.Listen(ctx, "unix", made)
+	listener, err := localenv.Listen(ctx, "unix", made)
 	if err != nil {
 		return nil, err
 	}

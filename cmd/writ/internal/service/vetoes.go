@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/traceview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/traceview"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/restore"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/keyview"
-	"github.com/writ-pve/writ/cmd/writ/internal/storyview"
-	"github.com/writ-pve/writ/cmd/writ/internal/traceview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/traceview"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/attempts"

@@ -3,7 +3,7 @@ package service
 import (
 	"context"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // requesterWarnings warns if the policy doesn't know a writ's requester. The gate reports problems
@@ -13,7 +13,7 @@ func (h *httpServer) requesterWarnings(ctx context.Context, envelope []byte) []s
 	if err != nil {
 		return nil
 	}
-	file, err := order.ParseFile(envelope)
+	file, err := writfile.ParseFile(envelope)
 	if err != nil {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // Options configure the cluster.
@@ -125,7 +125,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 	}
 	password := cmp.Or(former.password, AddServiceUser(sim))
 	sim.SetPassword(ServiceUser, password)
-	root := cmp.Or(former.root, string(order.NewNonce()))
+	root := cmp.Or(former.root, string(writfile.NewNonce()))
 	sim.SetPassword("root@pam", root)
 	secrets := map[string]string{ready.SecretFile: secret + "\n", ready.PasswordFile: password + "\n", ready.RootFile: root + "\n"}
 	if len(server.CAPEM) > 0 {
@@ -218,7 +218,7 @@ func GrantAccess(sim *pvesim.Sim) (string, error) {
 // AddServiceUser creates the service user with exactly what it needs for every class, and returns
 // its password. Tokens of attempts use roles with one privilege each.
 func AddServiceUser(sim *pvesim.Sim) string {
-	password := string(order.NewNonce())
+	password := string(writfile.NewNonce())
 	var onGuests, onStorages []string
 	for role, privilege := range proxmox.AttemptRoles() {
 		sim.AddRole(role, privilege)

@@ -10,16 +10,16 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/firewall"
 )
 
 // IsNode reports whether this machine is a node.
-func IsNode() bool { return files.Stat(machine.NodeFolder) != nil }
+func IsNode() bool { return files.Stat(localenv.NodeFolder) != nil }
 
 // Name returns this machine's name in the cluster, or "".
 func Name() string {
-	folder, err := os.Readlink(machine.NodeFolder)
+	folder, err := os.Readlink(localenv.NodeFolder)
 	if err != nil {
 		return ""
 	}
@@ -64,7 +64,7 @@ func IsClusterKey(line string, nodes []string) bool {
 	if len(words) < 2 || words[0] != "ssh-rsa" {
 		return false
 	}
-	own, _ := files.ReadText(machine.NodeKeyFile, maxKeyFile) // a missing file matches no key
+	own, _ := files.ReadText(localenv.NodeKeyFile, maxKeyFile) // a missing file matches no key
 	if IsNode() && slices.Contains(strings.Fields(string(own)), words[1]) {
 		return true
 	}
@@ -72,7 +72,7 @@ func IsClusterKey(line string, nodes []string) bool {
 	if !isRoots || node == "" {
 		return false
 	}
-	return slices.Contains(nodes, node) || files.Stat(filepath.Join(filepath.Dir(machine.NodeFolder), "nodes", node)) != nil
+	return slices.Contains(nodes, node) || files.Stat(filepath.Join(filepath.Dir(localenv.NodeFolder), "nodes", node)) != nil
 }
 
 const maxKeyFile = 64 << 10

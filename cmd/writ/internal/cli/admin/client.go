@@ -22,7 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -36,7 +36,7 @@ type gatewayClientView struct {
 	Token       string `json:"token,omitempty"`
 	File        string `json:"token_file,omitempty"` // contains the token
 
-	undoorder.Result
+	standingpreset.Result
 	policychange.Effect
 }
 

@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
@@ -28,7 +28,7 @@ type cleanupFlags struct {
 	yes, ownSnapshots bool
 	snapshots         []string
 	perDayFlag        *pflag.Flag
-	key               order.KeyFlags
+	key               writfile.KeyFlags
 	policy            policychange.Options
 }
 
@@ -36,12 +36,12 @@ func (f *cleanupFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.undo, "undo", "", "sign a standing order: the client's own guests are destroyed after this time "+
 		"in the recycle bin, such as 14d; or none")
-	fl.IntVar(&f.perDay, "per-day", undoorder.PerDay, "limit of that standing order; further removals need approval")
+	fl.IntVar(&f.perDay, "per-day", standingpreset.PerDay, "limit of that standing order; further removals need approval")
 	f.perDayFlag = fl.Lookup("per-day")
 	fl.StringArrayVar(&f.snapshots, "snapshots", nil, fmt.Sprintf("sign a standing order: the client may delete anyone's snapshots "+
-		"with these `names`, such as 'auto*', by default %d a day", undoorder.SnapshotsPerDay))
+		"with these `names`, such as 'auto*', by default %d a day", standingpreset.SnapshotsPerDay))
 	fl.BoolVar(&f.ownSnapshots, "own-snapshots", false, fmt.Sprintf("sign a standing order: the client may delete only the snapshots "+
-		"that it makes through the gateway, by default %d a day", undoorder.SnapshotsPerDay))
+		"that it makes through the gateway, by default %d a day", standingpreset.SnapshotsPerDay))
 	fl.StringVar(&f.person, "as", "", "your name in the policy (default: $SUDO_USER, or the owner of the key)")
 	fl.BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	f.key.Register(cmd)
@@ -63,7 +63,7 @@ func (f *cleanupFlags) rotationFlag() string {
 type cleanupPlan struct {
 	change  *policychange.Change
 	effect  policychange.Effect
-	signing *undoorder.Signing
+	signing *standingpreset.Signing
 }
 
 // planCleanup offers the standing order, and changes nothing. It returns nil if the user wants none.
@@ -81,7 +81,7 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	case !withUndo && !rotates && (!offers || !asks):
 		return nil, nil
 	}
-	terms := undoorder.Terms{Client: client, PerDay: f.perDay}
+	terms := standingpreset.Terms{Client: client, PerDay: f.perDay}
 	if f.perDay < 1 || f.perDay > signedop.MaxLimitOps {
 		return nil, console.Usagef("--per-day: %d is not from 1 to %d", f.perDay, signedop.MaxLimitOps)
 	}
@@ -104,9 +104,9 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 		return nil, err
 	case !withUndo:
 		if !f.perDayFlag.Changed {
-			f.perDay = undoorder.SnapshotsPerDay
+			f.perDay = standingpreset.SnapshotsPerDay
 		}
-		rotation, err := undoorder.AllowRotation(change, client, f.perDay, names)
+		rotation, err := standingpreset.AllowRotation(change, client, f.perDay, names)
 		if err != nil {
 			return nil, console.Usagef("%s: %v", f.rotationFlag(), err)
 		}
@@ -124,13 +124,13 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 
 // offerCleanup asks which of the possible orders the user wants, and sets its flag.
 func (a *app) offerCleanup(ctx context.Context, f *cleanupFlags, client string, doc gate.PolicyDocument) (withUndo bool, err error) {
-	if undo := undoorder.Shortest(doc); undo > 0 {
+	if undo := standingpreset.Shortest(doc); undo > 0 {
 		f.undo = text.FormatDuration(undo)
 		question := fmt.Sprintf("Destroy the guests that %s makes and removes after %s, without asking again",
 			client, text.DurationInWords(undo))
 		withUndo, err = a.YesOrNo(ctx, true, "undo", "", question, true) // as in setup; the user still confirms the signature
 	}
-	if err == nil && !withUndo && undoorder.CanRotate(doc) {
+	if err == nil && !withUndo && standingpreset.CanRotate(doc) {
 		fmt.Fprintln(a.Err, "For a tool that rotates snapshots, --snapshots 'auto*' works best, because it also covers its older ones.")
 		f.ownSnapshots, err = a.Confirm(ctx, "Let "+client+" delete the snapshots that it makes itself, without asking again?")
 	}
@@ -149,13 +149,13 @@ func (a *app) agreeToCleanup(
 		return nil, err
 	}
 	p := &cleanupPlan{change: change, effect: change.Effect(ctx, a.Now())}
-	if p.signing, err = undoorder.Prepare(ctx, service, terms, f.key, a.Now(), undoorder.Lifetime); err != nil {
+	if p.signing, err = standingpreset.Prepare(ctx, service, terms, f.key, a.Now(), standingpreset.Lifetime); err != nil {
 		return nil, err
 	}
 	p.effect.Print(a.Err)
 	fmt.Fprintln(a.Err)
-	order.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
-	orderchange.Plan{Sign: &p.signing.Order, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
+	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
+	powerchange.Plan{Sign: &p.signing.Order, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
 	if len(terms.Only.Snapshots) > 0 {
 		showMatchingSnapshots(ctx, console.SafeWriter{W: a.Err}, c, terms.Only, f.perDay)
 	}
@@ -169,10 +169,10 @@ func (a *app) agreeToCleanup(
 }
 
 // allowCleanup changes the policy first, because the service refuses an order that no rule permits.
-func (a *app) allowCleanup(ctx context.Context, p *cleanupPlan) (undoorder.Result, error) {
+func (a *app) allowCleanup(ctx context.Context, p *cleanupPlan) (standingpreset.Result, error) {
 	if p.change.Changed() {
 		if _, err := p.change.Apply(ctx); err != nil {
-			return undoorder.Result{}, err
+			return standingpreset.Result{}, err
 		}
 	}
 	return p.signing.Put(ctx, a.Console)

@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 func newFreezeCmd(a *app) *cobra.Command {
@@ -77,7 +77,7 @@ func newUnfreezeCmd(a *app) *cobra.Command {
 		Long: "Submits what people have signed with writ sign --unfreeze. " +
 			"It ends one freeze, but no later one." + standingExitCodes,
 		Args: console.OneArg("the file that people have signed"),
-		RunE: submitFile(a, &f, "/v1/freeze/end", func(file *order.File) bool { return file.Unfreeze != nil }, freezeText),
+		RunE: submitFile(a, &f, "/v1/freeze/end", func(file *writfile.File) bool { return file.Unfreeze != nil }, freezeText),
 	}
 	f.Register(cmd)
 	return cmd

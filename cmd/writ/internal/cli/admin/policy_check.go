@@ -15,8 +15,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/text"
@@ -260,7 +260,7 @@ func inWords(duration string) string {
 func (s policySummary) atOnceText(w io.Writer) {
 	for i, gap := range s.AtOnce {
 		if i == 0 {
-			fmt.Fprintf(w, "\n%s\n", strings.ToUpper(order.NoRecycleBin))
+			fmt.Fprintf(w, "\n%s\n", strings.ToUpper(writfile.NoRecycleBin))
 		}
 		role := slices.IndexFunc(s.Roles, func(r roleSummary) bool { return r.Name == gap.Role })
 		rule := s.Roles[role].Allow[gap.Rule]

@@ -14,9 +14,9 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -53,7 +53,7 @@ func newStandingAddCmd(a *app) *cobra.Command {
 		Use: "add FILE", Short: "Put a signed standing order in force",
 		Long: "Submits a standing order that enough people have signed. Adding it again is safe." + standingExitCodes,
 		Args: console.OneArg("the file of a standing order"),
-		RunE: submitFile(a, &f, "/v1/standing", func(file *order.File) bool { return file.Standing != nil }, standingText),
+		RunE: submitFile(a, &f, "/v1/standing", func(file *writfile.File) bool { return file.Standing != nil }, standingText),
 	}
 	f.Register(cmd)
 	return cmd
@@ -108,7 +108,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 				standingText(w, s)
 				if u, err := signedop.ParseStandingOrder(s.Envelope); err == nil {
 					fmt.Fprintln(w)
-					order.DescribeStanding(console.SafeWriter{W: w}, u.Unverified(), a.Now())
+					writfile.DescribeStanding(console.SafeWriter{W: w}, u.Unverified(), a.Now())
 				}
 			})
 		},
@@ -139,7 +139,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			plan := orderchange.Plan{Void: []op.Nonce{n}}
+			plan := powerchange.Plan{Void: []op.Nonce{n}}
 			if dryRun {
 				effect, err := plan.Effect(cmd.Context(), c, a.Now())
 				if err != nil {
@@ -230,7 +230,7 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; "+
 			"writ --json standing ls shows them completely", len(found), short)
 	}
-	file, err := order.ReadFile(given)
+	file, err := writfile.ReadFile(given)
 	if err != nil {
 		return "", fmt.Errorf("%q is not a nonce, and not a readable file: %w", given, err)
 	}
@@ -242,10 +242,10 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 
 // submitFile returns a command's function that submits one kind of signed file.
 func submitFile[T any](
-	a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T),
+	a *app, f *apiclient.Flags, path string, takes func(*writfile.File) bool, text func(io.Writer, T),
 ) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		file, err := order.ReadFile(args[0])
+		file, err := writfile.ReadFile(args[0])
 		if err != nil {
 			return err
 		}
@@ -257,7 +257,7 @@ func submitFile[T any](
 			return err
 		}
 		if file.Standing != nil { // it may have been signed without the service, or long ago
-			orderchange.Plan{Sign: new(file.Standing.Unverified())}.Show(cmd.Context(), a.Err, c, a.Now())
+			powerchange.Plan{Sign: new(file.Standing.Unverified())}.Show(cmd.Context(), a.Err, c, a.Now())
 		}
 		return changeStanding(cmd.Context(), a, c, path, map[string][]byte{"envelope": file.Raw}, text)
 	}

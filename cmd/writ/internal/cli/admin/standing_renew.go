@@ -12,18 +12,18 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
 type renewFlags struct {
-	key  order.KeyFlags
+	key  writfile.KeyFlags
 	kept []int
 	yes  bool
 }
@@ -55,7 +55,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 	}
 	service.Register(cmd)
 	f.key.Register(cmd)
-	cmd.Flags().Var(order.VMIDsFlag(&f.kept), "kept", "also cover the kept guests with these `VMIDs`")
+	cmd.Flags().Var(writfile.VMIDsFlag(&f.kept), "kept", "also cover the kept guests with these `VMIDs`")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
 	return cmd
 }
@@ -80,15 +80,15 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 		}
 		kept = append(slices.DeleteFunc(kept, func(g signedop.GuestIdentity) bool { return g.VMID == vmid }), guest)
 	}
-	signing, err := undoorder.Prepare(ctx, c, old, f.key, now, old.ExpiresAt.Sub(old.NotBefore))
+	signing, err := standingpreset.Prepare(ctx, c, old, f.key, now, old.ExpiresAt.Sub(old.NotBefore))
 	if err != nil {
 		return err
 	}
 	if len(kept) > 0 {
 		signing.Order.Kept, signing.Order.SignedAt = kept, signing.Order.NotBefore
 	}
-	order.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
-	orderchange.Plan{Sign: &signing.Order}.Show(ctx, a.Err, c, a.Now())
+	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
+	powerchange.Plan{Sign: &signing.Order}.Show(ctx, a.Err, c, a.Now())
 	if err := a.Agree(ctx, f.yes, "\nRenew it?"); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/past"
+	"github.com/writ-pve/writ/cmd/writ/internal/pastapi"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -87,7 +87,7 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 				err = unwritten
 			}
 		}()
-		if err = run(cmd, args); errors.Is(err, past.ErrUnsound) {
+		if err = run(cmd, args); errors.Is(err, pastapi.ErrUnsound) {
 			c.PrintError(err)
 			return console.ExitWith(console.ExitUnsound)
 		}
@@ -100,31 +100,31 @@ var (
 	cursorForm   = regexp.MustCompile(`^\s*([0-9a-f]{16}):[^:]+:(\d+)\s*$`)
 )
 
-func parseMoment(typed string, now time.Time) (past.Moment, error) {
+func parseMoment(typed string, now time.Time) (pastapi.Moment, error) {
 	if typed == "" {
-		return past.Moment{}, nil
+		return pastapi.Moment{}, nil
 	}
 	for _, form := range []*regexp.Regexp{positionForm, cursorForm} {
 		if m := form.FindStringSubmatch(typed); m != nil {
 			if p, err := strconv.ParseUint(m[len(m)-1], 10, 64); err == nil && p > 0 {
-				return past.Moment{Position: eventstore.Position(p)}, nil
+				return pastapi.Moment{Position: eventstore.Position(p)}, nil
 			}
 		}
 	}
 	t, err := text.ParseTime(typed, now.Local())
 	switch {
 	case err != nil && !errors.Is(err, text.ErrNoTime):
-		return past.Moment{}, console.Usagef("--as-of: %w", err)
+		return pastapi.Moment{}, console.Usagef("--as-of: %w", err)
 	case t.At.IsZero():
-		return past.Moment{}, console.Usagef("--as-of: %q is not a time such as '2026-11-30 09:00' or '2026-11-30 09:00+01:00', "+
+		return pastapi.Moment{}, console.Usagef("--as-of: %q is not a time such as '2026-11-30 09:00' or '2026-11-30 09:00+01:00', "+
 			"a span such as 7d, or a position such as position:120", typed)
 	case t.At.After(now):
-		return past.Moment{}, console.Usagef("--as-of: %q is in the future. A time is in UTC unless it has an offset such as +01:00", typed)
+		return pastapi.Moment{}, console.Usagef("--as-of: %q is in the future. A time is in UTC unless it has an offset such as +01:00", typed)
 	}
-	return past.Moment{Time: t.At, Unit: t.Unit}, nil
+	return pastapi.Moment{Time: t.At, Unit: t.Unit}, nil
 }
 
-func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Moment, meters *console.Console) (*apiclient.Client, error) {
+func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted pastapi.Moment, meters *console.Console) (*apiclient.Client, error) {
 	src, err := live.OpenExport(ctx, r.export, r.In)
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Mom
 	if m := cursorForm.FindStringSubmatch(r.asOf); m != nil && m[1] != string(src.LedgerID()) {
 		return nil, console.Usagef("--as-of: this cursor belongs to ledger %s, but this is ledger %s", m[1], src.LedgerID())
 	}
-	ledger, release, err := past.Load(ctx, src, wanted, meters.NewProgressMeter)
+	ledger, release, err := pastapi.Load(ctx, src, wanted, meters.NewProgressMeter)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (r *replay) open(ctx context.Context, live apiclient.Flags, wanted past.Mom
 }
 
 // addChanges reads the changes of a service, or else those beside the export.
-func (r *replay) addChanges(ctx context.Context, l *past.Ledger, service *apiclient.Client) (err error) {
+func (r *replay) addChanges(ctx context.Context, l *pastapi.Ledger, service *apiclient.Client) (err error) {
 	var write func(context.Context, io.Writer) error
 	if service != nil {
 		write = service.ExportChanges
@@ -168,14 +168,14 @@ func (r *replay) addChanges(ctx context.Context, l *past.Ledger, service *apicli
 }
 
 // announce puts the moment before the command's answer.
-func (r *replay) announce(l *past.Ledger, id eventstore.LedgerID) {
+func (r *replay) announce(l *pastapi.Ledger, id eventstore.LedgerID) {
 	warnings := l.Warnings
 	if r.export != "" && l.IsEnd && l.Time.After(l.LastEvent) {
 		warnings = append(warnings, "the export ends at "+l.LastEvent.Format(time.RFC3339)+", and may lack later events")
 	}
 	if r.JSON {
 		r.Moment = struct {
-			past.Moment
+			pastapi.Moment
 			Ledger      eventstore.LedgerID `json:"ledger"`
 			NotRecorded NotRecorded         `json:"not_recorded,omitempty"`
 			Warnings    []string            `json:"warnings,omitempty"`

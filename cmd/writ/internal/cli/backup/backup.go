@@ -22,7 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 )
@@ -193,7 +193,7 @@ func (a *app) withPolicyInForce(ctx context.Context, c *config.Config, contents 
 
 // serviceListens reports whether the service of a configuration is running on this machine.
 func serviceListens(ctx context.Context, c *config.Config) bool {
-	conn, err := machine.DialSocket(ctx, "unix", c.SocketPath())
+	conn, err := localenv.DialSocket(ctx, "unix", c.SocketPath())
 	return err == nil && conn.Close() == nil
 }
 

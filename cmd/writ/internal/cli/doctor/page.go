@@ -20,7 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/attention"
 )
 
@@ -69,7 +69,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 		return
 	}
 	dr.progress("open " + page)
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: machine.Dial}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: localenv.Dial}
 	isOwn := dr.trustOwnCertificate(transport)
 	cert, err := askHealth(ctx, transport, page)
 	if cert != nil {
@@ -96,7 +96,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 // Only workstations need to resolve its name: the node takes the domain from resolv.conf, which /etc/hosts may not share.
 func (dr *doctor) trustOwnCertificate(transport *http.Transport) bool {
 	served, err := files.ReadKeyPair(dr.conf.TLS.CertFile, dr.conf.TLS.KeyFile)
-	text, _ := files.ReadCertificates(filepath.Join(machine.NodeFolder, "pve-ssl.pem")) // other machines have no such file
+	text, _ := files.ReadCertificates(filepath.Join(localenv.NodeFolder, "pve-ssl.pem")) // other machines have no such file
 	if own, _ := pem.Decode(text); err != nil || own == nil || !bytes.Equal(own.Bytes, served.Leaf.Raw) {
 		return false
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -91,7 +91,7 @@ func (dr *doctor) warnOfMissingTopics(d *Diagnosis, doc gate.PolicyDocument) {
 		return
 	}
 	var topics []string
-	for _, topic := range everyday.MissingTopics(doc) {
+	for _, topic := range ownerrole.MissingTopics(doc) {
 		topics = append(topics, string(topic))
 	}
 	if len(topics) > 0 {

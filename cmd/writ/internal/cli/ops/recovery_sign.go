@@ -10,13 +10,13 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 type recoverySignFlags struct {
-	order.SignFlags
+	writfile.SignFlags
 
 	verdict, effect, role, audience string
 	attempt                         int
@@ -28,7 +28,7 @@ type recoverySignFlags struct {
 
 // A resolutionResult is the output of recovery sign.
 type resolutionResult struct {
-	*order.SignedFile
+	*writfile.SignedFile
 
 	Attempt   int              `json:"attempt"`
 	Revision  uint64           `json:"revision"`
@@ -199,7 +199,7 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 	w := console.SafeWriter{W: a.Err}
 	fmt.Fprint(w, "\nRead this before you sign it. The service relies on it.\n\n")
-	order.DescribeResolution(w, res, a.Now())
+	writfile.DescribeResolution(w, res, a.Now())
 	if it == nil {
 		fmt.Fprint(w, "\n  The service was not asked: check yourself that operation, attempt and event are correct.\n\n")
 		return

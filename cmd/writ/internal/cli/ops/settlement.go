@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // A settlement is the output of resolve and void.
@@ -72,7 +72,7 @@ Exit codes:
 			if retry < 0 {
 				return console.Usagef("--retry: %s is negative", retry)
 			}
-			file, err := order.ReadFile(args[0])
+			file, err := writfile.ReadFile(args[0])
 			if err != nil {
 				return err
 			}
@@ -92,7 +92,7 @@ Exit codes:
 }
 
 // resolve submits a resolution, and retries while that may help.
-func resolve(ctx context.Context, c *apiclient.Client, file *order.File, retry time.Duration) settlement {
+func resolve(ctx context.Context, c *apiclient.Client, file *writfile.File, retry time.Duration) settlement {
 	body := map[string][]byte{"envelope": file.Raw} // base64 in JSON
 	waiting, cancel := context.WithTimeout(ctx, retry)
 	defer cancel()

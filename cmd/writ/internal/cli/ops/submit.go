@@ -14,14 +14,14 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 type submitFlags struct {
 	client apiclient.Flags
-	what   order.Flags
+	what   writfile.Flags
 	intent string
 	wait   time.Duration
 	retry  time.Duration
@@ -71,7 +71,7 @@ Exit codes:
 				}
 				return a.submit(cmd.Context(), f, d)
 			}
-			if odd := console.Given(cmd, order.FlagNames()...); len(odd) > 0 {
+			if odd := console.Given(cmd, writfile.FlagNames()...); len(odd) > 0 {
 				return console.Usagef("%s: can't be combined with a writ file", odd[0])
 			}
 			d, err := readSubmission(args[0], f.intent)
@@ -179,7 +179,7 @@ func (a *app) submit(ctx context.Context, f submitFlags, d submission) error {
 
 func readSubmission(path, intentPath string) (submission, error) {
 	if intentPath == "" {
-		raw, u, err := order.ReadWrit(path)
+		raw, u, err := writfile.ReadWrit(path)
 		if err != nil {
 			return submission{}, err
 		}

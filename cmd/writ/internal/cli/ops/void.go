@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -66,7 +66,7 @@ func nonceOrWrit(ctx context.Context, c *apiclient.Client, arg string) (op.Nonce
 	if apiclient.IsID(arg) && files.Stat(arg) == nil {
 		return findOpOrRequest(ctx, c, arg)
 	}
-	_, u, err := order.ReadWrit(arg)
+	_, u, err := writfile.ReadWrit(arg)
 	if err != nil {
 		return "", fmt.Errorf("%q is neither an id nor a readable file: %w", arg, err)
 	}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -218,7 +218,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	if err := signedop.CheckName(person); err != nil {
 		return console.Usagef("%v", err)
 	}
-	line, key, err := order.ReadPublicKey(args[0])
+	line, key, err := writfile.ReadPublicKey(args[0])
 	if err != nil {
 		return console.Usagef("%w", err)
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -69,14 +69,14 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	f.policy.Register(fl)
-	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everyday.Role)
+	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+ownerrole.Role)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
 	fl.StringVar(&f.secondPerson, "second-person", "",
 		"whether a person other than the requester must approve from now on: yes or no")
 	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
 	fl.StringVar(&f.voidClicks, "void-clicks", "", "whether to void the standing order that destroys removed guests: yes or no")
 	fl.StringVar(&f.destroyNow, "destroy-now", "",
-		"whether the person joins the role "+everyday.OwnerRole+", which empties the recycle bin: yes or no")
+		"whether the person joins the role "+ownerrole.OwnerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	fl.BoolVar(&f.noPasskey, "no-passkey", false, "change the policy now, for a person who approves with an SSH key")
 	return cmd
@@ -99,7 +99,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
-	wasAlone := e.policy.Document().Roles[cmp.Or(role, everyday.Role)].RequesterCounts
+	wasAlone := e.policy.Document().Roles[cmp.Or(role, ownerrole.Role)].RequesterCounts
 	second, err := e.askSecondPerson(ctx, f.secondPerson, role)
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		return err
 	}
 	if r.Confirmed && len(voids) > 0 {
-		if err := undoorder.Void(ctx, e.service, voids, "a second person must approve"); err != nil {
+		if err := standingpreset.Void(ctx, e.service, voids, "a second person must approve"); err != nil {
 			return fmt.Errorf("the policy is changed, but %w", err)
 		}
 		a.Say("Voided the standing order for clicks.")
@@ -256,7 +256,7 @@ func (e enrolment) addHolder(named string) (string, error) {
 	if keepsRoles || slices.Contains(held, named) {
 		return "", nil
 	}
-	name := cmp.Or(named, everyday.Role)
+	name := cmp.Or(named, ownerrole.Role)
 	role, found := doc.Roles[name]
 	switch {
 	case len(doc.Roles) == 0:
@@ -264,7 +264,7 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case !found:
 		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s",
 			name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
-	case everyday.DestroysAtOnce(role) && (doc.HasUndo() || name == everyday.OwnerRole):
+	case ownerrole.DestroysAtOnce(role) && (doc.HasUndo() || name == ownerrole.OwnerRole):
 		return "", console.Usagef("--role: %s can empty the recycle bin, "+
 			"and writ invite doesn't add people to such a role: name another one, or edit %s",
 			name, e.policy.Path)

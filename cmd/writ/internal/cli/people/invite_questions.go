@@ -11,7 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
@@ -27,7 +27,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	if role == "" && given == "" {
 		return false, nil
 	}
-	role = cmp.Or(role, everyday.Role)
+	role = cmp.Or(role, ownerrole.Role)
 	r := doc.Roles[role]
 	already := !r.RequesterCounts || r.Quorum > 1
 	second, err := e.YesOrNo(ctx, e.CanAsk() && !already, "second-person", given,
@@ -45,8 +45,8 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	}
 	e.policy.Set(strconv.FormatBool(!second), "roles", role, "requester_counts")
 	// Otherwise its holders could still destroy every guest alone.
-	if owner, there := doc.Roles[everyday.OwnerRole]; there && owner.RequesterCounts && second {
-		e.policy.Set("false", "roles", everyday.OwnerRole, "requester_counts")
+	if owner, there := doc.Roles[ownerrole.OwnerRole]; there && owner.RequesterCounts && second {
+		e.policy.Set("false", "roles", ownerrole.OwnerRole, "requester_counts")
 		e.Say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.",
 			strings.Join(owner.Holders, " or "))
 	}
@@ -56,35 +56,35 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 // ownerNeedsSecondPerson reports whether the owners can't approve each other's requests to empty the recycle bin.
 func (e enrolment) ownerNeedsSecondPerson() bool {
 	doc := e.policy.Document()
-	owner := doc.Roles[everyday.OwnerRole]
-	emptiesBin := doc.HasUndo() && everyday.DestroysAtOnce(owner)
+	owner := doc.Roles[ownerrole.OwnerRole]
+	emptiesBin := doc.HasUndo() && ownerrole.DestroysAtOnce(owner)
 	return emptiesBin && !owner.RequesterCounts && len(owner.Holders) <= owner.Quorum
 }
 
 // askDestroyNow reports whether the person joins the owner's role. That takes an explicit yes.
 func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool) (bool, error) {
-	owner, there := e.policy.Document().Roles[everyday.OwnerRole]
+	owner, there := e.policy.Document().Roles[ownerrole.OwnerRole]
 	if slices.Contains(owner.Holders, e.person) {
 		return false, nil
 	}
 	asks := mayAsk && e.CanAsk() && e.ownerNeedsSecondPerson()
 	if asks && given == "" {
 		e.Say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\n"+
-			"with all of its other rights.", e.person, everyday.OwnerRole)
+			"with all of its other rights.", e.person, ownerrole.OwnerRole)
 	}
 	joins, err := e.YesOrNo(ctx, asks, "destroy-now", given, fmt.Sprintf(`May %s approve "Destroy now"`, e.person), false)
 	if err != nil || !joins {
 		return false, err
 	}
 	if !there {
-		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", everyday.OwnerRole, e.policy.Path)
+		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", ownerrole.OwnerRole, e.policy.Path)
 	}
-	e.policy.Add(yamledit.Word(e.person), "roles", everyday.OwnerRole, "holders")
+	e.policy.Add(yamledit.Word(e.person), "roles", ownerrole.OwnerRole, "holders")
 	return true, nil
 }
 
 func (e enrolment) ownerWarnings() []string {
-	holders := e.policy.Document().Roles[everyday.OwnerRole].Holders
+	holders := e.policy.Document().Roles[ownerrole.OwnerRole].Holders
 	if !e.ownerNeedsSecondPerson() || slices.Contains(holders, e.person) {
 		return nil
 	}

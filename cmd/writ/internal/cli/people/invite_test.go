@@ -8,9 +8,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 )
 
@@ -25,7 +25,7 @@ func newKeyLine(t *testing.T) string {
 	t.Helper()
 	public, _, err := ed25519.GenerateKey(nil)
 	must(t, err)
-	line, err := order.PublicLine(public, "test")
+	line, err := writfile.PublicLine(public, "test")
 	must(t, err)
 	return line
 }
@@ -47,7 +47,7 @@ func lonePolicy(t *testing.T) policyDraft {
 
 func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
 	e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: lonePolicy(t), person: "null"}
-	if _, err := e.addHolder(everyday.OwnerRole); err == nil {
+	if _, err := e.addHolder(ownerrole.OwnerRole); err == nil {
 		t.Error("--role owner: got no error")
 	}
 	role, err := e.addHolder("")
@@ -57,10 +57,10 @@ func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
 	e.policy.AddKey(e.person, gate.Key{Key: newKeyLine(t), Format: "ssh"})
 	must(t, e.policy.Check())
 	doc := e.policy.Document()
-	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{everyday.Role}) {
+	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{ownerrole.Role}) {
 		t.Errorf("got the roles %v", held)
 	}
-	if doc.Roles[everyday.Role].RequesterCounts || doc.Roles[everyday.OwnerRole].RequesterCounts {
+	if doc.Roles[ownerrole.Role].RequesterCounts || doc.Roles[ownerrole.OwnerRole].RequesterCounts {
 		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.Text)
 	}
 }
@@ -95,9 +95,9 @@ func TestSecondPersonEndsShellsWithoutApproval(t *testing.T) {
 		want        string
 	}{{"", true, "yes"}, {"no", true, "no"}, {"", false, ""}, {"yes", false, "yes"}} {
 		e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: lonePolicy(t)}
-		everyday.SetShellsPass(e.policy.Change, true)
+		ownerrole.SetShellsPass(e.policy.Change, true)
 		got, err := e.askShells(t.Context(), c.given, c.secondIsNew)
-		if err != nil || got != c.want || everyday.ShellsPass(e.policy.Change) == (got == "yes") {
+		if err != nil || got != c.want || ownerrole.ShellsPass(e.policy.Change) == (got == "yes") {
 			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.Text)
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 )
 
 // askShells asks whether shells need approval, once a second person must approve. It returns the answer as the flag's value, or ""
 // if there was no question.
 func (e enrolment) askShells(ctx context.Context, given string, secondIsNew bool) (string, error) {
-	if given == "" && (!secondIsNew || !everyday.ShellsPass(e.policy.Change)) {
+	if given == "" && (!secondIsNew || !ownerrole.ShellsPass(e.policy.Change)) {
 		return "", nil
 	}
 	if given == "" && e.CanAsk() {
@@ -20,6 +20,6 @@ func (e enrolment) askShells(ctx context.Context, given string, secondIsNew bool
 	if err != nil {
 		return "", err
 	}
-	everyday.SetShellsPass(e.policy.Change, !needs)
+	ownerrole.SetShellsPass(e.policy.Change, !needs)
 	return console.YesOrNoWord(needs), nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -78,7 +78,7 @@ func tryWrit(w *servicetest.World, args ...string) (code int, said string) {
 	w.T.Helper()
 	defer bubbletest.Tick()
 	return writtest.Run(w.T, func(c *console.Console) []*cobra.Command {
-		return slices.Concat(setup.Commands(c), signing.Commands(c), requests.Commands(c, "test"))
+		return slices.Concat(setup.Commands(c), signing.Commands(c), approvals.Commands(c, "test"))
 	}, args...)
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -56,7 +56,7 @@ func checkName(typed string) (string, error) { return typed, signedop.CheckName(
 
 // canChange reports whether a question about the policy applies. Setup only knows how to change the everyday role.
 func (g *guide) canChange(flag, given string) (bool, error) {
-	_, found := everyday.Rule(g.policy.Document())
+	_, found := ownerrole.Rule(g.policy.Document())
 	if !found && given != "" {
 		return false, console.Usagef(
 			"--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says",
@@ -159,7 +159,7 @@ func (g *guide) askGaps(ctx context.Context) error {
 	}
 	// A person who works alone would only approve their own shells.
 	if g.fresh && !slices.Contains(g.policy.Document().MissingTopics(), class.Shell) {
-		everyday.SetShellsPass(g.policy.Change, true)
+		ownerrole.SetShellsPass(g.policy.Change, true)
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	var instead string
 	if canEnrol {
 		instead = passkeyInstead
-	} else if g.CanAsk() && g.f.start == "" && order.PersonalFolder() != "" {
+	} else if g.CanAsk() && g.f.start == "" && writfile.PersonalFolder() != "" {
 		instead = newKeyInstead
 	}
 	if given == "" && instead == newKeyInstead && g.brief && !g.prompts("key") {
@@ -226,7 +226,7 @@ func (g *guide) canEnrolAt(page string) bool {
 
 // useKeyFile adds the public key g.key to the first person.
 func (g *guide) useKeyFile() error {
-	line, _, err := order.ReadPublicKey(g.key)
+	line, _, err := writfile.ReadPublicKey(g.key)
 	if thisnode.IsClusterKey(line, nil) {
 		g.Say("Warning: this key is %s.", thisnode.ClusterKeyText)
 	}

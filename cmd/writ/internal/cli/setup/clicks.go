@@ -10,13 +10,13 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -27,9 +27,9 @@ import (
 
 // A clickPlan says what happens to the standing order for clicks.
 type clickPlan struct {
-	terms *undoorder.Terms // nil unless an order is signed
+	terms *standingpreset.Terms // nil unless an order is signed
 	order signedop.StandingOrder
-	voids []undoorder.ClickOrder
+	voids []standingpreset.ClickOrder
 	note  string // about an order that stays as it is, although the recycle bin changes
 	// powers says how signing or voiding changes the powers. It is empty without a running service.
 	powers string
@@ -39,16 +39,16 @@ func (p clickPlan) changes() bool { return p.terms != nil || len(p.voids) > 0 }
 
 // askEmptyBin plans the order for clicks. Scripts only sign one with --empty-bin yes.
 func (g *guide) askEmptyBin(ctx context.Context) (err error) {
-	var orders []undoorder.ClickOrder
+	var orders []standingpreset.ClickOrder
 	service := g.policy.Service()
 	if service != nil {
-		if orders, err = undoorder.ForClicks(ctx, service); err != nil {
+		if orders, err = standingpreset.ForClicks(ctx, service); err != nil {
 			return err
 		}
 	}
 	current, hasOrder := g.currentOrder(orders)
 	stay, obstacle := g.policy.recycleBin(), g.whyNoOrderForClicks()
-	rule, _ := everyday.Rule(g.policy.InForce().Document())
+	rule, _ := ownerrole.Rule(g.policy.InForce().Document())
 	unknown := service == nil && !g.fresh && rule.StandingUndo
 	canOffer := g.asks && !obstacle.Exists() && !unknown
 	offers := canOffer && (hasOrder || !g.f.amends)
@@ -79,7 +79,7 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 	case obstacle.Exists():
 		return console.Usagef("--empty-bin: %s", obstacle)
 	}
-	terms := undoorder.Terms{Client: g.adminLogin(), Clicks: true, Undo: stay, PerDay: undoorder.PerDay}
+	terms := standingpreset.Terms{Client: g.adminLogin(), Clicks: true, Undo: stay, PerDay: standingpreset.PerDay}
 	terms.Allow(g.policy.Change)
 	g.clicks.terms, g.clicks.order = &terms, terms.Order(g.policy.Document())
 	if hasOrder { // only the same guests make it a renewal, which doubles no limit
@@ -96,7 +96,7 @@ func (g *guide) adminLogin() string {
 }
 
 // currentOrder returns the order that setup renews: that of the administrator, or any if the flags name no other than the usual one.
-func (g *guide) currentOrder(orders []undoorder.ClickOrder) (current signedop.StandingOrder, found bool) {
+func (g *guide) currentOrder(orders []standingpreset.ClickOrder) (current signedop.StandingOrder, found bool) {
 	for _, o := range orders {
 		if isOwn := o.Client == g.adminLogin(); !o.Renewed && (isOwn || (!found && g.adminLogin() == usualAdmin)) {
 			current, found = o.StandingOrder, true
@@ -148,9 +148,9 @@ func (g *guide) program() string {
 
 func (g *guide) previewClicks(ctx context.Context) {
 	p, now := &g.clicks, g.Now()
-	plan := orderchange.Plan{Void: undoorder.Nonces(p.voids), Policy: new(g.policy.Document())}
+	plan := powerchange.Plan{Void: standingpreset.Nonces(p.voids), Policy: new(g.policy.Document())}
 	if p.terms != nil {
-		plan.Sign = new(p.order.Renewal("", now, now.Add(undoorder.Lifetime)))
+		plan.Sign = new(p.order.Renewal("", now, now.Add(standingpreset.Lifetime)))
 		plan.Sign.Audience = "" // a restore may have changed it
 	}
 	var shown strings.Builder
@@ -162,12 +162,12 @@ func (g *guide) previewClicks(ctx context.Context) {
 
 func (g *guide) showClicks() {
 	if p := g.clicks; p.terms != nil {
-		s := p.order.Renewal(p.order.Nonce, g.Now(), g.Now().Add(undoorder.Lifetime))
+		s := p.order.Renewal(p.order.Nonce, g.Now(), g.Now().Add(standingpreset.Lifetime))
 		g.Say("\n%s will sign this standing order, which is valid for a year:\n\n  %s.\n"+
 			"  Each guest waits in the recycle bin for %s. No one reviews these removals.",
-			g.person, order.StandingHeadline(s), text.DurationInWords(s.UndoTime()))
+			g.person, writfile.StandingHeadline(s), text.DurationInWords(s.UndoTime()))
 	} else if len(p.voids) > 0 {
-		g.Say("\nThe standing order for the clicks of %s will be voided.\n%s", undoorder.Logins(p.voids), undoorder.StrandsText)
+		g.Say("\nThe standing order for the clicks of %s will be voided.\n%s", standingpreset.Logins(p.voids), standingpreset.StrandsText)
 	} else if p.note != "" {
 		g.Say("\n%s", p.note)
 	}
@@ -177,7 +177,7 @@ func (g *guide) showClicks() {
 // applyClicks signs or voids the order, once its policy is in force.
 func (g *guide) applyClicks(ctx context.Context, r *setupResult) error {
 	if len(g.clicks.voids) > 0 {
-		if err := undoorder.Void(ctx, g.policy.Service(), g.clicks.voids, "the recycle bin no longer empties itself"); err != nil {
+		if err := standingpreset.Void(ctx, g.policy.Service(), g.clicks.voids, "the recycle bin no longer empties itself"); err != nil {
 			return err
 		}
 		g.Say("Voided the standing order for clicks.")
@@ -197,31 +197,31 @@ func (g *guide) applyClicks(ctx context.Context, r *setupResult) error {
 	return err
 }
 
-func (g *guide) signClicks(ctx context.Context) (undoorder.Result, error) {
+func (g *guide) signClicks(ctx context.Context) (standingpreset.Result, error) {
 	service, err := apiclient.LocalAs(g.conf, g.person)
 	if err != nil {
-		return undoorder.Result{}, err
+		return standingpreset.Result{}, err
 	}
-	key := order.KeyFlags{Format: signedop.SSH.String()}
-	if _, public, err := order.ReadPublicKey(g.key); err == nil {
-		if private := strings.TrimSuffix(g.key, ".pub"); order.FingerprintOf(private) == public.Fingerprint {
+	key := writfile.KeyFlags{Format: signedop.SSH.String()}
+	if _, public, err := writfile.ReadPublicKey(g.key); err == nil {
+		if private := strings.TrimSuffix(g.key, ".pub"); writfile.FingerprintOf(private) == public.Fingerprint {
 			key.UseFile(private)
 		}
 	}
-	signing, err := undoorder.Prepare(ctx, service, g.clicks.order, key, g.Now(), undoorder.Lifetime)
+	signing, err := standingpreset.Prepare(ctx, service, g.clicks.order, key, g.Now(), standingpreset.Lifetime)
 	if err != nil {
-		return undoorder.Result{}, err
+		return standingpreset.Result{}, err
 	}
 	if g.clicks.powers == "" && !g.fresh { // the service has only just started
-		orderchange.Plan{Sign: &signing.Order}.Show(ctx, g.Err, service, g.Now())
+		powerchange.Plan{Sign: &signing.Order}.Show(ctx, g.Err, service, g.Now())
 	}
 	if g.newKey != nil { // its passphrase was just typed twice
 		if signing.Unlocked, err = g.newKey.signer(); err != nil {
-			return undoorder.Result{}, err
+			return standingpreset.Result{}, err
 		}
 	}
 	result, err := signing.Put(ctx, g.Console)
-	if locked, ok := errors.AsType[undoorder.KeyError](err); ok && ctx.Err() == nil {
+	if locked, ok := errors.AsType[standingpreset.KeyError](err); ok && ctx.Err() == nil {
 		g.Say("Your key can't sign here: %v", locked)
 		return signing.WriteUnsigned()
 	}

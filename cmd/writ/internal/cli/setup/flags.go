@@ -11,10 +11,10 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -69,7 +69,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 // checkFlags checks the flags that name files and ports, so that a mistake leaves nothing behind. It sets f.route.
 func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 	if f.key != "" && (f.key != passkeyInstead || !a.CanAsk()) {
-		if _, _, err := order.ReadPublicKey(f.key); err != nil {
+		if _, _, err := writfile.ReadPublicKey(f.key); err != nil {
 			return console.Usagef("--key: %w", err)
 		}
 	}
@@ -152,7 +152,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 	if why := whyNotEnrolled(p, f); why.Exists() {
 		warnings = append(warnings, why.String())
 	}
-	if rule, _ := everyday.Rule(p.Document); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
+	if rule, _ := ownerrole.Rule(p.Document); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
 		warnings = append(warnings,
 			fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.Path))
 	}
@@ -168,7 +168,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 func whyNotEnrolled(p *config.PolicyFile, f setupFlags) op.Obstacle {
 	people := p.Document.People
 	_, known := people[f.person]
-	line, key, err := order.ReadPublicKey(f.key)
+	line, key, err := writfile.ReadPublicKey(f.key)
 	if err != nil { // there is no --key
 		if known || f.person == "" {
 			return op.Obstacle{}

@@ -14,9 +14,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 // This file carries out what the user has agreed to, and reports the result.
@@ -189,8 +189,8 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 
 // keyFlag returns the flag that names the person's key, unless writ approve finds that key.
 func (g *guide) keyFlag() string {
-	var found order.KeyFlags
-	if _, public, err := order.ReadPublicKey(g.key); err == nil {
+	var found writfile.KeyFlags
+	if _, public, err := writfile.ReadPublicKey(g.key); err == nil {
 		found.Find(func(fingerprint string) bool { return fingerprint == public.Fingerprint })
 	}
 	if found.Given() {

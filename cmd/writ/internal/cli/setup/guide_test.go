@@ -28,7 +28,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/renewal"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
@@ -194,8 +194,8 @@ case "$*" in
 esac
 `
 	must(t, os.WriteFile(filepath.Join(dir, "tailscale"), []byte(script), 0o700))
-	defer func(command string) { machine.Tailscale = command }(machine.Tailscale)
-	machine.Tailscale = filepath.Join(dir, "tailscale")
+	defer func(command string) { localenv.Tailscale = command }(localenv.Tailscale)
+	localenv.Tailscale = filepath.Join(dir, "tailscale")
 	status := func(state, domains string) {
 		must(t, os.WriteFile(filepath.Join(dir, "status"),
 			fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))

@@ -20,7 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 	"github.com/writ-pve/writ/domain/gate"
@@ -70,7 +70,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		signOut = token.Remove
 	}
 	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints, TLSAt: trust.TLSAt}
-	as.Dial = machine.Dial
+	as.Dial = localenv.Dial
 	reader, err := proxmox.New(as, nil)
 	if err != nil {
 		signOut()

@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -43,9 +43,9 @@ func setUpOnNode(t *testing.T, nodes []string, flags ...string) (*servicetest.Wo
 	must(t, err)
 	t.Cleanup(func() { _ = local.Close() })
 	go local.forward(t.Context())
-	folder, api := machine.NodeFolder, machine.NodeAPI
-	t.Cleanup(func() { machine.NodeFolder, machine.NodeAPI = folder, api })
-	machine.NodeAPI = "https://" + local.Addr().String()
+	folder, api := localenv.NodeFolder, localenv.NodeAPI
+	t.Cleanup(func() { localenv.NodeFolder, localenv.NodeAPI = folder, api })
+	localenv.NodeAPI = "https://" + local.Addr().String()
 
 	becomeNode(s, local, "pve1")
 	s.Setup.Args = append(s.Setup.Args, "--yes")
@@ -81,16 +81,16 @@ func becomeNode(s *servicetest.World, local *localRelay, node string) {
 	s.T.Helper()
 	address, root := net.JoinHostPort(nodeIPs[node], local.port), s.T.TempDir()
 	local.leadsTo.Store(&address)
-	machine.NodeFolder = filepath.Join(root, "local")
+	localenv.NodeFolder = filepath.Join(root, "local")
 	must(s.T, os.MkdirAll(filepath.Join(root, "nodes", node), 0o700))
-	must(s.T, os.Symlink(filepath.Join("nodes", node), machine.NodeFolder))
+	must(s.T, os.Symlink(filepath.Join("nodes", node), localenv.NodeFolder))
 	own := renewNode(s, node, pvesim.Renewal{Issuer: pvesim.ClusterIssuer})
-	must(s.T, os.WriteFile(filepath.Join(machine.NodeFolder, "pve-ssl.pem"), []byte(own.PEM), 0o600))
+	must(s.T, os.WriteFile(filepath.Join(localenv.NodeFolder, "pve-ssl.pem"), []byte(own.PEM), 0o600))
 }
 
 func leaveCluster(s *servicetest.World, local *localRelay) {
 	must(s.T, local.Close())
-	machine.NodeFolder = filepath.Join(s.T.TempDir(), "none")
+	localenv.NodeFolder = filepath.Join(s.T.TempDir(), "none")
 }
 
 func wantCommand(s *servicetest.World, wantCode int, wantText string, args ...string) string {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -27,7 +27,7 @@ type newKey struct {
 
 // planKey prepares a new key for the first person, or reuses the one from an earlier setup.
 func (g *guide) planKey(ctx context.Context) error {
-	path := filepath.Join(order.PersonalFolder(), ".ssh", "writ_"+g.person)
+	path := filepath.Join(writfile.PersonalFolder(), ".ssh", "writ_"+g.person)
 	g.key = path + ".pub"
 	if files.Stat(path) != nil && files.Stat(g.key) != nil {
 		g.Say("%s is there already, so it is used again.", path)
@@ -50,7 +50,7 @@ func (g *guide) planKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	line, err := order.PublicLine(public, g.person)
+	line, err := writfile.PublicLine(public, g.person)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (k *newKey) write(person string) error {
 	if err := files.MakeFolder(folder); err != nil {
 		return err
 	}
-	if err := order.WritePrivateKey(k.path, k.private, person, k.passphrase); err != nil {
+	if err := writfile.WritePrivateKey(k.path, k.private, person, k.passphrase); err != nil {
 		return err
 	}
 	if err := files.WriteNew(k.path+".pub", []byte(k.line+"\n"), 0o644); err != nil {

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 )
 
@@ -28,8 +28,8 @@ For a link that signs you in there, run: writ token create %s --web`
 // ownRoute lets workstations reach a node that has no trusted certificate.
 func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
 	source := pagecert.Source{
-		CertFile: filepath.Join(machine.NodeFolder, "pve-ssl.pem"),
-		KeyFile:  filepath.Join(machine.NodeFolder, "pve-ssl.key"),
+		CertFile: filepath.Join(localenv.NodeFolder, "pve-ssl.pem"),
+		KeyFile:  filepath.Join(localenv.NodeFolder, "pve-ssl.key"),
 	}
 	pair, err := source.Read(ctx)
 	if errors.Is(err, os.ErrNotExist) {

@@ -19,8 +19,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
@@ -190,7 +190,7 @@ func (g *guide) tailscaleRoute(ctx context.Context) (*pageRoute, error) {
 }
 
 func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error) {
-	cert, err := filepath.Abs(typedPath(typed, order.PersonalFolder()))
+	cert, err := filepath.Abs(typedPath(typed, writfile.PersonalFolder()))
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 		key = findKey(cert)
 	}
 	key, err = g.Answer(ctx, "certificate-key", key, "File with its private key", "", func(typed string) (string, error) {
-		key, err := filepath.Abs(typedPath(typed, order.PersonalFolder()))
+		key, err := filepath.Abs(typedPath(typed, writfile.PersonalFolder()))
 		if err == nil {
 			_, err = files.ReadKeyPair(cert, key)
 		}

@@ -10,14 +10,14 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // allGuests is the range of VMIDs in Proxmox VE.
-const allGuests = everyday.AllGuests
+const allGuests = ownerrole.AllGuests
 
 // A firstPerson is the first one in a policy.
 type firstPerson struct {
@@ -37,7 +37,7 @@ func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
 	if err := checkVMIDs(vmids); err != nil {
 		return p, err
 	}
-	if p.line, p.key, err = order.ReadPublicKey(key); err != nil {
+	if p.line, p.key, err = writfile.ReadPublicKey(key); err != nil {
 		return p, console.Usagef("--key: %w", err)
 	}
 	return p, nil

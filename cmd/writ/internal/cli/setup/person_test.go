@@ -10,7 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
 func newAlice(t *testing.T) firstPerson {
@@ -19,7 +19,7 @@ func newAlice(t *testing.T) firstPerson {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line, err := order.PublicLine(public, "alice")
+	line, err := writfile.PublicLine(public, "alice")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -61,7 +61,7 @@ func (p policyDraft) isEmpty() bool {
 
 // privateKey returns the path of a public key's private key.
 func privateKey(public string) string {
-	if public == "" || order.IsKeyLine(public) {
+	if public == "" || writfile.IsKeyLine(public) {
 		return "KEY"
 	}
 	return files.ShellQuote(strings.TrimSuffix(public, ".pub"))
@@ -75,13 +75,13 @@ const (
 
 // usualKey returns the file of the user's public key, or "". It never returns the cluster's own key.
 func usualKey() string {
-	home := order.PersonalFolder()
+	home := writfile.PersonalFolder()
 	if home == "" {
 		return ""
 	}
 	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
 		path := filepath.Join(home, ".ssh", name)
-		if line, _, _ := order.ReadPublicKey(path); files.Stat(path) != nil && !thisnode.IsClusterKey(line, nil) {
+		if line, _, _ := writfile.ReadPublicKey(path); files.Stat(path) != nil && !thisnode.IsClusterKey(line, nil) {
 			return path
 		}
 	}
@@ -90,7 +90,7 @@ func usualKey() string {
 
 // publicKey asks for the user's public key. It also accepts the answer instead, unless that is empty.
 func (a *app) publicKey(ctx context.Context, given, instead string) (string, error) {
-	home, usual := order.PersonalFolder(), usualKey()
+	home, usual := writfile.PersonalFolder(), usualKey()
 	if given == "" && !a.CanAsk() {
 		given = usual
 	}
@@ -109,14 +109,14 @@ func (a *app) publicKey(ctx context.Context, given, instead string) (string, err
 		if given == "" {
 			typed = typedPath(typed, home)
 		}
-		_, _, err := order.ReadPublicKey(typed)
+		_, _, err := writfile.ReadPublicKey(typed)
 		return typed, err
 	})
 }
 
 // nameInKey returns the user in a key's comment, such as alice@laptop, or "".
 func nameInKey(key string) string {
-	line, _, err := order.ReadPublicKey(key)
+	line, _, err := writfile.ReadPublicKey(key)
 	words := strings.Fields(line)
 	if err != nil || len(words) < 3 {
 		return ""

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
@@ -21,8 +21,8 @@ import (
 // The roles that setup makes. If two roles fit equally well, a request gets the one whose name sorts first, which
 // must be the everyday role.
 const (
-	everydayRole = everyday.Role
-	ownerRole    = everyday.OwnerRole
+	everydayRole = ownerrole.Role
+	ownerRole    = ownerrole.OwnerRole
 )
 
 // guidedRoles are the roles of a new policy. The answers add the other rules.
@@ -68,7 +68,7 @@ func (p policyDraft) addRoles(person, vmids string) {
 
 // recycleBin returns how long the everyday role keeps guests in the recycle bin.
 func (p policyDraft) recycleBin() time.Duration {
-	rule, _ := everyday.Rule(p.Document())
+	rule, _ := ownerrole.Rule(p.Document())
 	stay, _ := text.ParseDuration(rule.Undo) // without undo it is 0
 	return stay
 }
@@ -80,7 +80,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	}
 	role := p.Document().Roles[everydayRole]
 	for i, rule := range role.Allow {
-		if !everyday.Destroys(rule) {
+		if !ownerrole.Destroys(rule) {
 			continue
 		}
 		if stay > 0 {
@@ -96,7 +96,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 		p.Set("", "roles", everydayRole, "max_standing_lifetime")
 	}
 	_, taken := roles[ownerRole]
-	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), everyday.DestroysAtOnce) {
+	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), ownerrole.DestroysAtOnce) {
 		return
 	}
 	// The same people, with the same demands, could destroy these guests at once before.
@@ -111,8 +111,8 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	}
 	p.Set(owner, "roles", ownerRole)
 	for _, rule := range role.Allow {
-		if everyday.Destroys(rule) {
-			p.Add(everyday.RuleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
+		if ownerrole.Destroys(rule) {
+			p.Add(ownerrole.RuleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
 		}
 	}
 }
@@ -125,11 +125,11 @@ func (p policyDraft) stopNeedsApproval() bool {
 func stopsGuests(r gate.PowerRule) bool { return !r.IsForShells() }
 
 func (p policyDraft) setStopNeedsApproval(needs bool) {
-	switch rule, _ := everyday.Rule(p.Document()); {
+	switch rule, _ := ownerrole.Rule(p.Document()); {
 	case needs:
-		everyday.RemoveUnapproved(p.Change, stopsGuests)
+		ownerrole.RemoveUnapproved(p.Change, stopsGuests)
 	case p.stopNeedsApproval():
-		p.Add(everyday.RuleText(gate.PowerClasses(), rule), "without_approval")
+		p.Add(ownerrole.RuleText(gate.PowerClasses(), rule), "without_approval")
 	}
 }
 
@@ -151,7 +151,7 @@ func (g gap) names() string {
 // gaps returns the rules that it takes to cover every class and topic that needs approval. Storages and the cluster's settings
 // belong to no guest, so they are left out if the everyday role only has some guests.
 func (p policyDraft) gaps() []gap {
-	like, found := everyday.Rule(p.Document())
+	like, found := ownerrole.Rule(p.Document())
 	if !found {
 		return nil
 	}
@@ -164,14 +164,14 @@ func (p policyDraft) gaps() []gap {
 			}
 		}
 	}
-	everywhere := everyday.CoversAllGuests(like)
+	everywhere := ownerrole.CoversAllGuests(like)
 	var gaps []gap
 	for _, c := range op.Classes() {
 		_, allowed := covered[c]
 		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
 		switch {
 		case c.About().GrantedByTopic:
-			missing := everyday.MissingTopics(doc)
+			missing := ownerrole.MissingTopics(doc)
 			if len(missing) == 0 {
 				continue
 			}
@@ -194,7 +194,7 @@ func (p policyDraft) gaps() []gap {
 			}
 		}
 		i := slices.IndexFunc(gaps, func(o gap) bool {
-			return o.role == g.role && everyday.OnText(o.rule.On) == everyday.OnText(g.rule.On)
+			return o.role == g.role && ownerrole.OnText(o.rule.On) == ownerrole.OnText(g.rule.On)
 		})
 		if i < 0 {
 			i = len(gaps)
@@ -222,6 +222,6 @@ func isGuarded(doc gate.PolicyDocument, c op.Class, in string) bool {
 
 func (p policyDraft) fill(gaps []gap) {
 	for _, g := range gaps {
-		p.Add(everyday.RuleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
+		p.Add(ownerrole.RuleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -98,7 +98,7 @@ func TestRecycleBinInOlderPolicyCanBeEmptied(t *testing.T) {
 		must(t, err)
 		p.setRecycleBin(time.Hour)
 		must(t, p.Write())
-		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !everyday.DestroysAtOnce(doc.Roles[ownerRole]) {
+		if doc := config.PolicyOrNil(path).Document(); !doc.HasUndo() || !ownerrole.DestroysAtOnce(doc.Roles[ownerRole]) {
 			t.Errorf("saved %s: got\n%s", how, p.Text)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
 )
 
 const setupLong = `Sets writ up for a Proxmox VE host. On a node it asks for an administrator's password, your name,
@@ -157,7 +157,7 @@ type setupResult struct {
 	Warnings []string `json:"warnings,omitempty"`
 
 	policychange.Effect
-	undoorder.Result // for clicks
+	standingpreset.Result // for clicks
 
 	afterStart []string // commands that need the running service
 }

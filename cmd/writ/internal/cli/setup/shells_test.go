@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
+	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/class"
@@ -15,19 +15,19 @@ import (
 
 func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
 	p := defaultPolicy(t, allGuests)
-	everyday.SetShellsPass(p.Change, true)
+	ownerrole.SetShellsPass(p.Change, true)
 	for _, step := range []struct {
 		change        func()
 		shells, stops bool // pass
 	}{
 		{func() { p.setStopNeedsApproval(true) }, true, false},
 		{func() { p.setStopNeedsApproval(false) }, true, true},
-		{func() { everyday.SetShellsPass(p.Change, false) }, false, true},
+		{func() { ownerrole.SetShellsPass(p.Change, false) }, false, true},
 		{func() { p.setStopNeedsApproval(true) }, false, false},
 	} {
 		step.change()
 		must(t, p.Check())
-		if everyday.ShellsPass(p.Change) != step.shells || p.stopNeedsApproval() == step.stops {
+		if ownerrole.ShellsPass(p.Change) != step.shells || p.stopNeedsApproval() == step.stops {
 			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.Text)
 		}
 	}
@@ -43,7 +43,7 @@ func TestSetupOffersNewTopics(t *testing.T) {
 	if code != 0 || strings.Contains(said, step) || !config.PolicyOrNil(p.Path).ShellPasses("pve1") {
 		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.Text)
 	}
-	everyday.SetShellsPass(p.Change, false)
+	ownerrole.SetShellsPass(p.Change, false)
 	p.Text = strings.Replace(p.Text, yamledit.List(class.Topics()), "[retention]", 1)
 	must(t, p.Write())
 	code, said = runSetup(s, "--yes")
@@ -57,10 +57,10 @@ func TestSetupOffersNewTopics(t *testing.T) {
 }
 
 func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
-	defer func(folder string) { machine.NodeFolder = folder }(machine.NodeFolder)
+	defer func(folder string) { localenv.NodeFolder = folder }(localenv.NodeFolder)
 	c := &config.Config{Listen: "0.0.0.0:7420"}
 	c.Serve.ProxmoxListen = ":8007"
-	machine.NodeFolder = t.TempDir()
+	localenv.NodeFolder = t.TempDir()
 	want := []string{"IN ACCEPT -source +dc/management -p tcp -dport 7420", "IN ACCEPT -source +dc/management -p tcp -dport 8007"}
 	if got := thisnode.PortRules(c); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -72,7 +72,7 @@ func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
 	if c.Listen = config.DefaultListen; !slices.Equal(thisnode.PortRules(c), want[1:]) {
 		t.Errorf("with a page behind a proxy: got %q", thisnode.PortRules(c))
 	}
-	if machine.NodeFolder += "/missing"; len(thisnode.PortRules(c)) > 0 {
+	if localenv.NodeFolder += "/missing"; len(thisnode.PortRules(c)) > 0 {
 		t.Errorf("on another machine: got %q", thisnode.PortRules(c))
 	}
 }

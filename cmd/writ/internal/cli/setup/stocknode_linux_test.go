@@ -24,11 +24,11 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -37,17 +37,17 @@ import (
 // workstations reach it. Tests that call it can't run in parallel.
 func playStockNode(t *testing.T) (host string) {
 	t.Helper()
-	root, folder, keyFile := t.TempDir(), machine.NodeFolder, machine.NodeKeyFile
-	t.Cleanup(func() { machine.NodeFolder, machine.NodeKeyFile = folder, keyFile })
-	machine.NodeFolder, machine.NodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
+	root, folder, keyFile := t.TempDir(), localenv.NodeFolder, localenv.NodeKeyFile
+	t.Cleanup(func() { localenv.NodeFolder, localenv.NodeKeyFile = folder, keyFile })
+	localenv.NodeFolder, localenv.NodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
 	t.Setenv("HOME", root)
 	t.Setenv("SUDO_USER", "root")
 	nodes := filepath.Join(root, "pve", "nodes")
-	for _, path := range []string{filepath.Join(nodes, "pve1"), filepath.Join(nodes, "pve2"), filepath.Dir(machine.NodeKeyFile)} {
+	for _, path := range []string{filepath.Join(nodes, "pve1"), filepath.Join(nodes, "pve2"), filepath.Dir(localenv.NodeKeyFile)} {
 		must(t, os.MkdirAll(path, 0o700))
 	}
-	must(t, os.Symlink("nodes/pve1", machine.NodeFolder))
-	must(t, os.WriteFile(machine.NodeKeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
+	must(t, os.Symlink("nodes/pve1", localenv.NodeFolder))
+	must(t, os.WriteFile(localenv.NodeKeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
 
 	host = "pve1.writ.test"
 	template := &x509.Certificate{
@@ -71,7 +71,7 @@ func playStockNode(t *testing.T) (host string) {
 	for name, block := range map[string]*pem.Block{
 		"pve-ssl.pem": {Type: "CERTIFICATE", Bytes: cert}, "pve-ssl.key": {Type: "PRIVATE KEY", Bytes: private},
 	} {
-		must(t, os.WriteFile(filepath.Join(machine.NodeFolder, name), pem.EncodeToMemory(block), 0o600))
+		must(t, os.WriteFile(filepath.Join(localenv.NodeFolder, name), pem.EncodeToMemory(block), 0o600))
 	}
 	return host
 }
@@ -209,7 +209,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 		!strings.HasPrefix(c.Serve.URL, "https://pve1.writ.test:") {
 		t.Errorf("workstations can't reach this:\n%s", configAndPolicy(s))
 	}
-	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(machine.NodeFolder, "pve-ssl.pem"))) {
+	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(localenv.NodeFolder, "pve-ssl.pem"))) {
 		t.Error("the service doesn't have the node's certificate")
 	}
 	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
@@ -229,13 +229,13 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 		}
 	}
 	t.Setenv("WRIT_CONFIG", s.Path("writ.yaml"))
-	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
+	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
 	for _, line := range []string{"request 100 --reason retired", "approve web-1 --yes"} {
 		if code, said := writtest.Run(t, commands, strings.Fields(line)...); code != 0 {
 			t.Errorf("writ %s: exit code %d:\n%s", line, code, said)
 		}
 	}
-	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_"+currentUserName())
+	key := filepath.Join(filepath.Dir(localenv.NodeKeyFile), "writ_"+currentUserName())
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
 	if !strings.Contains(configAndPolicy(s), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) ||
@@ -250,11 +250,11 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 	s := newSite(t)
 	s.Setup.Args = without(s.Setup.Args, "--key")
 	wantSetup(s, 2, "--key is required", "--yes")
-	wantSetup(s, 0, "of alice is the one that the cluster's nodes use", "--yes", "--key", machine.NodeKeyFile)
+	wantSetup(s, 0, "of alice is the one that the cluster's nodes use", "--yes", "--key", localenv.NodeKeyFile)
 
 	other := newRSAKey(t)
 	for line, want := range map[string]bool{
-		strings.TrimSuffix(read(t, machine.NodeKeyFile), " root@pve1\n"): true,
+		strings.TrimSuffix(read(t, localenv.NodeKeyFile), " root@pve1\n"): true,
 		other + " root@pve2":   true,
 		other + " root@pve3":   true,
 		other + " root@laptop": false,
@@ -264,8 +264,8 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 			t.Errorf("…%s: got %t", line[len(line)-20:], got)
 		}
 	}
-	machine.NodeFolder = filepath.Join(t.TempDir(), "missing")
-	if got := usualKey(); got != machine.NodeKeyFile {
+	localenv.NodeFolder = filepath.Join(t.TempDir(), "missing")
+	if got := usualKey(); got != localenv.NodeKeyFile {
 		t.Errorf("on a machine that is no node, the default is %q", got)
 	}
 }

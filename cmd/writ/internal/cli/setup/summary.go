@@ -11,9 +11,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
-	"github.com/writ-pve/writ/cmd/writ/internal/undoorder"
+	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -37,7 +37,7 @@ func (g *guide) settings() []setting {
 		stops = "need approval"
 	}
 	if t := g.clicks.terms; t != nil {
-		empties = fmt.Sprintf("itself, for clicks of %s: %d a day, for a year", t.Client, undoorder.PerDay)
+		empties = fmt.Sprintf("itself, for clicks of %s: %d a day, for a year", t.Client, standingpreset.PerDay)
 	}
 	all := []setting{
 		{"person", "Name", g.person + ", who approves alone", func() { f.person = "" }},
@@ -76,7 +76,7 @@ func (g *guide) describeKey() string {
 		return "a passkey, which you make next"
 	case g.newKey != nil:
 		return "new, in " + g.newKey.path
-	case order.IsKeyLine(g.key):
+	case writfile.IsKeyLine(g.key):
 		return "the one that you gave"
 	}
 	return g.key

@@ -14,10 +14,10 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -73,7 +73,7 @@ func callService(s *servicetest.World, method, path, accept string) (status, bod
 
 func statusText(s *servicetest.World) string {
 	s.T.Helper()
-	commands := func(c *console.Console) []*cobra.Command { return requests.Commands(c, "test") }
+	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
 	_, said := writtest.Run(s.T, commands, "status", "--url", s.Service.URL)
 	return said
 }
@@ -234,10 +234,10 @@ func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
 func TestFilesOfThisNodeVouch(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	r := newRenewing(t, nil, "pve1")
-	defer func(folder string) { machine.NodeFolder = folder }(machine.NodeFolder)
-	machine.NodeFolder = t.TempDir()
+	defer func(folder string) { localenv.NodeFolder = folder }(localenv.NodeFolder)
+	localenv.NodeFolder = t.TempDir()
 	own := renewNode(r, "pve1", selfSigned)
-	must(t, os.WriteFile(filepath.Join(machine.NodeFolder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
+	must(t, os.WriteFile(filepath.Join(localenv.NodeFolder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
 	runTrust(r, 0, "is trusted by its fingerprint", "--this-node")
 	wantTrusted(r, "after the timer")
 	renewNode(r, "pve1", stranger)

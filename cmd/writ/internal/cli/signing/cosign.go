@@ -11,13 +11,13 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 type cosignFlags struct {
-	order.SignatureFlags
+	writfile.SignatureFlags
 
 	out string
 }
@@ -71,7 +71,7 @@ Invalid signatures are rejected. Existing ones aren't checked here; the service 
 }
 
 func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
-	file, err := order.ReadFile(path)
+	file, err := writfile.ReadFile(path)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	if err != nil {
 		return err
 	}
-	after, err := order.ParseFile(signed)
+	after, err := writfile.ParseFile(signed)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags) error {
 	writs := make([][]byte, len(paths))
 	for i, path := range paths {
-		file, err := order.ReadFile(path)
+		file, err := writfile.ReadFile(path)
 		if err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 	return a.Show(res, func(w io.Writer) { fmt.Fprintf(w, "%d writs: signature added.\n", len(paths)) })
 }
 
-func cosignTitle(f *order.File) string {
+func cosignTitle(f *writfile.File) string {
 	switch n := len(f.Signatures()); n {
 	case 0:
 		return fmt.Sprintf("This %s has no signature yet. It %s:", f.Noun(), f.Verb())

@@ -8,7 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -36,7 +36,7 @@ func (f signFlags) document(now time.Time) (signedop.Document, error) {
 		d.SignedAt = signed
 	}
 	if f.nonce == "" {
-		d.Nonce = order.NewNonce()
+		d.Nonce = writfile.NewNonce()
 		return d, nil
 	}
 	n, err := op.ParseNonce(f.nonce)

@@ -8,10 +8,10 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/orderchange"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -19,7 +19,7 @@ import (
 const serviceTimeout = 10 * time.Second
 
 // showEffect asks the service what a standing order or the end of a freeze would change. configFile may be empty.
-func (a *app) showEffect(ctx context.Context, file *order.File, configFile string) {
+func (a *app) showEffect(ctx context.Context, file *writfile.File, configFile string) {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	switch {
@@ -27,19 +27,19 @@ func (a *app) showEffect(ctx context.Context, file *order.File, configFile strin
 		a.showReleased(ctx, file, configFile)
 	case file.Standing == nil:
 	case configFile == "" && !apiclient.KnowsService():
-		orderchange.WarnOfUnknown(a.Err, fmt.Errorf("this machine knows no service: run writ login, or set $%s", config.URLVariable))
+		powerchange.WarnOfUnknown(a.Err, fmt.Errorf("this machine knows no service: run writ login, or set $%s", config.URLVariable))
 	default:
 		terms := file.Standing.Unverified()
 		if service, err := serviceOf(ctx, configFile, terms.Audience); err != nil {
-			orderchange.WarnOfUnknown(a.Err, err)
+			powerchange.WarnOfUnknown(a.Err, err)
 		} else {
-			orderchange.Plan{Sign: &terms, InFile: true}.Show(ctx, a.Err, service, a.Now())
+			powerchange.Plan{Sign: &terms, InFile: true}.Show(ctx, a.Err, service, a.Now())
 		}
 	}
 }
 
 // showReleased names the guests that the end of a freeze releases.
-func (a *app) showReleased(ctx context.Context, file *order.File, configFile string) {
+func (a *app) showReleased(ctx context.Context, file *writfile.File, configFile string) {
 	w := console.SafeWriter{W: a.Err}
 	var list requests.RecycledList
 	service, err := serviceOf(ctx, configFile, file.Unfreeze.Unverified().Audience)

@@ -10,8 +10,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -68,7 +68,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		seen.Plan = d.Expect.Plan
 	} else {
 		a.showBackups(ctx, pve, d.Intent())
-		order.PlanGaps(console.SafeWriter{W: a.Err},
+		writfile.PlanGaps(console.SafeWriter{W: a.Err},
 			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
 	obstacles := host.Unmet(d.Intent(), *d, seen)
@@ -94,7 +94,7 @@ func withBinAdvice(obstacles op.Obstacles, in op.Intent, seen op.Observed) op.Ob
 }
 
 // findGuest makes the guest that the argument names the target, if there is an argument.
-func findGuest(ctx context.Context, from pvehost.Flags, what *order.Flags, args []string) error {
+func findGuest(ctx context.Context, from pvehost.Flags, what *writfile.Flags, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -110,11 +110,11 @@ func findGuest(ctx context.Context, from pvehost.Flags, what *order.Flags, args 
 	if err != nil {
 		return from.Explain(err)
 	}
-	all := make([]order.NamedGuest, len(listed))
+	all := make([]writfile.NamedGuest, len(listed))
 	for i, g := range listed {
-		all[i] = order.NamedGuest{Guest: g.Guest, Name: g.Name}
+		all[i] = writfile.NamedGuest{Guest: g.Guest, Name: g.Name}
 	}
-	g, err := order.FindGuestOnHost(all, args[0], func(vmid int) (string, error) {
+	g, err := writfile.FindGuestOnHost(all, args[0], func(vmid int) (string, error) {
 		now, _, err := pve.DescribeGuest(ctx, vmid)
 		return now.Seen.Name, err
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -32,10 +32,10 @@ type inspection struct {
 	Warning       string                  `json:"warning,omitempty"`
 	Warnings      []string                `json:"warnings,omitempty"` // from the policy
 
-	Signatures []order.Signature `json:"signatures"`
-	Decision   *decisionView     `json:"decision,omitempty"`
+	Signatures []writfile.Signature `json:"signatures"`
+	Decision   *decisionView        `json:"decision,omitempty"`
 
-	of *order.File
+	of *writfile.File
 }
 
 // A decisionView is the gate's decision without the host's facts.
@@ -81,16 +81,16 @@ func (a *app) inspect(path string, f inspectFlags) error {
 	now := a.Now().UTC()
 	if f.at != "" {
 		var err error
-		if now, err = order.ParseTime("--at", f.at, now); err != nil {
+		if now, err = writfile.ParseTime("--at", f.at, now); err != nil {
 			return err
 		}
 	}
-	file, err := order.ReadFile(path)
+	file, err := writfile.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	v := inspection{
-		File: path, SHA256: file.Digest(), Bytes: len(file.Raw), Warning: notVerified, Signatures: []order.Signature{}, of: file,
+		File: path, SHA256: file.Digest(), Bytes: len(file.Raw), Warning: notVerified, Signatures: []writfile.Signature{}, of: file,
 	}
 	switch {
 	case file.Order != nil:
@@ -103,7 +103,7 @@ func (a *app) inspect(path string, f inspectFlags) error {
 		v.Unfreeze = new(file.Unfreeze.Unverified())
 	}
 	for _, s := range file.Signatures() {
-		v.Signatures = append(v.Signatures, order.Signature{Key: s.KeyID})
+		v.Signatures = append(v.Signatures, writfile.Signature{Key: s.KeyID})
 	}
 	if f.policy != "" {
 		if err := v.verify(now, f); err != nil {
@@ -163,7 +163,7 @@ func (v *inspection) verify(now time.Time, f inspectFlags) error {
 	if v.Verified {
 		v.Warning = ""
 	}
-	v.Signatures = order.CheckSignatures(now, policy, v.of)
+	v.Signatures = writfile.CheckSignatures(now, policy, v.of)
 	if warning := policy.Document().WarnAboutRequester(v.of.Terms().RequestedBy); warning != nil {
 		v.Warnings = []string{warning.Error()}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -97,7 +97,7 @@ func (a *app) makeKey(ctx context.Context, f keygenFlags) (made keygenResult, er
 	if err != nil {
 		return made, fmt.Errorf("generate key: %w", err)
 	}
-	line, err := order.PublicLine(public, f.person)
+	line, err := writfile.PublicLine(public, f.person)
 	if err != nil {
 		return made, err
 	}
@@ -105,7 +105,7 @@ func (a *app) makeKey(ctx context.Context, f keygenFlags) (made keygenResult, er
 	if err != nil {
 		return made, err
 	}
-	if err := order.WritePrivateKey(f.out, private, f.person, passphrase); err != nil {
+	if err := writfile.WritePrivateKey(f.out, private, f.person, passphrase); err != nil {
 		return made, err
 	}
 	if err := files.WriteNew(pubFile, []byte(line+"\n"), 0o644); err != nil {

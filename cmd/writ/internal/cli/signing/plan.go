@@ -12,8 +12,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -30,7 +30,7 @@ The token only needs the role PVEAuditor. That shows the names and times of back
 sizes or content, nor the disks on a storage. The plan lists what it can't read.`
 
 func newPlanCmd(a *app) *cobra.Command {
-	var what order.Flags
+	var what writfile.Flags
 	var from pvehost.Flags
 	cmd := &cobra.Command{
 		Use:   "plan [--class CLASS] GUEST|--volume ID|--pool KIND/NAME|--disk DEVICE",
@@ -41,7 +41,7 @@ func newPlanCmd(a *app) *cobra.Command {
   writ plan --url https://pve1.example:8006 --token-id alice@pve!look \
       --token-secret-file look.secret \
       --class storage-wipe --pool zfs/tank --node pve1 --cleanup-disks`,
-		Args: order.GuestArgs(1),
+		Args: writfile.GuestArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from.TakeDefault()
 			if !from.Given() {
@@ -91,7 +91,7 @@ func (a *app) plan(ctx context.Context, from pvehost.Flags, in op.Intent) error 
 		}
 		p.Obstacles = withBinAdvice(p.Obstacles, in, seen)
 	}
-	return a.Show(ops.PlanOf(p), func(w io.Writer) { order.ShowPlan(console.SafeWriter{W: w}, p) })
+	return a.Show(ops.PlanOf(p), func(w io.Writer) { writfile.ShowPlan(console.SafeWriter{W: w}, p) })
 }
 
 // expectPlan shows what the operation would destroy, and makes the document expect exactly that.
@@ -104,7 +104,7 @@ func (a *app) expectPlan(ctx context.Context, host *proxmox.Host, d *signedop.Do
 	shown := p
 	shown.Obstacles = nil
 	fmt.Fprintln(a.Err)
-	order.ShowPlan(console.SafeWriter{W: a.Err}, shown)
+	writfile.ShowPlan(console.SafeWriter{W: a.Err}, shown)
 	digest, err := p.Digest()
 	if err != nil {
 		return fmt.Errorf("--plan: %w. Sign without --plan, or let the service read it (writ request)", err)
@@ -124,14 +124,14 @@ func (a *app) showBackups(ctx context.Context, host *proxmox.Host, in op.Intent)
 		fmt.Fprintf(w, "\n  Backups could not be read: %v\n", err)
 		return
 	}
-	order.PlanWarnings(w, p)
+	writfile.PlanWarnings(w, p)
 	other := func(i op.PlanItem) bool { return i.Kind != op.PlanBackup && i.Kind != op.PlanOtherBackup }
-	order.PlanList(w, "Deleted:", slices.DeleteFunc(slices.Clone(p.TakesAway), other), "")
-	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(slices.Clone(p.Remains), other), "")
+	writfile.PlanList(w, "Deleted:", slices.DeleteFunc(slices.Clone(p.TakesAway), other), "")
+	writfile.PlanList(w, "Backups that remain:", slices.DeleteFunc(slices.Clone(p.Remains), other), "")
 	for _, g := range p.Unknown {
 		if g.AboutBackups() {
 			fmt.Fprintf(w, "\n  Could not read %s: %s\n", g.What, g.Why)
 		}
 	}
-	order.PlanBackups(w, p)
+	writfile.PlanBackups(w, p)
 }

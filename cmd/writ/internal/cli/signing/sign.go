@@ -12,29 +12,29 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 type signFlags struct {
-	order.SignFlags
+	writfile.SignFlags
 
-	what                  order.Flags
+	what                  writfile.Flags
 	audience, role, nonce string
 	strict, plan          bool
 	standing              string // file of terms
 	undo                  string
 	unfreeze              uint64
 
-	expect order.ExpectFlags
+	expect writfile.ExpectFlags
 	host   pvehost.Flags
 }
 
 // A signResult is the output for a writ.
 type signResult struct {
-	*order.SignedFile
+	*writfile.SignedFile
 
 	Class     op.Class        `json:"class"`
 	Target    op.Target       `json:"target"`
@@ -87,7 +87,7 @@ func newSignCmd(a *app) *cobra.Command {
   writ sign --audience lab/3f9c2ab41d6e4a70 --node pve1 --qemu 105 --requested-by alice \
       --expect-name web-3 --expect-smbios-uuid 5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42 \
       --expect-volume local-lvm:vm-105-disk-0 --reason "OPS-123" --agent-key SHA256:...`,
-		Args: order.GuestArgs(1),
+		Args: writfile.GuestArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.takeDefault(cmd)
 			if err := findGuest(cmd.Context(), f.host, &f.what, args); err != nil {
@@ -137,7 +137,7 @@ func (f *signFlags) register(cmd *cobra.Command) {
 // takeDefault uses the installed configuration unless the command line names a host or node.
 func (f *signFlags) takeDefault(cmd *cobra.Command) {
 	// --node is only required offline.
-	if !f.isOther() && f.what.Node == "" && len(console.Given(cmd, order.ExpectFlagNames()...)) == 0 {
+	if !f.isOther() && f.what.Node == "" && len(console.Given(cmd, writfile.ExpectFlagNames()...)) == 0 {
 		f.host.TakeDefault()
 	}
 }
@@ -152,7 +152,7 @@ func (f *signFlags) checkAudience(cmd *cobra.Command) error {
 
 // check validates flags.
 func (f *signFlags) check(cmd *cobra.Command) error {
-	if expected := console.Given(cmd, order.ExpectFlagNames()...); len(expected) > 0 && f.host.Given() {
+	if expected := console.Given(cmd, writfile.ExpectFlagNames()...); len(expected) > 0 && f.host.Given() {
 		return console.Usagef("%s: what is expected is read from the host; "+
 			"leave it out, or sign offline without --config and --url", expected[0])
 	}
@@ -203,9 +203,9 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return err
 	}
-	order.WarnOfNoUndo(a.Err, d)
+	writfile.WarnOfNoUndo(a.Err, d)
 	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
-	order.Describe(a.Err, d, a.Now())
+	writfile.Describe(a.Err, d, a.Now())
 	for _, o := range obstacle {
 		fmt.Fprintf(a.Err, "\n  Note: %s.\n", console.Plain(o))
 	}
@@ -226,12 +226,12 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 }
 
 // signFile signs and writes a document, and adds the policy's warnings.
-func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*order.SignedFile, error) {
+func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*writfile.SignedFile, error) {
 	signed, err := f.Sign(ctx, a.Console, raw)
 	if err != nil {
 		return nil, err
 	}
-	signed.Warnings = order.Warnings(policyOfHost(f.host), a.Now(), signed.Of)
+	signed.Warnings = writfile.Warnings(policyOfHost(f.host), a.Now(), signed.Of)
 	return signed, nil
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -76,7 +76,7 @@ func (f *signFlags) checkOther(cmd *cobra.Command) error {
 		return console.Usagef("--undo is empty, and guests would be destroyed at once: give a time such as 14d")
 	}
 	onlyForWrits := []string{"class", "qemu", "lxc", "volume", "pool", "disk", "node", "strict", "plan", "purge", "force"}
-	for _, name := range append(order.ExpectFlagNames(), onlyForWrits...) {
+	for _, name := range append(writfile.ExpectFlagNames(), onlyForWrits...) {
 		if fl := cmd.Flags().Lookup(name); fl != nil && fl.Changed {
 			return console.Usagef("--%s can't be combined with --standing or --unfreeze", name)
 		}
@@ -90,7 +90,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return err
 	}
-	nonce := order.NewNonce()
+	nonce := writfile.NewNonce()
 	if f.nonce != "" {
 		if nonce, err = op.ParseNonce(f.nonce); err != nil {
 			return console.Usagef("--nonce: %v", err)
@@ -120,7 +120,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 		if err := a.fillStanding(ctx, f, &s); err != nil {
 			return err
 		}
-		name = order.StandingFileName(s)
+		name = writfile.StandingFileName(s)
 		raw, err = signedop.SealStandingOrder(s)
 	}
 	if err != nil {
@@ -132,7 +132,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	if err := f.CheckNew(); err != nil {
 		return err
 	}
-	file, err := order.ParseFile(raw)
+	file, err := writfile.ParseFile(raw)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,15 @@
+package approvals
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+)
+
+func TestHintsNameMembersInsteadOfFlags(t *testing.T) {
+	err := inToolTerms(fmt.Errorf("%w. Repeat the call", &route.Problem{Reason: "not-now", Detail: "stop it first, or add --shut-down"}))
+	if want := "not-now: stop it first, or add shut_down: true. Repeat the call"; err.Error() != want {
+		t.Errorf("got %q, want %q", err, want)
+	}
+}

@@ -1,0 +1,90 @@
+package approvals
+
+import (
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An operation is what an agent asks for.
+type operation struct {
+	Class  string       `json:"class" jsonschema:"what to do"`
+	Type   op.GuestType `json:"type,omitempty" jsonschema:"of a guest: qemu for a virtual machine, lxc for a container"`
+	VMID   int          `json:"vmid,omitempty" jsonschema:"the guest's number"`
+	Node   string       `json:"node,omitempty" jsonschema:"the node; not needed for guests"`
+	Volume string       `json:"volume,omitempty" jsonschema:"of volume-delete and backup-delete: the id, such as local-lvm:vm-105-disk-1"`
+	Pool   *op.Pool     `json:"pool,omitempty" jsonschema:"of storage-wipe: the pool"`
+	Disk   string       `json:"disk,omitempty" jsonschema:"of storage-wipe: the disk, such as /dev/sdb"`
+	Params op.Params    `json:"params,omitzero"`
+}
+
+func (o operation) intent() op.Intent {
+	in := op.Intent{
+		Class:  op.Class(o.Class),
+		Target: op.Target{Node: o.Node, Volume: o.Volume, Pool: o.Pool, Disk: o.Disk},
+		Params: o.Params,
+	}
+	if o.VMID != 0 || o.Type != "" {
+		in.Target.Guest = &op.Guest{Type: o.Type, VMID: o.VMID}
+	}
+	return in
+}
+
+// query returns the operation as GET /v1/plan takes it.
+func (o operation) query() url.Values {
+	q := url.Values{}
+	set := func(name, value string) {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	set("class", o.Class)
+	set("type", string(o.Type))
+	if o.VMID != 0 {
+		set("vmid", strconv.Itoa(o.VMID))
+	}
+	set("node", o.Node)
+	set("volume", o.Volume)
+	set("disk", o.Disk)
+	if o.Pool != nil {
+		set("pool_kind", string(o.Pool.Kind))
+		set("pool_name", o.Pool.Name)
+		set("pool_volume_group", o.Pool.VolumeGroup)
+	}
+	for _, p := range o.Params.Fields() {
+		switch at := p.At.(type) {
+		case *string:
+			set(p.Name, *at)
+		case **bool:
+			if *at != nil {
+				set(p.Name, strconv.FormatBool(**at))
+			}
+		case **int:
+			if *at != nil {
+				set(p.Name, strconv.Itoa(**at))
+			}
+		}
+	}
+	return q
+}
+
+// An untrusted has text that others wrote on the cluster.
+type untrusted struct {
+	Name  string   `json:"name,omitempty"`
+	Notes string   `json:"notes,omitempty"`
+	Tags  []string `json:"tags,omitempty"`
+}
+
+// short returns the beginning of such a text, on one line.
+func short(text string, most int) string {
+	safe := console.Safe(text) // hidden characters could hide instructions
+	runes := []rune(strings.Join(strings.Fields(safe), " "))
+	if len(runes) <= most {
+		return string(runes)
+	}
+	return fmt.Sprintf("%s… (%d characters more)", string(runes[:most]), len(runes)-most)
+}

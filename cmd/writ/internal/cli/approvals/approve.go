@@ -1,0 +1,221 @@
+package approvals
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+type approveFlags struct {
+	sign   writfile.SignatureFlags
+	client apiclient.Flags
+	host   pvehost.Flags
+}
+
+func newApproveCmd(a *app) *cobra.Command {
+	var f approveFlags
+	cmd := &cobra.Command{
+		Use:   "approve ID|GUEST... [--key FILE|--agent-key FINGERPRINT]",
+		Short: "Approve requests, after reading what they do",
+		Long: `Shows what a request orders and what would be lost, read from the bytes that you sign. Other
+statements of the service are shown separately. If you agree, it submits your signature. Once
+enough people have approved, the operation runs.
+
+Name a request by the id that writ requests shows, or by its guest. Without a key, it signs with that of
+writ login, or with yours in ~/.ssh. Several requests get one signature, which approves exactly these. If a guest must be shut down
+first, approving its request includes the shutdown.
+
+With --config, or --host-url and a token, it also reads the host directly, and signs nothing if
+the host differs from the request.
+
+The token needs the scopes submit and read. To sign elsewhere:
+
+  writ approve 6f1c9a0e --pae x.pae
+  ssh-keygen -Y sign -n writ-op@v1 -f ~/.ssh/id_ed25519_sk x.pae
+  writ approve 6f1c9a0e --attach x.pae.sig --key-pub ~/.ssh/id_ed25519_sk.pub
+
+Exit codes:
+  0  the signature counts and is on record, or enough people had approved before
+  1  nothing was signed, or the service could not be asked or failed
+  2  the command line is wrong
+  5  refused: the signature doesn't count, or the request accepts none; the reason is shown
+  8  undecided: approve it again, which is safe`,
+		Example: `  writ approve web-3
+  writ approve 6f1c9a0e --key ~/.ssh/writ_bob
+  writ approve 6f1c9a0e --agent-key SHA256:... --config writ.yaml
+  writ approve 6f1c9a0e 9b2f4c1d 0e7a53cc --key ~/.ssh/writ_bob`,
+		Args: console.SomeArgs("the id of each request, or its guest"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.findKey(cmd)
+			if err := cmp.Or(f.sign.Check(cmd), f.host.Check(cmd)); err != nil {
+				return err
+			}
+			return a.approve(cmd.Context(), f, args)
+		},
+	}
+	f.client.Register(cmd)
+	f.client.CompleteRequests(cmd)
+	f.host.RegisterBesideService(cmd)
+	f.sign.Register(cmd)
+	return cmd
+}
+
+func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) error {
+	c, err := f.client.Open()
+	if err != nil {
+		return err
+	}
+	all, err := reviewAll(ctx, c, nonces)
+	if err != nil {
+		return err
+	}
+	if len(all) > 1 {
+		return a.approveTogether(ctx, c, f, all)
+	}
+	v := all[0]
+	n, r := v.order.Nonce, v.said
+	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.IsWaiting() && unknown != nil {
+		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
+	}
+	v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
+	switch {
+	case v.differs != "":
+		return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
+	case r.Op != nil:
+		fmt.Fprintln(a.Err)
+		return a.showRequest(requestOutcome{Request: &r}, approvedText)
+	case !r.IsOpen():
+		fmt.Fprintln(a.Err)
+		return a.showRequest(requestOutcome{Request: &r, Failure: apiclient.Failure{Code: console.ExitRefused}}, recordedEndText)
+	case v.order.StandingOrder != "":
+		fmt.Fprintf(a.Err, "\nIt needs no approval, so nothing is signed. To keep the guest: writ keep %d\n", v.order.Target.Owner())
+		return a.showRequest(requestOutcome{Request: &r}, func(io.Writer, *requests.OpRequest) {})
+	}
+	if f.host.Given() {
+		if err := a.compareWithHost(ctx, f.host, v); err != nil {
+			return f.host.Explain(err)
+		}
+	}
+	fmt.Fprintln(a.Err)
+	if f.sign.PAE != "" {
+		pae, err := signedop.PAEOf(v.unsigned)
+		if err != nil {
+			return err
+		}
+		res := map[string]any{"nonce": n, "document_sha256": op.DigestOf(r.Document), "pae_file": f.sign.PAE}
+		return f.sign.WritePAE(a.Console, pae, signedop.SSHNamespace, "approve "+n.Short(), res)
+	}
+	signed, err := f.sign.AddTo(ctx, a.Console, v.unsigned)
+	if err != nil {
+		return err
+	}
+	body, err := lastSignature(signed)
+	if err != nil {
+		return err
+	}
+	o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/signatures", body,
+		"Approve it again: a signature that is on record already changes nothing.")
+	if err := a.showRequest(o, approvedText); err != nil {
+		return err
+	}
+	interactive := !a.JSON && console.IsTerminal(a.Out)
+	if o.Request.IsOpen() || !interactive {
+		return nil
+	}
+	return a.follow(ctx, c, o.Request)
+}
+
+// unknownKey returns a problem if the policy doesn't enrol a key, or no longer counts it. If the
+// service doesn't answer, it will check the signature.
+func unknownKey(ctx context.Context, c *apiclient.Client, fingerprint string) *route.Problem {
+	policy, err := c.Policy(ctx)
+	if err != nil || fingerprint == "" {
+		return nil //nolint:nilerr // as above
+	}
+	why := "the policy doesn't enrol the key " + fingerprint
+	for _, k := range policy.Keys {
+		if k.Fingerprint == fingerprint && k.Counts {
+			return nil
+		} else if k.Fingerprint == fingerprint {
+			why = "the policy no longer counts the key " + fingerprint + " of " + k.Person
+		}
+	}
+	return &route.Problem{Reason: string(gate.UnknownKey), Detail: why + ". Nothing is signed"}
+}
+
+// follow shows how the operation of an approved request ends.
+func (a *app) follow(ctx context.Context, c *apiclient.Client, r *requests.OpRequest) error {
+	if opOf(r).Code != console.ExitInFlight {
+		return nil
+	}
+	fmt.Fprintln(a.Err, "Waiting for its end. Ctrl-C stops waiting, and the operation goes on.")
+	r, err := awaitRequest(ctx, c, r, clock.System{}.Wait)
+	if errors.Is(err, console.ErrInterrupted) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	endedText(console.SafeWriter{W: a.Out}, r)
+	return nil
+}
+
+// A signatureBody is the body of the call that submits a signature.
+type signatureBody struct {
+	Key       string `json:"key"`
+	Signature string `json:"signature"`
+	Batch     string `json:"batch,omitempty"`
+}
+
+// lastSignature returns the newest signature of a writ.
+func lastSignature(raw []byte) (signatureBody, error) {
+	var envelope struct {
+		Signatures []struct {
+			KeyID string `json:"keyid"`
+			Sig   string `json:"sig"`
+			Batch string `json:"batch"`
+		} `json:"signatures"`
+	}
+	if err := json.Unmarshal(raw, &envelope); err != nil {
+		return signatureBody{}, err
+	}
+	if len(envelope.Signatures) == 0 {
+		return signatureBody{}, errors.New("no signature was made")
+	}
+	s := envelope.Signatures[len(envelope.Signatures)-1]
+	return signatureBody{s.KeyID, s.Sig, s.Batch}, nil
+}
+
+func approvedText(w io.Writer, r *requests.OpRequest) {
+	short := op.Nonce(r.Nonce).Short()
+	if r.IsOpen() {
+		fmt.Fprintf(w, "signed: request %s\n", short)
+		signersText(w, r)
+		if r.NeverRuns() {
+			endedText(w, r)
+		}
+		return
+	}
+	fmt.Fprintf(w, "request %s has all signatures that it needs, and is %s\n", short, r.Word())
+	if r.Op != nil {
+		requestedOpText(w, r)
+	} else {
+		guestText(w, r)
+	}
+}

@@ -1,0 +1,54 @@
+package approvals
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// findKey names the user's key in ~/.ssh, unless the flags say how to sign. Several people may share root's home, so it takes the
+// caller's key. If the service doesn't know the caller's name, it only takes the key of the one person who has any there.
+func (f *approveFlags) findKey(cmd *cobra.Command) {
+	if f.sign.Given() || len(console.Given(cmd, "key", "agent-key", "attach", "pae")) > 0 {
+		return
+	}
+	c, err := f.client.Open()
+	if err != nil {
+		return // the flags' check asks for a key
+	}
+	var policy *httpapi.PolicySummary
+	ownerOf := func(fingerprint string) string {
+		if policy == nil { // only read if there is a key
+			read, _ := c.Policy(cmd.Context()) // without the policy, no key is found
+			policy = &read
+		}
+		for _, k := range policy.Keys {
+			if k.Fingerprint == fingerprint && k.Counts {
+				return k.Person
+			}
+		}
+		return ""
+	}
+	var owners []string
+	f.sign.Find(func(fingerprint string) bool {
+		if owner := ownerOf(fingerprint); owner != "" && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
+		}
+		return false
+	})
+	if len(owners) == 0 {
+		return
+	}
+	session, err := c.Session(cmd.Context())
+	person := session.Person
+	if person == "" && len(owners) == 1 {
+		person = owners[0]
+	}
+	if err == nil && person != "" {
+		f.sign.Find(func(fingerprint string) bool { return strings.EqualFold(ownerOf(fingerprint), person) })
+	}
+}

@@ -1,0 +1,170 @@
+package approvals
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+func newKeepCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var guest guestFlags
+	var removal removalFlags
+	var vmids []int
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "keep GUEST...",
+		Short: "Keep guests that are in the recycle bin",
+		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
+and stays switched off. No earlier writ can take data from it any more, and no standing order
+covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
+
+Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
+still are, and the exit code is that of the first failure.
+
+Exit codes:
+  0  it is kept; after a lost request to destroy it, it stays protected for up to 15 minutes
+  1  the service could not be asked, the guest isn't in the recycle bin, or the command failed
+  2  the command line is wrong
+  3  too late: it is being destroyed
+  5  refused, with the reason
+  6  it was destroyed outside writ
+  8  undecided, or it can't be destroyed any more but still has its marks. The output says which,
+     and --json has the member safe`,
+		Example: "  writ keep web-3\n  writ keep 105 110-112\n  writ keep --removed-by terraform --since 12h",
+		Args:    writfile.GuestArgs(math.MaxInt),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch selects, err := removal.given(cmd, args); {
+			case err != nil:
+				return err
+			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
+				return warnIfUnavailable(a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason))
+			case len(vmids) > 1:
+				return a.keepNumbered(cmd.Context(), f.NamingSudoer(), guest, vmids, reason)
+			case len(args) == 0 && guest == (guestFlags{}):
+				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
+			}
+			c, g, err := guest.open(cmd.Context(), f.NamingSudoer(), args)
+			if err != nil {
+				return warnIfUnavailable(err)
+			}
+			return a.keep(cmd.Context(), c, g, reason)
+		},
+	}
+	f.Register(cmd)
+	guest.register(cmd)
+	writfile.AllowVMIDLists(cmd, &guest.qemu, &guest.lxc, &vmids)
+	removal.register(cmd)
+	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
+	return cmd
+}
+
+func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) error {
+	o, err := keepOne(ctx, c, g, reason)
+	if err != nil {
+		return err
+	}
+	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) {
+		keptText(w, r, reason)
+		warnOfRotations(w, r)
+	})
+}
+
+func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
+	if warning := requests.RotationWarning(keeps...); warning != "" {
+		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
+	}
+}
+
+func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) (requestOutcome, error) {
+	const again = "Keep it again to be certain."
+	body := map[string]string{"reason": reason}
+	o := postRequest(ctx, c, fmt.Sprintf("/v1/bin/%s/%d/keep", g.Type, g.VMID), body, again)
+	if p := o.Problem; p != nil && (p.Reason == route.NotFound || p.Reason == route.InFlight) {
+		there, err := findInBin(ctx, c, g)
+		switch {
+		case err != nil && p.Reason == route.InFlight:
+			return o, fmt.Errorf("%s; %w", p.Detail, err)
+		case err != nil:
+			return o, err
+		case p.Reason == route.NotFound: // an older service lacks the route
+			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", body, again)
+		}
+	}
+	if o.Problem != nil {
+		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
+	} else if o.Request != nil && !isKept(o.Request.Wait) {
+		o.Code = console.ExitTryAgain
+	}
+	o.Safe = new(o.Request != nil && (o.Request.Wait == nil || o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
+	if o.Error != "" {
+		o.Error += "; " + request.NotSafe
+	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
+		p.Detail = request.WarnNotSafe(p.Detail)
+	}
+	return o, nil
+}
+
+// warnIfUnavailable adds a warning if a keep couldn't even look its guests up.
+func warnIfUnavailable(err error) error {
+	p, answered := errors.AsType[*route.Problem](err)
+	if (answered && p.Status >= http.StatusInternalServerError) || errors.As(err, new(net.Error)) {
+		return fmt.Errorf("%w\nNothing was kept, so %s", err, request.NotSafe)
+	}
+	return err
+}
+
+// isKept reports whether a keep has done all that it can. Older services report no wait.
+func isKept(w *requests.GuestWait) bool {
+	if w == nil {
+		return true
+	}
+	state := bin.State(w.State)
+	// The protection stays while a lost request to destroy the guest may still arrive.
+	staysProtected := state == bin.StateLeaving && !w.ProtectedUntil.IsZero()
+	return state == bin.StateKept || staysProtected
+}
+
+// keptText says what became of a guest that was kept for a reason.
+func keptText(w io.Writer, r *requests.OpRequest, reason string) {
+	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
+	switch {
+	case wait == nil || bin.State(wait.State) == bin.StateKept:
+		fmt.Fprintf(w, "kept: %s\n", name)
+		if wait != nil && wait.Why != reason {
+			fmt.Fprintln(w, console.Plain(strings.TrimPrefix(wait.Why, reason+"; "))) // also lists what is missing
+		} else if wait == nil && r.Why != reason {
+			fmt.Fprintln(w, console.Plain(r.Why))
+		}
+	case bin.State(wait.State) != bin.StateLeaving:
+		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
+	case !wait.ProtectedUntil.IsZero():
+		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. "+
+			"Don't remove the protection: writ removes its marks then.\n",
+			name, console.Time(wait.ProtectedUntil))
+		if r.Status != nil && r.Status.Damage != nil {
+			fmt.Fprintln(w, r.Status.Damage)
+		}
+	default:
+		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
+			"writ goes on trying to remove them. Keep it again to try now.\n",
+			name, console.Plain(strings.TrimPrefix(wait.Why, reason+"; ")))
+	}
+}

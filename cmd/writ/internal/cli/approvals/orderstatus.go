@@ -1,0 +1,98 @@
+package approvals
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// The values of status --wait.
+const (
+	untilChange = "change"
+	untilEnd    = "end"
+)
+
+func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
+	switch replays := len(console.Given(cmd, "as-of", "export")) > 0; {
+	case replays && (len(args) == 0 || wait != ""):
+		return console.Usagef("--as-of and --export need the id of an order, and can't be combined with --wait")
+	case wait != "" && wait != untilChange && wait != untilEnd:
+		return console.Usagef("--wait %q is not one of %s, %s", wait, untilChange, untilEnd)
+	case len(args) > 1, len(args) == 0 && wait != "":
+		return console.Usagef("give the id of one order, as lists show it")
+	case len(args) == 1 && !apiclient.IsID(args[0]):
+		return console.Usagef("%q is not an id. To find the orders of a guest: writ requests --all --guest NAME", args[0])
+	}
+	return nil
+}
+
+// showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
+func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
+	var o requests.Order
+	if err := c.Get(ctx, "/v1/orders/"+url.PathEscape(id), &o); err != nil {
+		return err
+	}
+	first, shown := o.Version, ""
+	err := poll(ctx, clock.System{}.Wait, func() bool {
+		return (wait == untilEnd && !o.IsOver()) || (wait == untilChange && o.Version == first && o.Phase != request.PhaseEnded)
+	}, func() error {
+		if line := apiclient.StatusText(&o.Status); line != shown {
+			shown = line
+			fmt.Fprintln(console.SafeWriter{W: a.Err}, line)
+		}
+		var next requests.Order
+		err := c.Get(ctx, "/v1/orders/"+string(o.Nonce)+"?wait=20s&seen="+url.QueryEscape(o.Version), &next)
+		if err == nil {
+			o = next
+		}
+		return err
+	})
+	if err == nil {
+		err = a.Show(o, func(w io.Writer) { orderStatusText(w, &o.Status) })
+	}
+	switch {
+	case err != nil || o.Outcome == request.OutcomeSucceeded:
+		return err
+	case o.Outcome == request.OutcomeFailed:
+		return console.ExitWith(console.ExitHostFailed)
+	case o.IsOver():
+		return console.ExitWith(console.ExitRefused)
+	}
+	return console.ExitWith(console.ExitInFlight)
+}
+
+func orderStatusText(w io.Writer, s *request.Status) {
+	t := console.NewTable(console.SafeWriter{W: w})
+	row := func(name, value string, known bool) {
+		if known && value != "" {
+			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(value))
+		}
+	}
+	row("order", fmt.Sprintf("%s of %s", s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name)), s.Class != "")
+	row("status", apiclient.StatusText(s), true)
+	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
+	row("what helps", s.Remedy, true)
+	row("requested by", s.RequestedBy, true)
+	row("approved by", strings.Join(s.ApprovedBy, ", "), s.StandingOrder == "")
+	row("allowed", request.UnderOrderOf(s.ApprovedBy), s.StandingOrder != "")
+	row("runs", "by itself, from "+console.Time(s.RunsAt), s.WillRun && !s.RunsAt.IsZero())
+	row("runs", "not before "+console.Time(s.RunsAt), !s.WillRun && !s.IsHeld() && s.RunsAt.After(s.OrderedAt))
+	row("expires", console.Time(s.ExpiresAt), !s.ExpiresAt.IsZero())
+	row("ended", console.Time(s.EndedAt), !s.EndedAt.IsZero())
+	row("next order", s.ReplacedBy.Short(), true)
+	row("guest", string(s.Guest), true)
+	row("left behind", strings.Join(s.LeftBehind, ", "), true)
+	row("CAREFUL", fmt.Sprint(s.Damage), s.Damage != nil)
+	_ = t.Flush()
+}

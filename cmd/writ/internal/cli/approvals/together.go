@@ -1,0 +1,150 @@
+package approvals
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// reviewAll reads requests, each followed by the shutdown that it waits for.
+func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*review, error) {
+	var all []*review
+	read := func(n op.Nonce) (*review, error) {
+		r, err := c.Request(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		return reviewOf(n, r)
+	}
+	add := func(v *review) {
+		if !slices.ContainsFunc(all, func(known *review) bool { return known.order.Nonce == v.order.Nonce }) {
+			all = append(all, v)
+		}
+	}
+	for _, given := range nonces {
+		n, err := c.FindRequest(ctx, given)
+		if err != nil {
+			return nil, err
+		}
+		v, err := read(n)
+		if err != nil {
+			return nil, err
+		}
+		add(v)
+		if v.order.After == "" || !v.said.IsOpen() {
+			continue
+		}
+		stop, err := read(v.order.After)
+		var p *route.Problem
+		switch {
+		case errors.As(err, &p) && p.Reason == route.NotFound: // it is about to be recorded, or the service crashed before that
+			return nil, fmt.Errorf("request %s waits for a shutdown that isn't requested yet: try again in a minute", n.Short())
+		case err != nil:
+			return nil, err
+		case stop.said.IsOpen():
+			add(stop)
+		}
+	}
+	return all, nil
+}
+
+// approveTogether signs several requests with one signature, which approves exactly these.
+func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approveFlags, all []*review) error {
+	key := f.sign.Fingerprint()
+	if unknown := unknownKey(ctx, c, key); unknown != nil {
+		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
+	}
+	var open []*review
+	for _, v := range all {
+		v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
+		switch {
+		case v.differs != "":
+			return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
+		case !v.said.IsOpen():
+			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.Word())
+			continue
+		case v.order.StandingOrder != "":
+			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())
+			continue
+		case slices.ContainsFunc(v.said.Approvals, func(s requests.Approval) bool { return s.Key == key }):
+			fmt.Fprintf(a.Err, "\nYou have approved request %s already, so it is left out.\n", v.order.Nonce.Short())
+			continue
+		}
+		if f.host.Given() {
+			if err := a.compareWithHost(ctx, f.host, v); err != nil {
+				return f.host.Explain(err)
+			}
+		}
+		open = append(open, v)
+	}
+	if len(open) == 0 {
+		return console.ExitWith(console.ExitOK)
+	}
+	if len(open) > signedop.MaxBatch {
+		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",
+			len(open), signedop.MaxBatch)
+	}
+	fmt.Fprintf(a.Err, "\nYour signature approves all of these %d requests, and nothing else.\n", len(open))
+	slices.SortStableFunc(open, func(x, y *review) int { return cmp.Compare(follows(y), follows(x)) })
+	writs, short := make([][]byte, len(open)), make([]string, len(open))
+	for i, v := range open {
+		writs[i], short[i] = v.unsigned, v.order.Nonce.Short()
+	}
+	if f.sign.PAE != "" {
+		batch, err := signedop.BatchOf(writs...)
+		if err != nil {
+			return err
+		}
+		pae, err := batch.PAE()
+		if err != nil {
+			return err
+		}
+		res := map[string]any{"documents": batch.Documents, "pae_file": f.sign.PAE}
+		return f.sign.WritePAE(a.Console, pae, signedop.BatchSSHNamespace, "approve "+strings.Join(short, " "), res)
+	}
+	signed, err := f.sign.AddToAll(ctx, a.Console, writs)
+	if err != nil {
+		return err
+	}
+	return a.submitSignatures(ctx, c, open, signed)
+}
+
+// follows returns 1 for ops that wait for a shutdown, and 0 for others, such as shutdowns.
+func follows(v *review) int { return min(len(v.order.After), 1) }
+
+// submitSignatures submits the signature on each request. An op comes before the shutdown that it waits for. Unless the op is
+// approved, the shutdown isn't either, so that no guest is shut down for nothing.
+func (a *app) submitSignatures(ctx context.Context, c *apiclient.Client, open []*review, signed [][]byte) error {
+	var all outcomes
+	needless := make(map[op.Nonce]bool) // shutdowns
+	for i, v := range open {
+		if needless[v.order.Nonce] {
+			fmt.Fprintf(a.Err, "The shutdown, request %s, is left out: the operation that needs it is not approved.\n",
+				v.order.Nonce.Short())
+			continue
+		}
+		body, err := lastSignature(signed[i])
+		if err != nil {
+			return err
+		}
+		o := postRequest(ctx, c, "/v1/requests/"+string(v.order.Nonce)+"/signatures", body,
+			"Approve them again: those that you have approved are left out.")
+		if o.Code != console.ExitOK {
+			needless[v.order.After] = true
+		}
+		if err := a.addOutcome(&all, o, approvedText); err != nil {
+			return err
+		}
+	}
+	return a.showOutcomes(all)
+}

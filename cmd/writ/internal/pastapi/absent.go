@@ -1,0 +1,45 @@
+package pastapi
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// This file replaces what only a running service has. The embedded engine and host are nil: their other methods are only called
+// by the leader and by routes that write, and RoundTrip rejects those routes.
+
+// An idleEngine never leads, and only knows what is on record.
+type idleEngine struct {
+	*engine.Engine
+	store *store
+}
+
+func (idleEngine) Leadership() engine.LeadershipStatus { return engine.LeadershipStatus{} }
+func (idleEngine) Unresolved() []job.Answer            { return nil }
+func (idleEngine) Waiting() map[op.Nonce]string        { return nil }
+func (idleEngine) Suspended() error                    { return nil }
+
+func (idleEngine) Ready() <-chan struct{} {
+	ready := make(chan struct{})
+	close(ready)
+	return ready
+}
+
+func (e idleEngine) Wait(ctx context.Context, n op.Nonce) job.Answer {
+	o, err := journal.LoadOp(context.WithoutCancel(ctx), e.store, e.store.id, n) // callers cancel ctx if they don't want to wait
+	if err != nil {
+		return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: journal.Redacted(n, err)}
+	}
+	return job.AnswerFor(&o)
+}
+
+type noHost struct{ request.Host }
+
+type deskWithoutHost struct{ *request.Desk }
+
+func (deskWithoutHost) Obstacles(context.Context, request.Request) op.Obstacles { return nil }

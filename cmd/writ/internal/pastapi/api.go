@@ -1,0 +1,149 @@
+package pastapi
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/changefiles"
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/keyuse"
+	"github.com/writ-pve/writ/domain/leftover"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/settlement"
+	"github.com/writ-pve/writ/domain/signin"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/guests"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
+	"github.com/writ-pve/writ/projections/requests"
+	"github.com/writ-pve/writ/projections/status"
+)
+
+var errReadOnly = errors.New("an earlier state of the ledger can only be read")
+
+// RoundTrip answers a read in this process.
+func (l *Ledger) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodGet {
+		return nil, errReadOnly
+	}
+	topic, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
+	needs := l.prepare[topic]
+	if r.URL.Query().Has("guest") {
+		needs = slices.Concat(needs, l.prepare["stories"])
+	}
+	for _, prepare := range needs {
+		if err := prepare(); err != nil {
+			return nil, err
+		}
+	}
+	reply := httptest.NewRecorder()
+	l.handler.ServeHTTP(reply, r)
+	return reply.Result(), nil
+}
+
+// assemble connects the service's readers to the store.
+func (l *Ledger) assemble(ctx context.Context) error {
+	provenance, err := leader.ReadProvenance(ctx, l.store)
+	if err != nil {
+		return err
+	}
+	var (
+		statuses = l.newView(ctx, status.View{})
+		applied  = l.newView(ctx, appliedkeys.View{})
+		inFlight = l.newView(ctx, &recoveryqueue.Queue{})
+		asked    = l.newView(ctx, requests.View{})
+		stories  = l.newView(ctx, storyview.View{})
+		waiting  = l.newView(ctx, guests.View{})
+
+		who      = journal.Identity{Site: gate.Site{Agent: l.agent, Ledger: provenance.Audience}}
+		then     = stoppedClock{at: l.Time}
+		idle     = idleEngine{store: l.store}
+		policy   = recordedPolicy{engine.NewPolicyBook(l.store, who, then)}
+		orders   = standing.NewBook(l.store, then)
+		keys     = keyuse.NewReader(l.store)
+		readOnly = func() error { return errReadOnly }
+	)
+	l.prepare = map[string][]func() error{
+		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build},
+		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
+		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
+	}
+	desk, err := request.NewDesk(request.Config{
+		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
+		Requests: requests.New(asked.Runner, l.store), Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
+		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt, FrozenAt: orders.FrozenAt,
+		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
+			if err := statuses.build(); err != nil {
+				return nil, err
+			}
+			return status.New(statuses.Runner).OnGuest(ctx, vmid, since)
+		},
+		Guests: func(ctx context.Context) ([]string, error) {
+			if err := waiting.build(); err != nil {
+				return nil, err
+			}
+			return guests.New(waiting.Runner, l.store).Streams(ctx, l.Time)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	standingDesk, err := standing.NewDesk(standing.Config{
+		Identity: who, Store: l.store, Book: orders, Policies: policy, Engine: idle, Host: noHost{}, Clock: then, CheckSpace: readOnly,
+	})
+	if err != nil {
+		return err
+	}
+	api, err := httpapi.New(httpapi.Config{
+		Engine: idle, Ledger: l.store, StoreName: storeName, Queue: recoveryqueue.New(inFlight.data), QueueLag: inFlight.Lag,
+		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
+		Ops: ops.Config{
+			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner),
+			Changes: changefiles.At(l.dir), RecordsChanges: true, GuestRecord: storyview.Reader(stories.Runner),
+		},
+		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
+		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
+		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now, Situation: standingDesk.Situation,
+		Leftovers: &leftover.Book{List: func(ctx context.Context) ([]leftover.Disk, error) {
+			if !l.hasResidue {
+				return nil, nil // this saves building the slowest view
+			}
+			if err := statuses.build(); err != nil {
+				return nil, err
+			}
+			return status.New(statuses.Runner).Leftovers(ctx, l.store)
+		}},
+	})
+	if err == nil {
+		l.handler = api.Handler()
+	}
+	return err
+}
+
+type stoppedClock struct {
+	clock.System
+	at time.Time
+}
+
+func (c stoppedClock) Now() time.Time { return c.at }
+
+type recordedPolicy struct{ book *engine.PolicyBook }
+
+func (p recordedPolicy) Current(ctx context.Context) (*gate.Policy, error) {
+	return p.book.OnRecord(ctx)
+}
