@@ -201,19 +201,21 @@ func (h History) Outdated(file PolicyDocument, instance string, now time.Time) s
 	return h.LoadObstacle(file, instance, now).String()
 }
 
-// wasReplaced finds the newest policy for which isTrue holds, and reports whether counts accepts any policy after it.
-func (h History) wasReplaced(isTrue func(PolicyDocument) bool, counts func(later Loaded) bool) bool {
+// wasReplaced finds the newest policy that matches, and reports whether a later policy is a replacement for it.
+func (h History) wasReplaced(matches func(PolicyDocument) bool, isReplacement func(later Loaded) bool) bool {
 	for i, l := range slices.Backward(h) {
-		if isTrue(l.Policy) {
-			return slices.ContainsFunc(h[i+1:], counts)
+		if matches(l.Policy) {
+			return slices.ContainsFunc(h[i+1:], isReplacement)
 		}
 	}
 	return false
 }
 
-// undoneBy names a person, key or version that a file brings back after a policy that counts.
-func (h History) undoneBy(file PolicyDocument, now time.Time, counts func(later Loaded) bool) op.Obstacle {
-	undoes := func(isTrue func(PolicyDocument) bool) bool { return isTrue(file) && h.wasReplaced(isTrue, counts) }
+// undoneBy names a person, key or version that a replacement has removed, and that the file would bring back.
+func (h History) undoneBy(file PolicyDocument, now time.Time, isReplacement func(later Loaded) bool) op.Obstacle {
+	undoes := func(matches func(PolicyDocument) bool) bool {
+		return matches(file) && h.wasReplaced(matches, isReplacement)
+	}
 	for _, name := range slices.Sorted(maps.Keys(file.People)) {
 		if undoes(func(d PolicyDocument) bool { return d.HasPerson(name, now) }) {
 			return op.Because("would bring back " + name + ", who was removed")

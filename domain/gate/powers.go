@@ -13,10 +13,11 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// Powers predict what the gate and the desks decide. No op is decided by them, and a property test in package standing holds them
-// against those decisions.
+// This file computes which people and programs can destroy or change which guests and disks. Commands show the result, and compare
+// it before and after a change of the policy. The result is only a prediction: the gate decides each op without it. A property test
+// in package standing checks that the two agree.
 
-// A Situation is everything that powers depend on.
+// A Situation is the input of PowersOf: the policy, the standing orders and the freeze at one moment.
 type Situation struct {
 	Policy *Policy
 	Site   Site
@@ -25,81 +26,85 @@ type Situation struct {
 	Now    time.Time
 }
 
-// Powers say who can do what, from some time on.
+// Powers lists what people and programs can do to guests and disks, now or later.
 type Powers []power
 
-// A way is how a power is used.
-type way string
+// A route is how an op gets its authorization.
+type route string
 
 const (
-	byApproval   way = "approval"       // people sign a writ
-	byDelegation way = "delegation"     // people sign a standing order
-	byOrder      way = "standing-order" // a client uses a standing order
-	byCaller     way = "benign"
-	byGateway    way = "without-approval"
-	bySettling   way = "settle"
-	byUnfreezing way = "unfreeze"
-	bySigningIn  way = "sign-in"
+	byApproval      route = "approval"         // people sign a writ
+	byDelegation    route = "delegation"       // people sign a standing order
+	byStandingOrder route = "standing-order"   // a client uses a standing order
+	byCaller        route = "benign"           // a caller of the API runs a harmless op without signatures
+	byGateway       route = "without-approval" // the gateway runs a user's call without approvals
+	bySettling      route = "settle"           // people decide an unknown outcome
+	byUnfreezing    route = "unfreeze"         // people end a freeze
+	bySigningIn     route = "sign-in"          // a person signs in to the web page
 
-	// The gate accepts a writ under any one rule, but a request can get the terms of a stricter rule. So removing a rule can be a
-	// gain. Without a named role, RoleFor's choice depends on the requester, so two ways give its bounds.
-	byRequest       way = "request" // in a named role
-	byLaxestRole    way = "laxest-role"
-	byStrictestRole way = "strictest-role"
+	// The gate accepts a writ if any one rule allows it. A request is different: another rule for the same guest can keep that guest in
+	// the recycle bin for longer. Removing that rule therefore lets people destroy the guest sooner. If a request names no role, RoleFor
+	// chooses one depending on the requester. The last two routes stand for the laxest and the strictest choice.
+	byRequest       route = "request" // in a named role
+	byLaxestRole    route = "laxest-role"
+	byStrictestRole route = "strictest-role"
 )
 
-// A power is one way to order one class.
+// A power says that an actor, or the holders of a role, can run ops of one class on a set of guests or disks.
 type power struct {
-	way     way
-	who     string // a caller, client or person
+	route   route
+	actor   string // a caller, client or person
 	role    string
 	rule    int // index in the role's allow
 	signers signers
 	class   op.Class
-	on      []targets // all of them must match
-	except  []targets
-	wait
-	frozen bool // it can't be used before the freeze ends
+	on      []targets // a guest or disk must match all of these
+	except  []targets // and none of these
+	binTerms
+	frozen bool // the power can't be used before the freeze ends
 
 	order       *signedop.StandingOrder
-	from, until time.Time // of the order; from is zero if it has begun
-	guest       int       // the VMID to which OnGuest has narrowed it
+	from, until time.Time // when the standing order is valid; from is zero if it has begun
+	guest       int       // the VMID to which OnGuest has narrowed the power
 }
 
-// A wait is what a guest gets in the recycle bin.
-type wait struct {
-	undo   time.Duration
-	backup BackupDemand
+// binTerms protect a guest that is to be destroyed. With the zero value, the guest is destroyed at once and needs no backup.
+type binTerms struct {
+	undo   time.Duration // how long the guest stays in the recycle bin
+	backup BackupDemand  // the backup that must exist before the guest is destroyed
 }
 
-func (w wait) atLeast(o wait) wait { return wait{max(w.undo, o.undo), w.backup.AtLeast(o.backup)} }
+// atLeast returns the longer time in the recycle bin and the stricter backup of the two.
+func (t binTerms) atLeast(o binTerms) binTerms {
+	return binTerms{max(t.undo, o.undo), t.backup.AtLeast(o.backup)}
+}
 
-// signers are whose signatures a power needs.
+// signers are the people who can sign in a role, with their keys and the time for which a signature is valid.
 type signers struct {
 	Role
 
-	keys           map[string]heldKey // those that haven't ended, by fingerprint
+	keys           map[string]heldKey // the keys that are neither expired nor revoked, by fingerprint
 	lifetime, skew time.Duration
 }
 
-// A heldKey is a key of a person. Its NotBefore is empty if it has passed.
+// A heldKey is a key with the name of its owner. NotBefore is empty if the key is already valid.
 type heldKey struct {
 	Key
 
 	person string
 }
 
-// PowersOf returns who can do what in a situation. It is pure.
+// PowersOf returns what the policy and the standing orders allow in a situation. It does no I/O.
 func PowersOf(s Situation) Powers {
 	all := append(s.powersOfOrders().usable(), s.Policy.Document().powers(s.Now)...)
 	for i := range all {
 		p := &all[i]
-		p.frozen = s.Frozen && (p.way == byOrder || p.way == byDelegation || p.undo > 0)
+		p.frozen = s.Frozen && (p.route == byStandingOrder || p.route == byDelegation || p.undo > 0)
 	}
 	return all
 }
 
-// powers returns the powers of a policy alone. It skips what is invalid.
+// powers returns what the policy allows without any standing order. It skips invalid parts of the policy.
 func (d PolicyDocument) powers(now time.Time) (all Powers) {
 	rules := make(map[string][]scope)
 	for name, role := range d.Roles {
@@ -110,27 +115,28 @@ func (d PolicyDocument) powers(now time.Time) (all Powers) {
 	for _, name := range slices.Sorted(maps.Keys(d.Roles)) {
 		all = append(all, powersOfRole(name, d.signersOf(d.Roles[name], now), rules)...)
 	}
-	unsigned := func(by way, who string, rule Rule) {
+	addUnsigned := func(by route, actor string, rule Rule) {
 		for _, c := range rule.Classes {
-			all = append(all, power{way: by, who: who, class: c, on: []targets{{scope: scopeOfRule(rule)}}})
+			all = append(all, power{route: by, actor: actor, class: c, on: []targets{{scope: scopeOfRule(rule)}}})
 		}
 	}
 	for _, r := range d.WithoutApproval {
-		unsigned(byGateway, "", Rule{Classes: r.Classes, On: r.On, Only: r.Only})
+		addUnsigned(byGateway, "", Rule{Classes: r.Classes, On: r.On, Only: r.Only})
 	}
 	for _, r := range d.Benign {
 		for _, caller := range r.Callers {
-			unsigned(byCaller, caller, Rule{Classes: r.Classes, On: r.On, Only: r.Only})
+			addUnsigned(byCaller, caller, Rule{Classes: r.Classes, On: r.On, Only: r.Only})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.People)) {
 		if !d.People[name].hasLeft(now) {
-			all = append(all, power{way: bySigningIn, who: name, signers: d.signersOf(Role{Holders: []string{name}}, now)})
+			all = append(all, power{route: bySigningIn, actor: name, signers: d.signersOf(Role{Holders: []string{name}}, now)})
 		}
 	}
 	return all
 }
 
+// signersOf returns the holders of a role and their keys. It omits people who have left, and keys that have ended.
 func (d PolicyDocument) signersOf(r Role, now time.Time) signers {
 	s := signers{Role: r, keys: make(map[string]heldKey)}
 	s.lifetime, _ = text.ParseDuration(r.MaxLifetime) // an invalid duration is 0
@@ -154,96 +160,104 @@ func (d PolicyDocument) signersOf(r Role, now time.Time) signers {
 	return s
 }
 
-func powersOfRole(name string, by signers, rules map[string][]scope) (all Powers) {
+// powersOfRole returns what the holders of a role can sign. rules has the rules of every role, by the role's name.
+func powersOfRole(name string, holders signers, rules map[string][]scope) (all Powers) {
 	for i, s := range rules[name] {
 		for _, c := range s.classes {
-			p := power{way: byApproval, role: name, rule: i, signers: by, class: c, on: []targets{{scope: s}}}
+			p := power{route: byApproval, role: name, rule: i, signers: holders, class: c, on: []targets{{scope: s}}}
 			if c == op.GuestDestroy {
-				p.wait = wait{s.undo, s.backup}
+				p.binTerms = binTerms{s.undo, s.backup}
 				all = append(all, p.asRequests(rules)...)
 			}
 			all = append(append(all, p), p.asDelegations(rules[name])...)
 		}
 	}
-	if by.Resolve {
-		all = append(all, power{way: bySettling, role: name, signers: by})
+	if holders.Resolve {
+		all = append(all, power{route: bySettling, role: name, signers: holders})
 	}
-	if by.Unfreeze {
-		all = append(all, power{way: byUnfreezing, role: name, signers: by})
+	if holders.Unfreeze {
+		all = append(all, power{route: byUnfreezing, role: name, signers: holders})
 	}
 	return all
 }
 
-// asRequests returns what a rule for guest-destroy allows in requests. It follows forRequests and RoleFor.
+// asRequests returns which guests people can destroy through requests under one rule, and how long those guests stay in the
+// recycle bin. It must agree with forRequests and RoleFor.
 func (p power) asRequests(rules map[string][]scope) (all Powers) {
-	yields := p.undo == 0 || p.on[0].standingUndo
-	for _, by := range []way{byRequest, byLaxestRole, byStrictestRole} {
-		if p.way = by; by != byRequest {
+	// A rule without undo, or one that was written for standing orders, must not shorten the time that other rules give a guest.
+	defersToOthers := p.undo == 0 || p.on[0].standingUndo
+	for _, by := range []route{byRequest, byLaxestRole, byStrictestRole} {
+		p.route = by
+		if by != byRequest {
 			p.signers = signers{} // only a named role says who signs
 		}
-		var guards []guard
+		var stricter []stricterRule
 		for _, name := range slices.Sorted(maps.Keys(rules)) {
-			own := name == p.role
-			if (yields && (own || p.way != byRequest)) || (!own && p.way == byStrictestRole) {
+			sameRole := name == p.role
+			applies := defersToOthers && (sameRole || by != byRequest)
+			if applies || (!sameRole && by == byStrictestRole) {
 				for _, s := range rules[name] {
-					guards = append(guards, guard{targets{scope: s}, wait{s.undo, s.backup}})
+					stricter = append(stricter, stricterRule{targets{scope: s}, binTerms{s.undo, s.backup}})
 				}
 			}
 		}
-		all = append(all, p.under(guards)...)
+		all = append(all, p.splitByTerms(stricter)...)
 	}
 	return all
 }
 
-// orderUndo is the dimension for the undo of a standing order that people may sign.
+// orderUndo names a dimension of a region: the time for which a future standing order keeps guests in the recycle bin.
 const orderUndo = "order's undo"
 
-// asDelegations returns the standing orders that a rule allows. It follows admits and LacksBackup.
+// asDelegations returns what people can let a program do by signing a standing order under one rule. An order with undo moves
+// guests to the recycle bin, and an order without undo destroys them at once. It must agree with admits and LacksBackup.
 func (p power) asDelegations(rules []scope) (all Powers) {
 	s := p.on[0].scope
-	p.way = byDelegation
+	p.route = byDelegation
 	p.signers.lifetime, _ = text.ParseDuration(cmp.Or(p.signers.MaxStandingLifetime, p.signers.MaxLifetime))
 	admitted := func(s scope) targets { return targets{scope: s, when: region.AtLeast(orderUndo, int64(s.undo))} }
 	if s.standingUndo && slices.Contains([]op.Class{op.GuestDestroy, op.GuestStop, op.GuestShutdown}, p.class) {
-		var guards []guard
+		var stricter []stricterRule
 		for _, other := range rules {
 			if other.standingUndo && p.class == op.GuestDestroy {
-				guards = append(guards, guard{admitted(other), wait{backup: other.backup}})
+				stricter = append(stricter, stricterRule{admitted(other), binTerms{backup: other.backup}})
 			}
 		}
 		p.on = []targets{admitted(s)}
-		all = p.under(guards)
+		all = p.splitByTerms(stricter)
 	}
 	if s.standing {
-		p.on, p.wait = []targets{{scope: s, when: region.Between(orderUndo, 0, 1)}}, wait{}
+		p.on, p.binTerms = []targets{{scope: s, when: region.Between(orderUndo, 0, 1)}}, binTerms{}
 		all = append(all, p)
 	}
 	return all
 }
 
-// A guard is another rule that raises the wait of its own guests.
-type guard struct {
-	on   targets
-	wait wait
+// A stricterRule is another rule that may give some of the same guests more time in the recycle bin, or demand a backup of them.
+type stricterRule struct {
+	on    targets
+	terms binTerms
 }
 
-// under returns one power for each wait that guards can lead to. Each excepts the guests whose guards demand more.
-func (p power) under(guards []guard) (all Powers) {
-	guards = slices.DeleteFunc(slices.Clone(guards), func(g guard) bool { return !g.on.mayOverlap(p.on[0].scope) })
-	waits := []wait{p.wait}
-	for i := 0; i < len(waits); i++ {
-		guarded := p
-		guarded.wait = waits[i]
-		for _, g := range guards {
-			raised := guarded.atLeast(g.wait)
-			if raised != guarded.wait {
-				guarded.except = append(slices.Clip(guarded.except), g.on)
+// splitByTerms returns one power for each combination of time and backup that the stricter rules can impose. Each power excludes
+// the guests that are protected better. For example, if p gives all guests one day and another rule gives a pool seven days, then
+// guests outside the pool can be destroyed after one day, and all guests after seven.
+func (p power) splitByTerms(stricter []stricterRule) (all Powers) {
+	stricter = slices.DeleteFunc(slices.Clone(stricter), func(r stricterRule) bool { return !r.on.mayOverlap(p.on[0].scope) })
+	variants := []binTerms{p.binTerms}
+	for i := 0; i < len(variants); i++ {
+		variant := p
+		variant.binTerms = variants[i]
+		for _, r := range stricter {
+			raised := variant.atLeast(r.terms)
+			if raised != variant.binTerms {
+				variant.except = append(slices.Clip(variant.except), r.on)
 			}
-			if !slices.Contains(waits, raised) {
-				waits = append(waits, raised)
+			if !slices.Contains(variants, raised) {
+				variants = append(variants, raised)
 			}
 		}
-		all = append(all, guarded)
+		all = append(all, variant)
 	}
 	return all
 }
@@ -260,16 +274,16 @@ func SiteOf(audience string) Site {
 	return Site{Agent: agent, Ledger: ledger}
 }
 
-func (all Powers) where(is func(power) bool) (some Powers) {
+func (all Powers) where(matches func(power) bool) (some Powers) {
 	for _, p := range all {
-		if is(p) {
+		if matches(p) {
 			some = append(some, p)
 		}
 	}
 	return some
 }
 
-// usable leaves out the powers that provably have no target.
+// usable omits the powers that no guest or disk can ever match.
 func (all Powers) usable() Powers {
 	return all.where(func(p power) bool { return !p.region().IsEmpty() })
 }

@@ -43,11 +43,11 @@ func (all Powers) haveTargetsOf(p power) bool {
 // demandsAllOf reports whether meeting the demands of p also meets those of o. It ignores their targets.
 func (p power) demandsAllOf(o power) bool {
 	switch {
-	case p.way != o.way, p.class != o.class, p.who != o.who, p.atLeast(o.wait) != p.wait, o.frozen && !p.frozen:
+	case p.route != o.route, p.class != o.class, p.actor != o.actor, p.atLeast(o.binTerms) != p.binTerms, o.frozen && !p.frozen:
 		return false
-	case p.way == byOrder:
+	case p.route == byStandingOrder:
 		return sharesLimits(p.order, o.order)
-	case p.way == byDelegation && p.role != o.role: // it would revive the orders that were signed in that role
+	case p.route == byDelegation && p.role != o.role: // it would revive the orders that were signed in that role
 		return false
 	}
 	return p.signers.satisfy(o.signers)

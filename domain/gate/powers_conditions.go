@@ -42,7 +42,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 		if !t.from.IsZero() {
 			all = append(all, "the removal is after "+stamp(t.from))
 		}
-		if p.way == byDelegation && t.undo > p.undo {
+		if p.route == byDelegation && t.undo > p.undo {
 			all = append(all, "the order's undo is long enough for a rule that demands more of the backup")
 		}
 		exceptions = append(exceptions, strings.Join(all, " and "))

@@ -66,20 +66,20 @@ func (s Situation) powersOfOrder(i int, c op.Class) (all Powers) {
 	}
 	lifted := region.And(region.Any(o.Terms.Kept, regionOfGuest), region.Flag("kept before "+string(o.Terms.Nonce)))
 	own := o.targets(region.And(valid, region.Or(region.Not(region.Flag("kept")), lifted)))
-	p := power{way: byOrder, who: o.Terms.Client, role: o.Terms.Role, class: c, order: &o.Terms, from: s.ifLater(from), until: until}
+	p := power{route: byStandingOrder, actor: o.Terms.Client, role: o.Terms.Role, class: c, order: &o.Terms, from: s.ifLater(from), until: until}
 	rules := s.Policy.rulesFor(o.Terms, c)
 	if c == op.GuestDestroy {
 		p.undo, p.except = o.Terms.UndoTime(), s.overruling(i)
 	}
-	var guards []guard
+	var stricter []stricterRule
 	for _, rule := range rules {
 		if p.undo > 0 {
-			guards = append(guards, guard{targets{scope: rule}, wait{backup: rule.backup}})
+			stricter = append(stricter, stricterRule{targets{scope: rule}, binTerms{backup: rule.backup}})
 		}
 	}
 	for _, rule := range rules {
 		p.on = []targets{own, {scope: rule}}
-		all = append(all, p.under(guards)...)
+		all = append(all, p.splitByTerms(stricter)...)
 	}
 	return all
 }
@@ -140,7 +140,9 @@ func (s Situation) overruling(i int) (all []targets) {
 }
 
 // OfOrders returns the powers that standing orders give.
-func (all Powers) OfOrders() Powers { return all.where(func(p power) bool { return p.way == byOrder }) }
+func (all Powers) OfOrders() Powers {
+	return all.where(func(p power) bool { return p.route == byStandingOrder })
+}
 
 // An Overruling says that a standing order covers fewer removals than it names, because orders with undo decide about them.
 type Overruling struct {

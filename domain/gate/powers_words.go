@@ -48,10 +48,10 @@ func (p power) loss() int {
 
 // isShown reports whether people read about a power. The others only matter for comparisons.
 func (p power) isShown() bool {
-	if p.way == byApproval || p.way == byRequest {
-		return (p.way == byRequest) == (p.class == op.GuestDestroy && p.on[0].undo > 0) // only requests put guests into the recycle bin
+	if p.route == byApproval || p.route == byRequest {
+		return (p.route == byRequest) == (p.class == op.GuestDestroy && p.on[0].undo > 0) // only requests put guests into the recycle bin
 	}
-	return p.way != byLaxestRole && p.way != byStrictestRole && p.way != bySigningIn
+	return p.route != byLaxestRole && p.route != byStrictestRole && p.route != bySigningIn
 }
 
 // Statements describes the powers for people: the greatest losses first, and among those the quickest way first.
@@ -96,14 +96,14 @@ func (p power) delay(now time.Time) time.Duration {
 
 func (p power) statement() Statement {
 	s := Statement{
-		Way: string(p.way), Takes: losses[p.loss()], Who: p.signers.people(), Role: p.role, Approvals: p.signers.Quorum,
+		Way: string(p.route), Takes: losses[p.loss()], Who: p.signers.people(), Role: p.role, Approvals: p.signers.Quorum,
 		UndoSeconds: int64(p.undo / time.Second), Backup: p.backup.Backup, Frozen: p.frozen,
 	}
-	if p.way == byRequest {
+	if p.route == byRequest {
 		s.Way = string(byApproval)
 	}
-	if p.who != "" {
-		s.Who = []string{p.who}
+	if p.actor != "" {
+		s.Who = []string{p.actor}
 	}
 	if p.order != nil {
 		s.StandingOrder = p.order.Nonce
@@ -115,16 +115,16 @@ func (p power) statement() Statement {
 func (p power) String() string { return p.subject() + p.verb() + p.afterVerb() }
 
 func (p power) subject() string {
-	subject := cmp.Or(p.who, "role "+p.role) + " can "
-	if p.way == byGateway {
+	subject := cmp.Or(p.actor, "role "+p.role) + " can "
+	if p.route == byGateway {
 		subject = "any user of the gateway who has the right on the host can "
-	} else if p.way == byDelegation {
+	} else if p.route == byDelegation {
 		subject += "sign standing orders that "
 	}
 	switch {
 	case p.frozen:
 		return "Once the freeze has ended, " + subject
-	case p.who == "":
+	case p.actor == "":
 		return text.Capitalize(subject)
 	}
 	return subject
@@ -148,16 +148,16 @@ func (p power) verb() string {
 	case about.Part != "":
 		return strings.ToLower(about.Order) + " " + about.Part + "s of"
 	}
-	return cmp.Or(verbs[string(p.way)], verbs[string(p.class)], strings.ToLower(about.Order))
+	return cmp.Or(verbs[string(p.route)], verbs[string(p.class)], strings.ToLower(about.Order))
 }
 
 func (p power) afterVerb() string {
 	object, conditions := p.targetsInWords()
 	parts := []string{object}
 	switch {
-	case p.way == byOrder, p.way == byCaller, p.way == byGateway:
+	case p.route == byStandingOrder, p.route == byCaller, p.route == byGateway:
 		parts[0] += " without approval"
-	case p.signers.Quorum > 0 && p.way != byDelegation:
+	case p.signers.Quorum > 0 && p.route != byDelegation:
 		parts[0] += " with " + p.signers.String()
 	}
 	if p.undo > 0 {
@@ -174,12 +174,12 @@ func (p power) afterVerb() string {
 	}
 	s := strings.Join(append(parts, conditions...), ", ")
 	switch {
-	case p.way == byDelegation:
+	case p.route == byDelegation:
 		s += fmt.Sprintf(". Such an order needs %s", p.signers)
 		if p.signers.lifetime > 0 { // see withoutLifetimes
 			s += ", and lasts up to " + text.DurationInWords(p.signers.lifetime)
 		}
-	case p.way == byOrder:
+	case p.route == byStandingOrder:
 		s += p.orderInWords()
 	case isGrantedByTopic(p.class) && slices.Contains(p.on[0].topics, class.Shell):
 		s += ". Root in a node's shell can destroy anything, also writ's own guests"

@@ -64,7 +64,7 @@ func (d PolicyDocument) withOwnMaps() PolicyDocument {
 // Undercuts describes each rule that a role with fewer demands makes pointless, because it allows the same classes on all
 // of the rule's targets. A weaker role for only some of the targets is a usual exception, and isn't listed.
 func (d PolicyDocument) Undercuts() (all []string) {
-	powers := d.powers(always).where(func(p power) bool { return p.way == byApproval })
+	powers := d.powers(always).where(func(p power) bool { return p.route == byApproval })
 	names := slices.Sorted(maps.Keys(d.Roles))
 	for _, strict := range names {
 		for _, weak := range names {

@@ -57,7 +57,7 @@ type guestOrder struct {
 }
 
 // followOrder adds a fact of an order or a wait to its guest's story.
-func (t *teller) followOrder(f *GuestFact) {
+func (t *storyBuilder) followOrder(f *GuestFact) {
 	o := t.orders[f.Order]
 	if o == nil && f.Intent != nil {
 		o = t.ordered(f)
@@ -75,7 +75,7 @@ func (t *teller) followOrder(f *GuestFact) {
 			}
 		}
 	case op.TypeLaunching:
-		o.guest, o.inFlight = t.see(f, *f.Identity), f
+		o.guest, o.inFlight = t.storyOfObserved(f, *f.Identity), f
 	case op.TypeSucceeded:
 		o.succeeded(f)
 	case op.TypeFailed:
@@ -93,8 +93,8 @@ func (t *teller) followOrder(f *GuestFact) {
 	}
 }
 
-func (t *teller) ordered(f *GuestFact) *guestOrder {
-	s, in := t.meant(f), *f.Intent
+func (t *storyBuilder) ordered(f *GuestFact) *guestOrder {
+	s, in := t.storyOfOrder(f), *f.Intent
 	o := &guestOrder{guest: s, first: f, claim: f}
 	t.orders[f.Order] = o
 	s.Orders = append(s.Orders, orderID(f.Order))
@@ -194,14 +194,14 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 		s.add(f, "done", "", o.what()+" was carried out. "+o.authority()+notes)
 	}
 	if class == op.RestoreOverwrite {
-		s.restored()
+		s.forgetRestoredValues()
 		s.become(FateExists, "was replaced by a backup at "+toSecond(f.At)+". "+o.authority())
 	} else if class == op.SnapshotRollback {
 		s.id.VMGenID = ""
 	}
 }
 
-func (t *teller) failed(o *guestOrder, f *GuestFact) {
+func (t *storyBuilder) failed(o *guestOrder, f *GuestFact) {
 	s := o.guest
 	o.inFlight = nil
 	switch f.Effect {
@@ -218,9 +218,9 @@ func (t *teller) failed(o *guestOrder, f *GuestFact) {
 	unexplained := len(f.Differs) > 0 && s.id.UID == "" && len(t.editsBetween(s.lastSeen, f.At)) == 0
 	if otherRegistration || (unexplained && (s.IsGone() || namesDiffer(s.id.Name, o.claim.Name))) {
 		if s == t.newest() {
-			t.begin(f)
+			t.beginStory(f)
 		}
-		spared := t.see(f, op.Identity{Guest: s.id.Guest, Name: o.claim.Name})
+		spared := t.storyOfObserved(f, op.Identity{Guest: s.id.Guest, Name: o.claim.Name})
 		spared.add(f, "protected", "", fmt.Sprintf("%s was protected: %s was for an earlier guest with its number", spared.name(), o.what()))
 	}
 }
@@ -251,13 +251,13 @@ func (s *GuestStory) followWait(f *GuestFact) {
 	case bin.TypeKept:
 		s.kept(f)
 	case bin.TypeMarksRemoved:
-		s.wasCalled(f.Name, f.At)
+		s.recordName(f.Name, f.At)
 	case bin.TypeDestroyed:
 		if s.Fate == FateWaiting { // it has waited for an op other than its destroy
 			s.become(FateExists, "")
 		}
 	case bin.TypeVanished:
-		s.missing(f, "writ no longer found it at "+toSecond(f.At))
+		s.markMissing(f, "writ no longer found it at "+toSecond(f.At))
 	}
 }
 

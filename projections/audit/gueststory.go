@@ -46,11 +46,11 @@ type GuestStory struct {
 	Doubts   []string     `json:"doubts" nullable:"false" doc:"What the record can't tell."`
 
 	id                  op.Identity
-	carriedTo           []op.Identity // the new identities that its keep covers
+	keptAs              []op.Identity // the identities that clients gave the guest after people had kept it
 	firstSeen, lastSeen time.Time
 	inBinSince          time.Time
 	createdBy           string // the host's task
-	became              string // the headline, without the guest's name
+	fateText            string // the headline, without the guest's name
 	candidates          []Candidate
 }
 
@@ -64,8 +64,8 @@ type StoryEntry struct {
 	Position uint64    `json:"position,omitzero" doc:"The position of its event. Changes at the gateway have none."`
 }
 
-// A teller follows the guests that have had one VMID.
-type teller struct {
+// A storyBuilder follows the guests that have had one VMID.
+type storyBuilder struct {
 	vmid     int
 	stories  []*GuestStory // the last one is the guest that had the VMID most recently
 	orders   map[op.Nonce]*guestOrder
@@ -76,7 +76,7 @@ type teller struct {
 // tellStories tells the story of each guest that has had a VMID. Every reader's history of a guest comes from here.
 func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores []time.Time) []*GuestStory {
 	slices.SortStableFunc(changes, func(a, b change.Change) int { return a.At.Compare(b.At) })
-	t := &teller{vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes}
+	t := &storyBuilder{vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes}
 	for _, f := range slices.Backward(facts) {
 		if f.Type == op.TypeLaunching {
 			t.launched[f.Order] = f.Identity
@@ -90,9 +90,9 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 			t.destroyedOutside(f)
 		case bin.TypeKeepCarried:
 			if f.Identity == nil {
-				t.see(f, op.Identity{Name: f.Name}).kept(f)
+				t.storyOfObserved(f, op.Identity{Name: f.Name}).kept(f)
 			} else if s := t.newest(); s != nil {
-				s.carriedTo = append(s.carriedTo, *f.Identity)
+				s.keptAs = append(s.keptAs, *f.Identity)
 			}
 		default:
 			t.followOrder(f)
@@ -114,25 +114,25 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 	return t.stories
 }
 
-func (t *teller) created(f *GuestFact) {
+func (t *storyBuilder) created(f *GuestFact) {
 	if s := t.newest(); s != nil && !s.IsGone() && s.createdBy != "" && s.createdBy == f.Text {
-		s.learn(f, *f.Identity) // the client has changed the identity of its guest
+		s.updateIdentity(f, *f.Identity) // the client has changed the identity of its guest
 		return
 	}
-	s := t.see(f, *f.Identity)
+	s := t.storyOfObserved(f, *f.Identity)
 	s.createdBy = f.Text
 	s.add(f, "created", f.By, f.By+" created it")
 }
 
-func (t *teller) destroyedOutside(f *GuestFact) {
+func (t *storyBuilder) destroyedOutside(f *GuestFact) {
 	d := f.Outside
 	if d.Target.Guest == nil {
-		t.owner(f).add(f, "outside", f.By, d.String())
+		t.storyOfVolume(f).add(f, "outside", f.By, d.String())
 		return
 	}
-	s, by := t.lostOutside(f), cmp.Or(f.By, "an unknown user")
+	s, by := t.storyOfOutsideDestroy(f), cmp.Or(f.By, "an unknown user")
 	if d.UPID == "" {
-		s.missing(f, "it was last listed at "+toSecond(d.Time))
+		s.markMissing(f, "it was last listed at "+toSecond(d.Time))
 		return
 	}
 	s.add(f, "outside", f.By, d.String())
@@ -140,7 +140,7 @@ func (t *teller) destroyedOutside(f *GuestFact) {
 	case d.Failed != "":
 		s.become(FateUnknown, fmt.Sprintf("may be partly destroyed: %s tried that outside writ at %s", by, toSecond(d.Time)))
 	case d.Replaced:
-		s.restored()
+		s.forgetRestoredValues()
 		s.become(FateExists, fmt.Sprintf("was replaced by a backup outside writ, by %s at %s", by, toSecond(d.Time)))
 	default:
 		s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "missing" })
@@ -153,18 +153,18 @@ func (t *teller) destroyedOutside(f *GuestFact) {
 }
 
 // addChanges gives each call at the gateway to the guest that had the VMID then.
-func (t *teller) addChanges() {
+func (t *storyBuilder) addChanges() {
 	i := 0
 	for _, c := range t.changes {
-		for i < len(t.stories) && t.wasGone(i, c) {
+		for i < len(t.stories) && t.goneBeforeCall(i, c) {
 			i++
 		}
 		f, path := &GuestFact{At: c.At}, guestPath.FindStringSubmatch(c.Path)
 		if i == len(t.stories) {
-			t.begin(f).id.Type = op.GuestType(path[1])
+			t.beginStory(f).id.Type = op.GuestType(path[1])
 		}
 		s, by := t.stories[i], cmp.Or(c.Client, strings.TrimSuffix(c.User+"!"+c.Token, "!"))
-		t.seeCall(s, c)
+		t.checkNameInCall(s, c)
 		what := c.Call
 		what.Path, what.Name = path[3], ""
 		if c.Outcome != change.Done {
@@ -172,7 +172,7 @@ func (t *teller) addChanges() {
 		} else {
 			s.add(f, "changed", by, fmt.Sprintf("%s changed it: %s", by, what.String()))
 		}
-		s.wasCalled(newName(c), c.At)
+		s.recordName(newName(c), c.At)
 	}
 }
 
@@ -201,21 +201,21 @@ func (s *GuestStory) doubt(format string, args ...any) {
 // become changes the fate, unless the guest is gone: its orders can end later than the guest.
 func (s *GuestStory) become(fate Fate, words string) {
 	if !s.IsGone() {
-		s.Fate, s.became = fate, words
+		s.Fate, s.fateText = fate, words
 	}
 }
 
 func (s *GuestStory) end(f *GuestFact, fate Fate, words string) {
-	s.Fate, s.became, s.GoneAt = fate, words, cmp.Or(s.GoneAt, f.At.UTC())
+	s.Fate, s.fateText, s.GoneAt = fate, words, cmp.Or(s.GoneAt, f.At.UTC())
 }
 
-func (s *GuestStory) missing(f *GuestFact, sign string) {
+func (s *GuestStory) markMissing(f *GuestFact, sign string) {
 	if s.IsGone() {
 		return
 	}
 	words := "is gone, and the record doesn't show who destroyed or moved it: " + sign
 	if s.Fate == FateUnknown {
-		words = s.became + ". It is gone: " + sign
+		words = s.fateText + ". It is gone: " + sign
 	}
 	s.add(&GuestFact{At: f.At, Position: f.Position}, "missing", "", "It was missing: "+sign)
 	s.end(f, FateMissing, words)
@@ -230,7 +230,7 @@ func (s *GuestStory) finish(restores []time.Time) {
 	if s.Name != "" {
 		title += fmt.Sprintf(" (%s %d)", cmp.Or(s.Type, "guest"), s.VMID)
 	}
-	s.Headline = sentence(title + " " + cmp.Or(s.became, "has no destroy on record"))
+	s.Headline = sentence(title + " " + cmp.Or(s.fateText, "has no destroy on record"))
 	for _, at := range restores {
 		if at.After(s.After) && (!s.IsGone() || at.Before(s.GoneAt)) {
 			s.doubt("An older copy of the ledger was accepted at %s, so earlier events may be missing", toSecond(at))
