@@ -4,7 +4,8 @@
 // (commands.go). It does no I/O, reads no clock and draws no random numbers. So tests can play every
 // order of events, every fault and every crash against the production code.
 //
-// There are three kinds of jobs. Each has a file with its phases, its fields and its steps:
+// Start with the table in steps.go, which lists every step in order. There are three kinds of jobs, and each has a file with its
+// fields and handlers:
 //
 //   - A run (run.go) takes a submission through dedupe, gate and claim, and then through a second look to the launch
 //     (run_launch.go). The other files run_*.go have the steps that only some ops need.
@@ -12,6 +13,6 @@
 //     launches nothing.
 //   - A lift (lift.go) removes the protection that a fence has left on a guest.
 //
-// The other files are shared. job.go has the Job and passes each result on, append.go records a step, and follow.go follows a
+// The other files are shared. job.go has the Job, append.go records a step, and follow.go follows a
 // task until the host proves its effect.
 package job

@@ -136,6 +136,9 @@ func (m *memo) step(id uint32, what string, result job.Result) uint32 {
 	s := m.jobs[id]
 	m.drawing = &s
 	s.cmd = s.job.Step(s.now(), result)
+	if end, ok := s.cmd.(job.Finish); ok && strings.HasPrefix(end.Answer.Detail, "internal error") {
+		panic(end.Answer.Detail) // the service survives this bug, so no invariant would reveal it
+	}
 	m.next[in] = m.keep(s)
 	return m.next[in]
 }
