@@ -20,7 +20,7 @@
 //
 // Memory grows by about 20 bytes for each ended op and each task id, 200 bytes for each op that failed with effect none
 // (another attempt may follow), a few KiB for each op in flight or open request, and some hundred bytes for each
-// take-over, instance, adopted task, ended request and op under a standing order.
+// take-over, instance, adopted task, destroyed guest and op under a standing order. A request that never ran takes about 1 KiB.
 package audit
 
 import (
@@ -65,6 +65,8 @@ type Observed struct {
 	Op *op.Op
 	// Writ is the writ in an OpStarted; nil if it has none.
 	Writ *signedop.Unverified
+
+	decoded op.Event // nil unless it is an op's
 }
 
 // PolicyDigest identifies a policy, independent of its file's layout.
@@ -93,6 +95,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)
 	a.waits.streams, a.waits.writers = make(map[string]*waitingGuest), make(map[leaderTerm]bool)
+	a.bin.past = make(map[uint64]pastStay)
 	a.instances = instanceSet{}
 	a.stops = make(map[uint64]eventstore.Position)
 	a.standing.made, a.takeOvers = hashSet{}, takeOvers{}

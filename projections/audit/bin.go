@@ -16,6 +16,13 @@ import (
 type recycled struct {
 	guests map[op.Nonce]*recycledGuest
 	asked  map[string][]op.Nonce // the requests for each stay, by set_aside
+	past   map[uint64]pastStay   // by the hash of set_aside
+}
+
+// A pastStay remains of a destroyed guest, because a backup can bring the guest back with its marks.
+type pastStay struct {
+	guest op.Guest
+	at    time.Time
 }
 
 type recycledGuest struct {
@@ -49,12 +56,15 @@ type marking struct {
 // clocksApart is how much earlier the record of an op's result can be dated, as another instance may have written it.
 const clocksApart = time.Minute
 
-// guest returns what is known of a stay in the recycle bin.
-func (r *recycled) guest(setAside op.Nonce) *recycledGuest {
-	g := r.guests[setAside]
+// stay returns what is known of a stay in the recycle bin.
+func (a *auditor) stay(setAside op.Nonce) *recycledGuest {
+	g := a.bin.guests[setAside]
 	if g == nil {
 		g = &recycledGuest{}
-		r.guests[setAside] = g
+		if past, found := a.bin.past[a.seen.key(string(setAside))]; found {
+			g.stay.SetAside = &op.SetAside{SetAside: setAside, Guest: past.guest, At: past.at}
+		}
+		a.bin.guests[setAside] = g
 	}
 	return g
 }
@@ -65,7 +75,7 @@ func (w *opsAuditor) opInBin(ev *eventstore.Recorded, s *opState) {
 		return
 	}
 	started := s.op.Started
-	g := w.bin.guest(op.Nonce(started.Intent.Params.SetAside))
+	g := w.stay(op.Nonce(started.Intent.Params.SetAside))
 	g.kept = started.Class == op.GuestKeep
 	if !g.kept {
 		g.marks = append(g.marks, marking{s.op.OpID, *started.Target.Guest, s.op.Succeeded.At})
@@ -80,7 +90,7 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
-	g := a.bin.guest(n)
+	g := a.stay(n)
 	if g.damaged || !g.chain.check(a.main, e) {
 		g.damaged = true
 		a.main.counts.Unchecked++
@@ -115,7 +125,7 @@ func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 	if n == "" {
 		return nil
 	}
-	if g := a.bin.guests[n]; g != nil && !g.kept {
+	if g := a.stay(n); !g.kept {
 		return g.stay.SetAside
 	}
 	return nil

@@ -93,12 +93,18 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 	in := bufio.NewScanner(lines)
 	in.Buffer(make([]byte, 64<<10), maxLine)
 	record := changeRecord{instances: instanceSet{}}
-	line, prev := uint64(0), ""
+	line, readable, prev := uint64(0), uint64(0), ""
 	for in.Scan() && in.Err() == nil { // after an error, the last line may be cut off
 		line++
 		var e change.ChainedEntry
 		err := op.Unmarshal(in.Bytes(), &e)
+		if err == nil {
+			readable = line
+		}
 		switch {
+		case line-readable == maxBadLines: // each is a finding
+			a.Complete = false
+			return nil
 		case err != nil:
 			a.changed(file.Name, line, "a line of JSON", err.Error())
 		case line > 1 && e.Prev != prev:
@@ -187,7 +193,7 @@ func (a *changeAudit) checkSealed() {
 		a.Sound = false
 		a.FindingsByKind[SealDiffers]++
 		a.Findings = append(a.Findings, Finding{
-			Kind: SealDiffers, Stream: string(s.event.Stream), Revision: uint64(s.event.Revision), Position: uint64(s.event.Position),
+			Kind: SealDiffers, Stream: string(s.event.stream.Value()), Revision: uint64(s.event.revision), Position: uint64(s.event.position),
 			Expected: fmt.Sprintf("the changes that had passed the gateway of instance %s by %s",
 				SafeLine(s.instance), s.at.UTC().Format(time.RFC3339)),
 			Found: "their newest line is missing or was rewritten",

@@ -71,6 +71,7 @@ type auditor struct {
 	adopted        map[string]*adoption
 	stops          map[uint64]eventstore.Position // successful shutdowns and stops, by the hash of op and guest
 	follows        []following
+	successes      []success // oldest first
 	asked          map[op.Nonce]*askedOp
 	unknownStreams map[string]int // events in streams that writ doesn't write, by the beginning of the stream's name
 }
@@ -96,7 +97,7 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 		e := &next.event
 		a.arrived(e)
 		a.seals.add(e)
-		a.observed, a.prepared = Observed{Event: e, Number: a.seals.now.Events}, next.prepared
+		a.observed, a.prepared = Observed{Event: e, Number: a.seals.now.Events, decoded: next.prepared.record.Event()}, next.prepared
 		a.route(e)
 		if a.observe != nil {
 			a.observe(a.observed)
@@ -153,6 +154,7 @@ func (a *auditor) route(e *eventstore.Recorded) {
 	switch {
 	case strings.HasPrefix(stream, op.StreamPrefix):
 		w.opEvent(e)
+	case a.followsForgotten(e):
 	case strings.HasPrefix(stream, gatePrefix):
 		w.gateEvent(e)
 	case strings.HasPrefix(stream, alivePrefix):

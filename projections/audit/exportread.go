@@ -21,6 +21,9 @@ import (
 // maxExportLine is the maximum length of a line. The largest event in base64 is shorter.
 const maxExportLine = 2 << 20
 
+// maxBadLines is the number of unreadable or blank lines in a row at which reading stops.
+const maxBadLines = 1000
+
 var (
 	// errLineTooLong replaces a skipped line.
 	errLineTooLong = fmt.Errorf("a line longer than %d bytes", maxExportLine)
@@ -55,7 +58,7 @@ func (l *lineReader) next() ([]byte, error) {
 			l.buf = append(l.buf, part...)
 		}
 		switch {
-		case err == nil && tooLong:
+		case tooLong && (err == nil || l.number == 0): // without a header, the rest is of no use
 			l.number++
 			return nil, errLineTooLong
 		case err == nil:
@@ -155,7 +158,12 @@ func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2
 				return
 			}
 		}
-		for ctx.Err() == nil {
+		for readable := x.lines.number; ctx.Err() == nil; {
+			if x.lines.number-readable >= maxBadLines {
+				found := fmt.Sprintf("%d unreadable lines in a row after line %d, so the rest wasn't read", maxBadLines, readable)
+				yield(eventstore.Recorded{}, &IncompleteError{"the lines of an export", found})
+				return
+			}
 			read.SHA256 = op.Digest{} // of all lines before the manifest
 			before := x.lines.sum
 			if next, err := x.lines.in.Peek(len(manifestStart)); err == nil && string(next) == manifestStart {
@@ -184,6 +192,9 @@ func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2
 				return
 			}
 			e, gap, manifest, err := parseLine(line)
+			if err == nil {
+				readable = x.lines.number
+			}
 			switch {
 			case err != nil:
 				err = x.unreadable(read.Last, err.Error())

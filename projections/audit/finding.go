@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unique"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
@@ -174,4 +175,19 @@ func (t *tally) find(kind Kind, e *eventstore.Recorded, opID, expected, found st
 func (t *tally) sorted() []Finding {
 	slices.SortFunc(t.findings, compareFindings)
 	return t.findings[:min(len(t.findings), t.auditor.limit)]
+}
+
+// A place is where an event is. It takes less memory than the event.
+type place struct {
+	stream   unique.Handle[eventstore.StreamID]
+	revision eventstore.Revision
+	position eventstore.Position
+}
+
+func placeOf(e *eventstore.Recorded) place {
+	return place{unique.Make(e.Stream), e.Revision, e.Position}
+}
+
+func (p place) recorded() *eventstore.Recorded {
+	return &eventstore.Recorded{Stream: p.stream.Value(), Revision: p.revision, Position: p.position}
 }

@@ -85,6 +85,16 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 	return f, found
 }
 
+// GuestFact is [GuestFactOf] for an event that an audit may have decoded already.
+func (e Observed) GuestFact() (f GuestFact, found bool) {
+	return GuestFactOf(e.Event, func() (op.Event, error) {
+		if e.decoded != nil {
+			return e.decoded, nil
+		}
+		return op.Decode(e.Event.Type, e.Event.Data)
+	})
+}
+
 // IsAboutAll reports whether the fact belongs to the story of every guest.
 func (f *GuestFact) IsAboutAll() bool { return f.Type == op.TypeRollbackAccepted }
 

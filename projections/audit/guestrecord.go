@@ -53,7 +53,7 @@ func (r *GuestRecord) Observe(e Observed) {
 	if e.Op != nil && e.Op.Started != nil && !r.wants(e.Op.Started.Target.Owner()) {
 		return
 	}
-	if f, found := GuestFactOf(e.Event, func() (op.Event, error) { return op.Decode(e.Event.Type, e.Event.Data) }); found {
+	if f, found := e.GuestFact(); found {
 		r.Add(f)
 	}
 }

@@ -87,7 +87,7 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 	if carried, ok := ev.(*bin.KeepCarried); ok { // which needs no leader
 		g.keptAt[uint64(e.Revision)] = e.Position
 		if stay := g.state.Order.SetAside; stay != "" && carried.Keep == nil {
-			s := a.bin.guest(stay)
+			s := a.stay(stay)
 			s.keptBy = append(s.keptBy, bin.ByRestore)
 		}
 		return
@@ -101,7 +101,7 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 	if kept, ok := ev.(*bin.Kept); ok {
 		g.keptAt[uint64(e.Revision)] = e.Position
 		if stay := g.state.Order.SetAside; stay != "" {
-			s := a.bin.guest(stay)
+			s := a.stay(stay)
 			s.keptBy = append(s.keptBy, kept.By)
 		}
 	}
@@ -128,7 +128,7 @@ func (a *auditor) disagrees(g bin.Guest, ev bin.Event) (expected, found string) 
 	switch ev := ev.(type) {
 	case *bin.Began:
 		if stay := g.Order.SetAside; stay != "" && !a.part {
-			if marked := a.bin.guest(stay).stay.SetAside; marked == nil || ev.Since.Before(marked.At.Add(-clocksApart)) {
+			if marked := a.stay(stay).stay.SetAside; marked == nil || ev.Since.Before(marked.At.Add(-clocksApart)) {
 				return "days that count from the guest's entry into the recycle bin, or later", "days since " + stamp(ev.Since)
 			}
 		}
@@ -153,7 +153,7 @@ func (a *auditor) takeOrder(g bin.Guest, r *askedOp) (expected, found string) {
 	}
 	r.ordered = true
 	if o.SetAside != "" && o.Target.Guest != nil {
-		s := a.bin.guest(o.SetAside)
+		s := a.stay(o.SetAside)
 		s.orders = append(s.orders, stayOrder{o.AskedBy, *o.Target.Guest, o.Class, r.role, o.AtOnce})
 	}
 	if r.end.Type != "" { // it was withdrawn at that moment, so its document is no longer in memory

@@ -165,6 +165,9 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 	w.opInOrder(ev, s)
 	w.opInBin(ev, s)
 	w.opOnGuest(ev, s)
+	if ev.Type == op.TypeSucceeded {
+		w.noteSuccess(&s.op)
+	}
 }
 
 // checkTask checks that the announced request started the task, and that no other op has it.

@@ -18,11 +18,12 @@ import (
 // An askedOp is a request for approval. After its end, only what checkRequestEnds needs is kept.
 type askedOp struct {
 	chain    chain
-	history  request.History
+	history  *request.History
 	damaged  bool
 	made     eventstore.Position
 	document op.Digest
 	role     string
+	stay     op.Nonce            // in the recycle bin
 	ordered  bool                // it has become its guest's order
 	sizes    map[string]int64    // of the volumes in the plan that people signed
 	end      eventstore.Recorded // without data and metadata; zero while it is open
@@ -45,7 +46,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 	}
 	r := a.asked[n]
 	if r == nil {
-		r = &askedOp{made: e.Position}
+		r = &askedOp{made: e.Position, history: new(request.History)}
 		a.asked[n] = r
 	}
 	if r.damaged || !r.chain.check(a.main, e) {
@@ -96,18 +97,21 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		made.Plan = op.Plan{} // Apply compared it with the document
 		next.Made = &made
 		r.document = ev.DocumentSHA256
-		r.role = next.Order.Role
+		r.role, r.stay = next.Order.Role, next.Order.SetAside
 		if s := string(next.Order.SetAside); s != "" {
 			a.bin.asked[s] = append(a.bin.asked[s], n)
 		}
 	case *request.Approved:
-		a.checkApproval(e, r.history, ev)
+		a.checkApproval(e, *r.history, ev)
 	default:
-		r.end = withoutData(e)
-		next = request.History{State: next.State}
+		r.end, r.history = withoutData(e), endedHistory
+		return
 	}
-	r.history = next
+	r.history = &next
 }
+
+// endedHistory stands for any request that has ended. No event can follow it.
+var endedHistory = &request.History{State: request.StateExpired}
 
 // policyNamed returns the policy that an event names; nil if it can't decide again.
 func (a *auditor) policyNamed(e *eventstore.Recorded, serial uint64) *policyOnRecord {
@@ -204,22 +208,26 @@ func (a *auditor) checkRequestEnds() {
 		if r.damaged || r.end.Type == "" || a.seen.damaged.has(a.seen.key(n.Stream())) {
 			continue
 		}
-		begun := r.begun > 0 && r.begun < r.end.Position
-		voided := r.voided > 0 && r.voided < r.end.Position
-		usedByOther := begun && r.other
-		var expected string
-		switch {
-		case r.end.Type == request.TypeSubmitted && (!begun || r.other):
-			expected = "an op of its document on record before"
-		case r.end.Type == request.TypeWithdrawn && !voided && !usedByOther:
-			expected = "its nonce void, or used for another order, on record before"
-		case r.end.Type == request.TypeExpired && begun && !r.other:
-			expected = "no op on record before"
-		default:
-			continue
+		if expected, found := r.wrongEnd(); expected != "" {
+			a.main.find(RequestEndDiffers, &r.end, "", expected, found)
 		}
-		a.main.find(RequestEndDiffers, &r.end, "", expected, describeOp(begun, r.other, voided))
 	}
+}
+
+// wrongEnd compares a request's end with its op. If they agree, expected is empty.
+func (r *askedOp) wrongEnd() (expected, found string) {
+	begun := r.begun > 0 && r.begun < r.end.Position
+	voided := r.voided > 0 && r.voided < r.end.Position
+	usedByOther := begun && r.other
+	switch {
+	case r.end.Type == request.TypeSubmitted && (!begun || r.other):
+		expected = "an op of its document on record before"
+	case r.end.Type == request.TypeWithdrawn && !voided && !usedByOther:
+		expected = "its nonce void, or used for another order, on record before"
+	case r.end.Type == request.TypeExpired && begun && !r.other:
+		expected = "no op on record before"
+	}
+	return expected, describeOp(begun, r.other, voided)
 }
 
 func describeOp(begun, other, voided bool) string {

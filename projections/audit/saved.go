@@ -69,7 +69,10 @@ type plainLines struct {
 }
 
 func (l *plainLines) Read(p []byte) (int, error) {
-	for len(l.rest) == 0 {
+	for blank := 0; len(l.rest) == 0; blank++ {
+		if blank == maxBadLines {
+			l.err = fmt.Errorf("it has %d blank lines in a row, so writ audit export didn't write it", blank)
+		}
 		if l.err != nil {
 			return 0, l.err
 		}

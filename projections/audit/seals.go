@@ -64,7 +64,7 @@ type failedSeal struct {
 type sealedChanges struct {
 	digest, instance string
 	at               time.Time
-	event            eventstore.Recorded
+	event            place
 }
 
 // recentHashes is how many events a seal on record may lag behind, and still be checked.
@@ -135,7 +135,7 @@ func (a *auditor) sealEvent(e *eventstore.Recorded) {
 		s.recorded[sealed.Seal] = true
 	}
 	if n := len(s.changes); sealed.Changes != "" && (n == 0 || s.changes[n-1].digest != sealed.Changes) {
-		s.changes = append(s.changes, sealedChanges{sealed.Changes, sealed.Instance, sealed.At, withoutData(e)})
+		s.changes = append(s.changes, sealedChanges{sealed.Changes, sealed.Instance, sealed.At, placeOf(e)})
 	}
 	switch before := s.now.Events - 1; {
 	case s.broken || a.cut:

@@ -49,7 +49,7 @@ type standingOrder struct {
 	voided  eventstore.Position
 	uses    []gate.StandingUse
 	times   []time.Time // of the uses
-	ops     []*usedOp   // of the uses
+	ops     []*usedOp   // of the uses; nil if forgotten
 	renewed []time.Time // of the uses of the orders that it renews, until it was added
 }
 
@@ -58,7 +58,7 @@ func (o *standingOrder) hasUse(n int) bool { return n >= 1 && n <= len(o.uses) }
 
 // A usedOp is an op that was counted against a standing order. The op's events set all fields but the first four.
 type usedOp struct {
-	event    eventstore.Recorded // that counted it, without data and metadata
+	event    place // that counted it
 	own      *standing.OwnEvidence
 	snapshot *client.Snapshot
 	waits    bool                // its guest goes into the recycle bin first

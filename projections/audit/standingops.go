@@ -88,8 +88,31 @@ func (w *opsAuditor) clientDisguised(e *eventstore.Recorded, d *client.Disguised
 func (s *standingOrders) disguised(u *usedOp) bool {
 	return slices.ContainsFunc(s.disguises, func(d disguise) bool {
 		sameGuest := d.stream == u.own.Stream && d.vmid == u.own.Guest.VMID
-		return sameGuest && d.revision > u.own.Revision && d.at < u.event.Position
+		return sameGuest && d.revision > u.own.Revision && d.at < u.event.position
 	})
+}
+
+// checkUse runs the checks of an op that don't depend on the other ops of its standing order.
+func (a *auditor) checkUse(o *standingOrder, u *usedOp, exceeds func(u *usedOp, expected, found string)) {
+	terms := o.order.Unverified()
+	if u.own != nil && !a.part && !a.standing.made.has(a.madeKey(u.own.Stream, u.own.Revision, u.own.Guest)) {
+		exceeds(u, "a guest that the client has made, by its own record", "a record that does not say so")
+	}
+	if u.snapshot != nil && !a.part && !a.standing.made.has(a.snapshotKey(terms.Client, *u.snapshot)) {
+		exceeds(u, "a snapshot that the client has made, by its record", "a record that does not say so")
+	}
+	if u.own != nil && a.standing.disguised(u) {
+		exceeds(u, "a guest that the client has made", "one whose identity the client may have changed to match its own guest")
+	}
+	switch {
+	case !u.sent:
+	case o.voided > 0 && o.voided < u.announce:
+		exceeds(u, "no request announced after the standing order was withdrawn", "one that has reached the host")
+	case a.standing.frozenAt(u.announce):
+		exceeds(u, "no request announced while all standing orders are frozen", "one that has reached the host")
+	case !u.waits && !u.at.Before(terms.ExpiresAt):
+		exceeds(u, "no request after "+stamp(terms.ExpiresAt), "one of "+stamp(u.at))
+	}
 }
 
 // checkStanding reports requests that reached the host although their standing order didn't allow them. It runs after all
@@ -103,7 +126,9 @@ func (a *auditor) checkStanding() {
 		guest signedop.GuestIdentity
 		op    *usedOp
 	}
-	exceeds := func(u *usedOp, expected, found string) { a.main.find(StandingExceeded, &u.event, "", expected, found) }
+	exceeds := func(u *usedOp, expected, found string) {
+		a.main.find(StandingExceeded, u.event.recorded(), "", expected, found)
+	}
 	numbers := make(map[number][]destroyed)
 	for _, o := range a.standing.orders {
 		if o.damaged || o.order == nil {
@@ -112,27 +137,11 @@ func (a *auditor) checkStanding() {
 		terms := o.order.Unverified()
 		var sent []*usedOp
 		for i, u := range o.ops {
-			if u.own != nil && !a.part && !a.standing.made.has(a.madeKey(u.own.Stream, u.own.Revision, u.own.Guest)) {
-				exceeds(u, "a guest that the client has made, by its own record", "a record that does not say so")
-			}
-			if u.snapshot != nil && !a.part && !a.standing.made.has(a.snapshotKey(terms.Client, *u.snapshot)) {
-				exceeds(u, "a snapshot that the client has made, by its record", "a record that does not say so")
-			}
-			if u.own != nil && a.standing.disguised(u) {
-				exceeds(u, "a guest that the client has made", "one whose identity the client may have changed to match its own guest")
-			}
-			if !u.sent {
+			if u == nil {
 				continue
 			}
-			switch {
-			case o.voided > 0 && o.voided < u.announce:
-				exceeds(u, "no request announced after the standing order was withdrawn", "one that has reached the host")
-			case a.standing.frozenAt(u.announce):
-				exceeds(u, "no request announced while all standing orders are frozen", "one that has reached the host")
-			case !u.waits && !u.at.Before(terms.ExpiresAt):
-				exceeds(u, "no request after "+stamp(terms.ExpiresAt), "one of "+stamp(u.at))
-			}
-			if u.waits {
+			a.checkUse(o, u, exceeds)
+			if !u.sent || u.waits {
 				continue // dates, limits and reuse apply to its count: a freeze can bunch such launches together
 			}
 			sent = append(sent, u)
@@ -158,7 +167,7 @@ func (a *auditor) checkStanding() {
 			now, before := all[i], all[i-1]
 			anotherGuest := before.op.done || !now.guest.Same(before.guest)
 			if anotherGuest && now.op.at.Sub(before.op.at) < gate.VMIDCooldown {
-				a.main.find(StandingExceeded, &now.op.event, "", secondGuest(n.client, n.vmid),
+				a.main.find(StandingExceeded, now.op.event.recorded(), "", secondGuest(n.client, n.vmid),
 					fmt.Sprintf("one %s after the first", now.op.at.Sub(before.op.at)))
 			}
 		}
@@ -337,7 +346,7 @@ func (a *auditor) standingUsed(
 		counted = s.times[n-1] // a use that is dated back must not escape a limit
 	}
 	s.uses, s.times = append(s.uses, use), append(s.times, counted)
-	s.ops = append(s.ops, &usedOp{event: withoutData(e), own: ev.Own, snapshot: ev.Snapshot, waits: doc.SetAside != ""})
+	s.ops = append(s.ops, &usedOp{event: placeOf(e), own: ev.Own, snapshot: ev.Snapshot, waits: doc.SetAside != ""})
 	exceeds := func(expected, found string) { a.main.find(StandingExceeded, e, "", expected, found) }
 	if doc.RequestedBy != terms.Client || !slices.Contains(terms.Classes, doc.Class) {
 		exceeds(fmt.Sprintf("%v for %s", terms.Classes, terms.Client), fmt.Sprintf("%s for %s", doc.Class, doc.RequestedBy))

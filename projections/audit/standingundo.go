@@ -46,11 +46,18 @@ func (w *opsAuditor) checkDays(ev *eventstore.Recorded, s *opState, terms signed
 	}
 }
 
-// renewedUses returns when ops were counted under the orders that a new one renews, the oldest first.
+// renewedUses returns when ops were counted under the orders that a new one renews, the oldest first. It omits those that
+// no limit of the new order can reach.
 func (s *standingOrders) renewedUses(terms signedop.StandingOrder) (times []time.Time) {
+	var longest time.Duration
+	for _, l := range terms.Limits {
+		per, _ := l.Period()
+		longest = max(longest, per)
+	}
 	for _, o := range s.orders {
 		if o.order != nil && terms.Renews(o.order.Unverified()) {
-			times = append(times, o.times...)
+			recent := countWithin(o.times, terms.NotBefore.Add(-gate.MaxClockSkew), longest)
+			times = append(times, o.times[len(o.times)-recent:]...)
 		}
 	}
 	slices.SortFunc(times, time.Time.Compare)

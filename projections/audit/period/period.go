@@ -102,16 +102,18 @@ type Report struct {
 type replay struct {
 	*Report
 
-	rows     map[string]*Operation // by stream
-	damaged  map[string]bool
-	requests map[op.Nonce]*asked
-	orders   map[op.Nonce]*StandingOrder
-	waits    map[string]wait // by stream
-	guests   *audit.GuestRecord
-	declined map[string]int // the index in Declined of each order
-	keys     keys
-	newest   gate.Loaded
-	freezes  []freeze
+	rows      map[string]*Operation // by stream
+	damaged   map[string]bool
+	requests  map[op.Nonce]*asked
+	orders    map[op.Nonce]*StandingOrder
+	waits     map[string]wait           // by stream
+	guests    *audit.GuestRecord        // empty in a report about all guests
+	requested map[int][]audit.GuestFact // see followGuests
+	goneAt    map[string]time.Time      // of each order's guest
+	declined  map[string]int            // the index in Declined of each order
+	keys      keys
+	newest    gate.Loaded
+	freezes   []freeze
 	// newSignatures are those that new keys made for requests and ops that haven't ended.
 	newSignatures map[op.Nonce][]newKey
 	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
@@ -131,6 +133,7 @@ func Build(
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
 		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
 		guests: audit.NewGuestRecord(number(uint64(s.VMID))), declined: make(map[string]int),
+		requested: make(map[int][]audit.GuestFact), goneAt: make(map[string]time.Time),
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
