@@ -99,7 +99,9 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	a.instances = instanceSet{}
 	a.stops = make(map[uint64]eventstore.Position)
 	a.standing.made, a.takeOvers = hashSet{}, takeOvers{}
-	_, a.part = src.(*ledgerSubset)
+	if subset, ok := src.(*ledgerSubset); ok {
+		a.part, a.excerpt = true, subset.isExcerpt
+	}
 	a.main = a.newTally()
 	a.ops = &opsAuditor{
 		auditor: a, tally: a.main, ops: make(map[string]*opState),

@@ -68,6 +68,7 @@ type auditor struct {
 	bin            recycled
 	waits          waitingGuests
 	part           bool // the source is only one op's part of a ledger
+	excerpt        bool // see ledgerSubset
 	adopted        map[string]*adoption
 	stops          map[uint64]eventstore.Position // successful shutdowns and stops, by the hash of op and guest
 	follows        []following
@@ -156,7 +157,9 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.opEvent(e)
 	case a.followsForgotten(e):
 	case strings.HasPrefix(stream, gatePrefix):
-		w.gateEvent(e)
+		if !a.excerpt || e.Type == op.TypeContested { // an excerpt omits the refusals of other writs
+			w.gateEvent(e)
+		}
 	case strings.HasPrefix(stream, alivePrefix):
 		w.aliveEvent(e)
 	case strings.HasPrefix(stream, op.StandbyPrefix):

@@ -2,6 +2,7 @@ package audit_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"io"
 	"strings"
@@ -274,6 +275,32 @@ func TestLineEndsAreRestoredAtEveryLength(t *testing.T) {
 		}
 		if got, err := io.ReadAll(written); err != nil || string(got) != line+"\n"+line+"\n" {
 			t.Errorf("lines of %d bytes: got %d bytes, %v", length, len(got), err)
+		}
+	}
+}
+
+func TestFileThatIsNoExportIsNotReadToItsEnd(t *testing.T) {
+	const header, size = `{"writ_export":1,"ledger":"3f9c2ab41d6e4a70","after":0}` + "\n", 6 << 20
+	for name, c := range map[string]struct{ start, filler, want string }{
+		"one long line": {"", "xx", "not a header"},
+		"blank lines":   {"", "\r\n", "1000 blank lines"},
+		"junk":          {header, "x\n", "1000 unreadable lines"},
+	} {
+		plain := []byte(c.start + strings.Repeat(c.filler, size/2))
+		var packed bytes.Buffer
+		z, _ := gzip.NewWriterLevel(&packed, gzip.NoCompression)
+		_, _ = z.Write(plain)
+		for _, data := range [][]byte{plain, packed.Bytes()} {
+			file := bytes.NewReader(data)
+			x, last := audit.OpenExport(file, 0)
+			if last == nil {
+				for _, err := range x.Events(t.Context(), eventstore.Filter{}) {
+					last = err
+				}
+			}
+			if last == nil || !strings.Contains(last.Error(), c.want) || file.Len() < size/2 {
+				t.Errorf("%s: got %v with %d bytes left, want %q in the first half", name, last, file.Len(), c.want)
+			}
 		}
 	}
 }

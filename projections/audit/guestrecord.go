@@ -19,12 +19,23 @@ import (
 
 // A GuestRecord collects what the ledger and the gateway have recorded about guests.
 type GuestRecord struct {
+	// Omitted is about how many older guests match, but weren't added.
+	Omitted int
+
 	guest    string
 	only     int // the VMID, if guest is one
 	facts    map[int][]*GuestFact
 	changes  map[int][]change.Change
 	vmids    map[op.Nonce]int
 	restores []time.Time
+}
+
+// A GuestQuery asks an index for a part of a [GuestRecord].
+type GuestQuery struct {
+	Guest   string // a whole name or a VMID
+	Newest  int    // how many guests are wanted
+	Renamed bool   // also every older guest that has anything on record under another name, or under none
+	VMIDs   []int  // also the newest guests with these numbers, of which only the gateway may know the name
 }
 
 // NewGuestRecord returns an empty record for the guests that had a whole name or a VMID. Without either, it is for all guests.
@@ -49,13 +60,16 @@ func (r *GuestRecord) Read(ctx context.Context, src Reader) (damage error) {
 }
 
 // Observe adds the next event of an audit.
-func (r *GuestRecord) Observe(e Observed) {
+func (r *GuestRecord) Observe(e Observed) { r.observe(e) }
+
+func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 	if e.Op != nil && e.Op.Started != nil && !r.wants(e.Op.Started.Target.Owner()) {
-		return
+		return f, false
 	}
-	if f, found := e.GuestFact(); found {
+	if f, found = e.GuestFact(); found {
 		r.Add(f)
 	}
+	return f, found
 }
 
 // wants is true of every VMID if the record is for a name, because any guest may get that name later.
@@ -74,6 +88,22 @@ func (r *GuestRecord) Add(f GuestFact) {
 			r.vmids[f.Order] = f.VMID
 		}
 	}
+}
+
+// typeOmitted is the type of the fact that stands for omitted guests.
+const typeOmitted = "omitted"
+
+// Omit stands in for the facts of a VMID's next guests, of which the last one was gone at the given time.
+func (r *GuestRecord) Omit(vmid int, until time.Time) {
+	r.Add(GuestFact{Type: typeOmitted, VMID: vmid, At: until})
+}
+
+// Begins returns the time before which the guests with a VMID are omitted; zero if they aren't.
+func (r *GuestRecord) Begins(vmid int) time.Time {
+	if all := r.facts[vmid]; len(all) > 0 && all[0].Type == typeOmitted {
+		return all[0].At
+	}
+	return time.Time{}
 }
 
 // VMIDs returns the numbers about which the record has anything, in order.
@@ -139,13 +169,22 @@ func ReadChanges(ctx context.Context, write func(context.Context, io.Writer) err
 	return in.Err()
 }
 
+func (r *GuestRecord) isName(name string) bool { return strings.EqualFold(name, r.guest) }
+
+// matches reports whether a fact itself shows that it is about one of the record's guests.
+func (r *GuestRecord) matches(f *GuestFact) bool {
+	return r.guest == "" || (r.only != 0 && r.only == f.VMID) || r.isName(f.Name) || (f.Identity != nil && r.isName(f.Identity.Name))
+}
+
 // Stories returns the story of each guest that the record is for, by VMID, and then oldest first.
 func (r *GuestRecord) Stories() []*GuestStory {
 	all := []*GuestStory{}
-	isName := func(name string) bool { return strings.EqualFold(name, r.guest) }
 	for _, vmid := range r.VMIDs() {
+		if len(r.changes[vmid]) == 0 && !slices.ContainsFunc(r.facts[vmid], r.matches) {
+			continue
+		}
 		for _, s := range tellStories(vmid, r.facts[vmid], r.changes[vmid], r.restores) {
-			if r.guest == "" || r.only != 0 || slices.ContainsFunc(s.Names, isName) {
+			if r.guest == "" || r.only != 0 || slices.ContainsFunc(s.Names, r.isName) {
 				all = append(all, s)
 			}
 		}

@@ -62,7 +62,10 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 		g = &waitingGuest{state: bin.New(stream), keptAt: make(map[uint64]eventstore.Position)}
 		a.waits.streams[stream] = g
 	}
-	if g.damaged || !g.chain.check(a.main, e) {
+	if a.excerpt && g.state.Events == 0 && e.Revision > 0 && op.ID(e.ID) == op.EventID(stream, uint64(e.Revision), e.Type, e.Data) {
+		g.chain.tail, _ = op.TailAfter(recordOf(e)) // after an error, the next event is a finding
+		g.state.Events = uint64(e.Revision)
+	} else if g.damaged || !g.chain.check(a.main, e) {
 		g.damaged = true
 		a.main.counts.Unchecked++
 		return

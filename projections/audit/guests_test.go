@@ -1,7 +1,9 @@
 package audit_test
 
 import (
+	"bytes"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -315,5 +317,34 @@ func TestCSVEndsWithTheTimesOfRequestAndApproval(t *testing.T) {
 	h := handIn(t, w.memory, period.Scope{})
 	if !strings.Contains(h.csv, ",last_attempt,requested,approved\n") || !strings.HasSuffix(h.csv, times) || len(h.Waiting) > 0 {
 		t.Errorf("got %s and waiting guests %v, want the times %s", h.csv, h.Waiting, times)
+	}
+}
+
+func TestExcerptsExplainAnOrderAsTheWholeLedgerDoes(t *testing.T) {
+	w := newWaiting(t)
+	w.sign()
+	w.begin()
+	w.release()
+	w.run()
+	w.log(&bin.Destroyed{OpID: w.opID})
+	w.age()
+	ctx, store, search := t.Context(), audit.NewStoreReader(w.memory), audit.NewGuestSearch("105")
+	whole := verify(t, w.memory, audit.Options{Observe: search.Observe})
+	var sent bytes.Buffer
+	if err := audit.WriteExcerpt(ctx, &sent, w.memory, ledger, search.Stories()); err != nil {
+		t.Fatal(err)
+	}
+	fetched, err := audit.ReadExcerpt(ctx, &sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, _ := audit.Why(ctx, store, string(w.doc.Nonce))
+	for name, src := range map[string]audit.Reader{"fetched": fetched, "kept during an audit": search.Excerpt(ledger, w.doc.Nonce)} {
+		if got, err := audit.Why(ctx, src, string(w.doc.Nonce)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v and %v, want %+v", name, got, err, want)
+		}
+		if r, _ := audit.Verify(ctx, src, audit.Options{}); r.Counts.Claims != 1 || whole.Counts.Claims != 2 {
+			t.Errorf("%s: got %+v, want only the guest's own op", name, r.Counts)
+		}
 	}
 }

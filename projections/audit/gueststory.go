@@ -52,6 +52,7 @@ type GuestStory struct {
 	createdBy           string // the host's task
 	fateText            string // the headline, without the guest's name
 	candidates          []Candidate
+	omitted             bool // it only stands for other guests: see [GuestRecord.Omit]
 }
 
 // A StoryEntry is one thing that happened to a guest.
@@ -84,6 +85,8 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 	}
 	for _, f := range facts {
 		switch f.Type {
+		case typeOmitted:
+			t.stories = append(t.stories, &GuestStory{Fate: FateDestroyed, GoneAt: f.At, lastSeen: f.At, omitted: true})
 		case client.TypeMadeGuest:
 			t.created(f)
 		case outside.TypeDestroyed:
@@ -104,14 +107,21 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 		}
 	}
 	t.addChanges()
-	t.stories = slices.DeleteFunc(t.stories, func(s *GuestStory) bool { return len(s.Entries) == 0 })
+	t.stories = slices.DeleteFunc(t.stories, func(s *GuestStory) bool { return len(s.Entries) == 0 && !s.omitted })
 	for i, s := range t.stories {
 		if i > 0 {
 			s.After = t.stories[i-1].GoneAt
 		}
 		s.finish(restores)
 	}
-	return t.stories
+	return slices.DeleteFunc(t.stories, func(s *GuestStory) bool { return s.omitted })
+}
+
+// NewestStories returns the n stories that began last, in their given order.
+func NewestStories(all []*GuestStory, n int) []*GuestStory {
+	byAge := slices.SortedStableFunc(slices.Values(all), func(a, b *GuestStory) int { return a.Entries[0].At.Compare(b.Entries[0].At) })
+	newest := byAge[max(0, len(all)-n):]
+	return slices.DeleteFunc(slices.Clone(all), func(s *GuestStory) bool { return !slices.Contains(newest, s) })
 }
 
 func (t *storyBuilder) created(f *GuestFact) {
@@ -240,8 +250,15 @@ func (s *GuestStory) finish(restores []time.Time) {
 
 // WriteGuestStories writes what became of each guest that had a name or VMID, and then their stories.
 func WriteGuestStories(w io.Writer, guest string, all []*GuestStory) error {
+	return WriteNewestStories(w, guest, all, len(all))
+}
+
+// WriteNewestStories is WriteGuestStories for the newest of count guests.
+func WriteNewestStories(w io.Writer, guest string, all []*GuestStory, count int) error {
 	var b bytes.Buffer
-	if len(all) > 1 {
+	if count > len(all) {
+		fmt.Fprintf(&b, "%d different guests match %s. These are the newest %d:\n", count, SafeLine(guest), len(all))
+	} else if len(all) > 1 {
 		fmt.Fprintf(&b, "%d different guests match %s:\n", len(all), SafeLine(guest))
 	}
 	for _, s := range all {

@@ -96,7 +96,9 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		}
 		return nil, ErrNotOnRecord
 	}
-	r, err := Verify(ctx, &ledgerSubset{ledger: src.LedgerID(), events: events}, Options{Workers: 1})
+	subset, _ := src.(*ledgerSubset)
+	isExcerpt := subset != nil && subset.isExcerpt
+	r, err := Verify(ctx, &ledgerSubset{ledger: src.LedgerID(), events: events, isExcerpt: isExcerpt}, Options{Workers: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -207,18 +209,19 @@ func gap(err error) (f Finding, ok bool) {
 
 // A ledgerSubset holds the events of one story.
 type ledgerSubset struct {
-	ledger eventstore.LedgerID
-	events []eventstore.Recorded
+	ledger    eventstore.LedgerID
+	events    []eventstore.Recorded
+	isExcerpt bool // the stream of a guest may begin with any of its waits
 }
 
 func (f *ledgerSubset) Name() string                   { return "part" }
 func (f *ledgerSubset) LedgerID() eventstore.LedgerID  { return f.ledger }
 func (f *ledgerSubset) Progress() (done, total uint64) { return 0, 0 }
 
-func (f *ledgerSubset) Events(context.Context, eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
+func (f *ledgerSubset) Events(_ context.Context, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		for _, e := range f.events {
-			if !yield(e, nil) {
+			if filter.Passes(e.Stream) && !yield(e, nil) {
 				return
 			}
 		}

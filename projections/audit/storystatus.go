@@ -52,6 +52,7 @@ func addWait(in *request.Streams, events []eventstore.Recorded) {
 		if err != nil {
 			return
 		}
+		in.Guest.Events = uint64(e.Revision) // an excerpt omits earlier waits
 		g, err := in.Guest.Apply(ev)
 		if err != nil {
 			return

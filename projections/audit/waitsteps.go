@@ -58,6 +58,7 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 			}
 			ev, err := bin.Decode(e.Type, e.Data)
 			if err == nil {
+				g.Events = uint64(e.Revision) // an excerpt omits earlier waits
 				g, err = g.Apply(ev)
 			}
 			if err != nil {

@@ -19,27 +19,50 @@ type storiesInput struct {
 	route.Query
 
 	Guest string `query:"guest" required:"true" minLength:"1" maxLength:"254" doc:"A whole name or a VMID." example:"105"`
-	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of guests, and of entries for each. The last ones are returned."`
+	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of guests, and of entries for each. The newest are returned."`
 }
 
 // Stories are the stories of the guests that had a name or VMID.
 type Stories struct {
-	Count   int                `json:"count" doc:"How many different guests match."`
+	Count   int                `json:"count" doc:"How many different guests match. If guests are left out, this is an estimate."`
 	Guests  []audit.GuestStory `json:"guests" nullable:"false" doc:"By VMID, and then oldest first."`
-	Partial bool               `json:"partial" doc:"Older guests, entries or changes are left out. writ audit why has all."`
+	Partial bool               `json:"partial" doc:"Older guests, entries or changes are left out. writ audit why --verify has all."`
 }
 
 type storiesOutput struct{ Body Stories }
+
+type evidenceInput struct {
+	route.Query
+
+	Guest string `query:"guest" required:"true" minLength:"1" maxLength:"254" doc:"A whole name or a VMID." example:"105"`
+}
+
+// GuestEvidence has the newest stories of a name or VMID, with the events that prove the very newest.
+type GuestEvidence struct {
+	Stories
+
+	Candidates []audit.Candidate `json:"candidates" nullable:"false" doc:"The orders of these guests, oldest first. Harmless ones only count if there are no others."`
+	Excerpt    string            `json:"excerpt" doc:"The newest guest's orders, and the events on which they depend, in the form of an export."`
+}
+
+type evidenceOutput struct{ Body GuestEvidence }
 
 const (
 	// storyTime is the timeout for the view of stories, and for the host's list of guests. Lists work without both.
 	storyTime = 3 * time.Second
 	// maxSearchedVMIDs limits for how many VMIDs one answer searches the gateway's changes, which have no index.
-	maxSearchedVMIDs = 5
+	maxSearchedVMIDs = recentGuests
+	// recentGuests is how many guests an answer covers, unless the caller asks for more.
+	recentGuests = 10
 )
 
 func (a *api) registerStories() {
-	if a.GuestRecord == nil {
+	if a.FindGuests == nil && a.GuestRecord != nil {
+		a.FindGuests = func(ctx context.Context, q audit.GuestQuery) (*audit.GuestRecord, error) {
+			return a.GuestRecord(ctx, q.Guest)
+		}
+	}
+	if a.FindGuests == nil {
 		return
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
@@ -47,52 +70,102 @@ func (a *api) registerStories() {
 		Description: "A story follows one guest through renames. Guests that had the same number or name have one story each. " +
 			"It rests on the ledger and this instance's changes, and verifies neither.",
 	}, Stories{}, "The stories.", nil, route.ScopeRead), a.listStories)
+	huma.Register(a.API, a.Get(huma.Operation{
+		OperationID: "audit-guest", Path: "/v1/audit/guest", Summary: "Export the evidence for the newest guest with a name or VMID",
+		Description: "writ audit why checks this answer. It includes writs that can still be submitted, so it needs the scope backup.",
+	}, GuestEvidence{}, "The stories and the evidence.", nil, route.ScopeBackup), a.guestEvidence)
 }
 
 func (a *api) listStories(ctx context.Context, in *storiesInput) (*storiesOutput, error) {
-	all, partial, err := a.stories(ctx, in.Guest)
+	told, err := a.stories(ctx, audit.GuestQuery{Guest: in.Guest, Newest: max(in.Limit, recentGuests)})
 	if err != nil {
 		return nil, a.Fault(ctx, "read the stories of guests", err)
 	}
-	out := Stories{Count: len(all), Guests: []audit.GuestStory{}, Partial: partial || len(all) > in.Limit}
-	for _, s := range all[max(0, len(all)-in.Limit):] {
-		out.Partial = out.Partial || len(s.Entries) > in.Limit
-		s.Entries = s.Entries[max(0, len(s.Entries)-in.Limit):]
-		out.Guests = append(out.Guests, *s)
-	}
-	return &storiesOutput{Body: out}, nil
+	return &storiesOutput{Body: told.newest(in.Limit, in.Limit)}, nil
 }
 
-func (a *api) stories(ctx context.Context, guest string) (all []*audit.GuestStory, partial bool, err error) {
+func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOutput, error) {
+	q := audit.GuestQuery{Guest: in.Guest, Newest: recentGuests}
+	told, err := a.stories(ctx, q)
+	if _, noNumber := strconv.Atoi(in.Guest); err == nil && noNumber != nil && told.omitted == 0 && a.Changes != nil {
+		// The gateway may know the name of a guest that the ledger only knows by another.
+		named := audit.NewGuestRecord(in.Guest)
+		partial := a.addChanges(ctx, named, change.Query{Search: in.Guest})
+		for _, s := range named.Stories() {
+			q.VMIDs = append(q.VMIDs, s.VMID)
+		}
+		if len(q.VMIDs) > 0 {
+			told, err = a.stories(ctx, q)
+		}
+		told.partial = told.partial || partial
+	}
+	var excerpt strings.Builder
+	recent := audit.NewestStories(told.all, recentGuests)
+	if err == nil {
+		err = audit.WriteExcerpt(ctx, &excerpt, a.Ledger, a.Ledger.LedgerID(), recent)
+	}
+	if err != nil {
+		return nil, a.Fault(ctx, "read the stories of guests", err)
+	}
+	return &evidenceOutput{Body: GuestEvidence{
+		Stories: told.newest(recentGuests, status.MaxLimit), Excerpt: excerpt.String(),
+		Candidates: audit.CandidatesIn(recent),
+	}}, nil
+}
+
+// toldStories are the answer to a query.
+type toldStories struct {
+	all     []*audit.GuestStory
+	omitted int  // guests
+	partial bool // changes at the gateway may be missing
+}
+
+func (t toldStories) newest(guests, entries int) Stories {
+	out := Stories{Count: len(t.all) + t.omitted, Guests: []audit.GuestStory{}, Partial: t.partial || t.omitted > 0 || len(t.all) > guests}
+	for _, s := range audit.NewestStories(t.all, guests) {
+		cut := *s
+		cut.Entries = s.Entries[max(0, len(s.Entries)-entries):]
+		out.Guests, out.Partial = append(out.Guests, cut), out.Partial || len(s.Entries) > entries
+	}
+	return out
+}
+
+func (a *api) stories(ctx context.Context, q audit.GuestQuery) (toldStories, error) {
 	brief, cancel := context.WithTimeout(ctx, storyTime)
 	defer cancel()
-	record, err := a.GuestRecord(brief, guest)
+	record, err := a.FindGuests(brief, q)
 	if err != nil {
-		return nil, false, err
+		return toldStories{}, err
 	}
-	for i, vmid := range record.VMIDs() {
-		if a.Changes == nil || i == maxSearchedVMIDs {
-			return record.Stories(), true, nil
-		}
-		page, err := a.Changes.List(ctx, change.Query{VMID: vmid, Limit: status.MaxLimit})
-		partial = partial || err != nil || page.Next != 0
-		for _, c := range slices.Backward(page.Changes) {
-			if strings.Contains(c.Path, "/"+strconv.Itoa(vmid)+"/") { // not those that only have it in a parameter
-				record.AddChange(c)
-			}
+	partial := false
+	for i, vmid := range slices.Compact(slices.Sorted(slices.Values(append(record.VMIDs(), q.VMIDs...)))) {
+		if a.Changes == nil || i >= maxSearchedVMIDs || a.addChanges(ctx, record, change.Query{VMID: vmid, From: record.Begins(vmid)}) {
+			partial = true
 		}
 	}
-	return record.Stories(), partial, nil
+	return toldStories{record.Stories(), record.Omitted, partial}, nil
+}
+
+// addChanges adds one page of the gateway's changes to a record, and reports whether there may be more.
+func (a *api) addChanges(ctx context.Context, record *audit.GuestRecord, q change.Query) (partial bool) {
+	q.Limit = status.MaxLimit
+	page, err := a.Changes.List(ctx, q)
+	for _, c := range slices.Backward(page.Changes) {
+		if q.VMID == 0 || strings.Contains(c.Path, "/"+strconv.Itoa(q.VMID)+"/") { // not those that only have it in a parameter
+			record.AddChange(c)
+		}
+	}
+	return err != nil || page.Next != 0
 }
 
 // followRenames extends a filter by name to everything about the guests that have or had that name. Without their stories, the filter
 // still matches the rows that have the name themselves.
 func (a *api) followRenames(ctx context.Context, q *status.Query) {
-	if q.Name == "" || a.GuestRecord == nil {
+	if q.Name == "" || a.FindGuests == nil {
 		return
 	}
-	all, _, _ := a.stories(ctx, q.Name)
-	all = append(all, a.storiesOnHost(ctx, q.Name)...)
+	told, _ := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true})
+	all := slices.Concat(told.all, a.storiesOnHost(ctx, q.Name))
 	q.Orders = make(map[string]bool)
 	for _, s := range all {
 		q.Lives = append(q.Lives, change.Life{VMID: s.VMID, From: s.After, Until: s.GoneAt})
@@ -100,7 +173,8 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) {
 			q.Orders[id] = true
 		}
 	}
-	if q.VMID == 0 && len(all) > 0 && !slices.ContainsFunc(all, func(s *audit.GuestStory) bool { return s.VMID != all[0].VMID }) {
+	isElsewhere := func(s *audit.GuestStory) bool { return s.VMID != all[0].VMID }
+	if q.VMID == 0 && told.omitted == 0 && len(all) > 0 && !slices.ContainsFunc(all, isElsewhere) {
 		q.VMID = all[0].VMID // which has an index
 	}
 }
@@ -118,8 +192,8 @@ func (a *api) storiesOnHost(ctx context.Context, name string) (all []*audit.Gues
 			continue
 		}
 		s := &audit.GuestStory{VMID: g.VMID}
-		if known, _, _ := a.stories(ctx, strconv.Itoa(g.VMID)); len(known) > 0 {
-			if last := known[len(known)-1]; last.IsGone() {
+		if known, _ := a.stories(ctx, audit.GuestQuery{Guest: strconv.Itoa(g.VMID), Newest: 1}); len(known.all) > 0 {
+			if last := known.all[len(known.all)-1]; last.IsGone() {
 				s.After = last.GoneAt
 			} else {
 				s = last

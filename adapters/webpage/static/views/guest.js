@@ -62,7 +62,7 @@ export async function show(place, [number, order], context) {
             element('p', { key: 'mixed', class: 'under' },
               `This ${kindText(guest)} has no unique ID. If it was just replaced outside writ, this is the history of the one before.`),
           record.partial && element('p', { key: 'partial', class: 'under' },
-            'This history may be incomplete. For all of it, run ', element('code', {}, `writ audit why ${vmid}`))),
+            'This history may be incomplete. For all of it, run ', element('code', {}, `writ audit why ${vmid} --verify`))),
         others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other guests with this number'),
           others.map(s => element('p', {},
             element('a', { href: `#/guest/${vmid}/${s.orders[0] ?? s.entries[0].at}` }, s.name || `Guest ${vmid}`),

@@ -40,11 +40,12 @@ func (w *world) judgeStories() {
 	}
 	for _, g := range w.guests {
 		var served, audited struct{ Guests []story }
-		w.ask(&audited, fmt.Sprint("audit why ", g.VMID))
+		w.ask(&audited, fmt.Sprint("audit why --verify ", g.VMID))
 		if !w.get(w.at, fmt.Sprint("/v1/stories?limit=500&guest=", g.VMID), &served) ||
 			!reflect.DeepEqual(slices.Concat(served.Guests), slices.Concat(audited.Guests)) {
 			w.breach("law 6, two stories", "about %s, the page gets %+v, and audit why says %+v", g, served, audited)
 		}
+		w.judgeQuickStory(g, audited.Guests)
 		own := slices.DeleteFunc(audited.Guests, func(s story) bool { return !slices.ContainsFunc(s.Names, g.wasCalled) })
 		w.detail("story of %s: %+v", g, own)
 		switch {
@@ -57,6 +58,19 @@ func (w *world) judgeStories() {
 		case !w.excused(lostRecords, g.forgotten):
 			w.breach("law 6, split story", "%s has several stories: %+v", g, own)
 		}
+	}
+}
+
+// judgeQuickStory compares the answer from the service's view and an excerpt with that of a whole audit.
+func (w *world) judgeQuickStory(g *guest, audited []story) {
+	var quick struct {
+		Guests []story
+		Note   string
+	}
+	w.ask(&quick, "audit why "+g.names[0])
+	named := slices.DeleteFunc(slices.Clone(audited), func(s story) bool { return !slices.Contains(s.Names, g.names[0]) })
+	if len(named) > 0 && (quick.Note == "" || !reflect.DeepEqual(quick.Guests, named)) {
+		w.breach("law 6, two stories", "about %s, audit why says %+v, and with --verify %+v", g, quick, named)
 	}
 }
 

@@ -114,7 +114,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
 		Ops: ops.Config{
 			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner),
-			Changes: changefiles.At(l.dir), RecordsChanges: true, GuestRecord: storyview.Reader(stories.Runner),
+			Changes: changefiles.At(l.dir), RecordsChanges: true, FindGuests: storyview.Reader(stories.Runner),
 		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,

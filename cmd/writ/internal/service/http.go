@@ -154,7 +154,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			ReadTarget: func(ctx context.Context, in op.Intent) (op.Observed, error) {
 				return request.ReadTarget(ctx, s.Host, in)
 			},
-			Changes: changes, RecordsChanges: s.Changes != nil, GuestRecord: storyview.Reader(s.views.stories),
+			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.stories),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
 			ReadGuest: s.Host.ReadGuest,
 		},

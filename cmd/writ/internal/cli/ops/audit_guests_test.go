@@ -31,7 +31,7 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 	} {
 		for _, source := range []string{"--export=" + export, "--url=" + w.Service.URL} {
 			code, said := writtest.Run(t, Commands, "audit", "why", guest, source)
-			if code != want.code || !strings.Contains(said, want.text) {
+			if code != want.code || !strings.Contains(said, want.text) || strings.Contains(said, "--verify") != strings.HasPrefix(source, "--url") {
 				t.Errorf("%s %s: got %d and\n%s\nwant %+v", guest, source, code, said, want)
 			}
 		}

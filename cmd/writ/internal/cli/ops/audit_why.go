@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -19,8 +23,14 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
+type whyFlags struct {
+	auditFlags
+
+	verify bool
+}
+
 func newAuditWhyCmd(a *app) *cobra.Command {
-	var f auditFlags
+	var f whyFlags
 	cmd := &cobra.Command{
 		Use:   "why ID|GUEST",
 		Short: "Explain one operation, or what became of a guest",
@@ -30,7 +40,8 @@ evidence; and whether all of this still holds. It also explains refusals of writ
 
 Give the order's id as lists show it. With a guest's whole name or VMID, the answer begins with what
 became of that guest, inside writ or outside, and then tells its story. Guests that had the same
-name or number have one story each.
+name or number have one story each. A running service tells the ten newest stories, and only the
+newest guest's operations are checked. --verify, --export and --store check the whole ledger.
 
 The exit code is 10 if something is wrong. With --json, it is 2 if a guest has several operations:
 the member candidates then lists them.`,
@@ -38,6 +49,7 @@ the member candidates then lists them.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, args[0]) },
 	}
 	f.register(cmd)
+	cmd.Flags().BoolVar(&f.verify, "verify", false, "for a guest: check the service's whole ledger, and tell every story")
 	return cmd
 }
 
@@ -47,11 +59,13 @@ type whyAnswer struct {
 	Guests     []*audit.GuestStory `json:"guests,omitempty"`
 	Candidates []audit.Candidate   `json:"candidates,omitempty"` // unless Order is the only one
 	Warning    string              `json:"warning,omitempty"`
+	Note       string              `json:"note,omitempty"` // what wasn't checked or told
+	Count      int                 `json:"count,omitzero"` // of the guests that match, unless the whole ledger was read
 
 	damaged bool // a finding concerns the guests
 }
 
-func (a *app) auditWhy(cmd *cobra.Command, f *auditFlags, given string) error {
+func (a *app) auditWhy(cmd *cobra.Command, f *whyFlags, given string) error {
 	s, err := a.findStory(cmd, f, given)
 	if err == nil {
 		err = a.showWhy(s, given)
@@ -77,13 +91,17 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 	}
 	w := console.SafeWriter{W: a.Out}
 	if len(s.Guests) > 0 {
-		if err := audit.WriteGuestStories(w, given, s.Guests); err != nil {
+		if err := audit.WriteNewestStories(w, given, s.Guests, s.Count); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)
 	}
 	if s.Warning != "" {
 		console.PrintWarnings(w, []string{s.Warning})
+	}
+	if s.Note != "" {
+		console.Paragraph(w, s.Note)
+		fmt.Fprintln(w)
 	}
 	if s.Order != nil {
 		return s.Order.WriteText(w)
@@ -96,7 +114,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 
 // search reads the ledger once, with one of the audit's functions.
 func search[T any](
-	a *app, cmd *cobra.Command, f *auditFlags, find func(context.Context, audit.Reader, string) (T, error), given string,
+	a *app, cmd *cobra.Command, f *whyFlags, find func(context.Context, audit.Reader, string) (T, error), given string,
 ) (found T, err error) {
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
@@ -107,7 +125,7 @@ func search[T any](
 }
 
 // findStory tries a word as an id first, and then as a guest: a name or VMID can look like an id.
-func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (s whyAnswer, err error) {
+func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAnswer, err error) {
 	unknown := fmt.Errorf("%q is not a nonce or a prefix of one with at least %d digits, "+
 		"and nothing on record is about a guest with that whole name or VMID", given, audit.MinPrefix)
 	if strings.TrimSpace(given) == "" {
@@ -125,7 +143,9 @@ func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (s whyA
 	case err != nil || len(s.Guests) == 0:
 		return s, cmp.Or(err, unknown)
 	case len(s.Candidates) == 1 && f.canReadTwice():
-		s.Order, err = search(a, cmd, f, audit.Why, string(s.Candidates[0].Nonce))
+		if only := s.Candidates[0]; s.Order == nil {
+			s.Order, err = search(a, cmd, f, audit.Why, cmp.Or(string(only.Nonce), only.NonceShort))
+		}
 		s.Candidates = nil
 	}
 	if s.Order != nil {
@@ -134,7 +154,7 @@ func (a *app) findStory(cmd *cobra.Command, f *auditFlags, given string) (s whyA
 	return s, err
 }
 
-func (a *app) whyOrder(cmd *cobra.Command, f *auditFlags, given string) (*audit.Story, error) {
+func (a *app) whyOrder(cmd *cobra.Command, f *whyFlags, given string) (*audit.Story, error) {
 	nonce, err := f.nonceOf(a, cmd, apiclient.BareID(given))
 	if err != nil {
 		return nil, err
@@ -151,8 +171,69 @@ func (a *app) whyOrder(cmd *cobra.Command, f *auditFlags, given string) (*audit.
 	}, s.WaitingGuest())
 }
 
-// whyGuest verifies the whole ledger, because any altered event may once have been about the guest.
-func (a *app) whyGuest(cmd *cobra.Command, f *auditFlags, guest string) (s whyAnswer, err error) {
+// errNeedsAudit means that only a whole audit can answer.
+var errNeedsAudit = errors.New("the whole ledger must be checked")
+
+// whyFromView takes the stories from the service, and checks the ops of the newest one. It leaves any finding to a whole audit,
+// because an excerpt may only lack the event that explains it.
+func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, err error) {
+	c, err := f.service.Open()
+	if err = cmp.Or(console.NotEmpty(cmd, "url"), err); err != nil {
+		return s, errNeedsAudit // which gives the usual advice
+	}
+	var told ops.GuestEvidence
+	ctx := cmd.Context()
+	err = c.Get(ctx, "/v1/audit/guest?guest="+url.QueryEscape(guest), &told)
+	p, isProblem := errors.AsType[*route.Problem](err)
+	switch {
+	case isProblem && p.Status == http.StatusUnprocessableEntity: // no guest has such a name
+		return s, nil
+	case isProblem && p.Status == http.StatusServiceUnavailable:
+		return s, fmt.Errorf("%w. With --verify, the command reads the ledger itself", err)
+	case err != nil: // an older service, or a damaged ledger
+		return s, errNeedsAudit
+	case len(told.Guests) == 0:
+		return whyAnswer{Warning: "only a whole audit proves that: add --verify"}, nil
+	}
+	excerpt, err := audit.ReadExcerpt(ctx, strings.NewReader(told.Excerpt))
+	if err != nil {
+		return s, err
+	}
+	report, err := audit.Verify(ctx, excerpt, audit.Options{})
+	if err != nil || !report.Sound {
+		return s, cmp.Or(err, errNeedsAudit)
+	}
+	s = whyAnswer{Candidates: told.Candidates, Count: told.Count}
+	for i := range told.Guests {
+		s.Guests = append(s.Guests, &told.Guests[i])
+	}
+	s.Note = fmt.Sprintf("This answer comes from the service. The command only checked its newest part: %s and %s. ",
+		console.Count(int(report.Counts.Requests), "request", "requests"), console.Count(int(report.Counts.Ops.Total), "op", "ops"))
+	if told.Partial {
+		s.Note += "Older guests, entries or changes may be left out. "
+	}
+	s.Note += "Only a whole audit proves that nothing is missing: add --verify."
+	s.explainOnlyOrder(ctx, excerpt)
+	return s, nil
+}
+
+// explainOnlyOrder sets Order if the guests have one order, and an excerpt proves it. Otherwise findStory reads the ledger for it.
+func (s *whyAnswer) explainOnlyOrder(ctx context.Context, excerpt audit.Reader) {
+	if len(s.Candidates) != 1 || excerpt == nil {
+		return
+	}
+	if order, err := audit.Why(ctx, excerpt, s.Candidates[0].NonceShort); err == nil && len(order.Findings) == 0 {
+		s.Order = order
+	}
+}
+
+// whyGuest verifies the whole ledger, unless the service's view can answer. Any altered event may once have been about the guest.
+func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, err error) {
+	if !f.verify && !cmd.Flags().Changed("store") && !cmd.Flags().Changed("export") {
+		if s, err = whyFromView(cmd, f, guest); !errors.Is(err, errNeedsAudit) {
+			return s, err
+		}
+	}
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
 		return s, err
@@ -161,7 +242,7 @@ func (a *app) whyGuest(cmd *cobra.Command, f *auditFlags, guest string) (s whyAn
 	if f.store != "" { // the usual remark about the folder would come before the answer
 		src.changes = changefiles.At(filepath.Clean(f.store) + changesSuffix).Copy
 	}
-	record, m := audit.NewGuestRecord(guest), a.NewProgressMeter("checked")
+	record, m := audit.NewGuestSearch(guest), a.NewProgressMeter("checked")
 	defer m.End()
 	report, err := audit.Verify(cmd.Context(), src.source, audit.Options{
 		Observe: record.Observe, Progress: func(p audit.Progress) { m.Show(console.Progress(p)) },
@@ -177,6 +258,8 @@ func (a *app) whyGuest(cmd *cobra.Command, f *auditFlags, guest string) (s whyAn
 	if !report.Sound {
 		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
 		s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)
+	} else if len(s.Candidates) == 1 && f.canReadTwice() {
+		s.explainOnlyOrder(cmd.Context(), record.Excerpt(src.source.LedgerID(), s.Candidates[0].Nonce))
 	}
 	return s, nil
 }
@@ -190,14 +273,14 @@ func (s whyAnswer) isAffectedBy(f audit.Finding) bool {
 }
 
 // canReadTwice is false for standard input and other pipes.
-func (f *auditFlags) canReadTwice() bool {
+func (f *whyFlags) canReadTwice() bool {
 	info := files.Stat(f.export)
 	return f.export != "-" && (info == nil || info.Mode().IsRegular())
 }
 
 // nonceOf replaces the id of an attempt with its operation's nonce. Without a service, that reads
 // the whole ledger.
-func (f *auditFlags) nonceOf(a *app, cmd *cobra.Command, given string) (string, error) {
+func (f *whyFlags) nonceOf(a *app, cmd *cobra.Command, given string) (string, error) {
 	if !apiclient.IsOpID(given) || !f.canReadTwice() {
 		return given, nil
 	}

@@ -1,27 +1,75 @@
 // Package storyview indexes the facts about guests by VMID and name, so that a guest's story doesn't take a search of the ledger.
+//
+// It divides the facts of a VMID into chapters. A chapter only ends after its guest was destroyed, so its story can be told without
+// the other chapters. A guest that disappeared without a record shares its chapter with the next one.
 package storyview
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-// factsKey precedes the position of a fact. The VMID 0 has the facts about all guests.
-func factsKey(vmid string) string { return "f" + vmid + "/" }
+// factsKey precedes the chapters of a VMID. The VMID 0 has the facts about all guests.
+func factsKey(vmid int) string { return fmt.Sprintf("f%d/", vmid) }
 
-// nameKey precedes each VMID that has had a name.
-func nameKey(name string) string { return "n" + strconv.Quote(strings.ToLower(name)) }
+func headKey(vmid int) string    { return "h" + strconv.Itoa(vmid) }
+func orderKey(n op.Nonce) string { return "o" + string(n) }
 
-// requestKey holds the VMID of a request, which its later events lack.
-func requestKey(n op.Nonce) string { return "r" + string(n) }
+// A label is a name or a VMID, under which chapters are listed.
+type label string
+
+func nameLabel(name string) label { return label(strconv.Quote(strings.ToLower(name))) }
+func vmidLabel(vmid int) label    { return label(strconv.Itoa(vmid) + "/") }
+
+func (l label) countKey() string   { return "c" + string(l) }
+func (l label) listKey() string    { return "l" + string(l) } // precedes its chapters, newest first
+func (l label) renamedKey() string { return "r" + string(l) } // precedes those that also have another name
+
+// labelsOf returns the labels of a fact. Lists show some facts without a name, and those have the empty one.
+func labelsOf(f *audit.GuestFact) []label {
+	all := []label{vmidLabel(f.VMID)}
+	if f.Name != "" || f.Intent != nil || f.Outside != nil {
+		all = append(all, nameLabel(f.Name))
+	}
+	if f.Identity != nil && f.Identity.Name != "" {
+		all = append(all, nameLabel(f.Identity.Name))
+	}
+	return all
+}
+
+type chapter struct {
+	VMID   int       `json:"vmid"`
+	Number int       `json:"number,omitzero"`
+	After  time.Time `json:"after,omitzero"` // when the previous chapter's guest was gone
+}
+
+// key precedes the position of each fact.
+func (c chapter) key() string { return fmt.Sprintf("%s%08x/", factsKey(c.VMID), c.Number) }
+
+// A head is the newest chapter of a VMID.
+type head struct {
+	Chapter chapter   `json:"chapter"`
+	Labels  []label   `json:"labels"` // the VMID comes first
+	SeenAt  time.Time `json:"seen_at,omitzero"`
+	GoneAt  time.Time `json:"gone_at,omitzero"`
+}
+
+// An order says where its later facts belong. They may lack the VMID, or come after the next guest's.
+type order struct {
+	Chapter  chapter `json:"chapter"`
+	Destroys bool    `json:"destroys,omitzero"`
+}
 
 // View is the projection that builds the view.
 type View struct{}
@@ -30,7 +78,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 2 }
+func (View) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
@@ -38,59 +86,96 @@ func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
 // Apply implements [projections.Projection].
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) (err error) {
 	f, found := audit.GuestFactOf(&e.Recorded, e.DecodeOp)
-	vmid := []byte(strconv.Itoa(f.VMID))
-	if found && f.VMID == 0 && !f.IsAboutAll() {
-		vmid, found, err = view.Get(ctx, requestKey(f.Order))
+	var o order
+	if found && f.Order != "" && f.Intent == nil {
+		o, err = get[order](ctx, view, orderKey(f.Order))
+		f.VMID = o.Chapter.VMID
 	}
-	if err != nil || !found {
+	if err != nil || !found || (f.VMID == 0 && !f.IsAboutAll()) {
 		return err
 	}
-	if f.Type == request.TypeMade {
-		view.Set(requestKey(f.Order), vmid)
+	h, err := get[head](ctx, view, headKey(f.VMID))
+	if err != nil {
+		return err
 	}
-	if f.Name != "" {
-		view.Set(nameKey(f.Name)+string(vmid), vmid)
+	if h.Chapter.VMID = f.VMID; h.endsBefore(&f) {
+		h = head{Chapter: chapter{f.VMID, h.Chapter.Number + 1, h.GoneAt}}
 	}
-	if id := f.Identity; id != nil && id.Name != f.Name {
-		view.Set(nameKey(id.Name)+string(vmid), vmid)
+	if o.Chapter.VMID == 0 {
+		o.Chapter = h.Chapter
 	}
-	view.SetValue(fmt.Sprintf("%s%016x", factsKey(string(vmid)), f.Position), f)
-	return nil
+	if f.Intent != nil {
+		view.SetValue(orderKey(f.Order), order{h.Chapter, f.Intent.Class == op.GuestDestroy})
+	}
+	view.SetValue(fmt.Sprintf("%s%016x", o.Chapter.key(), f.Position), f)
+	if o.Chapter.Number == h.Chapter.Number {
+		h.follow(&f, o)
+		err = h.list(ctx, view, &f)
+		view.SetValue(headKey(f.VMID), h)
+	}
+	return err
 }
 
-// Reader returns a function that reads the record of the guests that had a name or VMID.
-func Reader(runner *projections.Runner) func(ctx context.Context, guest string) (*audit.GuestRecord, error) {
-	return func(ctx context.Context, guest string) (record *audit.GuestRecord, err error) {
-		err = runner.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
-			record = audit.NewGuestRecord(guest)
-			return read(ctx, view, strings.TrimSpace(guest), record)
-		})
-		return record, err
+// endsBefore reports whether a fact is the first one of the next guest. An op on a disk or backup is not.
+func (h *head) endsBefore(f *audit.GuestFact) bool {
+	switch {
+	case h.GoneAt.IsZero():
+		return false
+	case f.Intent != nil:
+		return f.Intent.Target.Guest != nil
+	case f.Outside != nil:
+		return f.Outside.Target.Guest != nil && f.Outside.Time.After(h.GoneAt)
+	}
+	return f.Type == client.TypeMadeGuest || f.Type == bin.TypeKeepCarried
+}
+
+func (h *head) follow(f *audit.GuestFact, o order) {
+	switch d := f.Outside; {
+	case !h.GoneAt.IsZero():
+	case f.Identity != nil:
+		h.SeenAt = f.At
+	case o.Destroys && f.Type == op.TypeSucceeded:
+		h.GoneAt = f.At
+	case d != nil && d.Target.Guest != nil && d.UPID != "" && d.Failed == "" && !d.Replaced && !h.SeenAt.After(d.Time):
+		h.GoneAt = slices.MinFunc([]time.Time{f.At, d.Time.Add(time.Second)}, time.Time.Compare) // the host's times are whole seconds
 	}
 }
 
-func read(ctx context.Context, view projections.ViewReader, guest string, into *audit.GuestRecord) error {
-	vmids := map[string]bool{"0": true}
-	for _, vmid := range into.VMIDs() {
-		vmids[strconv.Itoa(vmid)] = true
-	}
-	for e, err := range view.Scan(ctx, nameKey(guest)) {
+// list adds the chapter to the lists of a fact's new labels.
+func (h *head) list(ctx context.Context, view *projections.Changes, f *audit.GuestFact) error {
+	for _, l := range labelsOf(f) {
+		if slices.Contains(h.Labels, l) {
+			continue
+		}
+		count, err := get[int](ctx, view, l.countKey())
 		if err != nil {
 			return err
 		}
-		vmids[string(e.Value)] = true
-	}
-	for vmid := range vmids {
-		for e, err := range view.Scan(ctx, factsKey(vmid)) {
-			var f audit.GuestFact
-			if err == nil {
-				err = op.Unmarshal(e.Value, &f)
-			}
-			if err != nil {
-				return fmt.Errorf("read the view stories: %w", err)
-			}
-			into.Add(f)
+		view.SetValue(l.countKey(), count+1)
+		view.SetValue(fmt.Sprintf("%s%016x", l.listKey(), ^f.Position), h.Chapter)
+		if len(h.Labels) > 1 {
+			view.SetValue(h.Labels[1].renamedKey()+h.Chapter.key(), h.Chapter)
+			view.SetValue(l.renamedKey()+h.Chapter.key(), h.Chapter)
 		}
+		h.Labels = append(slices.Clip(h.Labels), l)
 	}
 	return nil
+}
+
+type getter interface {
+	Get(ctx context.Context, key string) ([]byte, bool, error)
+}
+
+// get returns the zero value for a missing key.
+func get[T any](ctx context.Context, view getter, key string) (value T, err error) {
+	if changes, ok := view.(*projections.Changes); ok {
+		if value, ok := changes.Value(key).(T); ok {
+			return value, nil
+		}
+	}
+	data, found, err := view.Get(ctx, key)
+	if found && err == nil {
+		err = op.Unmarshal(data, &value)
+	}
+	return value, err
 }
