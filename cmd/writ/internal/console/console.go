@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Console has what every command needs: streams, clock and output format.
@@ -63,11 +65,29 @@ func (c *Console) PrintError(err error) {
 	if advice := permissionAdvice(err); advice != "" {
 		err = fmt.Errorf("%w\n%s", err, advice)
 	}
+	message := withoutLongInput(err.Error())
 	if c.JSON {
-		_ = json.NewEncoder(c.Err).Encode(map[string]string{"error": err.Error()})
+		_ = json.NewEncoder(c.Err).Encode(map[string]string{"error": message})
 		return
 	}
-	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", Plain(err.Error())) // it may quote the service or the host
+	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", Plain(message)) // it may quote the service or the host
+}
+
+// withoutLongInput shortens the words and lines of a message that only a user's input can have made so long. Their ends stay, because
+// they name the field and the remedy.
+func withoutLongInput(message string) string {
+	const maxWord, shownOfWord, maxLine = 1000, 80, 2000 // a public key fits into a word
+	lines := strings.Split(message, "\n")
+	for i, line := range lines {
+		words := strings.Split(line, " ")
+		for n, word := range words {
+			if len(word) > maxWord {
+				words[n] = text.Shorten(word, shownOfWord)
+			}
+		}
+		lines[i] = text.Shorten(strings.Join(words, " "), maxLine)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // advised marks an error for [Advised].

@@ -57,3 +57,15 @@ func TestReportCountsWaitingGuestsAndNamesMissingChanges(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+func TestMessagesDoNotRepeatLongInput(t *testing.T) {
+	for input, most := range map[string]int{strings.Repeat("x", 120_000): 400, strings.Repeat("x ", 60_000): 2200} {
+		for _, command := range []string{"changes --from", "--json audit report --from", "audit verify --export"} {
+			args := strings.Fields(command)
+			code, said := writtest.Run(t, Commands, append(args, input)...)
+			if code == 0 || len(said) > most || !strings.Contains(said, args[len(args)-1]) {
+				t.Errorf("%s: got exit code %d and %d bytes: %.300s", command, code, len(said), said)
+			}
+		}
+	}
+}
