@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -16,13 +17,13 @@ import (
 type recycled struct {
 	guests map[op.Nonce]*recycledGuest
 	asked  map[string][]op.Nonce // the requests for each stay, by set_aside
-	past   map[uint64]pastStay   // by the hash of set_aside
+	past   map[uint64]pastStay   // by the hash of the stay's stream
 }
 
 // A pastStay remains of a destroyed guest, because a backup can bring the guest back with its marks.
 type pastStay struct {
-	guest op.Guest
-	at    time.Time
+	guest unique.Handle[op.Guest]
+	at    int64 // in Unix nanoseconds
 }
 
 type recycledGuest struct {
@@ -61,8 +62,8 @@ func (a *auditor) stay(setAside op.Nonce) *recycledGuest {
 	g := a.bin.guests[setAside]
 	if g == nil {
 		g = &recycledGuest{}
-		if past, found := a.bin.past[a.seen.key(string(setAside))]; found {
-			g.stay.SetAside = &op.SetAside{SetAside: setAside, Guest: past.guest, At: past.at}
+		if past, found := a.bin.past[a.seen.key(op.BinStream(setAside))]; found {
+			g.stay.SetAside = &op.SetAside{SetAside: setAside, Guest: past.guest.Value(), At: time.Unix(0, past.at).UTC()}
 		}
 		a.bin.guests[setAside] = g
 	}

@@ -3,6 +3,7 @@ package audit
 import (
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -67,8 +68,7 @@ func (a *auditor) forgetRequest(s success) {
 	}
 	if g := a.bin.guests[r.stay]; g != nil && !g.damaged && !g.kept && g.stay.SetAside != nil {
 		delete(a.bin.guests, r.stay)
-		a.bin.past[a.seen.key(stay)] = pastStay{g.stay.SetAside.Guest, g.stay.SetAside.At}
-		a.seen.ended.add(a.seen.key(op.BinStream(r.stay)))
+		a.bin.past[a.seen.key(op.BinStream(r.stay))] = pastStay{unique.Make(g.stay.SetAside.Guest), g.stay.SetAside.At.UnixNano()}
 	}
 }
 
@@ -90,7 +90,8 @@ func (a *auditor) forgetUse(s success) {
 
 // followsForgotten reports an event in a stream that the audit has forgotten.
 func (a *auditor) followsForgotten(e *eventstore.Recorded) bool {
-	if !a.seen.ended.has(a.seen.key(string(e.Stream))) {
+	key := a.seen.key(string(e.Stream))
+	if _, isStay := a.bin.past[key]; !isStay && !a.seen.ended.has(key) {
 		return false
 	}
 	a.main.find(EventAfterEnd, e, "", "no event after its order was carried out", e.Type)
