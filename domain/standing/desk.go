@@ -142,6 +142,8 @@ type Book struct {
 	mu     sync.Mutex // guards what follows
 	orders map[op.Nonce]journal.Updater[History]
 	ends   map[op.Nonce]time.Time // as last read; a later void only makes an order end earlier
+
+	lastDestroys map[op.Nonce]time.Time // as signed: see recent.go
 }
 
 // NewBook returns the book of a ledger.
@@ -149,6 +151,7 @@ func NewBook(store eventstore.Store, clock journal.Clock) *Book {
 	return &Book{
 		store: store, clock: clock, register: journal.New(store, clock, registerStream()),
 		orders: make(map[op.Nonce]journal.Updater[History]), ends: make(map[op.Nonce]time.Time),
+		lastDestroys: make(map[op.Nonce]time.Time),
 	}
 }
 
@@ -210,6 +213,7 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 	}
 	// No op depends on an order that ended before then. Each call reads the clock, which may have been set back.
 	longAgo := b.clock.Now().Add(-gate.VMIDCooldown - 2*gate.LaunchWithin)
+	r.Orders = b.recent(ctx, r)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	matters := func(l *Listed) bool {

@@ -184,7 +184,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	r, err := d.cfg.Book.Registry(ctx)
 	var renewals lineage
 	if err == nil {
-		renewals, err = d.cfg.Book.lineageOf(ctx, r, h)
+		renewals, err = d.cfg.Book.lineageOf(ctx, d.cfg.Book.History, r, h)
 	}
 	if err != nil {
 		return nil, 0, unavailable("%v; nothing was done", err)

@@ -17,19 +17,47 @@ import (
 // A lineage holds the orders that renew one another.
 type lineage struct{ earlier, later []History }
 
-// lineageOf returns the orders that one renews, and those that renew it.
-func (b *Book) lineageOf(ctx context.Context, r Registry, h History) (l lineage, _ error) {
+// A historyReader is [Book.History], or the result of [Book.readOnce].
+type historyReader func(ctx context.Context, order op.Nonce) (History, error)
+
+// readOnce returns a reader for one list, in which the orders' lineages overlap.
+func (b *Book) readOnce() historyReader {
+	known := make(map[op.Nonce]History)
+	return func(ctx context.Context, order op.Nonce) (History, error) {
+		if h, ok := known[order]; ok {
+			return h, nil
+		}
+		h, err := b.History(ctx, order)
+		if err == nil {
+			known[order] = h
+		}
+		return h, err
+	}
+}
+
+// countsSince returns a time before which no use counts against an order's limits. It leaves a day for clocks that were set back.
+func (h History) countsSince() time.Time {
+	var longest time.Duration
+	for _, limit := range h.Order.Unverified().Limits {
+		period, _ := limit.Period() // the document is valid
+		longest = max(longest, period)
+	}
+	return h.Made.At.Add(-longest - gate.LaunchWithin - 24*time.Hour)
+}
+
+// lineageOf returns the orders that renew one, and those that it renews and whose uses can count against its limits.
+func (b *Book) lineageOf(ctx context.Context, read historyReader, r Registry, h History) (l lineage, _ error) {
 	terms := h.Order.Unverified()
 	if !terms.IsRenewable() {
 		return l, nil
 	}
-	side := &l.earlier
+	side, since := &l.earlier, h.countsSince()
 	for _, listed := range r.Orders {
 		switch {
 		case listed.Order == terms.Nonce:
 			side = &l.later
-		case listed.Client == terms.Client:
-			other, err := b.History(ctx, listed.Order)
+		case listed.Client == terms.Client && (side == &l.later || !b.endedBefore(ctx, listed.Order, since)):
+			other, err := read(ctx, listed.Order)
 			if err != nil {
 				return l, err
 			}

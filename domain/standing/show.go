@@ -3,6 +3,7 @@ package standing
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -79,7 +80,7 @@ func (d *Desk) Get(ctx context.Context, order op.Nonce) (Shown, error) {
 		return Shown{}, ErrNotFound
 	}
 	p, unknown := d.cfg.Policies.Current(ctx)
-	s, err := d.show(ctx, h, r, p, unknown)
+	s, err := d.show(ctx, d.cfg.Book.History, h, r, p, unknown)
 	if err == nil && s.State != StateVoid && s.State != StateExpired {
 		s.Overruled = d.overrulingOf(ctx, s, p)
 	}
@@ -93,19 +94,35 @@ func (d *Desk) List(ctx context.Context) ([]Shown, Freeze, error) {
 	if err != nil {
 		return nil, Freeze{}, unavailable("%v", err)
 	}
+	all, err := d.list(ctx, r, r.Orders)
+	return all, freezeOf(r), err
+}
+
+// ListRecent is List without the orders that ended over 30 days ago, and no longer affect any other. It counts those.
+func (d *Desk) ListRecent(ctx context.Context) (_ []Shown, older int, _ Freeze, _ error) {
+	r, err := d.cfg.Book.Registry(ctx)
+	if err != nil {
+		return nil, 0, Freeze{}, unavailable("%v", err)
+	}
+	recent := d.cfg.Book.recent(ctx, r)
+	all, err := d.list(ctx, r, recent)
+	return all, len(r.Orders) - len(recent), freezeOf(r), err
+}
+
+func (d *Desk) list(ctx context.Context, r Registry, orders []*Listed) ([]Shown, error) {
 	p, unknown := d.cfg.Policies.Current(ctx)
-	all := make([]Shown, 0, len(r.Orders))
-	for i := len(r.Orders) - 1; i >= 0; i-- {
-		h, err := d.cfg.Book.History(ctx, r.Orders[i].Order)
+	all, read := make([]Shown, 0, len(orders)), d.cfg.Book.readOnce()
+	for _, listed := range slices.Backward(orders) {
+		h, err := read(ctx, listed.Order)
 		if err != nil {
-			return nil, Freeze{}, unavailable("%v", err)
+			return nil, unavailable("%v", err)
 		}
 		if h.Made == nil {
 			continue
 		}
-		s, err := d.show(ctx, h, r, p, unknown)
+		s, err := d.show(ctx, read, h, r, p, unknown)
 		if err != nil {
-			return nil, Freeze{}, err
+			return nil, err
 		}
 		all = append(all, s)
 	}
@@ -113,11 +130,11 @@ func (d *Desk) List(ctx context.Context) ([]Shown, Freeze, error) {
 	for i := range all {
 		all[i].Overruled = overruled[all[i].Nonce]
 	}
-	return all, freezeOf(r), nil
+	return all, nil
 }
 
-func (d *Desk) show(ctx context.Context, h History, r Registry, p *gate.Policy, unknown error) (Shown, error) {
-	renewals, err := d.cfg.Book.lineageOf(ctx, r, h)
+func (d *Desk) show(ctx context.Context, read historyReader, h History, r Registry, p *gate.Policy, unknown error) (Shown, error) {
+	renewals, err := d.cfg.Book.lineageOf(ctx, read, r, h)
 	if err != nil {
 		return Shown{}, unavailable("%v", err)
 	}
@@ -184,7 +201,7 @@ func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *g
 		if c == nil {
 			continue
 		}
-		renewals, _ := b.lineageOf(ctx, r, h) // after an error, a replaced order is named too
+		renewals, _ := b.lineageOf(ctx, b.History, r, h) // after an error, a replaced order is named too
 		if renewals.whyReplaced(at).Exists() {
 			continue
 		}

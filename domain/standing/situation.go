@@ -9,7 +9,7 @@ import (
 
 // Situation returns everything that the powers in force depend on, under the given policy.
 func (d *Desk) Situation(ctx context.Context, p *gate.Policy) (gate.Situation, error) {
-	orders, freeze, err := d.List(ctx)
+	orders, _, freeze, err := d.ListRecent(ctx)
 	s := d.situationOf(orders, p)
 	s.Frozen = freeze.Frozen
 	return s, err

@@ -97,6 +97,7 @@ type StandingList struct {
 	Freeze         StandingFreeze   `json:"freeze"`
 	StandingOrders []StandingOrder  `json:"standing_orders" nullable:"false" doc:"Newest first."`
 	PastFreezes    []StandingFreeze `json:"past_freezes,omitempty" nullable:"false" doc:"The freezes that have ended, newest first."`
+	Older          int              `json:"older,omitzero" doc:"How many standing orders the parameter recent has left out."`
 }
 
 type (
@@ -276,14 +277,28 @@ type standingListInput struct {
 
 	State     string `query:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only standing orders in this state."`
 	Envelopes bool   `query:"envelopes" doc:"Include the signed documents."`
+	Recent    bool   `query:"recent" doc:"Leave out the standing orders that ended over 30 days ago, and no longer affect any other."`
+}
+
+// A recentLister is a StandingDesk that can skip old orders.
+type recentLister interface {
+	ListRecent(ctx context.Context) (recent []standing.Shown, older int, _ standing.Freeze, _ error)
+}
+
+func (a *standingAPI) list(ctx context.Context, onlyRecent bool) (_ []standing.Shown, older int, _ standing.Freeze, _ error) {
+	if desk, ok := a.desk.(recentLister); ok && onlyRecent {
+		return desk.ListRecent(ctx)
+	}
+	all, freeze, err := a.desk.List(ctx)
+	return all, 0, freeze, err
 }
 
 func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (*standingListOutput, error) {
-	all, freeze, err := a.desk.List(ctx)
+	all, older, freeze, err := a.list(ctx, in.Recent)
 	if err != nil {
 		return nil, a.standingProblem(ctx, err)
 	}
-	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all))}}
+	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all)), Older: older}}
 	for f := &freeze; f != nil; f = f.Earlier {
 		if past := (StandingFreeze{Freeze: f.Number, By: f.By, Reason: f.Reason, At: f.At, Until: f.Until}); !past.Until.IsZero() {
 			out.Body.PastFreezes = append(out.Body.PastFreezes, past)

@@ -20,7 +20,7 @@ export async function show(place, _params, context) {
 
   context.title('Freeze');
   await context.follow(async () => {
-    [{ freeze }, policy, bin] = await Promise.all([get('/v1/standing'), get('/v1/policy'), session.recycle_bin && get('/v1/bin')]);
+    [{ freeze }, policy, bin] = await Promise.all([get('/v1/standing?recent=true'), get('/v1/policy'), session.recycle_bin && get('/v1/bin')]);
     draw();
     return true; // /v1/changes doesn't report freezes
   });

@@ -89,7 +89,7 @@ func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	orders, _, err := l.service.StandingDesk.List(ctx)
+	orders, _, _, err := l.service.StandingDesk.ListRecent(ctx)
 	return slices.Concat(attention.OfFreeze(r), attention.OfEndingOrders(orders, l.now), l.tools(ctx, orders)), err
 }
 

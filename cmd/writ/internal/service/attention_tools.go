@@ -65,7 +65,7 @@ func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]confi
 	for _, c := range file.Clients {
 		tools[c.Name] = append(tools[c.Name], c)
 	}
-	orders, _, _ := s.StandingDesk.List(ctx)
+	orders, _, _, _ := s.StandingDesk.ListRecent(ctx)
 	for i := range orders {
 		if name := orders[i].Order.Client; attention.AllowsRemovals(&orders[i]) {
 			removes[name] = true
