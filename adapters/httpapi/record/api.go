@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
@@ -21,6 +22,8 @@ type Observer interface {
 
 // Config holds what the routes need besides the ledger.
 type Config struct {
+	// Events replaces the ledger as the source of the event streams; optional.
+	Events eventstore.Subscriber
 	// MaxSubscribers limits the event streams; 0 means 64. Each caller may have a quarter of them.
 	MaxSubscribers int
 	// Backup makes a backup of the ledger. Without a name, it chooses one. Nil disables the route.
@@ -38,6 +41,7 @@ type api struct {
 	Config
 
 	subscribers subscribers
+	frames      frames
 	changes     changes
 	alarms      audit.AlarmReader
 	lastAudit   atomic.Pointer[LastAudit]
@@ -46,6 +50,9 @@ type api struct {
 
 // Register adds the routes.
 func Register(routes *route.Routes, observer Observer, cfg Config) {
+	if cfg.Events == nil {
+		cfg.Events = routes.Ledger
+	}
 	a := &api{
 		Routes: routes, Config: cfg, audits: make(chan struct{}, maxAudits),
 		subscribers: subscribers{most: cfg.MaxSubscribers, observer: observer, of: make(map[string]int)},

@@ -57,6 +57,7 @@ type feed struct {
 	at   eventstore.Cursor // the end of the events that were sent or buffered
 	told eventstore.Cursor // the newest id that was sent
 	sent int               // events
+	live bool              // it has caught up
 
 	spent map[op.Nonce]bool // cache; see mayStillRun
 }
@@ -135,7 +136,7 @@ func (f *feed) read(ctx context.Context, notices chan<- feedItem) {
 			return false
 		}
 	}
-	for n, err := range f.api.Ledger.Subscribe(ctx, f.after, f.filter) {
+	for n, err := range f.api.Events.Subscribe(ctx, f.after, f.filter) {
 		if !hand(feedItem{n, err}) || err != nil {
 			return
 		}
@@ -151,15 +152,15 @@ func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 		if !f.passes(n.Event.Type) {
 			return nil
 		}
-		cursor := f.api.CursorText(n.At)
-		body, err := f.ledgerEvent(ctx, cursor, n.Event)
+		frame, err := f.sharedFrame(ctx, n.Event)
 		if err != nil {
 			return err
 		}
 		f.told = n.At
 		f.sent++
-		fmt.Fprintf(&f.buf, "id: %s\ndata: %s\n\n", cursor, body)
+		f.buf.Write(frame)
 	case eventstore.CaughtUp:
+		f.live = true
 		cursor := f.api.CursorText(f.reachedCursor(ctx))
 		body, err := json.Marshal(Place{Cursor: cursor})
 		if err != nil {
@@ -172,6 +173,40 @@ func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 		return fmt.Errorf("a notice of unknown kind %d", n.Kind)
 	}
 	return nil
+}
+
+// frames holds the newest server-sent events, so that only the first subscriber has to check and encode each. The length is a prime,
+// because a database's positions have a common step.
+type frames [509]struct {
+	sync.Mutex
+
+	position eventstore.Position
+	frame    []byte
+}
+
+// sharedFrame returns an event as it is sent. Only feeds that have caught up share it: a later reader may see an envelope that is
+// withheld now.
+func (f *feed) sharedFrame(ctx context.Context, e eventstore.Recorded) ([]byte, error) {
+	if !f.live || len(e.Data) > pieceBytes {
+		return f.frame(ctx, e)
+	}
+	slot := &f.api.frames[e.Position%eventstore.Position(len(f.api.frames))]
+	slot.Lock()
+	defer slot.Unlock()
+	if slot.position != e.Position || slot.frame == nil {
+		frame, err := f.frame(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		slot.position, slot.frame = e.Position, frame
+	}
+	return slot.frame, nil
+}
+
+func (f *feed) frame(ctx context.Context, e eventstore.Recorded) ([]byte, error) {
+	cursor := f.api.CursorText(eventstore.After(e.Position))
+	body, err := f.ledgerEvent(ctx, cursor, e)
+	return fmt.Appendf(nil, "id: %s\ndata: %s\n\n", cursor, body), err
 }
 
 // reachedCursor returns the cursor for an id without an event: the position reached, if ReadCursor would accept it.

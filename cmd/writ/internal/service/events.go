@@ -17,7 +17,7 @@ func (p eventsPart) start(_ context.Context, w *workers) error {
 	if c.EventsListen == "" {
 		return nil
 	}
-	conf := esdbserver.Config{Store: s.Store, Log: s.opts.Log}
+	conf := esdbserver.Config{Store: s.subscribed, Log: s.opts.Log}
 	var err error
 	if conf.TLS, _, err = c.EventsTLS.Load(s.opts.Log); err != nil {
 		return fmt.Errorf("serve.events_tls: %w", err)

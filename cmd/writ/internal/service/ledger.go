@@ -7,6 +7,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/fanout"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -24,7 +25,7 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
-	s.Store = store
+	s.Store, s.subscribed = store, &fanout.Store{Store: store}
 	s.Host.MovedBetween = func(ctx context.Context, vmid int, node, a, b string) (bool, error) {
 		return client.MovedBetween(ctx, store, clock.System{}, vmid, node, a, b)
 	}

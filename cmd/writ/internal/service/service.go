@@ -72,6 +72,7 @@ type Service struct {
 	provenance     leader.Provenance
 	forks          []journal.Fork
 	features       eventstore.Store // the ledger, for what older versions may not be able to read
+	subscribed     eventstore.Store // the ledger, for other programs that follow it
 	policies       *engine.PolicyBook
 	pastPolicies   *engine.PolicyHistory
 	standingOrders *standing.Book
