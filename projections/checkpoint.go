@@ -198,6 +198,8 @@ type Lag struct {
 	RecordedAt time.Time
 	// Err is why following the ledger currently fails, or has ended; else nil.
 	Err error
+
+	build build
 }
 
 // progress is a Lag that callers can wait on.
@@ -219,7 +221,7 @@ func (r *Runner) Lag() Lag {
 // of an event that passes the projection's filter: progress beyond such events isn't
 // always known. It fails if ctx or Run ends first; it may be called before Run.
 func (r *Runner) WaitFor(ctx context.Context, p eventstore.Position) error {
-	_, err := r.wait(ctx, fmt.Sprintf("position %d", p), func(l Lag) bool {
+	_, err := r.wait(ctx, fmt.Sprintf("position %d", p), limited, func(l Lag) bool {
 		at, ok := l.Applied.Position()
 		return ok && at >= p
 	})
@@ -229,15 +231,21 @@ func (r *Runner) WaitFor(ctx context.Context, p eventstore.Position) error {
 // WaitCaughtUp waits until the view has reached the end of the ledger. It fails as
 // WaitFor does.
 func (r *Runner) WaitCaughtUp(ctx context.Context) error {
-	_, err := r.waitCaughtUp(ctx)
+	_, err := r.waitCaughtUp(ctx, unlimited)
 	return err
 }
 
-func (r *Runner) waitCaughtUp(ctx context.Context) (Lag, error) {
-	return r.wait(ctx, "the end of the ledger", func(l Lag) bool { return l.CaughtUp })
+// Whether LimitWaits applies to a wait.
+const (
+	limited   = true
+	unlimited = false
+)
+
+func (r *Runner) waitCaughtUp(ctx context.Context, isLimited bool) (Lag, error) {
+	return r.wait(ctx, "the end of the ledger", isLimited, func(l Lag) bool { return l.CaughtUp })
 }
 
-func (r *Runner) wait(ctx context.Context, what string, reached func(Lag) bool) (Lag, error) {
+func (r *Runner) wait(ctx context.Context, what string, isLimited bool, reached func(Lag) bool) (Lag, error) {
 	for {
 		r.progress.mu.Lock()
 		lag := r.progress.lag
@@ -250,9 +258,18 @@ func (r *Runner) wait(ctx context.Context, what string, reached func(Lag) bool) 
 		case ended:
 			return lag, fmt.Errorf("view %s: wait for %s: the view is no longer updated: %w", r.projection.Name(), what, lag.Err)
 		}
+		var giveUp <-chan time.Time
+		if isLimited && lag.Behind() != nil {
+			giveUp = time.After(time.Until(lag.build.giveUpAt))
+		}
 		select {
 		case <-changed:
+		case <-giveUp:
+			return lag, lag.Behind()
 		case <-ctx.Done():
+			if giveUp != nil {
+				return lag, lag.Behind()
+			}
 			return lag, fmt.Errorf("view %s: wait for %s: %w", r.projection.Name(), what, errors.Join(ctx.Err(), lag.Err))
 		}
 	}
@@ -269,8 +286,8 @@ func (p *progress) change(f func()) {
 func (p *progress) begin() { p.change(func() { p.ended, p.lag.Err = false, nil }) }
 
 // opened reports what the view already holds.
-func (p *progress) opened(c checkpoint) {
-	p.change(func() { p.lag.Applied, p.lag.CaughtUp = c.cursor(), false })
+func (p *progress) opened(c checkpoint, b build) {
+	p.change(func() { p.lag.Applied, p.lag.CaughtUp, p.lag.build = c.cursor(), false, b })
 }
 
 func (p *progress) committed(b batch, live bool) {

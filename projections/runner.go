@@ -37,6 +37,7 @@ type Runner struct {
 	progress   progress
 	rebuild    chan struct{} // holds at most one request
 	seat       *seat         // in a Replay; nil once Run has taken it
+	patience   time.Duration // see LimitWaits
 }
 
 // New returns a runner. The store's name becomes part of the checkpoint: positions
@@ -104,10 +105,10 @@ func (r *Runner) Read(ctx context.Context, f func(view ViewReader, applied event
 }
 
 // ReadCaughtUp is Read for code that must not miss anything: it waits until the view has reached the end
-// of the ledger, as WaitCaughtUp does.
+// of the ledger, as WaitCaughtUp does, or as long as LimitWaits allows.
 func (r *Runner) ReadCaughtUp(ctx context.Context, f func(view ViewReader, applied eventstore.Cursor) error) error {
 	for {
-		lag, err := r.waitCaughtUp(ctx)
+		lag, err := r.waitCaughtUp(ctx, limited)
 		if err != nil {
 			return err
 		}
@@ -153,7 +154,7 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	r.progress.opened(from)
+	r.progress.opened(from, r.newBuild(ctx))
 
 	// The subscription is read in a goroutine of its own, so that an empty channel
 	// shows that no event is waiting and a commit is due.
@@ -244,7 +245,7 @@ func (r *Runner) deliveries(ctx context.Context, seat *seat, after eventstore.Cu
 
 // startOver clears the view. If that fails, the request stands.
 func (r *Runner) startOver(ctx context.Context) error {
-	r.progress.opened(r.fresh()) // first, so that no reader relies on a view that is about to vanish
+	r.progress.opened(r.fresh(), r.newBuild(ctx)) // first, so that no reader relies on a view that is about to vanish
 	if err := r.view.Clear(ctx); err != nil {
 		r.Rebuild()
 		return fmt.Errorf("clear the view: %w", err)

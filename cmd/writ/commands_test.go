@@ -138,7 +138,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"changes ls --state failed,done":        `--state "done" is not one of in-flight, started,`,
 		"ops ls --url http://127.0.0.1:1":       "does writ serve run there? --url names another place",
 		"audit verify --url http://127.0.0.1:1": "does writ serve run there? --url names another place",
-		"store rebuild-views everything":        `there is no view "everything": they are appliedkeys, attempts, guests, keys, recoveryqueue, requests, seal, status, stories, traces`,
+		"store rebuild-views everything":        `there is no view "everything": they are appliedkeys, attempts, guests, keys, orders, recoveryqueue, requests, seal, status, stories, traces`,
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		if !strings.Contains(line, "--url") {

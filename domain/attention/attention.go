@@ -42,13 +42,14 @@ const (
 	OrderEnds   Kind = "order-ends"  // a standing order
 	Tool        Kind = "tool"        // can't remove guests, or the policy rejects its standing order
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
+	Building    Kind = "building"    // a view is being built
 )
 
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Bypassed, Certificate, Approvers, Policy, Notices, Background,
-		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, OrderEnds, Rehearsal, Standby,
+		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
 	}
 }
 
@@ -87,7 +88,7 @@ func (k Kind) Level() Level {
 	switch {
 	case slices.Contains([]Kind{Ledger, Halted, Host, Quorum, NotReady}, k):
 		return Stopped
-	case k == OrderEnds || k == Rehearsal || k == Standby:
+	case k == Building || k == OrderEnds || k == Rehearsal || k == Standby:
 		return Suggestion
 	}
 	return Problem

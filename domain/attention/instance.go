@@ -3,6 +3,10 @@ package attention
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/hostversion"
@@ -32,6 +36,21 @@ func (r Readiness) Sources() []Source {
 		source(NotReady, "views", r.Views,
 			"The service isn't ready: its lists are being rebuilt, and may be incomplete", "Wait. If it lasts, see the service's log"),
 	}
+}
+
+// OfBuilds names the views that are being built, and how many percent of the ledger each has read.
+func OfBuilds(percents map[string]int) []Entry {
+	if len(percents) == 0 {
+		return nil
+	}
+	var views []string
+	for _, name := range slices.Sorted(maps.Keys(percents)) {
+		views = append(views, fmt.Sprintf("%q (%d%%)", name, percents[name]))
+	}
+	return []Entry{{
+		Kind: Building, Notify: Elsewhere, Text: "Views are being built from the ledger: " + strings.Join(views, ", "),
+		Remedy: "Wait. Only the work that needs one of them is held up",
+	}}
 }
 
 // An Instance says whether an instance of the service launches ops.

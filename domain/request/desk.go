@@ -61,6 +61,8 @@ type Config struct {
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
 	Guests func(ctx context.Context) ([]string, error)
+	// Ended returns those of some orders whose status a view has stored. Optional.
+	Ended func(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 	// InBin returns the guests in the recycle bin by VMID, as the ledger has them now. Optional: without it, a removal reads them all
 	// from the host.
 	InBin func(ctx context.Context) (map[int]*bin.Guest, error)

@@ -44,8 +44,9 @@ func (q Query) selects(h History) bool {
 	return onGuest && inPeriod && strings.HasPrefix(string(h.Made.Nonce), q.ID)
 }
 
+// matchesState also accepts a request whose status is unknown, because it may match.
 func (q Query) matchesState(r Request) bool {
-	hasStatus := q.Status == "" || (r.Status != nil && r.Status.Is(q.Status)) || (r.Wait != nil && string(r.Wait.State) == q.Status)
+	hasStatus := q.Status == "" || r.Status == nil || r.Status.Is(q.Status) || (r.Wait != nil && string(r.Wait.State) == q.Status)
 	return hasStatus && (q.State == "" || r.State == q.State)
 }
 
@@ -59,6 +60,7 @@ const (
 type Page struct {
 	Requests []Request
 	Next     string // for Query.After; empty on the last page
+	Damaged  int    // requests that are left out, because their records can't be read
 }
 
 // Get returns a request that the caller may see.
@@ -96,18 +98,20 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 		return Page{}, err
 	}
 	page := Page{Next: next, Requests: make([]Request, 0, len(nonces))}
+	stored := d.Stored(ctx, nonces)
 	for _, n := range nonces {
 		h, err := Load(ctx, d.cfg.Store, n)
 		switch {
 		case isCorrupt(err):
-			continue // see CountDamaged
+			page.Damaged++
+			continue
 		case err != nil:
 			return Page{}, unavailable("the requests can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h) || !q.selects(h):
 			continue // the list lags behind the ledger
 		}
 		// The list lags behind the op, too.
-		if r := d.show(ctx, h); q.matchesState(r) {
+		if r := d.showListed(ctx, h, stored); q.matchesState(r) {
 			page.Requests = append(page.Requests, r)
 		}
 	}
@@ -161,10 +165,15 @@ func (d *Desk) show(ctx context.Context, h History) Request { return d.showWith(
 func (d *Desk) showWith(ctx context.Context, h History, guest *bin.Guest) Request {
 	d.cacheIfMissing(h)
 	in, unread := d.loader().loadFor(ctx, h.Made.Nonce, h, guest) // without the other streams, people can still read the request
+	return d.describe(ctx, in, unread, func(p *gate.Policy, now time.Time) Status { return StatusOf(d.withFindings(ctx, in), p, now) })
+}
+
+// describe returns the request in some streams. Unread is why they are incomplete, or nil.
+func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf func(*gate.Policy, time.Time) Status) Request {
 	p, noPolicy := d.policy(ctx)
 	now := d.cfg.Clock.Now()
-	status := StatusOf(d.withFindings(ctx, in), p, now)
-	h = h.withEnd(d.unrecordedEnd(&in, status, unread == nil, now))
+	status := statusOf(p, now)
+	h := in.Request.withEnd(d.unrecordedEnd(&in, status, unread == nil, now))
 	r := Request{
 		Nonce: h.Made.Nonce, State: h.State,
 		RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,

@@ -8,10 +8,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -52,17 +57,22 @@ func New(view *projections.Runner) *Keys { return &Keys{view: view} }
 // List returns a page that begins after the position of the previous page's Next, or with the
 // newest entry if that is zero.
 func (k *Keys) List(ctx context.Context, after eventstore.Position, limit int) (page Page, err error) {
+	return k.ListGuest(ctx, "", after, limit)
+}
+
+// ListGuest is List for the orders that have named a guest's name or VMID. Without a guest, it lists all.
+func (k *Keys) ListGuest(ctx context.Context, guest string, after eventstore.Position, limit int) (page Page, err error) {
 	if limit < 1 || limit > MaxLimit {
 		return Page{}, fmt.Errorf("list applied keys: limit %d is not within 1 to %d", limit, MaxLimit)
 	}
-	from := byEnd
+	from := listOf(guest)
 	if after != 0 {
-		from = endKey(after - 1)
+		from = endKey(guest, after-1)
 	}
 	page.Lag = k.view.Lag() // before the snapshot, which is then at least as recent
 	err = k.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		var last eventstore.Position
-		for e, err := range view.ScanFrom(ctx, byEnd, from) {
+		for e, err := range view.ScanFrom(ctx, listOf(guest), from) {
 			if err != nil {
 				return err
 			}
@@ -102,6 +112,8 @@ type row struct {
 	Position eventstore.Position `json:"position"` // of the newest event
 	// Keyless ops have no signature. Their nonces aren't listed.
 	Keyless bool `json:"keyless,omitzero"`
+	// Guests are the names and VMIDs under which it is listed.
+	Guests []string `json:"guests,omitempty"`
 }
 
 func (r row) listed() bool { return (r.State.Final() || r.Corrupt != "") && !r.Keyless }
@@ -113,7 +125,49 @@ const (
 	byEnd = "end/"
 )
 
-func endKey(p eventstore.Position) string { return fmt.Sprintf("%s%016x", byEnd, ^uint64(p)) }
+func listOf(guest string) string { return byEnd + strconv.Quote(strings.ToLower(guest)) }
+
+func endKey(guest string, p eventstore.Position) string {
+	return fmt.Sprintf("%s%016x", listOf(guest), ^uint64(p))
+}
+
+// endKeys returns the row's key in each of its lists.
+func (r row) endKeys() (keys []string) {
+	if !r.listed() {
+		return nil
+	}
+	for _, guest := range append([]string{""}, r.Guests...) {
+		keys = append(keys, endKey(guest, r.Position))
+	}
+	return keys
+}
+
+func (r *row) addGuest(target op.Target, name string) {
+	for _, guest := range []string{strconv.Itoa(target.Owner()), name} {
+		if guest != "" && guest != "0" && !slices.Contains(r.Guests, guest) {
+			r.Guests = append(slices.Clip(r.Guests), guest)
+		}
+	}
+}
+
+// followRequest notes the guest of a request, because a void doesn't name it. The audit reports a request that can't be read.
+func (r *row) followRequest(data []byte) {
+	var made request.Made
+	var doc signedop.Document
+	if op.Unmarshal(data, &made) == nil && op.Unmarshal(made.Document, &doc) == nil {
+		r.addGuest(doc.Target, doc.Expect.Name)
+	}
+}
+
+func (r *row) followOp(e projections.Event) {
+	var event op.Event
+	r.Track, event = r.Follow(e)
+	if started, ok := event.(*op.Started); ok {
+		r.Keyless = started.Keyless
+		r.addGuest(started.Target, started.Facts.Name)
+	}
+	r.Position = e.Position
+}
 
 func parse(data []byte) (row, error) {
 	var r row
@@ -130,37 +184,49 @@ type View struct{}
 func (View) Name() string { return "appliedkeys" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 2 }
+func (View) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
-func (View) Filter() eventstore.Filter { return projections.OpStreams() }
+func (View) Filter() eventstore.Filter {
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix}}
+}
 
 // Apply implements [projections.Projection].
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	key := projections.Key(e.Stream)
-	var r row
-	data, found, err := view.Get(ctx, rows+key)
-	if err == nil && found {
-		r, err = parse(data)
+	key, isRequest := strings.CutPrefix(string(e.Stream), request.StreamPrefix)
+	if !isRequest {
+		key = projections.Key(e.Stream)
+	} else if e.Type != request.TypeMade {
+		return nil
 	}
+	r, err := readRow(ctx, view, rows+key)
 	if err != nil || r.Corrupt != "" {
 		return err
 	}
-	if r.listed() { // an event after the end shows that the stream is corrupt
-		view.Delete(endKey(r.Position))
+	for _, old := range r.endKeys() { // an event after the end shows that the stream is corrupt
+		view.Delete(old)
 	}
-	var event op.Event
-	r.Track, event = r.Follow(e)
-	if started, ok := event.(*op.Started); ok {
-		r.Keyless = started.Keyless
+	if isRequest {
+		r.followRequest(e.Data)
+	} else {
+		r.followOp(e)
 	}
-	r.Position = e.Position
-	if data, err = op.Marshal(r); err != nil {
-		return err
-	}
-	view.Set(rows+key, data)
-	if _, ok := op.NonceOfStream(string(e.Stream)); ok && r.listed() {
-		view.Set(endKey(r.Position), []byte(key))
+	view.SetValue(rows+key, r)
+	if _, ok := op.NonceOfStream(op.StreamPrefix + key); ok {
+		for _, end := range r.endKeys() {
+			view.Set(end, []byte(key))
+		}
 	}
 	return nil
+}
+
+func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {
+	if uncommitted, ok := view.Value(key).(row); ok {
+		return uncommitted, nil
+	}
+	data, found, err := view.Get(ctx, key)
+	if err != nil || !found {
+		return row{Track: projections.Track{State: op.Absent}}, err
+	}
+	return parse(data)
 }

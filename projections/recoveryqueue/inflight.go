@@ -15,6 +15,9 @@ import (
 // with a corrupt stream: they aren't recovered, but their targets stay locked.
 func InFlight(store eventstore.Reader, view *projections.Runner) func(context.Context) ([]op.Nonce, error) {
 	return func(ctx context.Context) ([]op.Nonce, error) {
+		if err := view.WaitCaughtUp(ctx); err != nil { // however long the build takes
+			return nil, err
+		}
 		var from eventstore.Cursor
 		var items []Item
 		// Items and position come from one snapshot, so an op is in the items or has events

@@ -217,6 +217,9 @@ const waitTimeout = 5 * time.Second
 // List returns a page of a caller's requests, or of all if of is empty, and the cursor of the next
 // page, which is empty on the last. It waits until the view holds everything up to a position.
 func (l *List) List(ctx context.Context, of string, q request.Query, newest eventstore.Position) (page []op.Nonce, next string, err error) {
+	if err := l.view.CheckBuilt(ctx); err != nil {
+		return nil, "", &request.UnavailableError{Why: err.Error()}
+	}
 	if newest > 0 {
 		waiting, cancel := context.WithTimeout(ctx, waitTimeout)
 		err := l.view.WaitFor(waiting, newest)

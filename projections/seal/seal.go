@@ -26,18 +26,23 @@ const key = "state"
 
 // Apply implements projections.Projection.
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	s, err := stateOf(view.Get(ctx, key))
-	if err != nil {
-		return err
+	s, uncommitted := view.Value(key).(seal.State)
+	if !uncommitted {
+		var err error
+		if s, err = stateOf(view.Get(ctx, key)); err != nil {
+			return err
+		}
 	}
 	s.Apply(&e.Recorded)
-	data, err := op.Marshal(s)
-	view.Set(key, data)
-	return err
+	view.SetValue(key, s)
+	return nil
 }
 
 // Current waits until the view has caught up, and returns its state.
 func Current(ctx context.Context, r *projections.Runner, ledger eventstore.LedgerID) (s seal.State, err error) {
+	if err := r.WaitCaughtUp(ctx); err != nil { // however long the build takes
+		return s, err
+	}
 	err = r.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		s, err = stateOf(view.Get(ctx, key))
 		return err

@@ -152,7 +152,7 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 				return fmt.Errorf("list decisions: %w", err)
 			case d.Cursor.at >= end:
 				return nil
-			case examined == maxRows || len(page.Decisions) == q.Limit:
+			case examined == maxRows || len(page.Decisions) == q.Limit || d.Cursor.Began().Before(q.PageEnds):
 				page.Next = &d.Cursor
 				return nil
 			}
@@ -160,7 +160,11 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 			if err := op.Unmarshal(e.Value, &d); err != nil {
 				return fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
 			}
-			if d.matches(&q) {
+			isNamed, err := d.isAbout(ctx, view, &q)
+			if err != nil {
+				return fmt.Errorf("list decisions: %w", err)
+			}
+			if isNamed && d.matches(&q) {
 				page.Decisions = append(page.Decisions, d)
 			}
 		}
@@ -169,11 +173,28 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 	return page, err
 }
 
+// isAbout checks a query's name. Its Orders only cover the newest guests of that name, so the op's row decides for older ones.
+func (d *Decision) isAbout(ctx context.Context, view projections.ViewReader, q *Query) (bool, error) {
+	if q.Name == "" || q.hasOrder(d.Nonce) {
+		return true, nil
+	}
+	at, found, err := view.Get(ctx, byNonce+string(d.Nonce))
+	if err != nil || !found {
+		return false, err
+	}
+	var r row
+	data, _, err := view.Get(ctx, rows+string(at))
+	if err == nil {
+		err = r.parse(data)
+	}
+	return strings.EqualFold(r.Name, q.Name), err
+}
+
+// matches checks all filters but the name.
 func (d *Decision) matches(q *Query) bool {
 	onGuest := d.Target.Guest != nil && d.Target.Guest.VMID == q.VMID
 	switch {
 	case q.VMID != 0 && !onGuest,
-		q.Name != "" && !q.hasOrder(d.Nonce),
 		q.Signer != "" && (d.Kind != Approval || !slices.Contains(d.By, q.Signer)),
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):

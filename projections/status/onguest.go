@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,8 +11,8 @@ import (
 
 // OnGuest returns the operations on a guest that are in flight, or have ended since a time.
 func (o *Ops) OnGuest(ctx context.Context, vmid int, since time.Time) (nonces []op.Nonce, err error) {
-	if !o.view.Lag().CaughtUp {
-		return nil, errors.New("the list of operations is being updated")
+	if lag := o.view.Lag(); !lag.CaughtUp {
+		return nil, cmp.Or(lag.Behind(), errors.New("the list of operations is being updated"))
 	}
 	q := Query{VMID: vmid, Limit: MaxLimit}
 	for {

@@ -54,6 +54,10 @@ type Query struct {
 	Undecided []op.Nonce
 	// From (inclusive) and Until (exclusive) limit when the op began. Zero: no limit.
 	From, Until time.Time
+	// NameFrom and NameUntil limit the search for Name to the time in which a guest had it. Zero: no limit.
+	NameFrom, NameUntil time.Time
+	// PageEnds ends a page of decisions early, before the first one that is older. Optional.
+	PageEnds time.Time
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
 	KeepsOnce bool
 
@@ -146,6 +150,9 @@ func (o *Ops) HadGuest(ctx context.Context, vmid int) (had bool, err error) {
 
 // WithPrefix returns the nonces that begin with some digits. If those are the id of an attempt, it also returns that op's nonce.
 func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, err error) {
+	if err := o.view.CheckBuilt(ctx); err != nil {
+		return nil, err
+	}
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		if len(prefix) == op.OpIDDigits {
 			attempt, err := list(ctx, view, Query{OpID: prefix, Limit: 1})
@@ -250,14 +257,19 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 // bounds returns the first key that may be on the page, and the first one after the page.
 func (q *Query) bounds() (at, end sortKey) {
 	at, end = sortKey(make([]byte, sortKeyBytes)), sortKey(bytes.Repeat([]byte{0xff}, sortKeyBytes+1))
-	if !q.Until.IsZero() {
-		if nanos(q.Until) == 0 {
+	for _, until := range []time.Time{q.Until, q.NameUntil} {
+		if until.IsZero() {
+			continue
+		}
+		if nanos(until) == 0 {
 			return end, end
 		}
-		at = newSortKey(nanos(q.Until)-1, lastPosition)
+		at = max(at, newSortKey(nanos(until)-1, lastPosition))
 	}
-	if !q.From.IsZero() && nanos(q.From) > 0 {
-		end = newSortKey(nanos(q.From)-1, lastPosition)
+	for _, from := range []time.Time{q.From, q.NameFrom} {
+		if !from.IsZero() && nanos(from) > 0 {
+			end = min(end, newSortKey(nanos(from)-1, lastPosition))
+		}
 	}
 	if q.After != nil {
 		at = max(at, q.After.at)

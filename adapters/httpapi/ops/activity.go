@@ -42,6 +42,8 @@ type Activity struct {
 	RecordsChanges bool           `json:"records_changes" doc:"Whether this instance records changes. It does if its gateway is on."`
 	Items          []ActivityItem `json:"items" nullable:"false" doc:"Newest first."`
 	Next           string         `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few items, or none."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // An ActivityItem has exactly one member set.
@@ -151,7 +153,8 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	}
 	q.Limit = in.Limit
 	prefix := a.LedgerText() + ":activity-"
-	out := &activityOutput{Body: Activity{CaughtUp: a.Status.Lag().CaughtUp, RecordsChanges: a.RecordsChanges}}
+	lag := a.Status.Lag()
+	out := &activityOutput{Body: Activity{CaughtUp: lag.CaughtUp, RecordsChanges: a.RecordsChanges}}
 	lists := []func(context.Context, status.Query, string) (activityPart, error){
 		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions,
 	}
@@ -173,6 +176,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		}
 		var err error
 		parts[i], err = list(ctx, q, from[i])
+		q.PageEnds = parts[0].rest // see merge
 		var foreign *status.ForeignCursorError
 		if errors.Is(err, errActivityCursor) || errors.As(err, &foreign) {
 			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
@@ -185,6 +189,8 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	if out.Body.Items, next = merge(parts, in.Limit); next != "" {
 		out.Body.Next = prefix + next
 	}
+	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool { return item.Op != nil && item.Op.Status == nil })
+	out.Body.Incomplete = a.gapsOf(lag, &in.Filter, lacksStatus)
 	return out, nil
 }
 

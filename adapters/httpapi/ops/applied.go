@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +38,8 @@ type AppliedList struct {
 	CaughtUp bool         `json:"caught_up" doc:"False while the list lags behind the ledger. A nonce that is missing from it may then have run."`
 	Nonces   []SpentNonce `json:"nonces" nullable:"false" doc:"Newest first."`
 	Next     string       `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. With a filter, earlier pages may be empty."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // A SpentNonce has run, or can't run any more.
@@ -87,14 +90,20 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		}
 		after = eventstore.Position(p)
 	}
-	page, err := a.Applied.List(ctx, after, in.Limit)
+	page, err := a.appliedPage(ctx, in, after)
 	if err != nil {
 		return nil, a.Fault(ctx, "list applied nonces", err)
 	}
 	out := &appliedListOutput{Body: AppliedList{
 		AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Nonces: make([]SpentNonce, 0, len(page.Entries)),
 	}}
-	for i, s := range a.statusesOf(ctx, len(page.Entries), func(i int) op.Nonce { return page.Entries[i].Nonce }) {
+	var nonces []op.Nonce
+	for _, e := range page.Entries {
+		nonces = append(nonces, e.Nonce)
+	}
+	statuses := a.statusesOf(ctx, nonces...)
+	out.Body.Incomplete = a.gapsOf(page.Lag, new(Filter), slices.Contains(statuses, nil))
+	for i, s := range statuses {
 		e, known := page.Entries[i], cmp.Or(s, &request.Status{Name: in.Guest}) // a nonce that may match is listed, without a status
 		states := map[string]bool{"": true, stateName(e.State): true, "corrupt": e.Corrupt != ""}
 		hasState := states[in.State] || known.Is(in.State) || (s == nil && e.Corrupt == "")
@@ -110,4 +119,16 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		out.Body.Next = prefix + strconv.FormatUint(uint64(page.Next), 10)
 	}
 	return out, nil
+}
+
+// appliedByGuest are AppliedKeys with an index of guests. *appliedkeys.Keys implements it.
+type appliedByGuest interface {
+	ListGuest(ctx context.Context, guest string, after eventstore.Position, limit int) (appliedkeys.Page, error)
+}
+
+func (a *api) appliedPage(ctx context.Context, in *appliedInput, after eventstore.Position) (appliedkeys.Page, error) {
+	if keys, ok := a.Applied.(appliedByGuest); ok {
+		return keys.ListGuest(ctx, strings.TrimSpace(in.Guest), after, in.Limit)
+	}
+	return a.Applied.List(ctx, after, in.Limit)
 }

@@ -18,6 +18,8 @@ type OpCounts struct {
 	Complete bool      `json:"complete" doc:"False if there are more than 20,000 ops. The oldest are then not counted."`
 	Groups   []OpGroup `json:"groups" nullable:"false" doc:"Newest day first. Days without operations are omitted."`
 	People   []string  `json:"people" nullable:"false" doc:"Everyone who signed, requested or withdrew one of the operations. The filter person doesn't affect this list."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // An OpGroup counts the ops of one day, class and outcome.
@@ -44,7 +46,7 @@ func (a *api) registerCounts() {
 			return nil, a.Fault(ctx, "count ops", err)
 		}
 		out := &countsOutput{Body: OpCounts{
-			AsOf: a.AsOf(c.Lag), CaughtUp: a.IsCurrent(ctx, c.Lag), Complete: c.Complete,
+			AsOf: a.AsOf(c.Lag), CaughtUp: a.IsCurrent(ctx, c.Lag), Complete: c.Complete, Incomplete: a.gapsOf(c.Lag, &in.Filter, false),
 			Groups: make([]OpGroup, 0, len(c.Groups)), People: append([]string{}, c.People...),
 		}}
 		for _, g := range c.Groups {

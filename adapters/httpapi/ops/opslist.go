@@ -62,6 +62,8 @@ type Filter struct {
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
 
 	KeepsOnce bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
+
+	unfollowed error // why the filter by name doesn't follow renames
 }
 
 type opsInput struct {
@@ -78,6 +80,8 @@ type OpList struct {
 	CaughtUp bool     `json:"caught_up" doc:"False while the list lags behind the ledger."`
 	Ops      []OpItem `json:"ops" nullable:"false" doc:"Sorted by start, newest first."`
 	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few ops, or none."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // An OpItem is an op in the view's lists.
@@ -150,6 +154,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 		return nil, a.Fault(ctx, "list ops", err)
 	}
 	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
+	out.Body.Incomplete = a.gapsOf(page.Lag, &in.Filter, slices.ContainsFunc(out.Body.Ops, func(o OpItem) bool { return o.Status == nil }))
 	if page.Next != nil {
 		out.Body.Next = a.pagePrefix() + page.Next.String()
 	}
@@ -193,7 +198,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
-	a.followRenames(ctx, &q)
+	in.unfollowed = a.followRenames(ctx, &q)
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
 		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)
@@ -266,7 +271,10 @@ func (a *api) awaitList(ctx context.Context, text string) *route.Problem {
 		if !found {
 			return nil
 		}
-		if err := a.Status.WaitFor(ctx, missing); err != nil {
+		err = a.Status.WaitFor(ctx, missing)
+		if behind, ok := errors.AsType[*projections.BehindError](err); ok {
+			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, behind.Error()+"; retry, or omit at_least")
+		} else if err != nil {
 			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, fmt.Sprintf(
 				"the list hasn't reached position %d yet; retry, or omit at_least", want))
 		}

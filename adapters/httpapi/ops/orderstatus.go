@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -31,17 +32,30 @@ func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error)
 	return &s, nil
 }
 
-// statusesOf reads the statuses for the rows of a page. While the ledger is down, the statuses are nil, so that the list still works.
-func (a *api) statusesOf(ctx context.Context, rows int, nonceOf func(row int) op.Nonce) []*request.Status {
+// storedOrders are Orders that know the statuses of ended orders without folding their streams. *request.Desk implements it.
+type storedOrders interface {
+	Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]request.Ended
+}
+
+// statusesOf returns the statuses for the rows of a page. While the ledger is down, they are nil, so that the list still works.
+func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up
 	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
 	defer cancel()
-	all := make([]*request.Status, rows)
+	all := make([]*request.Status, len(nonces))
+	var stored map[op.Nonce]request.Ended
+	if orders, ok := a.Orders.(storedOrders); ok {
+		stored = orders.Stored(ctx, nonces)
+	}
 	var reading sync.WaitGroup
-	for first := range readers {
+	for first := range min(readers, len(nonces)) {
 		reading.Go(func() {
-			for i := first; i < rows && ctx.Err() == nil; i += readers {
-				all[i], _ = a.statusOf(ctx, nonceOf(i))
+			for i := first; i < len(nonces); i += readers {
+				if ended, found := stored[nonces[i]]; found {
+					all[i] = &ended.Status
+				} else if ctx.Err() == nil {
+					all[i], _ = a.statusOf(ctx, nonces[i])
+				}
 			}
 		})
 	}
@@ -51,8 +65,11 @@ func (a *api) statusesOf(ctx context.Context, rows int, nonceOf func(row int) op
 
 // itemsOf converts the rows of a page.
 func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
-	items := make([]OpItem, len(rows))
-	for i, s := range a.statusesOf(ctx, len(rows), func(i int) op.Nonce { return rows[i].Nonce }) {
+	items, nonces := make([]OpItem, len(rows)), make([]op.Nonce, len(rows))
+	for i := range rows {
+		nonces[i] = rows[i].Nonce
+	}
+	for i, s := range a.statusesOf(ctx, nonces...) {
 		items[i] = itemOf(&rows[i])
 		items[i].Status = s
 	}
@@ -73,7 +90,30 @@ func (a *api) filterByState(ctx context.Context, q *status.Query, asked []string
 		if slices.Contains(states, o.State) {
 			return true
 		}
-		s, err := a.statusOf(ctx, o.Nonce)
-		return err != nil || slices.ContainsFunc(asked, s.Is) // an op that may match is listed, without a status
+		s := a.statusesOf(ctx, o.Nonce)[0]
+		return s == nil || slices.ContainsFunc(asked, s.Is) // an op that may match is listed, without a status
 	}
+}
+
+// gapsOf says what a page lacks. lacksStatus means that one of its rows has none.
+func (a *api) gapsOf(lag projections.Lag, in *Filter, lacksStatus bool) (gaps []string) {
+	gaps = gapsOfView(lag)
+	if in.unfollowed != nil {
+		why := "their stories can't be read"
+		if behind, ok := errors.AsType[*projections.BehindError](in.unfollowed); ok {
+			why = behind.Error()
+		}
+		gaps = append(gaps, "Rows about guests that had other names, and approvals, may be missing: "+why+".")
+	}
+	if lacksStatus && a.Orders != nil {
+		gaps = append(gaps, route.LacksStatus)
+	}
+	return gaps
+}
+
+func gapsOfView(lag projections.Lag) []string {
+	if behind := lag.Behind(); behind != nil {
+		return []string{"The newest rows are missing: " + behind.Error() + "."}
+	}
+	return nil
 }

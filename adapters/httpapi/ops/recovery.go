@@ -37,6 +37,8 @@ type Recovery struct {
 	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed outside writ in the last seven days, newest first."`
 
 	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late request, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // outsideShown is how long things that were destroyed outside writ are shown.
@@ -116,6 +118,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (*recoveryOutput, error)
 	}
 	out := &recoveryOutput{Body: Recovery{
 		AsOf: a.AsOf(lag), CaughtUp: lag.CaughtUp, Surveyed: route.Ended(a.RecoveryEngine.Ready()), Ops: []RecoveryItem{},
+		Incomplete: gapsOfView(lag),
 	}}
 	if err := a.RecoveryEngine.Suspended(); err != nil {
 		out.Body.Halted, out.Body.Remedy = err.Error(), "Find the cause, then restart the service."

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -160,11 +161,14 @@ func (a *api) addChanges(ctx context.Context, record *audit.GuestRecord, q chang
 
 // followRenames extends a filter by name to everything about the guests that have or had that name. Without their stories, the filter
 // still matches the rows that have the name themselves.
-func (a *api) followRenames(ctx context.Context, q *status.Query) {
+func (a *api) followRenames(ctx context.Context, q *status.Query) error {
 	if q.Name == "" || a.FindGuests == nil {
-		return
+		return nil
 	}
-	told, _ := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true})
+	told, err := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true})
+	if err != nil {
+		return err
+	}
 	all := slices.Concat(told.all, a.storiesOnHost(ctx, q.Name))
 	q.Orders = make(map[string]bool)
 	for _, s := range all {
@@ -177,6 +181,26 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) {
 	if q.VMID == 0 && told.omitted == 0 && len(all) > 0 && !slices.ContainsFunc(all, isElsewhere) {
 		q.VMID = all[0].VMID // which has an index
 	}
+	if told.omitted == 0 && len(all) > 0 {
+		q.NameFrom, q.NameUntil = periodOf(all)
+	}
+	return nil
+}
+
+// periodOf returns a period that includes all rows about some guests. Its end is zero unless they are all gone.
+func periodOf(all []*audit.GuestStory) (from, until time.Time) {
+	const margin = 24 * time.Hour // for clocks that differ, and for orders that end after their guest
+	var times []time.Time
+	for _, s := range all {
+		times = append(times, s.After, cmp.Or(s.GoneAt, s.After))
+		for _, e := range s.Entries {
+			times = append(times, e.At)
+		}
+	}
+	if !slices.ContainsFunc(all, func(s *audit.GuestStory) bool { return s.GoneAt.IsZero() }) {
+		until = slices.MaxFunc(times, time.Time.Compare).Add(margin)
+	}
+	return slices.MinFunc(times, time.Time.Compare).Add(-margin), until
 }
 
 // storiesOnHost returns the stories of the guests that have a name now. The record may not have that name yet.

@@ -55,13 +55,13 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 
 type rebuildInput struct {
 	Body struct {
-		View string `json:"view" enum:"appliedkeys,attempts,guests,keys,recoveryqueue,requests,seal,status,stories,traces" doc:"The view to rebuild."`
+		View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,requests,seal,status,stories,traces" doc:"The view to rebuild."`
 	}
 }
 
 // A Rebuild confirms that a rebuild has started.
 type Rebuild struct {
-	View string `json:"view" enum:"appliedkeys,attempts,guests,keys,recoveryqueue,requests,seal,status,stories,traces" doc:"The view that is being rebuilt."`
+	View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,requests,seal,status,stories,traces" doc:"The view that is being rebuilt."`
 }
 
 type rebuildOutput struct{ Body Rebuild }

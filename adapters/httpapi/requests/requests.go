@@ -100,6 +100,8 @@ type RequestedOp struct {
 type OpRequestList struct {
 	Requests []OpRequest `json:"requests" nullable:"false" doc:"Open requests first, then newest first."`
 	Next     string      `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few requests, or none."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // requestItem converts a request to its form in lists.

@@ -338,6 +338,12 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 	for i := range page.Requests {
 		out.Body.Requests = append(out.Body.Requests, requestItem(&page.Requests[i]))
 	}
+	if slices.ContainsFunc(page.Requests, func(r request.Request) bool { return r.Status == nil }) {
+		out.Body.Incomplete = append(out.Body.Incomplete, route.LacksStatus)
+	}
+	if page.Damaged > 0 {
+		out.Body.Incomplete = append(out.Body.Incomplete, "Requests whose records are damaged are left out: run writ audit verify.")
+	}
 	return out, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/projections"
 )
 
 // mediaType is the media type of a Problem.
@@ -229,6 +230,9 @@ func faultProblem(ctx context.Context, log *slog.Logger, what string, err error)
 			http.StatusInternalServerError, Corrupt,
 			why.String()+". The op won't run; compare the ledger with a backup or another replica",
 		)
+	}
+	if behind, ok := errors.AsType[*projections.BehindError](err); ok {
+		return NewProblem(http.StatusServiceUnavailable, Unavailable, behind.Error()+"; retry later")
 	}
 	if ctx.Err() == nil {
 		log.Error("can't serve a request", "what", what, "err", err)

@@ -180,3 +180,6 @@ func Ended(done <-chan struct{}) bool {
 		return false
 	}
 }
+
+// LacksStatus is what a list says if it has rows without the status of their order.
+const LacksStatus = "Some rows lack their status, because it can't be read in time. They may not match a filter by status."

@@ -30,7 +30,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   const filters = () => ({ search: wanted, person, from: span === 'all' ? '' : midnight(daysOf[span] ?? 30) });
   const ask = (path, filters) =>
     get(`${path}?keeps_once=true&${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
-  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false;
+  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false, gaps = [];
   // Readers who come back to this list see as much of it as before.
   let wants = history.state?.wants ?? atOnce;
 
@@ -62,7 +62,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       });
       found.push(...page.items);
       next = page.next;
-      lags = page.caught_up === false;
+      gaps = page.incomplete ?? [];
+      lags = page.caught_up === false || gaps.length > 0;
       recorded ||= page.records_changes || page.items.some(i => !i.op && !i.decision);
     } while (next && found.length < wants);
     more = Boolean(next);
@@ -93,7 +94,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     context.title('Activity');
     renew(place,
       element('header', { class: 'head wide' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
-        lags && element('p', { class: 'lead' }, 'It lags behind the record, so operations may be missing.')),
+        lags && element('p', { class: 'lead' }, gaps.join(' ') || 'It lags behind the record, so operations may be missing.')),
       element('div', { class: 'column wide activity rows' },
         element('section', { 'aria-label': 'Find' },
           element('form', { class: 'find', role: 'search', onsubmit: event => {

@@ -46,6 +46,9 @@ func (w *world) statusAt(in *instance, nonce string) (s orderStatus, ok bool) {
 
 // judgeReaders follows each order that the recycle bin has listed for a guest.
 func (w *world) judgeReaders(g *guest) {
+	if g == w.guests[0] && (w.isOver || w.step%4 == 3 && !w.isQuiet()) {
+		w.judgeStored()
+	}
 	if g.statuses == nil {
 		g.statuses = map[string]orderStatus{}
 	}

@@ -255,3 +255,10 @@ func OrDash(s string) string {
 
 // Count formats a number with its noun.
 func Count(n int, one, many string) string { return text.Count(n, one, many) }
+
+// PrintGaps prints what the service says that a list lacks.
+func PrintGaps(w io.Writer, gaps []string) {
+	for _, gap := range gaps {
+		Paragraph(w, gap)
+	}
+}

@@ -1,14 +1,17 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -122,3 +125,41 @@ func (p enginePart) drain() func(context.Context) error {
 
 // close stops the engine once more. That saves the high-water mark of what other parts have recorded since it drained.
 func (p enginePart) close() error { return p.drain()(canceledContext()) }
+
+// A promptEngine refuses new ops while the engine waits for the views that show what is in flight. The engine would claim them, and
+// leave their callers without an answer for minutes.
+type promptEngine struct {
+	*engine.Engine
+
+	views *views
+}
+
+func (s *Service) promptEngine() promptEngine { return promptEngine{s.Engine, &s.views} }
+
+func (e promptEngine) checkViews(ctx context.Context) error {
+	if route.Ended(e.Ready()) {
+		return nil
+	}
+	return cmp.Or(e.views.inFlight.CheckBuilt(ctx), e.views.attempts.CheckBuilt(ctx))
+}
+
+func (e promptEngine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
+	if err := e.checkViews(ctx); err != nil {
+		return job.Answer{Outcome: job.Unavailable, Detail: "no operation can start yet: " + err.Error()}
+	}
+	return e.Engine.RunSignedJob(ctx, sub)
+}
+
+func (e promptEngine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
+	if err := e.checkViews(ctx); err != nil {
+		return err
+	}
+	return e.Engine.WhileIdle(ctx, in, do)
+}
+
+func (e promptEngine) WhileKeeping(ctx context.Context, t op.Target, do func()) error {
+	if err := e.checkViews(ctx); err != nil {
+		return err
+	}
+	return e.Engine.WhileKeeping(ctx, t, do)
+}

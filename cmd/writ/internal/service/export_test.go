@@ -10,8 +10,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/projections"
 )
 
 // This file is for the tests that use package servicetest. That imports this package, so they are in package service_test.
@@ -57,3 +59,26 @@ var (
 	Scrape      = scrape
 	WantEntries = wantEntries
 )
+
+// StartWrapped is Start with a wrapper around the ledger, which may be nil, and with other stores for the views.
+func StartWrapped(
+	ctx context.Context, o Options, store func(eventstore.Store) eventstore.Store, view func(name string) projections.ViewStore,
+) (*Service, error) {
+	s := newService(o)
+	parts := s.parts()
+	parts[slices.Index(parts, part(&s.views))] = wrappedViews{s, store, view}
+	return s, s.started.start(ctx, parts...)
+}
+
+type wrappedViews struct {
+	service *Service
+	store   func(eventstore.Store) eventstore.Store
+	view    func(name string) projections.ViewStore
+}
+
+func (p wrappedViews) start(_ context.Context, w *workers) error {
+	if p.store != nil {
+		p.service.Store.Store = p.store(p.service.Store.Store)
+	}
+	return p.service.views.startIn(w, func(name string) (projections.ViewStore, error) { return p.view(name), nil })
+}

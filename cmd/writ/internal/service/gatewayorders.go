@@ -32,7 +32,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book:            book,
 		Store:           store,
-		Engine:          s.Engine,
+		Engine:          s.promptEngine(),
 		Host:            s.Host,
 		Requests:        s.Desk,
 		Standing:        s.StandingDesk,
@@ -75,7 +75,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 			CheckFences: s.Desk.CheckFences,
 			InBin:       inBin,
 		},
-		Engine:            s.Engine,
+		Engine:            s.promptEngine(),
 		ArchiveStorages:   s.Host.ArchiveStorages,
 		FindGuest:         s.Host.FindGuest,
 		RunningContainers: s.Host.RunningContainers,

@@ -142,7 +142,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		changes = s.Changes
 	}
 	return httpapi.Config{
-		Engine: keepingEngine{s.Engine, s.Desk, s.views.opsInFlight},
+		Engine: keepingEngine{s.promptEngine(), s.Desk, s.views.opsInFlight},
 		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
@@ -159,6 +159,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			ReadGuest: s.Host.ReadGuest,
 		},
 		Record: record.Config{
+			Events:         s.subscribed,
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
 			Rebuild:        func(view string) { s.View(view).Rebuild() },

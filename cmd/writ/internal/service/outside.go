@@ -7,7 +7,6 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
@@ -50,7 +49,7 @@ func (o outsideWatch) startedByOp(ctx context.Context, t outside.Task) (bool, er
 	}
 	// Each request is announced before it is sent, so the views know it once they have caught up with the ledger.
 	for _, view := range []*projections.Runner{s.views.attempts, s.views.statuses} {
-		if err := view.ReadCaughtUp(ctx, func(projections.ViewReader, eventstore.Cursor) error { return nil }); err != nil {
+		if err := view.WaitCaughtUp(ctx); err != nil {
 			return false, err
 		}
 	}

@@ -37,7 +37,9 @@ func DeleteViews(dir string) error {
 }
 
 // ViewNames are the views of a service.
-var ViewNames = []string{"appliedkeys", "attempts", "guests", "keys", "recoveryqueue", "requests", "seal", "status", "stories", "traces"}
+var ViewNames = []string{
+	"appliedkeys", "attempts", "guests", "keys", "orders", "recoveryqueue", "requests", "seal", "status", "stories", "traces",
+}
 
 // ViewsNeededToStart are the views that must be complete before anything is launched. If one missed an
 // operation in flight, another one could get its target.

@@ -1,14 +1,15 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -22,7 +23,7 @@ import (
 var _ interface {
 	Unresolved() []job.Answer
 	Waiting() map[op.Nonce]string
-} = (*engine.Engine)(nil)
+} = promptEngine{}
 
 // A requestsPart accepts requests and maintains the open ones.
 type requestsPart struct{ service *Service }
@@ -34,11 +35,12 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	var err error
 	s.Desk, err = request.NewDesk(request.Config{
 		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks,
-		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.Engine, Host: s.Host,
+		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
 		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.Host,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
+		Ended:   orderview.Reader(s.views.orders, s.Store),
 		InBin:   s.views.bin.Current,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
@@ -52,6 +54,9 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	w.every(request.ReconcileEvery, func(ctx context.Context) { _ = s.Desk.SettleRestore(ctx) }) // look.restore lists a failure
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		err := s.Desk.Reconcile(ctx)
+		if err != nil && cmp.Or(s.views.requests.Lag().Behind(), s.views.guests.Lag().Behind()) != nil {
+			return // views.attention lists the build
+		}
 		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
 			s.opts.Log.Warn("can't update a request, retrying", "err", err)
 		}
@@ -62,7 +67,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 // A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it
 // takes the ops with an unknown outcome from the ledger.
 type keepingEngine struct {
-	*engine.Engine
+	promptEngine
 
 	desk     *request.Desk
 	inFlight *recoveryqueue.Queue

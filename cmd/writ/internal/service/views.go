@@ -1,15 +1,19 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/traceview"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/attempts"
@@ -35,6 +39,7 @@ type views struct {
 	keys        *projections.Runner // when each key was last used
 	stories     *projections.Runner // the facts about each guest
 	traces      *projections.Runner // the events that leave a trace on the host
+	orders      *projections.Runner // the statuses of ended orders
 
 	announcedAttempts *attempts.Announced
 	opsInFlight       *recoveryqueue.Queue
@@ -98,16 +103,34 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 	if v.stories, err = v.startRebuilding(w, replay, open, storyview.View{}); err != nil {
 		return err
 	}
-	v.keys, err = v.startRebuilding(w, replay, open, keyview.View{})
+	if v.keys, err = v.startRebuilding(w, replay, open, keyview.View{}); err != nil {
+		return err
+	}
+	if v.service.opts.Config.Store.Remote() {
+		// This view reads streams. The slowest view sets the pace of a replay, so its round trips would hold up all others.
+		replay = projections.NewReplay(v.service.Store)
+		defer w.run(replay.Run)
+	}
+	v.orders, err = v.startRebuilding(w, replay, open, orderview.View{Ledger: v.service.Store})
 	return err
 }
 
 // byName returns all views.
 func (v *views) byName() map[string]*projections.Runner {
 	return map[string]*projections.Runner{
-		"appliedkeys": v.appliedKeys, "attempts": v.attempts, "guests": v.guests, "recoveryqueue": v.inFlight,
+		"appliedkeys": v.appliedKeys, "attempts": v.attempts, "guests": v.guests, "recoveryqueue": v.inFlight, "orders": v.orders,
 		"keys": v.keys, "requests": v.requests, "seal": v.seal, "status": v.statuses, "stories": v.stories, "traces": v.traces,
 	}
+}
+
+// buildPatience lets callers wait out a short build, and still answer within five seconds during a long one.
+const buildPatience = 3 * time.Second
+
+func (v *views) newRunner(data projections.ViewStore, p projections.Projection) *projections.Runner {
+	s := v.service
+	runner := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
+	runner.LimitWaits(cmp.Or(s.opts.Patience, buildPatience))
+	return runner
 }
 
 // startOne keeps a view up to date.
@@ -115,7 +138,7 @@ func (v *views) startOne(
 	w *workers, replay *projections.Replay, data projections.ViewStore, p projections.Projection,
 ) (*projections.Runner, error) {
 	s := v.service
-	runner := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
+	runner := v.newRunner(data, p)
 	if err := replay.Add(w.ctx, runner); err != nil {
 		return nil, err
 	}
@@ -143,7 +166,7 @@ func (v *views) startRebuilding(
 		return nil, err
 	}
 	s := v.service
-	runner := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
+	runner := v.newRunner(data, p)
 	_ = replay.Add(w.ctx, runner) // Run meets the same error
 	w.run(func(ctx context.Context) {
 		err := runner.Run(ctx)
@@ -179,14 +202,25 @@ func viewReady(v *projections.Runner) error {
 	case lag.Err != nil:
 		return lag.Err
 	case !lag.CaughtUp:
-		return errors.New("the view lags behind the ledger")
+		return cmp.Or(lag.Behind(), errors.New("the view lags behind the ledger"))
 	}
 	return nil
 }
 
 // check returns why the views that operations need can't be relied on, or nil.
 func (v *views) check(context.Context) error {
-	return errors.Join(viewReady(v.appliedKeys), viewReady(v.attempts), viewReady(v.inFlight))
+	return errors.Join(viewReady(v.attempts), viewReady(v.inFlight))
+}
+
+// attention lists the views that are being built.
+func (v *views) attention(ctx context.Context) ([]attention.Entry, error) {
+	percents := make(map[string]int)
+	for name, view := range v.byName() {
+		if behind, ok := errors.AsType[*projections.BehindError](view.CheckBuilt(ctx)); ok {
+			percents[name] = behind.Percent
+		}
+	}
+	return attention.OfBuilds(percents), nil
 }
 
 // View returns the view with one of [ViewNames].

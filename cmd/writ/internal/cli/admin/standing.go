@@ -3,15 +3,18 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
@@ -61,6 +64,7 @@ func newStandingAddCmd(a *app) *cobra.Command {
 
 func newStandingLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
+	var all bool
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List standing orders and what is left of them", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,7 +73,14 @@ func newStandingLsCmd(a *app) *cobra.Command {
 				return err
 			}
 			var list requests.StandingList
-			if err := c.Get(cmd.Context(), "/v1/standing?"+query.Encode(), &list); err != nil {
+			onlyRecent := !all && !a.JSON && len(query) == 0
+			if onlyRecent {
+				err = c.Get(cmd.Context(), "/v1/standing?recent=true", &list)
+			}
+			if p, ok := errors.AsType[*route.Problem](err); !onlyRecent || (ok && p.Status == http.StatusUnprocessableEntity) { // an older service
+				err = c.Get(cmd.Context(), "/v1/standing?"+query.Encode(), &list)
+			}
+			if err != nil {
 				return err
 			}
 			return a.Show(list, func(w io.Writer) {
@@ -78,9 +89,13 @@ func newStandingLsCmd(a *app) *cobra.Command {
 					return
 				}
 				standingListText(w, list)
+				if list.Older > 0 {
+					fmt.Fprintf(w, "Not shown: %d that ended over 30 days ago. To see them, add --all.\n", list.Older)
+				}
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "also those that ended over 30 days ago, which --json and --state always include")
 	cmd.Flags().String("state", "", "only those in this state, such as active or void")
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd

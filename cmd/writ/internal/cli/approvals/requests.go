@@ -69,6 +69,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 
 func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 	w = console.SafeWriter{W: w}
+	console.PrintGaps(w, list.Incomplete)
 	if len(list.Requests) == 0 {
 		fmt.Fprintln(w, "No matching request.")
 	} else {

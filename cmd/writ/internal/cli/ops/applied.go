@@ -66,6 +66,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: writs may be missing.")
 	}
+	console.PrintGaps(w, list.Incomplete)
 	if len(list.Nonces) == 0 && !list.CaughtUp {
 		fmt.Fprintln(w, unknownList)
 		return

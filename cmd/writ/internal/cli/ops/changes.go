@@ -163,6 +163,7 @@ func activityText(w io.Writer, list ops.Activity) {
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: operations may be missing.")
 	}
+	console.PrintGaps(w, list.Incomplete)
 	if len(list.Items) == 0 {
 		fmt.Fprintln(w, "No matching change.")
 	} else {

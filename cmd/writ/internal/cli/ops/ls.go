@@ -164,6 +164,7 @@ func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: ops may be missing.")
 	}
+	console.PrintGaps(w, list.Incomplete)
 	switch {
 	case len(list.Ops) == 0 && !list.CaughtUp:
 		fmt.Fprintln(w, unknownList)

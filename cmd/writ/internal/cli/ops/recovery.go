@@ -86,6 +86,7 @@ func printAlarms(w io.Writer, r ops.Recovery) {
 		fmt.Fprint(w, "This instance launches nothing: "+
 			"it is a standby, or is still recovering what was in flight at its start.\n\n")
 	}
+	console.PrintGaps(w, r.Incomplete)
 	if !r.CaughtUp {
 		fmt.Fprint(w, "The list lags behind the ledger: ops may be missing.\n\n")
 	}

@@ -1,0 +1,215 @@
+package service_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"iter"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
+	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/viewtest"
+)
+
+// A slowView commits nothing until it is released, like a view with a long ledger to read.
+type slowView struct {
+	projections.ViewStore
+
+	released chan struct{}
+}
+
+func (v slowView) Commit(ctx context.Context, b projections.Batch) error {
+	select {
+	case <-v.released:
+		return v.ViewStore.Commit(ctx, b)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// restartWithout restarts the service with one view that is only built after release.
+func restartWithout(w *servicetest.World, view string, wrap func(eventstore.Store) eventstore.Store) (release func()) {
+	w.Stop()
+	released := make(chan struct{})
+	s, err := service.StartWrapped(w.T.Context(), service.Options{Config: w.Conf, Log: slog.New(slog.DiscardHandler)}, wrap,
+		func(name string) projections.ViewStore {
+			if name == view {
+				return slowView{viewtest.NewMemory(), released}
+			}
+			return viewtest.NewMemory()
+		})
+	sitetest.NoError(w.T, err)
+	w.Service, w.Gateway = s, s.GatewayURL
+	return func() { close(released) }
+}
+
+// askDuringBuild fails the test unless the answer comes within five seconds. An error or an incomplete list must name the view.
+func askDuringBuild(w *servicetest.World, view, method, url, body string) (status int, text string) {
+	t, began := w.T, time.Now()
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+	sitetest.NoError(t, err)
+	if strings.HasPrefix(url, w.Gateway) {
+		r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=secret")
+	} else {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	answer, err := writtest.Client.Do(r)
+	sitetest.NoError(t, err)
+	defer answer.Body.Close()
+	data, err := io.ReadAll(answer.Body)
+	sitetest.NoError(t, err)
+	status, text = answer.StatusCode, string(data)
+	isHeldUp := status >= http.StatusInternalServerError || strings.Contains(text, `"caught_up":false`)
+	if took := time.Since(began); took > 5*time.Second || (isHeldUp && !namesBuild(text, view)) {
+		t.Errorf("%s %s: got %d after %s: %.400s", method, r.URL.RequestURI(), status, took, text)
+	}
+	return status, text
+}
+
+func namesBuild(text, view string) bool {
+	return strings.Contains(text, `\"`+view+`\"`) && strings.Contains(text, "0%")
+}
+
+// readRoutes returns a path for each route that answers GET and ends.
+func readRoutes(w *servicetest.World, nonce string) []string {
+	var api struct {
+		Paths map[string]map[string]any `json:"paths"`
+	}
+	document, err := json.Marshal(w.Service.API().API.OpenAPI())
+	sitetest.NoError(w.T, errors.Join(err, json.Unmarshal(document, &api)))
+	all := []string{"/v1/stories?guest=911", "/v1/ops?guest=target", "/v1/orders/" + nonce[:8], "/v1/requests/" + nonce[:8]}
+	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
+		if api.Paths[path]["get"] != nil && strings.HasPrefix(path, "/v1/") && path != "/v1/events" && path != "/v1/changes" {
+			all = append(all, strings.NewReplacer("{nonce}", nonce, "{id}", nonce, "{vmid}", "911").Replace(path))
+		}
+	}
+	return all
+}
+
+func TestBuildOnlyHoldsUpWhatNeedsItsView(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	removalsNeed := []string{"attempts", "guests", "recoveryqueue", "requests", "status"}
+	for _, view := range service.ViewNames {
+		t.Run(view, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewRecyclingWorld(t)
+				w.Remove(911)
+				nonce, began := string(w.Requests()[0].Nonce), time.Now()
+				release := restartWithout(w, view, nil)
+				if took := time.Since(began); took > 5*time.Second {
+					t.Errorf("the start takes %s", took)
+				}
+				api := w.Service.URL
+				if _, text := askDuringBuild(w, view, "GET", api+"/v1/status", ""); !namesBuild(text, view) {
+					t.Errorf("the status doesn't name the build: %s", text)
+				}
+				for _, path := range readRoutes(w, nonce) {
+					askDuringBuild(w, view, "GET", api+path, "")
+				}
+				status, text := askDuringBuild(w, view, "POST", api+"/v1/bin/qemu/911/keep", `{"reason":"in use"}`)
+				isKept := len(sitetest.LoadWait(t, w.Service.Store, 911).Keeps) > 0
+				if isKept != (status < 300) || isKept == strings.Contains(text, request.NotSafe) {
+					t.Errorf("the guest is kept: %t, but the keep got %d %s", isKept, status, text)
+				}
+				const target = `"target":{"node":"pve1","guest":{"type":"qemu","vmid":100}},"params":{}`
+				askDuringBuild(w, view, "POST", api+"/v1/ops?wait=1m", `{"intent":{"class":"guest-destroy",`+target+`}}`)
+				askDuringBuild(w, view, "GET", w.Gateway+"/api2/json/cluster/resources", "")
+				if slices.Contains(removalsNeed, view) {
+					askDuringBuild(w, view, "DELETE", w.Gateway+"/api2/json/nodes/pve1/qemu/100", "")
+					askDuringBuild(w, view, "POST", api+"/v1/requests", `{"reason":"old","intent":{"class":"guest-destroy",`+target+`}}`)
+				} else {
+					w.Remove(100)
+				}
+				release()
+				clocktest.Pass(time.Minute)
+				if _, text := askDuringBuild(w, view, "GET", api+"/v1/status", ""); namesBuild(text, view) || !strings.Contains(text, `"ok":true`) {
+					t.Errorf("after the build, the status is %s", text)
+				}
+			})
+		})
+	}
+}
+
+// A brokenStore fails to read the streams of ops once it is told to.
+type brokenStore struct {
+	eventstore.Store
+
+	isBroken *atomic.Bool
+}
+
+func (s brokenStore) ReadStream(ctx context.Context, id eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+	if _, isOp := op.NonceOfStream(string(id)); isOp && s.isBroken.Load() {
+		return func(yield func(eventstore.Recorded, error) bool) { yield(eventstore.Recorded{}, storetest.ErrInjected) }
+	}
+	return s.Store.ReadStream(ctx, id, from)
+}
+
+func TestListsSayWhatTheyLack(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w, isBroken := servicetest.NewRecyclingWorld(t), new(atomic.Bool)
+		w.Remove(911)
+		w.Keep(911)
+		want := func(incomplete bool, paths ...string) {
+			t.Helper()
+			for _, path := range paths {
+				_, text := askDuringBuild(w, "", "GET", w.Service.URL+path, "")
+				if strings.Contains(text, `"incomplete"`) != incomplete || !strings.Contains(text, `"nonce"`) {
+					t.Errorf("GET %s: got %s, want rows, and incomplete: %t", path, text, incomplete)
+				}
+			}
+		}
+		lists := []string{"/v1/ops?state=kept", "/v1/applied?guest=target", "/v1/activity", "/v1/requests?state=kept"}
+		release := restartWithout(w, "orders", func(s eventstore.Store) eventstore.Store { return brokenStore{s, isBroken} })
+		want(false, lists...)
+		isBroken.Store(true)
+		want(true, lists...)
+		release()
+		want(false, lists...) // stored statuses need no stream
+
+		restartWithout(w, "stories", nil)
+		want(true, "/v1/ops?guest=target", "/v1/activity?guest=target")
+	})
+}
+
+func TestFilterByNameFindsTheApprovalsOfAllItsGuests(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const guests = 12 // more than the stories that a list reads
+		w := servicetest.NewWorld(t)
+		for vmid := 300; vmid < 300+guests; vmid++ {
+			_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: "runner", Disks: []string{"local-lvm:1"}})
+			sitetest.NoError(t, err)
+			spec := sitetest.Destroy105()
+			spec.Intent.Target.Guest.VMID = vmid
+			r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, spec)
+			sitetest.NoError(t, err)
+			w.Sign(r)
+			w.Service.Engine.Wait(t.Context(), r.Nonce)
+		}
+		_, text := askDuringBuild(w, "", "GET", w.Service.URL+"/v1/activity?decisions=true&guest=runner", "")
+		if got := strings.Count(text, `"kind":"approval"`); got != guests {
+			t.Errorf("got %d approvals, want %d", got, guests)
+		}
+	})
+}
