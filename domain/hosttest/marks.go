@@ -38,6 +38,8 @@ func (marker) Request(a host.Attempt, seen op.Observed) (op.Request, string, err
 		if seen.Config.NotesFull && seen.Config.Autostart {
 			query.Set("onboot", "0")
 		}
+	} else if a.Intent.Class == op.GuestKeep {
+		query.Set("delete", "protection")
 	}
 	r := op.Request{Method: "PUT", Path: fmt.Sprintf("/nodes/%s/%s/%d/config", seen.Node, seen.Type, seen.VMID), Query: query.Encode()}
 	return r, "writ@pve!launch", nil

@@ -50,6 +50,7 @@ type ciHistory struct {
 	engine   *engine.Engine
 	requests *request.Desk
 	orders   *orders.Desk
+	standing *standing.Desk
 	made     chan request.Request
 	waiting  []string // the streams of the guests that were removed last
 }
@@ -76,9 +77,22 @@ func (s *binSite) writeHistory(rounds int, write func(*ciHistory)) {
 
 func (s *binSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
 	s.tb.Helper()
-	h := &ciHistory{binSite: s, store: store, host: hosttest.New(), made: make(chan request.Request, 1000)}
+	h := s.historyFrom(time.Duration(rounds)*ciRound + time.Hour)
+	h.start(store)
+	return h
+}
+
+// historyFrom returns a history that begins some time ago. Its clock works before it is started.
+func (s *binSite) historyFrom(ago time.Duration) *ciHistory {
+	h := &ciHistory{binSite: s, host: hosttest.New(), made: make(chan request.Request, 1000)}
 	h.host.Detailed, h.host.AllClasses, h.host.Undated = true, true, true
-	h.skip(-time.Duration(rounds)*ciRound - time.Hour)
+	h.skip(-ago)
+	return h
+}
+
+func (h *ciHistory) start(store eventstore.Store) {
+	s := h.binSite
+	s.tb.Helper()
 	ctx, log := s.tb.Context(), slog.New(slog.DiscardHandler)
 	who := journal.Identity{Site: gate.Site{Agent: s.conf.Agent, Ledger: string(store.LedgerID())}, Instance: s.conf.Instance}
 	policies, book := engine.NewPolicyBook(store, who, h), standing.NewBook(store, h)
@@ -86,6 +100,7 @@ func (s *binSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
 	s.must(err)
 	_, err = policies.Enforce(ctx, file.Document, file.Source)
 	s.must(err)
+	h.store = store
 	h.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Policies: policies, Host: h.host, Executors: h.host.Executors(), Clock: h, Random: newClaim, Log: log,
 		Pending: noRequests{}.Open, StandingOrders: book, Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(h.host),
@@ -105,13 +120,13 @@ func (s *binSite) newHistory(store eventstore.Store, rounds int) *ciHistory {
 		Identity: who, Store: store, Book: book, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, CheckSpace: hasSpace,
 	})
 	s.must(err)
+	h.standing = desk
 	s.allowRemovals(desk, who.Site.Audience(), ciPerson.Client, h.Now())
 	h.orders = orders.NewDesk(ctx, orders.Config{
 		Book:  client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch }),
 		Store: store, Engine: h.engine, Host: ordersHost{h.host}, Requests: reportingDesk{h.requests, h.made}, Standing: desk,
 		Clock: h, Random: newClaim, UPID: gateway.TaskOf, Link: op.Nonce.Short, Log: log,
 	})
-	return h
 }
 
 func (h *ciHistory) stop() {

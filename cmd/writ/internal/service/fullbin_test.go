@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -132,9 +133,7 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 		_, err = s.sim.AddGuest(g)
 		s.must(err)
 	}
-	s.server, err = s.sim.Start(l)
-	s.must(err)
-	s.tb.Cleanup(func() { _ = s.server.Close() })
+	s.server = bubbletest.ServeCluster(s.tb, s.sim, l)
 	p := &s.conf.Host.Proxmox
 	p.URL, p.User, p.PasswordFile = s.server.URL, simcluster.ServiceUser, writtest.File(s.tb, "password", simcluster.AddServiceUser(s.sim))
 	if !l.Plain {

@@ -1,8 +1,8 @@
 package service
 
 import (
-	"encoding/json"
-	"errors"
+	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,70 +15,42 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A servingProcess is a writ serve process.
 type servingProcess struct {
-	cmd *exec.Cmd
-	url string
-	log string // file
+	cmd  *exec.Cmd
+	url  string
+	esdb string // the address for clients of EventStoreDB
+	stop func()
 }
 
-// serveLarge starts writ serve over a large ledger, with a simulated cluster as
-// host, and returns it when it is ready, with how long that took. Cold is the start after
-// that of the machine: everything has to be read from the disk.
-func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.Duration) {
+// buildProgram builds writ as it is shipped: with cgo, its memory is managed differently.
+func buildProgram(b *testing.B) string {
 	b.Helper()
-	dir := b.TempDir()
-	sim := simcluster.Options{
-		Listen: "127.0.0.1:0", Nodes: []string{"pve1", "pve2", "pve3"}, Guests: 1, Seed: 1,
-		PlainHTTP: true, TaskTime: time.Millisecond, AuthDelay: time.Millisecond,
-	}
-	host, stop, err := sim.Start(dir)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		if err := stop(); err != nil {
-			b.Error(err)
-		}
-	})
-	// The program as it is shipped: its memory is managed otherwise with cgo.
-	program := filepath.Join(dir, "writ")
-	build := exec.Command("go", "build", "-o", program, "../..")
+	program := filepath.Join(b.TempDir(), "writ")
+	build := exec.CommandContext(b.Context(), "go", "build", "-o", program, "../..")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := build.CombinedOutput(); err != nil {
 		b.Fatalf("go build: %v\n%s", err, text)
 	}
-	addr := porttest.Free(b)
-	p := &servingProcess{url: "http://" + addr, log: filepath.Join(dir, "log")}
-	logFile, err := os.Create(p.log)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer logFile.Close()
-	p.cmd = exec.Command(program, "serve", "--config", filepath.Join(l.dir, config.FileName))
-	p.cmd.Stderr = logFile
+	return program
+}
+
+// serve starts the program for a site, and returns when it is ready and has built all views.
+func (s *binSite) serve(b *testing.B, program string) *servingProcess {
+	b.Helper()
+	addr, host := porttest.Free(b), s.conf.Host.Proxmox
+	p := &servingProcess{url: "http://" + addr, esdb: porttest.Free(b), cmd: exec.Command(program, "serve", "--config", s.conf.Source)}
+	log := new(bytes.Buffer)
+	p.cmd.Stderr = log
 	p.cmd.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "WRIT_LISTEN=" + addr, "WRIT_INSTANCE=writ-2", "WRIT_LIMITS_REQUESTS_PER_SECOND=100000",
-		"WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=" + host.TokenID,
-		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + host.SecretFile,
+		"WRIT_LISTEN=" + addr, "WRIT_SERVE_EVENTS_LISTEN=" + p.esdb, "WRIT_INSTANCE=" + s.conf.Instance,
+		"WRIT_LIMITS_REQUESTS_PER_SECOND=100000", "WRIT_LIMITS_SUBSCRIBERS=1000", "WRIT_LIMITS_OPEN_REQUESTS_PER_CALLER=500",
+		"WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + host.TokenSecretFile,
 		"WRIT_HOST_PROXMOX_USER=" + host.User, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + host.PasswordFile,
 	}
-	if cold {
-		for _, dir := range []string{program, l.dir} {
-			if err := forgetFiles(dir); errors.Is(err, errors.ErrUnsupported) {
-				b.Skip("this system can't drop files from its cache")
-			} else if err != nil {
-				b.Fatal(err)
-			}
-		}
-	}
-	began := time.Now()
 	if err := p.cmd.Start(); err != nil {
 		b.Fatal(err)
 	}
@@ -87,64 +59,58 @@ func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.
 		defer close(ended)
 		_ = p.cmd.Wait()
 	}()
-	b.Cleanup(func() {
+	p.stop = func() {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)
+		<-ended
+	}
+	b.Cleanup(p.stop)
+	for began := time.Now(); ; {
 		select {
 		case <-ended:
-		case <-time.After(time.Minute):
-			b.Error("the service did not end")
-			_ = p.cmd.Process.Kill()
+			b.Fatalf("the service ended:\n%s", log)
+		case <-time.After(20*time.Millisecond + time.Since(began)/50):
 		}
-	})
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ended:
-			p.fail(b, "the service ended")
-		case <-tick.C:
-		}
-		if resp, err := http.Get(p.url + "/readyz"); err == nil {
-			_ = resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return p, time.Since(began)
-			}
-		}
-		if time.Since(began) > 5*time.Minute {
-			p.fail(b, "the service did not become ready")
+		if _, err := p.try(b.Context(), "/readyz", ""); err == nil && !strings.Contains(p.call(b, "/v1/status", ""), `"kind":"building"`) {
+			return p
 		}
 	}
 }
 
-func (p *servingProcess) fail(b *testing.B, why string) {
-	b.Helper()
-	text, _ := os.ReadFile(p.log)
-	b.Fatalf("%s:\n%s", why, text)
+// try sends a GET, or a POST if there is a body.
+func (p *servingProcess) try(ctx context.Context, path, body string) (string, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+path, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	if body != "" {
+		r.Method, r.Header = http.MethodPost, http.Header{"Content-Type": {"application/json"}}
+	}
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return "", err
+	}
+	defer answer.Body.Close()
+	data, err := io.ReadAll(answer.Body)
+	if answer.StatusCode >= http.StatusMultipleChoices || bytes.Contains(data, []byte(`"incomplete"`)) {
+		err = fmt.Errorf("%s: %s: %.500s", path, answer.Status, data)
+	}
+	return string(data), err
 }
 
-// get returns how long a response takes.
-func (p *servingProcess) get(b *testing.B, path string, into any) time.Duration {
+func (p *servingProcess) call(b *testing.B, path, body string) string {
 	b.Helper()
-	began := time.Now()
-	resp, err := http.Get(p.url + path)
+	text, err := p.try(b.Context(), path, body)
 	if err != nil {
 		b.Fatal(err)
 	}
-	data, err := io.ReadAll(resp.Body)
-	took := time.Since(began)
-	if err := resp.Body.Close(); err != nil {
-		b.Fatal(err)
-	}
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %.300s", resp.Status, data)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, into)
-	}
-	if err != nil {
-		b.Fatalf("GET %s: %v", path, err)
-	}
-	return took
+	return text
+}
+
+// remove puts a guest into the recycle bin.
+func (p *servingProcess) remove(b *testing.B, vmid int) {
+	b.Helper()
+	const intent = `{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"qemu","vmid":%d}},"params":{}}`
+	p.call(b, "/v1/requests", fmt.Sprintf(`{"reason":"retired","intent":`+intent+`}`, vmid))
 }
 
 // processor returns the processor time that it has used.
@@ -179,65 +145,4 @@ func (p *servingProcess) memory(b *testing.B) (now, peak float64) {
 		}
 	}
 	return now, peak
-}
-
-// pages returns how long each of a hundred pages of ops takes. It replaces %d in the query by a new VMID each
-// time.
-func (p *servingProcess) pages(b *testing.B, question string) (took []time.Duration, mean time.Duration) {
-	b.Helper()
-	for range 100 {
-		path := "/v1/ops?limit=100&" + question
-		if strings.Contains(question, "%d") {
-			path = fmt.Sprintf(path, 100+randomBelow(b, 65536))
-		}
-		var list ops.OpList
-		one := p.get(b, path, &list)
-		if list.AsOf == "" {
-			b.Fatalf("GET %s: a list as of nothing", path)
-		}
-		took, mean = append(took, one), mean+one/100
-	}
-	return took, mean
-}
-
-// benchLargeServe starts the service as people do, with the ops of before in
-// flight, and asks it for pages of ops and for nonces. The first pages are asked for
-// while those ops are looked into, and count apart.
-func benchLargeServe(b *testing.B, l *largeLedger) {
-	p, ready := serveLarge(b, l, false)
-	b.ReportMetric(ready.Seconds()*1e3, "ready-ms")
-	b.ReportMetric(p.processor(b).Seconds()*1e3, "ready-cpu-ms")
-	first, _ := p.pages(b, "")
-	reportTimes(b, "first-page", first)
-	var pages []time.Duration
-	worst := time.Duration(0)
-	for _, q := range []string{
-		"", "state=in-flight", "state=succeeded", "state=failed", "vmid=%d", "signer=alice&state=succeeded&node=pve1", "signer=mallory",
-		"signer=bob&vmid=%d", "state=voided&from=2020-01-01T00:00:00Z",
-	} {
-		some, mean := p.pages(b, q)
-		pages, worst = append(pages, some...), max(worst, mean)
-		b.Logf("%q: a page takes %s", q, mean)
-	}
-	reportTimes(b, "page", pages)
-	b.ReportMetric(float64(worst.Microseconds()), "worst-page-mean-µs")
-	var asked []time.Duration
-	for range 5000 {
-		var a ops.Applied
-		asked = append(asked, p.get(b, "/v1/applied/"+string(largeNonce(randomBelow(b, l.ops)/100*100+50)), &a))
-		if !a.Applied {
-			b.Fatal("an applied nonce is reported as not applied")
-		}
-	}
-	reportTimes(b, "applied", asked)
-	now, peak := p.memory(b)
-	b.ReportMetric(now, "RSS-MiB")
-	b.ReportMetric(peak, "peak-MiB")
-}
-
-// benchLargeCold starts the service when nothing of its files is in memory.
-func benchLargeCold(b *testing.B, l *largeLedger) {
-	p, ready := serveLarge(b, l, true)
-	b.ReportMetric(ready.Seconds()*1e3, "ready-ms")
-	b.ReportMetric(p.processor(b).Seconds()*1e3, "ready-cpu-ms")
 }
