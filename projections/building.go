@@ -27,7 +27,7 @@ func newBuilding(view getter, from checkpoint) *building {
 
 // Get implements getter.
 func (b *building) Get(ctx context.Context, key string) ([]byte, bool, error) {
-	if b.complete && !b.mayHave(key) {
+	if b.neverHad(key) {
 		return nil, false, nil
 	}
 	return b.view.Get(ctx, key)
@@ -50,6 +50,8 @@ func (b *building) committed(changes Batch, caughtUp bool) {
 		}
 	}
 }
+
+func (b *building) neverHad(key string) bool { return b.complete && !b.mayHave(key) }
 
 func (b *building) mayHave(key string) bool {
 	if b.written == nil {

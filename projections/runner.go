@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -298,6 +299,7 @@ func (r *Runner) commit(ctx context.Context, b *batch, live bool) error {
 	if err != nil {
 		return fmt.Errorf("encode an entry of the view: %w", err)
 	}
+	changes.Delete = slices.DeleteFunc(changes.Delete, b.view.neverHad) // the store would have to merge their tombstones
 	changes.Set = append(changes.Set, Entry{Key: checkpointKey, Value: text})
 	if err := r.view.Commit(ctx, changes); err != nil {
 		return fmt.Errorf("commit the view: %w", err)

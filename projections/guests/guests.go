@@ -50,6 +50,10 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	r := row{Guest: bin.New(stream)}
 	for _, key := range []string{present + stream, gone + stream} {
+		if uncommitted, ok := view.Value(key).(row); ok {
+			r = uncommitted
+			view.Delete(key)
+		}
 		data, found, err := view.Get(ctx, key)
 		if err == nil && found {
 			err = op.Unmarshal(data, &r)
@@ -66,13 +70,12 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		}
 		r.Corrupt = err != nil
 	}
-	data, err := op.Marshal(r)
 	if r.Guest.State == bin.StateGone {
-		view.Set(gone+stream, data)
+		view.SetValue(gone+stream, r)
 	} else {
-		view.Set(present+stream, data)
+		view.SetValue(present+stream, r)
 	}
-	return err
+	return nil
 }
 
 // A List reads the view. Its methods may be called concurrently with everything.

@@ -78,7 +78,6 @@ func (r *largeRun) report(b *testing.B, figure float64, unit string) {
 func (r *largeRun) benchService(b *testing.B) {
 	work := r.dir + "-work"
 	linkFolder(b, r.dir, work)
-	b.Cleanup(func() { _ = os.RemoveAll(work) })
 	site := newAgedSite(b, work)
 	start := func(name string) *servingProcess {
 		p := site.serve(b, r.program)

@@ -106,12 +106,10 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 	if v.keys, err = v.startRebuilding(w, replay, open, keyview.View{}); err != nil {
 		return err
 	}
-	if v.service.opts.Config.Store.Remote() {
-		// This view reads streams. The slowest view sets the pace of a replay, so its round trips would hold up all others.
-		replay = projections.NewReplay(v.service.Store)
-		defer w.run(replay.Run)
-	}
-	v.orders, err = v.startRebuilding(w, replay, open, orderview.View{Ledger: v.service.Store})
+	// The slowest view sets the pace of a replay. That would be this one, which reads streams, and which nothing waits for.
+	alone := projections.NewReplay(v.service.Store)
+	defer w.run(alone.Run)
+	v.orders, err = v.startRebuilding(w, alone, open, orderview.View{Ledger: v.service.Store})
 	return err
 }
 

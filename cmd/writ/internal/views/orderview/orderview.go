@@ -25,8 +25,9 @@ import (
 
 // The prefixes of keys.
 const (
-	orders = "o" // and a nonce
-	guests = "g" // and a guest's stream
+	orders  = "o" // and a nonce
+	guests  = "g" // and a guest's stream
+	signers = "s" // and the nonce of a standing order
 )
 
 type orderRow struct {
@@ -147,7 +148,7 @@ func (u update) store(ctx context.Context, nonces ...op.Nonce) error {
 // fold computes an order's row, and lists the order with its guest for as long as that can change its status.
 func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 	var guest guestRow
-	in, err := request.Loader{Store: u.ledger, StandingOrders: u.ledger}.LoadWith(ctx, n, func(stream string) (_ bin.Guest, err error) {
+	in, err := request.Loader{Store: u.ledger, StandingOrders: u}.LoadWith(ctx, n, func(stream string) (_ bin.Guest, err error) {
 		if guest, err = readGuest(ctx, u.view, stream); guest.Corrupt {
 			err = &op.CorruptStreamError{Stream: stream}
 		}
@@ -180,6 +181,17 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 	return row, nil
 }
 
+// Record implements engine.StandingOrders. The status of an ended order only names the signers, which never change.
+func (u update) Record(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
+	known, err := read[[]string](ctx, u.view, signers+string(order))
+	if err != nil || len(known) > 0 {
+		return gate.StandingRecord{SignedBy: known}, err
+	}
+	record, err := standing.Signed(ctx, u.ledger, order)
+	u.view.SetValue(signers+string(order), record.SignedBy)
+	return record, err
+}
+
 // A pastLedger has the streams of a ledger as they were at a position.
 type pastLedger struct {
 	journal.Ledger
@@ -200,9 +212,4 @@ func (l pastLedger) ReadStream(
 			}
 		}
 	}
-}
-
-// Record implements engine.StandingOrders. The status of an ended order only names the signers.
-func (l pastLedger) Record(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
-	return standing.Signed(ctx, l, order)
 }
