@@ -3,7 +3,6 @@ package apiclient
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -32,18 +31,22 @@ type Failure struct {
 // Post asks the service for a change and returns the result. again tells people what to do if the
 // result is unknown.
 func Post[T any](ctx context.Context, c *Client, path string, body any, again string) (*T, Failure) {
+	return Change(ctx, again, func(ctx context.Context) (*T, error) {
+		result := new(T)
+		return result, c.call(ctx, http.MethodPost, path, body, result)
+	})
+}
+
+// Change is like Post, for a method of [Client.API].
+func Change[T any](ctx context.Context, again string, call func(context.Context) (*T, error)) (*T, Failure) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	r, err := c.Do(ctx, http.MethodPost, path, body)
-	switch {
-	case err != nil:
-		return nil, Failure{Error: err.Error(), Code: ExitCodeOfError(err), again: again}
-	case r.Problem != nil:
-		return nil, Failure{Problem: r.Problem, Code: ExitCodeOfProblem(r.Problem), again: again}
+	result, err := call(ctx)
+	if p, ok := errors.AsType[*route.Problem](err); ok {
+		return nil, Failure{Problem: p, Code: ExitCodeOfProblem(p), again: again}
 	}
-	result := new(T)
-	if err := json.Unmarshal(r.Body, result); err != nil {
-		return nil, Failure{Error: "the answer can't be read: " + err.Error(), Code: console.ExitTryAgain, again: again}
+	if err != nil {
+		return nil, Failure{Error: err.Error(), Code: ExitCodeOfError(err), again: again}
 	}
 	return result, Failure{}
 }
@@ -170,11 +173,12 @@ func answerText(w io.Writer, a *ops.Answer) {
 }
 
 // ExitCodeOfAnswer returns the exit code for an operation's state.
-func ExitCodeOfAnswer(status int, a *ops.Answer) int {
+func ExitCodeOfAnswer(a *ops.Answer) int {
+	tookEffect := a.Outcome == "succeeded" || a.Outcome == "already-applied"
 	switch {
-	case status == http.StatusOK && len(a.LeftBehind) > 0:
+	case tookEffect && len(a.LeftBehind) > 0:
 		return console.ExitLeftBehind
-	case status == http.StatusOK:
+	case tookEffect:
 		return console.ExitOK
 	case a.Outcome == "indeterminate":
 		return console.ExitIndeterminate

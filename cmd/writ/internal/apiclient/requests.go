@@ -23,6 +23,12 @@ func (c *Client) Requests(ctx context.Context, query url.Values) (requests.OpReq
 	return list, err
 }
 
+// Withdraw withdraws or declines a request. It is safe to repeat.
+func (c *Client) Withdraw(ctx context.Context, n op.Nonce, reason string) (*requests.OpRequest, error) {
+	r := new(requests.OpRequest)
+	return r, c.call(ctx, http.MethodPost, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason}, r)
+}
+
 // Bin returns the guests in the recycle bin.
 func (c *Client) Bin(ctx context.Context) (requests.RecycledList, error) {
 	var list requests.RecycledList
@@ -67,8 +73,7 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 		return c.findRequestOfGuest(ctx, given)
 	}
 	if given = BareID(given); IsOpID(given) {
-		var o requests.Order
-		if c.Get(ctx, "/v1/orders/"+given, &o) == nil { // otherwise the search below reports the error
+		if o, err := c.API().Order(ctx, given, ""); err == nil { // otherwise the search below reports the error
 			return o.Nonce, nil
 		}
 	}

@@ -2,7 +2,6 @@ package apiclient
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,12 +12,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
@@ -122,50 +123,54 @@ func serveLedger(t *testing.T, name string, store eventstore.Store) *Client {
 // A gathered is what a follower is given, one at a time.
 type gathered struct {
 	t        *testing.T
-	messages chan Message
+	messages chan client.Event
 	cancel   context.CancelFunc
 }
 
-func gather(t *testing.T, c *Client, path, lastID string) *gathered {
+func gather(t *testing.T, c *Client, q client.EventQuery) *gathered {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	g := &gathered{t: t, messages: make(chan Message), cancel: cancel}
+	g := &gathered{t: t, messages: make(chan client.Event), cancel: cancel}
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer close(g.messages)
-		_ = c.Stream(ctx, path, lastID, func(m Message) error {
-			select {
-			case g.messages <- m:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
+		for e, err := range c.API().Events(ctx, q) {
+			if err != nil {
+				return
 			}
-		})
+			select {
+			case g.messages <- e:
+			case <-ctx.Done():
+			}
+		}
 	})
 	t.Cleanup(func() { cancel(); running.Wait() })
 	return g
 }
 
-// next returns what comes next that says something.
-func (g *gathered) next() Message {
+func (g *gathered) next() client.Event {
 	g.t.Helper()
-	for m := range g.messages {
-		if m.Data != "" {
-			return m
-		}
+	e, open := <-g.messages
+	if !open {
+		g.t.Fatal("the stream ended")
 	}
-	g.t.Fatal("the stream ended")
-	return Message{}
+	return e
 }
 
 func (g *gathered) event() record.LedgerEvent {
 	g.t.Helper()
-	m := g.next()
-	var e record.LedgerEvent
-	if err := json.Unmarshal([]byte(m.Data), &e); err != nil || m.Name != "" {
-		g.t.Fatalf("got %+v (%v), want an event", m, err)
+	e := g.next()
+	if e.Value == nil {
+		g.t.Fatalf("got %+v, want a decoded event", e)
 	}
-	return e
+	return e.LedgerEvent
+}
+
+func firstError(t *testing.T, c *Client, after string) error {
+	for _, err := range c.API().Events(t.Context(), client.EventQuery{After: after}) {
+		return err
+	}
+	return nil
 }
 
 // tell puts the lives of some ops on record.
@@ -190,14 +195,14 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 			seen[name] = append(seen[name], fmt.Sprintf("%s %s@%d %s %s %s %s %s",
 				what, e.Stream, e.Revision, e.Type, e.ID, e.Data, e.Metadata, e.Withheld))
 		}
-		all := gather(t, c, "/v1/events", "")
+		all := gather(t, c, client.EventQuery{})
 		var cursors []string
 		for range 80 {
 			e := all.event()
 			note("on record", e)
 			cursors = append(cursors, e.Cursor)
 		}
-		if m := all.next(); m.Name != "caught-up" {
+		if m := all.next(); !m.CaughtUp {
 			t.Errorf("%s: then %+v, want caught-up", name, m)
 		}
 		tell(t, store, 100, 2)
@@ -207,11 +212,13 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 		all.cancel()
 		// A break at any place, then the rest.
 		for _, at := range []int{0, 1, 39, 78} {
-			again := gather(t, c, "/v1/events", cursors[at])
+			again := gather(t, c, client.EventQuery{After: cursors[at]})
 			note("again", again.event())
 			again.cancel()
 		}
-		some := gather(t, c, "/v1/events?types=OpSucceeded,OpLaunching&streams=op-"+strings.Repeat("0", 30), "")
+		some := gather(t, c, client.EventQuery{
+			Types: []string{"OpSucceeded", "OpLaunching"}, Streams: []string{"op-" + strings.Repeat("0", 30)},
+		})
 		for range 10 {
 			note("filtered", some.event())
 		}
@@ -220,7 +227,7 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 			"3f9c2ab41d6e4a70:other:1", "0000000000000000:" + name + ":1", "3f9c2ab41d6e4a70:" + name + ":9999999999",
 		} {
 			var p *route.Problem
-			if err := c.Stream(t.Context(), "/v1/events", foreign, nil); !errors.As(err, &p) || p.Status != 412 {
+			if err := firstError(t, c, foreign); !errors.As(err, &p) || p.Status != 412 {
 				t.Errorf("%s: cursor %s: %v, want 412", name, foreign, err)
 			} else {
 				seen[name] = append(seen[name], "refused "+p.Reason)
@@ -243,8 +250,8 @@ func TestStreamIsTheSameForEveryStore(t *testing.T) {
 func TestStreamLatency(t *testing.T) {
 	for name, store := range stores(t) {
 		c := serveLedger(t, name, store)
-		g := gather(t, c, "/v1/events", "")
-		if m := g.next(); m.Name != "caught-up" {
+		g := gather(t, c, client.EventQuery{})
+		if m := g.next(); !m.CaughtUp {
 			t.Fatalf("%s: %+v, want caught-up", name, m)
 		}
 		var took []time.Duration
@@ -266,7 +273,7 @@ func TestSlowFollowersBlockNothing(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, store := range stores(t) {
 		c := serveLedger(t, name, store)
-		slow, quick := gather(t, c, "/v1/events", ""), gather(t, c, "/v1/events", "")
+		slow, quick := gather(t, c, client.EventQuery{}), gather(t, c, client.EventQuery{})
 		slow.next()
 		quick.next()
 		const ops = 300
@@ -288,31 +295,6 @@ func TestSlowFollowersBlockNothing(t *testing.T) {
 	}
 }
 
-// Only complete messages are delivered, and nothing panics.
-func FuzzReadMessages(f *testing.F) {
-	f.Add("id: a:b:1\ndata: {}\n\n")
-	f.Add(": heartbeat\n\n")
-	f.Add("event: end\ndata: {\"status\":503}\n\nid: 1\n")
-	f.Add("data\n\n\n\ndata:x\r\n\r\n")
-	f.Fuzz(func(t *testing.T, text string) {
-		n := 0
-		err := readMessages(strings.NewReader(text), func(m Message) error {
-			n++
-			if strings.Contains(m.Name+m.ID+m.Data, "\n") {
-				t.Errorf("a field holds a line end: %+v", m)
-			}
-			return nil
-		}, func(err error) error { return &DisconnectedError{err} })
-		var lost *DisconnectedError
-		if !errors.As(err, &lost) || !errors.Is(lost.err, io.ErrUnexpectedEOF) {
-			t.Errorf("the end gives %v, want a lost connection", err)
-		}
-		if ends := strings.Count(text, "\n"); n > ends {
-			t.Errorf("%d events in %d lines", n, ends)
-		}
-	})
-}
-
 func TestStreamSendsCredentials(t *testing.T) {
 	refusing := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
@@ -328,14 +310,12 @@ func TestStreamSendsCredentials(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = c.Stream(t.Context(), "/v1/events?from=start", "", nil)
+	err = firstError(t, c, "")
 	if err == nil || !strings.Contains(err.Error(), "not one of writ's") {
 		t.Errorf("a page in place of a stream: %v, want it named", err)
 	}
 	_ = refusing.Close()
-	var lost *DisconnectedError
-	if err := c.Stream(t.Context(), "/v1/events?from=start", "", nil); !errors.As(err, &lost) ||
-		strings.Contains(err.Error(), "/v1/events") {
+	if err := firstError(t, c, ""); !errors.Is(err, syscall.ECONNREFUSED) || strings.Contains(err.Error(), "/v1/events") {
 		t.Errorf("no server: %v, want a lost connection without the URL", err)
 	}
 }

@@ -3,6 +3,7 @@ package approvals
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,8 +13,10 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -119,8 +122,12 @@ type requestView struct {
 func (s *server) request(
 	ctx context.Context, call *mcp.CallToolRequest, in requestInput,
 ) (*mcp.CallToolResult, requestView, error) {
-	r, err := s.post(ctx, http.Header{"Idempotency-Key": {strconv.Quote(in.Key)}}, "/v1/requests",
-		map[string]any{"intent": in.Operation.intent(), "reason": in.Reason, "shut_down": in.ShutDown})
+	if in.Key == "" {
+		return nil, requestView{}, errors.New("the key is empty: choose one, so that a repeated call makes no second request")
+	}
+	r, err := changeRequest(ctx, func(ctx context.Context) (*requests.OpRequest, error) {
+		return s.service.API().Request(ctx, client.Request{Intent: in.Operation.intent(), Reason: in.Reason, ShutDown: in.ShutDown, Key: in.Key})
+	})
 	if err != nil {
 		return nil, requestView{}, err
 	}
@@ -187,7 +194,9 @@ func (s *server) withdraw(ctx context.Context, _ *mcp.CallToolRequest, in withdr
 	if err != nil {
 		return nil, requestView{}, err
 	}
-	r, err := s.post(ctx, http.Header{}, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": in.Reason})
+	r, err := changeRequest(ctx, func(ctx context.Context) (*requests.OpRequest, error) {
+		return s.service.Withdraw(ctx, n, in.Reason)
+	})
 	if err != nil {
 		return nil, requestView{}, err
 	}
@@ -254,20 +263,21 @@ func (s *server) find(ctx context.Context, id string) (requests.OpRequest, error
 	return s.service.Request(ctx, n)
 }
 
-// post changes a request. All these calls can be repeated.
-func (s *server) post(ctx context.Context, header http.Header, path string, body any) (r requests.OpRequest, err error) {
+// changeRequest changes a request. All these calls can be repeated.
+func changeRequest(ctx context.Context, call func(context.Context) (*requests.OpRequest, error)) (none requests.OpRequest, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	reply, err := s.service.DoWith(ctx, header, http.MethodPost, path, body)
+	r, err := call(ctx)
+	problem, answered := errors.AsType[*route.Problem](err)
 	switch {
-	case err != nil:
-		return r, fmt.Errorf("it is unclear whether it was done: %w. Repeat the call with the same arguments", err)
-	case reply.Problem != nil && reply.Problem.Status == http.StatusServiceUnavailable:
-		return r, fmt.Errorf("%w. Repeat the call later with the same arguments", reply.Problem)
-	case reply.Problem != nil:
-		return r, reply.Problem
+	case err == nil:
+		return *r, nil
+	case !answered:
+		return none, fmt.Errorf("it is unclear whether it was done: %w. Repeat the call with the same arguments", err)
+	case problem.Status == http.StatusServiceUnavailable:
+		return none, fmt.Errorf("%w. Repeat the call later with the same arguments", problem)
 	}
-	return r, json.Unmarshal(reply.Body, &r)
+	return none, problem
 }
 
 func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) requestView {

@@ -3,7 +3,6 @@ package approvals
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -125,12 +124,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if err != nil {
 		return err
 	}
-	body, err := lastSignature(signed)
-	if err != nil {
-		return err
-	}
-	o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/signatures", body,
-		"Approve it again: a signature that is on record already changes nothing.")
+	o := addSignature(ctx, c, signed, "Approve it again: a signature that is on record already changes nothing.")
 	if err := a.showRequest(o, approvedText); err != nil {
 		return err
 	}
@@ -174,32 +168,6 @@ func (a *app) follow(ctx context.Context, c *apiclient.Client, r *requests.OpReq
 	}
 	endedText(console.SafeWriter{W: a.Out}, r)
 	return nil
-}
-
-// A signatureBody is the body of the call that submits a signature.
-type signatureBody struct {
-	Key       string `json:"key"`
-	Signature string `json:"signature"`
-	Batch     string `json:"batch,omitempty"`
-}
-
-// lastSignature returns the newest signature of a writ.
-func lastSignature(raw []byte) (signatureBody, error) {
-	var envelope struct {
-		Signatures []struct {
-			KeyID string `json:"keyid"`
-			Sig   string `json:"sig"`
-			Batch string `json:"batch"`
-		} `json:"signatures"`
-	}
-	if err := json.Unmarshal(raw, &envelope); err != nil {
-		return signatureBody{}, err
-	}
-	if len(envelope.Signatures) == 0 {
-		return signatureBody{}, errors.New("no signature was made")
-	}
-	s := envelope.Signatures[len(envelope.Signatures)-1]
-	return signatureBody{s.KeyID, s.Sig, s.Batch}, nil
 }
 
 func approvedText(w io.Writer, r *requests.OpRequest) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -306,5 +307,5 @@ func (a *app) destroyNow(ctx context.Context, c *apiclient.Client, f requestFlag
 		return err
 	}
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
-	return a.request(ctx, f, requestBody{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
+	return a.request(ctx, f, client.Request{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
 }

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -39,20 +37,19 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
-	var o requests.Order
-	if err := c.Get(ctx, "/v1/orders/"+url.PathEscape(id), &o); err != nil {
+	o, err := c.API().Order(ctx, id, "")
+	if err != nil {
 		return err
 	}
 	first, shown := o.Version, ""
-	err := poll(ctx, clock.System{}.Wait, func() bool {
+	err = poll(ctx, clock.System{}.Wait, func() bool {
 		return (wait == untilEnd && !o.IsOver()) || (wait == untilChange && o.Version == first && o.Phase != request.PhaseEnded)
 	}, func() error {
 		if line := apiclient.StatusText(&o.Status); line != shown {
 			shown = line
 			fmt.Fprintln(console.SafeWriter{W: a.Err}, line)
 		}
-		var next requests.Order
-		err := c.Get(ctx, "/v1/orders/"+string(o.Nonce)+"?wait=20s&seen="+url.QueryEscape(o.Version), &next)
+		next, err := c.API().Order(ctx, string(o.Nonce), o.Version)
 		if err == nil {
 			o = next
 		}

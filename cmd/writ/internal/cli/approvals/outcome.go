@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -27,6 +27,20 @@ type requestOutcome struct {
 
 func postRequest(ctx context.Context, c *apiclient.Client, path string, body any, again string) (o requestOutcome) {
 	o.Request, o.Failure = apiclient.Post[requests.OpRequest](ctx, c, path, body, again)
+	return o
+}
+
+func makeRequest(ctx context.Context, c *apiclient.Client, r client.Request) (o requestOutcome) {
+	o.Request, o.Failure = apiclient.Change(ctx, checkBeforeRepeating, func(ctx context.Context) (*requests.OpRequest, error) {
+		return c.API().Request(ctx, r)
+	})
+	return o
+}
+
+func addSignature(ctx context.Context, c *apiclient.Client, signed []byte, again string) (o requestOutcome) {
+	o.Request, o.Failure = apiclient.Change(ctx, again, func(ctx context.Context) (*requests.OpRequest, error) {
+		return c.API().AddSignature(ctx, signed)
+	})
 	return o
 }
 
@@ -112,11 +126,7 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 	case r.Op != nil && r.Op.Problem != nil:
 		return apiclient.OpOutcome{Problem: r.Op.Problem, Code: apiclient.ExitCodeOfProblem(r.Op.Problem)}
 	case r.Op != nil && r.Op.Answer != nil:
-		status := http.StatusAccepted
-		if o := r.Op.Answer.Outcome; o == "succeeded" || o == "already-applied" {
-			status = http.StatusOK
-		}
-		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(status, r.Op.Answer)}
+		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(r.Op.Answer)}
 	case r.NeverRuns():
 		return apiclient.OpOutcome{Code: console.ExitRefused}
 	}

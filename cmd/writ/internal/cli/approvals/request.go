@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -28,19 +29,6 @@ type requestFlags struct {
 	validFor, in  time.Duration
 	strict, wait  bool
 	now, shutDown bool
-}
-
-// A requestBody is the body of a new request.
-type requestBody struct {
-	Intent   op.Intent `json:"intent"`
-	Reason   string    `json:"reason"`
-	Role     string    `json:"role,omitempty"`
-	ValidFor string    `json:"valid_for,omitempty"`
-	In       string    `json:"in,omitempty"`
-	Strict   bool      `json:"strict,omitempty"`
-	AtOnce   bool      `json:"at_once,omitempty"`
-	SetAside op.Nonce  `json:"set_aside,omitempty"`
-	ShutDown bool      `json:"shut_down,omitempty"`
 }
 
 func newRequestCmd(a *app) *cobra.Command {
@@ -129,7 +117,7 @@ func (f *requestFlags) findGuests(ctx context.Context, names []string) error {
 }
 
 // bodies returns the body of each request.
-func (f *requestFlags) bodies() ([]requestBody, error) {
+func (f *requestFlags) bodies() ([]client.Request, error) {
 	intents, err := f.what.Intents()
 	if err != nil {
 		return nil, err
@@ -144,14 +132,14 @@ func (f *requestFlags) bodies() ([]requestBody, error) {
 	case f.in < 0 || f.in%time.Second != 0:
 		return nil, console.Usagef("--in: %s is not a time in whole seconds", f.in)
 	}
-	body := requestBody{Reason: f.reason, Role: f.role, Strict: f.strict, ShutDown: f.shutDown, AtOnce: f.now}
+	body := client.Request{Reason: f.reason, Role: f.role, Strict: f.strict, ShutDown: f.shutDown, AtOnce: f.now}
 	if f.validFor > 0 {
 		body.ValidFor = f.validFor.String()
 	}
 	if f.in > 0 {
 		body.In = f.in.String()
 	}
-	bodies := make([]requestBody, len(intents))
+	bodies := make([]client.Request, len(intents))
 	for i, in := range intents {
 		bodies[i] = body
 		bodies[i].Intent = in
@@ -161,12 +149,12 @@ func (f *requestFlags) bodies() ([]requestBody, error) {
 
 const checkBeforeRepeating = "Check writ requests ls before you ask again: that would be another request."
 
-func (a *app) request(ctx context.Context, f requestFlags, body requestBody) error {
+func (a *app) request(ctx context.Context, f requestFlags, body client.Request) error {
 	c, err := f.client.Open()
 	if err != nil {
 		return err
 	}
-	made := postRequest(ctx, c, "/v1/requests", body, checkBeforeRepeating)
+	made := makeRequest(ctx, c, body)
 	show := func(w io.Writer, r *requests.OpRequest) {
 		madeText(w, r, f.wait)
 		if link := c.RequestLink(ctx, op.Nonce(r.Nonce)); link != "" && r.IsWaiting() {
@@ -191,7 +179,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body requestBody) err
 }
 
 // requestSeveral makes a request for each guest.
-func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []requestBody) error {
+func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []client.Request) error {
 	c, err := f.client.Open()
 	if err != nil {
 		return err
@@ -199,7 +187,7 @@ func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []reque
 	var all outcomes
 	var made []string
 	for _, body := range bodies {
-		o := postRequest(ctx, c, "/v1/requests", body, checkBeforeRepeating)
+		o := makeRequest(ctx, c, body)
 		if o.Request != nil {
 			made = append(made, op.Nonce(o.Request.Nonce).Short())
 		}

@@ -112,8 +112,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	reads.Go(func() { queue, queueErr = c.Recovery(ofLedger) })
 	reads.Go(func() { open, openErr = c.OpenRequests(ofLedger) })
 	reads.Go(func() { list, listErr = c.Bin(ofLedger) })
-	var said httpapi.ServiceStatus
-	saidErr := c.Get(ctx, "/v1/status", &said)
+	said, saidErr := c.API().Status(ctx)
 	s := &status{Problems: []string{}, ToApprove: []requests.OpRequest{}, Bin: []requests.RecycledGuest{}}
 	s.addAttention(said, saidErr)
 	ledgerDown := s.has(attention.Ledger)

@@ -133,12 +133,7 @@ func (a *app) submitSignatures(ctx context.Context, c *apiclient.Client, open []
 				v.order.Nonce.Short())
 			continue
 		}
-		body, err := lastSignature(signed[i])
-		if err != nil {
-			return err
-		}
-		o := postRequest(ctx, c, "/v1/requests/"+string(v.order.Nonce)+"/signatures", body,
-			"Approve them again: those that you have approved are left out.")
+		o := addSignature(ctx, c, signed[i], "Approve them again: those that you have approved are left out.")
 		if o.Code != console.ExitOK {
 			needless[v.order.After] = true
 		}

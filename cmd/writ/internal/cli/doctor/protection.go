@@ -2,15 +2,13 @@ package doctor
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/record"
-	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	httpclient "github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/notice"
@@ -63,8 +61,6 @@ func (dr *doctor) findUnprotected(ctx context.Context) protection {
 	return p
 }
 
-var errCaughtUp = errors.New("all events were read")
-
 // madeByPrograms returns the guests that tokens and named clients have made through the gateway, by VMID.
 func (dr *doctor) madeByPrograms(ctx context.Context) (map[int][]client.Guest, error) {
 	c, err := dr.service()
@@ -72,30 +68,21 @@ func (dr *doctor) madeByPrograms(ctx context.Context) (map[int][]client.Guest, e
 		return nil, err
 	}
 	made := make(map[int][]client.Guest)
-	err = c.Stream(ctx, "/v1/events?types="+client.TypeMadeGuest, "", func(m apiclient.Message) error {
-		switch {
-		case m.Name == "caught-up":
-			return errCaughtUp
-		case m.Name != "" || m.Data == "":
-			return nil
+	api := c.API()
+	api.OnRetry = func(err error, _ time.Duration) error { return err }
+	for e, err := range api.Events(ctx, httpclient.EventQuery{Types: []string{client.TypeMadeGuest}}) {
+		if err != nil || e.CaughtUp {
+			return made, err
 		}
-		var e record.LedgerEvent
-		var event client.MadeGuest
-		if err := apiclient.DecodeEvent(m.Data, &e); err != nil {
-			return err
-		}
-		if err := json.Unmarshal(e.Data, &event); err != nil {
-			return err
+		event, ok := e.Value.(*client.MadeGuest)
+		if !ok {
+			return made, fmt.Errorf("event %d of %s can't be read", e.Revision, e.Stream)
 		}
 		if isLogin := strings.Contains(event.Client, "@") && !strings.Contains(event.Client, "!"); !isLogin {
 			made[event.Guest.VMID] = append(made[event.Guest.VMID], event.Guest)
 		}
-		return nil
-	})
-	if errors.Is(err, errCaughtUp) {
-		err = nil
 	}
-	return made, err
+	return made, nil
 }
 
 func (p protection) text(w io.Writer) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/domain/attention"
 )
 
@@ -20,8 +19,8 @@ func (dr *doctor) checkAttention(ctx context.Context) {
 	dr.progress("ask the service what needs attention")
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
-	var status httpapi.ServiceStatus
-	if c.Get(ctx, "/v1/status", &status) != nil {
+	status, err := c.API().Status(ctx)
+	if err != nil {
 		return // the caller may not read it, or the service is older
 	}
 	own := Diagnosis{Checks: slices.Clone(dr.diagnosis.Checks)}

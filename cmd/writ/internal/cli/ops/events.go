@@ -2,19 +2,14 @@ package ops
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/httpapi/record"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/catalog"
 )
@@ -57,55 +52,38 @@ still be submitted.`,
 	return cmd
 }
 
-// Between two tries to connect again.
-const (
-	tailPause    = 500 * time.Millisecond
-	tailMaxPause = 15 * time.Second
-)
-
 func (a *app) tail(ctx context.Context, f tailFlags) error {
 	c, err := f.Open()
 	if err != nil {
 		return err
 	}
 	t := &tailer{app: a, flags: f}
-	for pause := tailPause; ; pause = min(2*pause, tailMaxPause) {
-		before := t.cursor
-		err := c.Stream(ctx, t.path(), t.cursor, t.take)
-		var p *route.Problem
-		var lost *apiclient.DisconnectedError
+	api := c.API()
+	api.OnRetry = t.onRetry
+	for e, err := range api.Events(ctx, client.EventQuery{After: f.from, Types: f.types, Streams: f.streams}) {
 		switch {
-		case errors.Is(err, errAllShown), f.follow && ctx.Err() != nil:
-			return nil //nolint:nilerr // everything was shown, or the user stopped
+		case f.follow && ctx.Err() != nil, e.CaughtUp && !f.follow:
+			return nil
 		case ctx.Err() != nil:
 			return fmt.Errorf("interrupted before all was shown%s", t.resumeHint())
-		case errors.As(err, &p) && p.Status != 503 && p.Status != 429:
+		case err != nil:
 			return err
-		case p == nil && !errors.As(err, &lost):
-			return err
-		case !f.follow && t.cursor == before:
-			// A slow reader, such as a pager, is disconnected repeatedly but makes progress.
-			return fmt.Errorf("%w%s", err, t.resumeHint())
+		case !e.CaughtUp:
+			if err := t.show(e); err != nil {
+				return err
+			}
 		}
-		if t.cursor != before {
-			pause = tailPause
-		}
-		if f.follow {
-			a.PrintError(fmt.Errorf("%w; going on in %s", err, pause))
-		}
-		_ = (clock.System{}).Wait(ctx, pause) // if ctx ends, the next try fails
 	}
+	return nil
 }
-
-// errAllShown ends a stream once everything was shown.
-var errAllShown = errors.New("all was shown")
 
 // A tailer shows events and remembers the position.
 type tailer struct {
 	*app
 
-	flags  tailFlags
-	cursor string // of the last event shown
+	flags     tailFlags
+	cursor    string // of the last event shown
+	retriedAt string // the cursor at the last lost connection
 }
 
 // resumeHint returns how to see the rest, if anything was shown.
@@ -116,49 +94,28 @@ func (t *tailer) resumeHint() string {
 	return "; the rest comes with --from " + t.cursor
 }
 
-// path returns the request's path. A cursor in the header overrides from.
-func (t *tailer) path() string {
-	q := url.Values{"from": {t.flags.from}}
-	if len(t.flags.types) > 0 {
-		q.Set("types", strings.Join(t.flags.types, ","))
+// onRetry decides whether to connect again.
+func (t *tailer) onRetry(err error, pause time.Duration) error {
+	switch {
+	case apiclient.ExitCodeOfError(err) != console.ExitTryAgain:
+		return err
+	case t.flags.follow:
+		t.PrintError(fmt.Errorf("%w; going on in %s", err, pause))
+	case t.cursor == t.retriedAt:
+		// A slow reader, such as a pager, is disconnected repeatedly but makes progress.
+		return fmt.Errorf("%w%s", err, t.resumeHint())
 	}
-	if len(t.flags.streams) > 0 {
-		q.Set("streams", strings.Join(t.flags.streams, ","))
-	}
-	return "/v1/events?" + q.Encode()
+	t.retriedAt = t.cursor
+	return nil
 }
 
-// take shows one server-sent event and moves the cursor.
-func (t *tailer) take(m apiclient.Message) error {
-	switch m.Name {
-	case "":
-		if m.Data == "" {
-			break // a heartbeat
-		}
-		var e record.LedgerEvent
-		if err := apiclient.DecodeEvent(m.Data, &e); err != nil {
-			return err
-		}
-		if t.JSON {
-			if _, err := io.WriteString(t.Out, m.Data+"\n"); err != nil {
-				return err
-			}
-		} else if _, err := io.WriteString(t.Out, console.Safe(console.OneLine(eventLine(e)))+"\n"); err != nil {
-			return err
-		}
-	case "caught-up":
-		if !t.flags.follow {
-			return errAllShown
-		}
-	case "end":
-		p := new(route.Problem)
-		if err := apiclient.DecodeEvent(m.Data, p); err != nil {
-			return err
-		}
-		return p
+// show prints one event and moves the cursor.
+func (t *tailer) show(e client.Event) error {
+	line := e.JSON
+	if !t.JSON {
+		line = console.Safe(console.OneLine(eventLine(e.LedgerEvent)))
 	}
-	if m.ID != "" {
-		t.cursor = m.ID
-	}
-	return nil
+	t.cursor = e.Cursor
+	_, err := io.WriteString(t.Out, line+"\n")
+	return err
 }

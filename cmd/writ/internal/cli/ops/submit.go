@@ -2,9 +2,8 @@ package ops
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -91,10 +90,10 @@ Exit codes:
 	return cmd
 }
 
-// A submission is the body of the request.
+// A submission is an intent with its writ.
 type submission struct {
-	Intent   op.Intent `json:"intent"`
-	Envelope []byte    `json:"envelope,omitempty"` // base64 in JSON; empty for a benign op
+	Intent   op.Intent
+	Envelope []byte // empty for a benign op
 }
 
 // benign returns the submission of a benign operation.
@@ -206,23 +205,14 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 	ctx, cancel := context.WithTimeout(ctx, wait+2*time.Minute)
 	defer cancel()
 	out := apiclient.OpOutcome{Tries: 1, Benign: len(d.Envelope) == 0}
-	r, err := c.Do(ctx, http.MethodPost, "/v1/ops?wait="+wait.String(), d)
+	answer, err := c.API().SubmitIntent(ctx, d.Intent, d.Envelope, wait)
 	switch {
+	case errors.As(err, &out.Problem):
+		out.Code, out.Again = apiclient.ExitCodeOfProblem(out.Problem), apiclient.RetryAfter(err)
 	case err != nil:
 		out.Error, out.Code = err.Error(), apiclient.ExitCodeOfError(err)
-	case r.Problem != nil:
-		out.Problem = r.Problem
-		out.Code = apiclient.ExitCodeOfProblem(r.Problem)
-		out.Again = r.RetryAfter
 	default:
-		out.Answer = new(ops.Answer)
-		if err := json.Unmarshal(r.Body, out.Answer); err != nil {
-			out.Answer = nil
-			out.Error = "the answer can't be read: " + err.Error()
-			out.Code = console.ExitTryAgain
-			return out
-		}
-		out.Code = apiclient.ExitCodeOfAnswer(r.Status, out.Answer)
+		out.Answer, out.Code = answer, apiclient.ExitCodeOfAnswer(answer)
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -216,7 +217,7 @@ func (d *drill) requestRollback(ctx context.Context, g *guest) error {
 	if config.Option("memory") != memoryAfterwards { // the rollback would seem to work without doing anything
 		return cmp.Or[error](answer, failure("the host didn't save the change that the rollback is to undo", ""))
 	}
-	return d.requestApproval(ctx, g, stepRollback, order{
+	return d.requestApproval(ctx, g, stepRollback, client.Request{
 		Intent: op.Intent{Class: op.SnapshotRollback, Params: op.Params{Snapshot: snapshotName}}, Reason: reasonRollback,
 	})
 }
@@ -247,7 +248,7 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 		return skip(why, "")
 	}
 	if err == nil {
-		err = d.requestApproval(ctx, g, stepDestroy, order{
+		err = d.requestApproval(ctx, g, stepDestroy, client.Request{
 			Intent: op.Intent{Class: op.GuestDestroy},
 			Reason: reasonDestroy,
 			AtOnce: true,

@@ -3,7 +3,6 @@ package rehearse
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -34,41 +34,26 @@ const (
 	reasonEnded    = "The rehearsal that requested this has ended."
 )
 
-// An order is the body of a new request.
-type order struct {
-	Intent   op.Intent              `json:"intent"`
-	Expect   requests.ExpectedGuest `json:"expect"`
-	Reason   string                 `json:"reason"`
-	ValidFor string                 `json:"valid_for,omitempty"`
-	AtOnce   bool                   `json:"at_once,omitempty"`
-}
-
 // request makes a request for a test guest.
-func (d *drill) request(ctx context.Context, g *guest, o order) (*requests.OpRequest, error) {
-	o.Intent.Target, o.Expect = g.target(), g.Expect
-	return d.post(ctx, "/v1/requests", o)
+func (d *drill) request(ctx context.Context, g *guest, o client.Request) (*requests.OpRequest, error) {
+	o.Intent.Target, o.Expect, o.Key = g.target(), &g.Expect, rand.Text()
+	return d.post(ctx, func() (*requests.OpRequest, error) { return d.service.API().Request(ctx, o) })
 }
 
 func (d *drill) withdraw(ctx context.Context, n op.Nonce, reason string) (*requests.OpRequest, error) {
-	return d.post(ctx, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason})
+	return d.post(ctx, func() (*requests.OpRequest, error) { return d.service.Withdraw(ctx, n, reason) })
 }
 
-// post repeats a call while its obstacle may pass: the service may be restarting, or still working for an earlier run. The key
-// makes that safe.
-func (d *drill) post(ctx context.Context, path string, body any) (*requests.OpRequest, error) {
-	key := rand.Text()
-	var reply apiclient.Reply
-	var err error
+// post repeats a call while its obstacle may pass: the service may be restarting, or still working for an earlier run. A new
+// request has a key, which makes that safe.
+func (d *drill) post(ctx context.Context, call func() (*requests.OpRequest, error)) (r *requests.OpRequest, err error) {
+	var problem *route.Problem
 	d.poll(ctx, d.stepTimeout/6, func() bool {
-		reply, err = d.service.DoWith(ctx, http.Header{"Idempotency-Key": {key}}, http.MethodPost, path, body)
-		return err == nil && !isTemporary(reply.Problem)
+		r, err = call()
+		return err == nil || (errors.As(err, &problem) && !isTemporary(problem))
 	})
-	if err == nil && reply.Problem != nil {
-		return nil, refusal(reply.Problem)
-	}
-	r := new(requests.OpRequest)
-	if err == nil {
-		err = json.Unmarshal(reply.Body, r)
+	if errors.As(err, &problem) {
+		return nil, refusal(problem)
 	}
 	if err != nil {
 		return nil, failure("the service didn't answer", err.Error())
@@ -137,7 +122,7 @@ func waitFailure(w *requests.GuestWait) error {
 
 // requestBin requests a guest's removal in the ordinary way, and waits until the guest is in the recycle bin.
 func (d *drill) requestBin(ctx context.Context, g *guest) error {
-	r, err := d.request(ctx, g, order{Intent: op.Intent{Class: op.GuestDestroy}, Reason: reasonBin})
+	r, err := d.request(ctx, g, client.Request{Intent: op.Intent{Class: op.GuestDestroy}, Reason: reasonBin})
 	if err != nil {
 		return err
 	}
@@ -164,7 +149,7 @@ func (d *drill) requestKeep(ctx context.Context, g *guest) error {
 }
 
 // requestApproval makes a request that people must approve. It expires when the rehearsal stops waiting.
-func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o order) (err error) {
+func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o client.Request) (err error) {
 	o.ValidFor = min(d.flags.wait, g.allowed.lifetimes[s]).Truncate(time.Second).String()
 	g.pending, err = d.request(ctx, g, o)
 	return err

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/domain/op"
@@ -58,8 +59,9 @@ func requestLike(ctx context.Context, service *apiclient.Client, old op.Nonce) (
 		return "", err
 	}
 	// With set_aside, a guest that people have kept meanwhile doesn't go back into the recycle bin.
-	body := map[string]any{"intent": doc.Intent(), "reason": r.Reason, "role": r.Role, "set_aside": doc.SetAside}
-	made, failure := apiclient.Post[requests.OpRequest](ctx, service, "/v1/requests", body, "Check writ bin.")
+	made, failure := apiclient.Change(ctx, "Check writ bin.", func(ctx context.Context) (*requests.OpRequest, error) {
+		return service.API().Request(ctx, client.Request{Intent: doc.Intent(), Reason: r.Reason, Role: r.Role, SetAside: doc.SetAside})
+	})
 	switch {
 	case failure.Problem != nil:
 		return "", failure.Problem

@@ -59,9 +59,9 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 
 func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *requests.RecycledGuest) error {
 	name := apiclient.TargetText(g.Target, g.Name)
-	path := fmt.Sprintf("/v1/bin/%s/%d/keep", g.Target.Guest.Type, g.Target.Guest.VMID)
-	kept, failure := apiclient.Post[requests.OpRequest](ctx, service,
-		path, map[string]string{"reason": "writ is being removed"}, "")
+	kept, failure := apiclient.Change(ctx, "", func(ctx context.Context) (*requests.OpRequest, error) {
+		return service.API().Keep(ctx, string(g.Target.Guest.Type), g.Target.Guest.VMID, "writ is being removed")
+	})
 	switch {
 	case failure.Problem != nil:
 		return fmt.Errorf("keep %s: %s", name, failure.Problem.Detail)

@@ -1,0 +1,125 @@
+// Package client calls a running writ service over HTTP. A program can submit a signed file (a writ), or request an operation, sign
+// it and wait for its end. It can also keep a guest, read the service's status, and follow the ledger's events.
+//
+// If the service rejects a call, the error wraps a [*route.Problem], whose Reason is stable. After status 503 or any other kind of
+// error, a change may still have been made. The client never repeats a change, and each method says whether the caller may.
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+)
+
+const maxReplyBytes = 16 << 20
+
+// A Client calls one service. Only URL is required. Its methods may be called concurrently.
+type Client struct {
+	URL   string // such as https://writ.example.org:7420
+	Token string // from writ token create
+
+	// HTTP sends the requests. Set an *http.Client for your own certificates, but without a Timeout, which would cut off long waits.
+	// The default trusts the system's authorities, and follows no redirects.
+	HTTP interface {
+		Do(*http.Request) (*http.Response, error)
+	}
+
+	// OnRetry is called before Wait or Events pauses and reconnects. If it returns an error, they end with that error. Without
+	// OnRetry, they fail if their first call fails, and after that reconnect until their context ends.
+	OnRetry func(err error, pause time.Duration) error
+}
+
+var defaultHTTP = &http.Client{
+	// On a reused connection, net/http may send a request twice.
+	Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
+
+// Status returns whether all is well, and what needs people's attention.
+func (c *Client) Status(ctx context.Context) (httpapi.ServiceStatus, error) {
+	return get[httpapi.ServiceStatus](ctx, c, "/v1/status")
+}
+
+func get[T any](ctx context.Context, c *Client, path string) (result T, err error) {
+	err = c.call(ctx, http.MethodGet, path, http.Header{}, nil, &result)
+	return result, err
+}
+
+func post[T any](ctx context.Context, c *Client, path string, header http.Header, body any) (*T, error) {
+	data, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	header.Set("Content-Type", "application/json")
+	result := new(T)
+	if err := c.call(ctx, http.MethodPost, path, header, bytes.NewReader(data), result); err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+func (c *Client) call(ctx context.Context, method, path string, header http.Header, body io.Reader, result any) error {
+	header.Set("Accept", "application/json")
+	reply, err := c.send(ctx, method, path, header, body)
+	if err != nil {
+		return err
+	}
+	defer reply.Close()
+	data, err := io.ReadAll(io.LimitReader(reply, maxReplyBytes))
+	if err != nil {
+		return connectionError{fmt.Errorf("ask %s: read the answer: %w", c.URL, err)}
+	}
+	if err := json.Unmarshal(data, result); err != nil {
+		return fmt.Errorf("ask %s: the answer can't be read: %w", c.URL, err)
+	}
+	return nil
+}
+
+// send sends one request. It returns the body of a successful answer that has the type in the Accept header.
+func (c *Client) send(ctx context.Context, method, path string, header http.Header, body io.Reader) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(c.URL, "/")+path, body)
+	if err != nil || req.URL.Host == "" {
+		return nil, fmt.Errorf("the client's URL %q is not that of a service, such as http://127.0.0.1:7420", c.URL)
+	}
+	req.Header = header
+	if token := strings.TrimSpace(c.Token); token != "" {
+		header.Set("Authorization", "Bearer "+token)
+	}
+	transport := c.HTTP
+	if transport == nil {
+		transport = defaultHTTP
+	}
+	resp, err := transport.Do(req)
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = fmt.Errorf("ask %s: %w", c.URL, withURL.Err) // the path may contain a nonce
+	}
+	if err != nil {
+		return nil, connectionError{err}
+	}
+	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
+	if resp.StatusCode < http.StatusMultipleChoices && kind == header.Get("Accept") {
+		return resp.Body, nil
+	}
+	defer resp.Body.Close()
+	if kind == "application/problem+json" {
+		problem := new(route.Problem)
+		if json.NewDecoder(io.LimitReader(resp.Body, maxReplyBytes)).Decode(problem) == nil && problem.Status == resp.StatusCode {
+			return nil, problem
+		}
+	}
+	err = fmt.Errorf("ask %s: the answer is not one of writ's (%s, %s): is there something else in between?", c.URL, resp.Status, kind)
+	if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
+		return nil, connectionError{err} // a proxy can't reach the service
+	}
+	return nil, err
+}

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+)
+
+// maxMessageBytes bounds one server-sent event: the largest event in JSON, and its frame.
+const maxMessageBytes = eventstore.MaxEventBytes + 64<<10
+
+// A message is one server-sent event.
+type message struct{ name, id, data string }
+
+// readMessages parses a stream of server-sent events. It drops an incomplete event at the end.
+func readMessages(r io.Reader, take func(message) error) error {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 0, 64<<10), maxMessageBytes)
+	lines.Split(wholeLines)
+	var m message
+	for lines.Scan() {
+		line := lines.Text()
+		if line == "" {
+			if err := take(m); err != nil {
+				return err
+			}
+			m = message{}
+			continue
+		}
+		field, value, _ := strings.Cut(line, ":")
+		value = strings.TrimPrefix(value, " ")
+		switch field {
+		case "event":
+			m.name = value
+		case "id":
+			m.id = value
+		case "data":
+			m.data += value // the service sends one line of it
+		}
+	}
+	err := lines.Err()
+	if errors.Is(err, bufio.ErrTooLong) {
+		return fmt.Errorf("read the stream: an event has more than %d bytes, so writ didn't send it", maxMessageBytes)
+	}
+	if err == nil {
+		err = io.ErrUnexpectedEOF
+	}
+	return connectionError{fmt.Errorf("the connection was lost: %w", err)}
+}
+
+// wholeLines is bufio.ScanLines without an incomplete last line.
+func wholeLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	advance, line, err = bufio.ScanLines(data, false)
+	if advance == 0 && atEOF {
+		advance = len(data)
+	}
+	return advance, line, err
+}

@@ -1,0 +1,63 @@
+package apiclient
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/client"
+)
+
+// API returns the public client, which commands use for the routes that it has.
+func (c *Client) API() *client.Client { return &client.Client{URL: c.Base, HTTP: transport{c}} }
+
+// A transport gives the public client the commands' socket, credentials and advice.
+type transport struct{ client *Client }
+
+// Do returns a problem as an error, because it adds advice about flags.
+func (t transport) Do(req *http.Request) (*http.Response, error) {
+	c, path := t.client, req.URL.RequestURI()
+	var body io.Reader
+	if req.Body != nil {
+		data, err := io.ReadAll(req.Body)
+		if err != nil {
+			return nil, err
+		}
+		body = bytes.NewReader(data)
+	}
+	resp, err := c.send(req.Context(), req.Method, path, req.Header, body)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusBadRequest && !strings.HasPrefix(resp.Header.Get("Content-Type"), "application/problem+json") {
+		return resp, nil
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, MaxReplyBytes))
+	if err != nil {
+		return nil, fmt.Errorf("ask %s: read the answer: %w", c.Base, err)
+	}
+	r, err := c.readReply(path, resp, data)
+	if err != nil {
+		return nil, err
+	}
+	return nil, problemError{r.Problem, r.RetryAfter}
+}
+
+type problemError struct {
+	error
+
+	retryAfter time.Duration
+}
+
+func (e problemError) Unwrap() error { return e.error }
+
+// RetryAfter returns how long the service has asked a caller of [Client.API] to wait, or 0.
+func RetryAfter(err error) time.Duration {
+	p, _ := errors.AsType[problemError](err)
+	return p.retryAfter
+}
