@@ -243,6 +243,7 @@ linters:
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/exampletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/slowtest, desc: for tests only}
 
@@ -255,7 +256,7 @@ linters:
         text: should be of the form
       # Only these may use the clock and create contexts. Tests sleep in synctest bubbles, where it takes
       # no time.
-      - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
+      - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|exampletest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
         text: use of `(time|context)\.
       # These compute, publish or test the fields that are older than an order's status.
@@ -267,7 +268,7 @@ linters:
         linters: [forbidigo]
         text: OrderStatus
       # Tests use their own files and random numbers.
-      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
+      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|exampletest|servicetest|sitetest|golden)/
         linters: [gosec]
       # An example calls the address that its user gives it.
       - path: ^docs/examples/

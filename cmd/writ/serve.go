@@ -72,13 +72,7 @@ with _ for each dot.`,
 
 // startService reads the configuration and starts the service.
 func startService(ctx context.Context, c *console.Console, f serveFlags) (*service.Service, *config.Config, *slog.Logger, error) {
-	conf, err := config.Load(f.config, os.Environ())
-	if err == nil {
-		err = checkServiceUser(conf, f.config)
-	}
-	if err == nil {
-		err = conf.CheckCredentials(os.Environ())
-	}
+	conf, err := config.LoadToServe(f.config)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -90,20 +84,6 @@ func startService(ctx context.Context, c *console.Console, f serveFlags) (*servi
 			"With a package: sudo chown writ FILE. With Docker Compose: chmod a+r FILE", err))
 	}
 	return s, conf, log, err
-}
-
-// checkServiceUser stops root from running another user's service. Root would leave files that the service can't open afterwards.
-func checkServiceUser(conf *config.Config, configPath string) error {
-	// The service keeps replacing the high-water mark, so the mark belongs to root if root normally runs it. Before the first start
-	// there are no views, and only a package says which user will run the service.
-	owner := files.Owner(conf.Store.HighWater)
-	isTheirs := files.Owner(conf.Store.Views) == owner || configPath == config.PackagedPath
-	if os.Geteuid() != 0 || owner == 0 || !isTheirs {
-		return nil
-	}
-	return fmt.Errorf("%s belongs to user %d. As root, writ serve would leave files that this user's service can't open.\n"+
-		"With a package, run: systemctl start writ. Otherwise: sudo -u '#%d' writ serve --config %s",
-		conf.Store.HighWater, owner, owner, files.ShellQuote(configPath))
 }
 
 func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {

@@ -27,8 +27,8 @@ func TestRootDoesNotServeAnotherUsersLedger(t *testing.T) {
 
 	// After sudo writ init in a user's folder, the mark is that user's, but no service has run as them.
 	must(t, os.Chown(conf.Store.HighWater, 65534, 65534))
-	must(t, checkServiceUser(conf, path))
-	if checkServiceUser(conf, config.PackagedPath) == nil {
+	must(t, config.CheckServiceUser(conf, path))
+	if config.CheckServiceUser(conf, config.PackagedPath) == nil {
 		t.Error("root may serve a package's new ledger")
 	}
 
@@ -41,5 +41,5 @@ func TestRootDoesNotServeAnotherUsersLedger(t *testing.T) {
 
 	// A service that has always run as root owns the mark.
 	must(t, os.Chown(conf.Store.HighWater, 0, 0))
-	must(t, checkServiceUser(conf, path))
+	must(t, config.CheckServiceUser(conf, path))
 }

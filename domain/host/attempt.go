@@ -37,6 +37,8 @@ type Attempt struct {
 	Survey *op.Observed
 	// Caller sends a host-call. Without it, Observe doesn't read the old values.
 	Caller Caller
+	// Sender, if set, sends the announced request.
+	Sender Sender
 }
 
 // OrderedAt returns Attempt.OrderedAt for a document. A program orders right before its op runs.

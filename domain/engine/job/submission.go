@@ -25,6 +25,8 @@ type Submission struct {
 	Recycling *signedop.Document
 	// Caller is the client that repeats a host-call at the gateway.
 	Caller host.Caller
+	// Sender, if set, sends the announced request of the attempt that this submission claims. Recovery never calls it.
+	Sender host.Sender
 	// BatchBegan is set by the request desk for ops that it submits together. They may share what is read about other guests
 	// from then on. All of their approvals had reached the service by then.
 	BatchBegan time.Time

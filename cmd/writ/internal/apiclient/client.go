@@ -139,6 +139,8 @@ type Client struct {
 	token  []byte
 	HTTP   *http.Client
 	socket *socket // tried first, unless it is nil
+	// fallback is tried if the port refuses the connection: a program that runs the service in its own process has no port.
+	fallback *socket
 	// packaged means that the service is this machine's, and that systemd runs it.
 	packaged bool
 }
@@ -166,6 +168,8 @@ func (f Flags) Open() (*Client, error) {
 	c.packaged = f.local.Source == config.PackagedPath && files.Stat("/run/systemd/system") != nil
 	if f.usesSocket() {
 		c.viaSocket(f.local.SocketPath(), f.person)
+	} else if f.certFile == "" {
+		c.fallback = newSocket(f.local.SocketPath(), "")
 	}
 	return c, nil
 }
@@ -280,7 +284,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 // root need the network, and so do services of older versions.
 func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	if c.socket == nil {
-		return c.HTTP.Do(req)
+		return c.overNetwork(req)
 	}
 	resp, err := c.socket.send(req.Clone(req.Context()))
 	closed, unsent := errors.AsType[*closedSocketError](err)
@@ -292,6 +296,19 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if resp, err = c.HTTP.Do(req); err != nil && errors.Is(closed.err, fs.ErrPermission) {
 		err = fmt.Errorf("%v, or use writ login URL. Over the network: %w", closed, causeWithoutURL(req.Context(), err))
+	}
+	return resp, err
+}
+
+// overNetwork sends the request at most once, because nothing was sent over a refused connection.
+func (c *Client) overNetwork(req *http.Request) (*http.Response, error) {
+	resp, networkErr := c.HTTP.Do(req)
+	if c.fallback == nil || !errors.Is(networkErr, syscall.ECONNREFUSED) {
+		return resp, networkErr
+	}
+	resp, err := c.fallback.send(req.Clone(req.Context()))
+	if _, unsent := errors.AsType[*closedSocketError](err); unsent {
+		return nil, networkErr
 	}
 	return resp, err
 }

@@ -86,8 +86,10 @@ type socket struct {
 	person string // --as
 }
 
-func (c *Client) viaSocket(path, person string) {
-	c.socket = &socket{person: person, http: newHTTP(&http.Transport{
+func (c *Client) viaSocket(path, person string) { c.socket = newSocket(path, person) }
+
+func newSocket(path, person string) *socket {
+	return &socket{person: person, http: newHTTP(&http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			conn, err := localenv.DialSocket(ctx, "unix", path)
 			if err != nil {

@@ -14,7 +14,7 @@ type eventsPart struct{ service *Service }
 func (p eventsPart) start(_ context.Context, w *workers) error {
 	s := p.service
 	c := s.opts.Config.Serve
-	if c.EventsListen == "" {
+	if c.EventsListen == "" || s.opts.SocketOnly {
 		return nil
 	}
 	conf := esdbserver.Config{Store: s.subscribed, Log: s.opts.Log}

@@ -53,7 +53,7 @@ var (
 func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	s := g.service
 	c := s.opts.Config
-	if c.Serve.ProxmoxListen == "" {
+	if c.Serve.ProxmoxListen == "" || s.opts.SocketOnly {
 		return nil
 	}
 	seen := files.Stat(c.Serve.ProxmoxClientsFile)

@@ -82,6 +82,16 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if s.api, err = httpapi.New(conf); err != nil {
 		return err
 	}
+	if c.TokensFile != "" {
+		w.every(tokensEvery, func(context.Context) { h.readTokensAgain() })
+	}
+	if s.opts.SocketOnly {
+		// Without the socket, people couldn't keep a guest, but the recycle bin would still destroy it.
+		if err := h.startSocket(ctx, w); err != nil {
+			return fmt.Errorf("create the socket %s: %w", c.SocketPath(), err)
+		}
+		return nil
+	}
 	listener := s.opts.Listener
 	if listener == nil {
 		if listener, err = localenv.Listen(ctx, "tcp", c.Listen); err != nil {
@@ -104,12 +114,12 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy",
 			"listen", listener.Addr().String())
 	}
-	h.startSocket(ctx, w)
+	if err := h.startSocket(ctx, w); err != nil {
+		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token",
+			"file", c.SocketPath(), "err", err)
+	}
 	h.server = s.api.Server(tlsConf)
 	s.URL = scheme + "://" + listener.Addr().String()
-	if c.TokensFile != "" {
-		w.every(tokensEvery, func(context.Context) { h.readTokensAgain() })
-	}
 	w.run(func(context.Context) {
 		if err := s.api.Serve(h.server, listener); err != nil {
 			s.reportFailure(err)
@@ -120,7 +130,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 
 // drain rejects new submissions and answers waiting callers, before the engine stops.
 func (h *httpServer) drain() func(context.Context) error {
-	if h.server != nil {
+	if h.server != nil || h.socket != nil {
 		h.service.api.Drain()
 	}
 	return func(ctx context.Context) error { return errors.Join(shutDown(ctx, h.server), shutDown(ctx, h.socket)) }

@@ -33,6 +33,8 @@ type Options struct {
 	Log    *slog.Logger
 	// Listener replaces Config.Listen unless it is nil.
 	Listener net.Listener
+	// SocketOnly opens no port, whatever Config says. The HTTP interface is then only on the local socket.
+	SocketOnly bool
 	// Pace replaces the engine's default intervals unless it is zero.
 	Pace journal.Intervals
 	// SealEvery replaces seal.Every unless it is zero.

@@ -14,15 +14,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 )
 
-// startSocket serves the HTTP interface on the socket, too. The service also runs without it.
-func (h *httpServer) startSocket(ctx context.Context, w *workers) {
+// startSocket serves the HTTP interface on the socket.
+func (h *httpServer) startSocket(ctx context.Context, w *workers) error {
 	s := h.service
 	path := s.opts.Config.SocketPath()
 	listener, err := listenPrivately(ctx, path)
 	if err != nil {
-		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token",
-			"file", path, "err", err)
-		return
+		return err
 	}
 	h.socket = s.api.SocketServer()
 	w.run(func(context.Context) {
@@ -30,6 +28,7 @@ func (h *httpServer) startSocket(ctx context.Context, w *workers) {
 			s.reportFailure(err)
 		}
 	})
+	return nil
 }
 
 // listenPrivately creates a socket that only root and this process's user can open. It replaces that of a crashed

@@ -1,0 +1,49 @@
+package executor_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/proxmox/executor"
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+func TestSenderCanRunEveryClass(t *testing.T) {
+	for _, c := range op.Classes() {
+		if c.About().UsesCallersCredential {
+			continue
+		}
+		t.Run(string(c), func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			o, calls := r.Order(r.OneOf(c)), 0
+			o.A.Sender = func(ctx context.Context, l op.Launching, url, secret string) (string, error) {
+				calls++
+				req, answer := httptest.NewRequestWithContext(ctx, l.Request.Method, url, nil), httptest.NewRecorder()
+				req.RequestURI = req.URL.RequestURI()
+				req.Header.Set("Authorization", "PVEAPIToken="+l.Credential+"="+secret)
+				r.Sim.Handler().ServeHTTP(answer, req)
+				var reply struct{ Data string }
+				err := json.Unmarshal(answer.Body.Bytes(), &reply)
+				return reply.Data, err
+			}
+			o.Play().Want(t, "none", op.EffectDone)
+			if calls > 1 || (calls == 0 && executor.DriverOf(c).Complete == nil) {
+				t.Errorf("the sender got %d calls", calls)
+			}
+		})
+	}
+}
+
+func TestSenderNeverWipesDisk(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.WithDisk()
+	o := r.Order(proxmoxtest.WipeDisk())
+	o.A.Sender = func(context.Context, op.Launching, string, string) (string, error) {
+		return "", errors.New("the sender was called")
+	}
+	o.Play().Want(t, "none", op.EffectDone)
+}
