@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// colleaguesTasks returns the tasks that a person sees in addition to those listed: the ones that wait for approval, or have put a
-// guest into the recycle bin, from any client. The person must be allowed to audit the target.
+// colleaguesTasks returns the tasks that a person sees in addition to those listed: the noteworthy ones of any client.
+// The person must be allowed to audit the target.
 func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who Caller, node string, listed []orders.Task) []orders.Task {
 	if !fromBrowser(r) {
 		return nil

@@ -126,14 +126,20 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 // findTask looks for a task among the caller's own, then among those of the user in the task's id. The error is a
 // *Refusal if the caller may not see the task.
 func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, error) {
+	by := orders.Caller{Client: who.Client, AuthID: u.AuthID, Limited: g.callerFor(r, who).Limited}
 	if coversMany(u) {
 		s, err := g.ordersSharing(r.Context(), who.Client, u)
 		if err != nil {
 			return orders.Task{}, err
 		}
+		by.AuthID = who.AuthID // the id of a shared task isn't on record
+		for _, t := range s {
+			if t.Phase == orders.Preparing {
+				_, _ = g.cfg.Orders.Follow(r.Context(), by, t.Order.UPID) // the next poll counts, too
+			}
+		}
 		return g.visibleOrders(r, s).task(), nil
 	}
-	by := orders.Caller{Client: who.Client, AuthID: u.AuthID, Limited: g.callerFor(r, who).Limited}
 	t, err := g.cfg.Orders.Follow(r.Context(), by, u.String())
 	if other := g.cfg.Callers.NameOf(u.AuthID); errors.Is(err, orders.ErrNoTask) && other != who.Client {
 		if t, err = g.cfg.Orders.Task(r.Context(), other, u.String()); err == nil { // a colleague's look continues nothing
@@ -143,7 +149,7 @@ func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, er
 	return t, err
 }
 
-// stopTask withdraws an order that waits for approval. Ops that have begun can't be stopped.
+// stopTask declines the orders of a task.
 func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, asked taskCall) {
 	who, ok := g.identify(w, r, c)
 	if !ok {
@@ -153,13 +159,14 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		ReplyError(w, c.Format, http.StatusNotImplemented, "Method '"+c.Method+" "+c.Path+"' not implemented", nil)
 		return
 	}
-	err := g.withdraw(r.Context(), who.Client, asked.upid)
-	if errors.Is(err, orders.ErrNoTask) && asked.upid.AuthID != who.AuthID {
-		const fix = "withdraw its request in writ, with the link in the task's log"
-		err = &orders.RefusedError{Why: "only " + asked.upid.AuthID + " can stop this task here: " + fix}
+	err := g.stopOrders(r, who, who.Client, asked.upid)
+	if errors.Is(err, orders.ErrNoTask) {
+		err = g.stopOrders(r, who, g.cfg.Callers.NameOf(asked.upid.AuthID), asked.upid)
 	}
 	var no *orders.RefusedError
 	switch {
+	case errors.As(err, new(*Refusal)):
+		refuseCaller(w, c, err)
 	case errors.As(err, &no), errors.Is(err, orders.ErrNoTask):
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), map[string]string{"upid": err.Error()})
 	case err != nil:
@@ -169,13 +176,25 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	}
 }
 
-func (g *Gateway) withdraw(ctx context.Context, name string, u UPID) error {
-	if !coversMany(u) {
-		return g.cfg.Orders.Withdraw(ctx, name, u.String())
+// stopOrders stops a client's task. Like the host, it obeys the task's user, and callers with Sys.Modify on its node.
+func (g *Gateway) stopOrders(r *http.Request, who Caller, owner string, u UPID) error {
+	ctx := r.Context()
+	t, err := g.cfg.Orders.Task(ctx, owner, u.String())
+	tasks := sharedOrders{t}
+	if coversMany(u) {
+		tasks, err = g.ordersSharing(ctx, owner, u)
 	}
-	s, err := g.ordersSharing(ctx, name, u)
-	for _, t := range s {
-		err = errors.Join(err, g.cfg.Orders.Withdraw(ctx, name, t.Order.UPID))
+	if err != nil {
+		return err
+	}
+	u, _ = ParseUPID(tasks[0].Order.UPID) // as it is on record
+	if user, _, _ := strings.Cut(u.AuthID, "!"); who.Client != owner && who.AuthID != user {
+		if err := g.cfg.Callers.meets(ctx, r, needAny("/nodes/"+u.Node, "Sys.Modify")); err != nil {
+			return err
+		}
+	}
+	for _, t := range tasks {
+		err = errors.Join(err, g.cfg.Orders.StopTask(ctx, who.Client, t))
 	}
 	return err
 }

@@ -135,7 +135,7 @@ func (c *call) storageResources() []map[string]any {
 				continue
 			}
 			status := "available"
-			if st.Unreachable(n) != "" {
+			if st.Unreachable(n) != "" && !c.s.clock.Now().Before(st.ListedUntil) {
 				status = "unknown"
 			}
 			out = append(out, map[string]any{

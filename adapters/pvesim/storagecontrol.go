@@ -5,13 +5,22 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
 // AddStorage adds or replaces a storage. It has the volumes of its backing, even those made through another storage.
 // Missing settings get defaults.
-func (s *Sim) AddStorage(st Storage) { s.clock.Do(func() { s.storages.AddStorage(st) }) }
+func (s *Sim) AddStorage(st Storage) { s.clock.Do(func() { s.putStorage(st) }) }
+
+// putStorage defines a storage. Nodes report nothing about one that goes off, and the cluster keeps their last report for five minutes.
+func (s *Sim) putStorage(st Storage) {
+	if old := s.storages.Stores[st.ID]; old != nil && !old.Offline && st.Offline {
+		old.ListedUntil = s.clock.Now().Add(5 * time.Minute)
+	}
+	s.storages.AddStorage(st)
+}
 
 // FillStorage sets how full a storage reports to be on each node. The storage must exist.
 func (s *Sim) FillStorage(id string, percent int64) {
@@ -29,7 +38,7 @@ func (s *Sim) EditStorage(id string, change func(st *Storage)) (found bool) {
 	changed := st.Definition
 	change(&changed)
 	changed.ID = id
-	s.storages.AddStorage(changed)
+	s.putStorage(changed)
 	return true
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 )
@@ -229,4 +230,13 @@ func TestContentTypesComeInAnyOrder(t *testing.T) {
 		seen[r.row("/storage", "storage", "local-lvm")["content"]] = true
 	}
 	check(t, "orders", len(seen), 2)
+}
+
+func TestClusterListsStorageForFiveMinutesAfterItGoesOff(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.sim.EditStorage("local", func(st *pvesim.Storage) { st.Offline = true })
+	for _, want := range []any{"available", "unknown"} {
+		r.clock.Advance(4 * time.Minute)
+		check(t, "status", r.row("/cluster/resources?type=storage", "storage", "local")["status"], want)
+	}
 }

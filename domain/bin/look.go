@@ -65,6 +65,8 @@ type Seen struct {
 	Started string
 	// DiskChange is a change that only the storages or their tasks show.
 	DiskChange string
+	// UsersAhead means that all other users of its disks were in the recycle bin when it was requested. Its plan omits those.
+	UsersAhead bool
 	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
 	HistoryLost string
 	Gap         bool

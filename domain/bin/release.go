@@ -40,6 +40,8 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 		return Step{Do: Hold, Why: l.Backup.Lacks, ForBackup: true}
 	case l.Survey == nil:
 		return Step{Do: Survey}
+	case l.Survey.HasTemporaryLock(): // its task can change the guest for a while
+		return held(l.Survey.Obstacles.String())
 	}
 	if change := g.changeIn(l.Survey, l.Plan); change != "" {
 		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
@@ -64,9 +66,8 @@ func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but i
 
 // changeIn returns the change that a survey shows; empty if there is none.
 //
-// Clones and other users that the approvers knew about don't count as a change. They only hold the guest, as they may be
-// about to go too.
-// New ones show that people use it.
+// Clones and other users that the approvers knew about, or that were in the recycle bin first, don't count as a change. They only
+// hold the guest, as they may be about to go too. New ones show that people use it.
 func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 	isGuest := g.Order.Target.Guest != nil && survey.Found
 	if isGuest && !survey.Obstacles.Has(op.FieldProtection) {
@@ -74,7 +75,7 @@ func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 			return change
 		}
 	}
-	newlyShared := survey.Obstacles.Has(op.FieldUsers) && !plan.Obstacles.Has(op.FieldUsers)
+	newlyShared := survey.Obstacles.Has(op.FieldUsers) && !plan.Obstacles.Has(op.FieldUsers) && !survey.UsersAhead
 	isNew := func(clone string) bool { return !listsClone(plan, clone) }
 	newlyCloned := survey.Obstacles.Has(op.FieldClones) && slices.ContainsFunc(survey.Clones, isNew)
 	if survey.Obstacles.Has(op.FieldExpect) || newlyShared || newlyCloned {

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -80,8 +82,8 @@ func (e *Engine) whileRunning(ctx context.Context) (context.Context, context.Can
 }
 
 // Void withdraws a writ before it runs, so that its nonce can never run. The nonce need not have been
-// submitted. If the op is in flight or has ended, Void changes nothing and returns its status. It may be
-// repeated.
+// submitted. At the leader, a caller's void also ends an attempt that isn't announced yet. For any other op
+// that is in flight or has ended, Void changes nothing and returns its status. It may be repeated.
 func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	if !e.beginJob() {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the service is stopping; the writ may still run"}
@@ -94,7 +96,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 		return a
 	}
 	if err := journal.ConfirmOpen(ctx, e.cfg.Store); err != nil {
-		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error() + "; the writ may still run"}
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error() + "; the writ may still run", Lasting: refusal.IsLasting(err)}
 	}
 	return a
 }
@@ -111,11 +113,17 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 				Outcome: job.Unavailable, Nonce: n,
 				Detail: "the ledger could not be read: " + journal.Redacted(n, err) + "; the writ may still run",
 			}
-		case o.State != op.Absent && o.State != op.StateFailedClean:
-			return job.AnswerFor(&o)
 		}
 		h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
 		events := []op.Event{&op.Voided{Header: h, Reason: journal.FitText(reason), VoidedBy: journal.FitName(by)}}
+		switch {
+		case o.State == op.StateStarted && !o.Keyless() && bin.IsCaller(by) && h.Epoch != 0:
+			// This competes with OpLaunching for one revision, and a job that loses it sends nothing.
+			ended := &op.Failed{Header: h, Kind: op.KindInterrupted, Effect: op.EffectNone, Message: "it was voided" + op.NothingSent}
+			events = []op.Event{ended, events[0]}
+		case o.State != op.Absent && o.State != op.StateFailedClean:
+			return job.AnswerFor(&o)
+		}
 		left := ""
 		if o.FenceStands() {
 			// No job will lift the protection later, as nothing follows a voided writ.

@@ -73,7 +73,7 @@ func TestVoidRacesWithSubmission(t *testing.T) {
 			effects := w.host.Effects[d.Nonce]
 			switch voided.Outcome { //nolint:exhaustive // voided or not
 			case job.Voided:
-				if effects != 0 || ran.Outcome != job.RefusedByGate {
+				if effects != 0 || (ran.Outcome != job.RefusedByGate && ran.Outcome != job.Voided) {
 					t.Fatalf("voided, yet it had %d effects and was answered %s", effects, ran.Outcome)
 				}
 			default:

@@ -30,4 +30,5 @@ func (s Since) Includes(at, onNode time.Time) bool {
 type ListedGuest struct {
 	Node    string
 	Running bool
+	Locked  bool
 }

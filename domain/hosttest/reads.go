@@ -85,7 +85,7 @@ func (h *Host) GuestStates(context.Context) (map[int]host.ListedGuest, error) {
 	all := make(map[int]host.ListedGuest, len(h.Guests))
 	for vmid, g := range h.Guests {
 		if g.Found {
-			all[vmid] = host.ListedGuest{Node: g.Node, Running: g.Status == "running"}
+			all[vmid] = host.ListedGuest{Node: g.Node, Running: g.Status == "running", Locked: g.Lock != ""}
 		}
 	}
 	return all, nil

@@ -7,9 +7,12 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
-var errMoved = errors.New("this service's store is closed, because its ledger has moved: use the service of the new store")
+var errMoved = &refusal.UnavailableError{
+	Why: "this service's store is closed, because its ledger has moved: use the service of the new store", Lasting: true,
+}
 
 // ConfirmOpen returns an error unless the ledger is still in this store.
 //

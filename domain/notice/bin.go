@@ -159,6 +159,9 @@ func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warn
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}
 	n.Details["state"] = string(bin.StateKept)
+	if e.Cause == bin.KeptRunning {
+		n.Title = "The request for " + nameOf(d) + " has ended without its shutdown"
+	}
 	if warning != "" {
 		n.Text += "\n" + warning
 	} else if r.HasLapsed() {

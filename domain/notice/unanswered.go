@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -30,8 +31,11 @@ func OfReminder(r request.Request, d signedop.Document, now time.Time) *Notice {
 
 const stillWaiting = "Still waiting for approval."
 
-// OfExpiry returns the notice that a request has expired; nil if it hasn't.
+// OfExpiry returns the notice that a request has expired, or has ended without its shutdown; nil otherwise.
 func OfExpiry(r request.Request, d signedop.Document) *Notice {
+	if s := r.OrderStatus(); r.After != "" && s.Outcome == request.OutcomeCanceled && s.Guest == "" { // a wait has its own notice
+		return ofEnd(RequestExpired, r, d, s.EndedAt, IntentText(d)+": the request has ended", bin.ByStop, s.Why)
+	}
 	if !r.HasLapsed() {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package op
 
 import (
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -82,6 +83,9 @@ type Observed struct {
 
 	// Old are the present values of what a host-call replaces, encoded like Params.Old.
 	Old string `json:"old,omitempty"`
+
+	// UserVMIDs are the guests that Users names. Never recorded.
+	UserVMIDs []int `json:"-"`
 
 	// Config is what decides whether a guest can wait, and whether it has changed since. Never recorded.
 	Config ConfigSeen `json:"-"`
@@ -300,3 +304,9 @@ func (f Facts) ForRecord() Facts {
 
 // DriveVolumes is a DriveSizes that also knows which volumes are attached.
 type DriveVolumes interface{ Attaches(volid string) bool }
+
+// HasTemporaryLock reports whether a backup, migration, snapshot or clone has locked the guest. A container that is being cloned
+// has the lock disk.
+func (o Observed) HasTemporaryLock() bool {
+	return slices.Contains([]string{"backup", "migrate", "snapshot", "snapshot-delete", "clone", "disk"}, o.Lock)
+}

@@ -13,6 +13,7 @@ const (
 	FieldProtection = "protection" // of the guest
 	FieldExpect     = "expect"     // what the signers expect; its members are named like expect.name
 	FieldLock       = "lock"       // of the guest
+	FieldLockWait   = "locked"     // a lock that a request waits out
 	FieldPending    = "pending"    // changes of a stopped virtual machine
 	FieldClones     = "clones"     // of the guest's disks
 	FieldAddress    = "address"    // of a successor, in the SDN

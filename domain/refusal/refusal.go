@@ -42,6 +42,8 @@ type UnavailableError struct {
 	Halted bool
 	// Damaged means that a record is damaged, or needs a newer version. A retry doesn't help.
 	Damaged bool
+	// Lasting means that the cause is no outage of the ledger, so a quick retry is unlikely to help.
+	Lasting bool
 }
 
 // Unavailable returns a temporary error. The errors among the arguments decide whether a retry can help.
@@ -50,12 +52,18 @@ func Unavailable(format string, args ...any) *UnavailableError {
 	for _, arg := range args {
 		cause, _ := arg.(error)
 		if inner, ok := errors.AsType[*UnavailableError](cause); ok {
-			e.Halted, e.Damaged = inner.Halted, inner.Damaged
+			e.Halted, e.Damaged, e.Lasting = inner.Halted, inner.Damaged, inner.Lasting
 		} else if errors.As(cause, new(*op.CorruptStreamError)) || errors.As(cause, new(*eventstore.CorruptError)) {
 			return Damaged(e.Why)
 		}
 	}
 	return e
+}
+
+// IsLasting reports whether an error is an UnavailableError that a quick retry won't end.
+func IsLasting(err error) bool {
+	e, ok := errors.AsType[*UnavailableError](err)
+	return ok && (e.Halted || e.Damaged || e.Lasting)
 }
 
 // Damaged returns the error for a record that this version can't read.

@@ -59,7 +59,11 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	if err != nil {
 		return Request{}, err
 	}
-	return d.show(ctx, h), nil
+	r := d.show(ctx, h)
+	if isStop(h.Order) && r.OrderStatus().Outcome == OutcomeCanceled { // the approver must not believe that its removal goes on
+		return Request{}, refused(reasonNotOpen, "", "the request has ended: %s", r.Why)
+	}
+	return r, nil
 }
 
 // approve returns the event that adds a signature; nil if it is recorded already.

@@ -59,6 +59,8 @@ type Config struct {
 	Requests  Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// Unfinished lists at least the gateway's open calls and the ops in flight. Optional: without it, a keep doesn't decline them.
+	Unfinished func(ctx context.Context) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
 	Guests func(ctx context.Context) ([]string, error)
 	// Ended returns those of some orders whose status a view has stored. Optional.
@@ -107,8 +109,9 @@ type Desk struct {
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
 	newest    atomic.Uint64 // position of the newest event that this process has appended
 
-	initLock chan struct{} // holds one element while initTerm runs
-	restore  restoreProgress
+	initLock   chan struct{} // holds one element while initTerm runs
+	restore    restoreProgress
+	nonceLocks sync.Map // see lockNonce
 
 	mu          sync.Mutex // guards what follows
 	epoch       uint64     // of the term to which the cache belongs; 0: none
@@ -187,8 +190,8 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 		return 0, &UnavailableError{Why: fmt.Sprintf("this instance has halted, and is not the leader: %v; nothing was done", s.Suspended), Halted: true}
 	}
 	if !s.Leads {
-		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; "+
-			"nothing was done", s.DescribeLeader())
+		why := fmt.Sprintf("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.DescribeLeader())
+		return 0, &UnavailableError{Why: why, Lasting: s.Leader != ""}
 	}
 	return s.Epoch, nil
 }

@@ -1,9 +1,10 @@
 package request
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -233,6 +234,9 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		d.setProblem(n, op.Because(waitsForShutdown))
 		return h, err
 	}
+	if held, err := d.holdForGuest(ctx, h, o); held {
+		return h, err
+	}
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
@@ -271,6 +275,7 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 	}
 	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{
 		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: by, Standing: h.isStanding(), BatchBegan: batchBegan(ctx, h),
+		WaitsOutLocks: d.waitsOutLocks(ctx, h.Order),
 	})
 	if h.isFinal(a) {
 		err = d.voidRefused(ctx, h.Made.Nonce, approved, a)
@@ -345,7 +350,7 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 		case a.Outcome != job.Unavailable:
 			return nil // void, or on record
 		case d.cfg.Clock.Now().Sub(began) > voidTimeout || d.cfg.Clock.Wait(ctx, pause) != nil:
-			return unavailable("%s", a.Detail)
+			return &UnavailableError{Why: a.Detail, Lasting: a.Lasting}
 		}
 	}
 }
@@ -355,32 +360,33 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 func (d *Desk) mayDecline(ctx context.Context, by Caller, h History) bool {
 	e, withdrawn := h.End.(*Withdrawn)
 	repeats := withdrawn && e.By == by.Name
-	inTime := h.State == StateOpen || repeats
-	if !by.Approves || by.Agent || !inTime {
-		return false
-	}
-	p, err := d.policy(ctx)
-	return err == nil && slices.Contains(p.Document().Roles[h.Order.Role].Holders, by.Requester())
+	return (h.State == StateOpen || repeats) && d.holdsRole(ctx, by, h.Order.Role)
 }
 
-// Withdraw ends a request. It voids the nonce first, so no signature can run the op any more. If the op is on record
+// Withdraw ends an order. It voids the nonce first, so no signature can run the op any more. If the op is announced
 // by then, Withdraw returns an error. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err
 	}
+	reason = cmp.Or(reason, NoReason)
 	h, err := d.load(ctx, n)
-	if err != nil {
+	if errors.Is(err, ErrNotFound) {
+		return d.declineOrder(ctx, by, n, reason)
+	} else if err != nil {
 		return Request{}, err
+	}
+	if h.State == StateSubmitted && !h.hasWait() { // its tool may have begun another attempt
+		if o, err := d.loadOp(ctx, n); err == nil && (o.State == op.StateStarted || o.State == op.StateVoided) {
+			by.Voids = by.mayWithdraw(h)
+			return d.declineOrder(ctx, by, n, reason)
+		}
 	}
 	if err := by.checkWithdraw(h); err != nil && !d.mayDecline(ctx, by, h) {
 		return Request{}, err
 	}
 	wasOpen := h.State == StateOpen
-	if reason == "" {
-		reason = NoReason
-	}
 	g, keeps, err := d.prepareKeep(ctx, epoch, h)
 	if err == nil && keeps {
 		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
@@ -391,7 +397,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	// An attempt in flight can't be voided. If it has failed without effect by the end, another would follow.
+	// An announced attempt can't be voided. If it has failed without effect by the end, another would follow.
 	for again := wasOpen; again; {
 		if err = d.withdrawShutdown(ctx, epoch, h, by.Name, reason); err == nil {
 			err = d.void(ctx, n, by.Name, reason)

@@ -12,13 +12,14 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its Wait
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
-// since.
+// since. If the guest doesn't wait, Keep declines the orders that could take its data, and returns one of them.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
-	r, err := d.keep(ctx, by, guest, reason)
+	r, err := d.keep(ctx, by, guest, cmp.Or(reason, NoReason))
 	return r, undecidedKeep(err)
 }
 
@@ -34,7 +35,7 @@ func WarnNotSafe(cause string) string {
 // undecidedKeep adds the warning to a keep's temporary error.
 func undecidedKeep(err error) error {
 	if away, ok := errors.AsType[*UnavailableError](err); ok {
-		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted, Damaged: away.Damaged}
+		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted, Damaged: away.Damaged, Lasting: away.Lasting}
 	}
 	return err
 }
@@ -51,9 +52,20 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 			err = unknown
 		}
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return Request{}, err
+	}
+	declined, failed := d.declineAllOn(ctx, by, guest.VMID, g.State.Active(), reason) // first, as an op would make the keep wait
+	r, err := d.keepWaiting(ctx, epoch, by, guest, g, reason)
+	if err != nil && !g.State.Active() && (declined.Nonce != "" || failed != nil) {
+		return declined, failed
+	}
+	return r, err
+}
+
+// keepWaiting records the keep of a guest that waits, or has waited.
+func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest op.Guest, g bin.Guest, reason string) (Request, error) {
+	switch {
 	case g.State == bin.StateNone || *g.Order.Target.Guest != guest:
 		return Request{}, ErrNotFound
 	case g.State == bin.StateGone:
@@ -66,7 +78,7 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 		err = by.checkWithdraw(h)
 	}
 	if err == nil {
-		err = d.keepGuest(ctx, epoch, g, by, cmp.Or(reason, NoReason))
+		err = d.keepGuest(ctx, epoch, g, by, reason)
 	}
 	if err != nil {
 		return Request{}, err
@@ -76,7 +88,12 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 
 // Void is the engine's Void. If the nonce belongs to a request that has made a guest wait, it also keeps the guest.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	unlock, err := d.lockNonce(ctx, n)
+	if err != nil {
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error()}
+	}
 	a := d.cfg.Engine.Void(ctx, n, by, reason)
+	unlock()
 	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
 		return a
 	}
@@ -97,7 +114,7 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept: " + err.Error()}
 	}
 	detail := "it can't run, but its guest isn't kept yet: " + err.Error()
-	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: detail}
+	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: detail, Lasting: refusal.IsLasting(err)}
 }
 
 // keepAfterVoid keeps the guest of a request whose nonce a caller has voided.

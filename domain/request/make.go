@@ -71,7 +71,11 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		d.releaseQuota(n)
 		return Request{}, err
 	}
-	h, err := d.record(ctx, made)
+	record := d.record
+	if spec.AtGateway {
+		record = d.recordCall
+	}
+	h, err := record(ctx, made)
 	if err != nil {
 		if stop != nil {
 			d.releaseQuota(stop.Nonce)

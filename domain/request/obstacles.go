@@ -49,6 +49,9 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	if r.After != "" {
 		found = found.Without(op.FieldStatus)
 	}
+	if i := found.Index(op.FieldLock); i >= 0 && r.SetAside == "" && !r.NotBefore.After(r.MadeAt) {
+		found[i].Text += ". The last approval ends this request if the guest is still locked, so approve it afterwards"
+	}
 	if r.SetAside != "" && r.Since.IsZero() {
 		// Until the guest is there, it lacks the marks that the order expects.
 		found = found.Without(op.FieldProtection, op.FieldExpect+".writ_id")
@@ -88,7 +91,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)
 	}
-	return append(found, d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
+	return append(d.withFate(ctx, doc, seen, found), d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
 }
 
 // clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. Clones that are already in the bin
@@ -148,7 +151,7 @@ func (d *Desk) problemOf(ctx context.Context, in *Streams) op.Obstacle {
 		return op.Obstacle{}
 	}
 	found, _ := journal.LoadObstacle(ctx, d.cfg.Store, in.Op.Nonce, in.Op.Since) // without it, the status still names the wait
-	return op.Because(found.Why)
+	return op.DecodeObstacles([]string{found.Why})[0]
 }
 
 // opThatEndedRun returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
@@ -98,6 +99,8 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 		if itsRequest.End != nil {
 			why = op.Because("the guest's shutdown could not start in time: make a new request")
 		}
+	case stop.State == op.StateVoided && stop.Voided.VoidedBy == bin.ByStop:
+		why = op.Because(stop.Voided.Reason)
 	case stop.State == op.StateVoided:
 		why = op.Because("the guest's shutdown was withdrawn: " + stop.Voided.Reason)
 	case stop.State == op.StateFailedClean && stop.Failed.Kind == op.KindPrecondition: // force wouldn't help

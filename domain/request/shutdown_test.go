@@ -227,17 +227,17 @@ func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
 	})
 }
 
-func TestForceIsNotAdvisedForAGuestThatHasStopped(t *testing.T) {
+func TestApproverLearnsThatGuestIsAlreadyOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStopWorld(t)
 		r := w.make(agent, destroyRunning())
 		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
-		if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err != nil {
-			t.Fatal(err)
+		if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err == nil || !strings.Contains(err.Error(), "already off") {
+			t.Errorf("the approver gets %v", err)
 		}
 		w.reconcileFor(time.Minute)
-		if why := w.status(r.Nonce).Why; !strings.HasSuffix(why, "make a new request") {
-			t.Errorf("got %q", why)
+		if s := w.status(r.Nonce); s.Outcome != request.OutcomeCanceled || !strings.Contains(s.Why, "already off") {
+			t.Errorf("got %+v", s)
 		}
 	})
 }

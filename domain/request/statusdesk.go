@@ -31,7 +31,7 @@ func (d *Desk) loader() Loader {
 // Status returns the status of an order that the caller may see, with or without a request.
 func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error) {
 	in, err := d.loader().Load(ctx, n)
-	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && !in.Exists() {
+	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
 		in.Call, err = index.Call(ctx, n)
 	}
 	switch visible := by.ReadsAll || (in.Request.State != "" && by.owns(in.Request)); {
@@ -74,10 +74,15 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		if in.Guest.State == bin.StateWaiting || found.HasClones { // from its day on, the host shows which clones are left
 			in.Clone = d.stayingClone(ctx, h)
 		}
-	case h.waits():
-		in.Obstacle = d.problemOf(ctx, &in)
 	default:
-		in.Remark = d.problemOf(ctx, &in).String()
+		if why := d.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait) {
+			in.Obstacle = why
+		} else {
+			in.Remark = why.String()
+		}
+	}
+	if in.AwaitsShutdown {
+		in.Remark = d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)}).String()
 	}
 	return in
 }

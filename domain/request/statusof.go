@@ -78,7 +78,7 @@ func (s *Status) end(how Outcome, at time.Time, why string) {
 // subject returns what was ordered, and on whose authority. The op's record takes precedence: another writ can use a request's nonce.
 func (in *Streams) subject() Status {
 	s := Status{Nonce: in.Op.Nonce}
-	if c := in.Call; c != nil && in.Request.State == "" && in.Op.State == op.Absent {
+	if c := in.Call; c != nil && in.Request.State == "" && in.Op.Started == nil {
 		s.Class, s.Target, s.RequestedBy, s.OrderedAt = c.Intent.Class, c.Intent.Target, c.Client, c.At
 		if c.Guest != nil {
 			s.Name = c.Guest.Name
@@ -202,6 +202,8 @@ func (in *Streams) endByWait(s *Status) bool {
 		s.end(OutcomeReplaced, at, "a newer request replaces it")
 	case g.Request == "":
 		return false
+	case void.VoidedBy == bin.ByStop: // its wait ends with an automatic keep, but no one has chosen that
+		s.end(OutcomeCanceled, at, void.Reason)
 	case s.GuestKept() || beingKept || g.Cause == bin.KeptByPerson: // a stranded guest's order was void before its keep
 		k := in.keep()
 		s.end(OutcomeKept, k.At, k.Reason)

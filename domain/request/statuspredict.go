@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // predict adds what a waiting order needs, and whether and when it runs if no one acts.
@@ -44,12 +45,12 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 	case !approved:
 		s.waitFor(NeedApproval, h.Made.At, due)
 		if !h.hasWait() && host.HasOfflineGuests(h.Made.Plan) {
-			s.Why += ". Guests on a node that was off may use its disks: approve it anyway, or start the node or move its guests. " +
-				"If its tool has stopped waiting by then, repeat the call"
+			s.Why += ". Guests on a node that was off may use its disks: check that before you approve it"
 		}
 	case h.Order.Class.About().SubmittedByCaller:
 		s.waitFor(NeedCall, decided, due)
 	case in.AwaitsShutdown:
+		s.Why = in.Remark
 		s.waitFor(NeedShutdown, decided, due)
 		s.OverdueAt, s.Remedy = time.Time{}, fmt.Sprintf("The shutdown is an order of its own: see writ status %.8s", string(h.Order.After))
 	case g.State == bin.StateEntering && g.Order.Running:
@@ -67,6 +68,9 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		}
 		s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
 		s.waitFor(NeedObstacle, since, due)
+		if in.Obstacle.On(op.FieldLockWait) {
+			s.Remedy = "Wait for the task that holds the lock, or decline the request. If no task is running, unlock the guest on its node"
+		}
 	case in.Queued: // the search for its backup comes with its turn
 		s.WillRun, s.Why = in.Backup.Meets(s.Backup), "writ destroys one guest at a time on each storage"
 		s.waitFor(NeedQueue, due, due)

@@ -165,7 +165,7 @@ func (h shortHistory) play(t *testing.T) (requests int, crashed, succeeded bool)
 		}
 		n := all[h.request]
 		succeeded = h.back.do(w, n)
-		if h.back.name == "keep" {
+		if h.back.name == "keep" && w.guest().Request != "" { // otherwise it has declined the requests
 			n = w.guest().Request
 		}
 		if !succeeded {

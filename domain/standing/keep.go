@@ -120,6 +120,9 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 	return d.Get(ctx, order)
 }
 
+// repeatWithin is how long the same freeze counts as a repeat of one whose answer was lost.
+const repeatWithin = 90 * time.Second
+
 // Freeze stops all standing orders at once. Signed ops continue. Each freeze must be ended by people,
 // even if another one preceded it.
 func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
@@ -135,6 +138,9 @@ func FreezeLedger(ctx context.Context, store eventstore.Store, clock journal.Clo
 
 func (d *Desk) freeze(ctx context.Context, epoch uint64, by, reason string) (Freeze, error) {
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
+		if f := r.Frozen; r.IsFrozen() && f.By == by && f.Reason == reason && d.cfg.Clock.Now().Sub(f.At) < repeatWithin {
+			return nil, nil
+		}
 		return &Frozen{Header: d.header(epoch, r.at), Freeze: r.lastFreezeNumber() + 1, By: by, Reason: reason}, nil
 	})
 	if err == nil {

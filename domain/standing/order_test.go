@@ -178,6 +178,9 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 		}
 		a := s.guest(105)
 		s.want(a, 0, "frozen by desk")
+		if again, err := s.Desk.Freeze(context.Background(), "desk", "an incident"); err != nil || again.Number != f.Number {
+			t.Fatalf("repeat the freeze: %+v, %v", again, err)
+		}
 		early := s.SignUnfreeze(f.Number)
 		if f, err = s.Desk.Freeze(context.Background(), "desk", "another incident"); err != nil || f.Number != 2 {
 			t.Fatalf("freeze again: %+v, %v", f, err)

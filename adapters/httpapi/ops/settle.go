@@ -131,6 +131,7 @@ func tooLate(a job.Answer) *route.Problem {
 			"the op has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". Nothing was changed",
 		)
 	}
+	p.Lasting = a.Lasting
 	p.OpID = a.OpID
 	p.Attempt = a.Attempt
 	p.State = stateName(a.State)

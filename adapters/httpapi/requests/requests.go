@@ -127,6 +127,9 @@ func requestItem(r *request.Request) OpRequest {
 		a.At = a.At.UTC()
 		v.Approvals = append(v.Approvals, Approval(a))
 	}
+	if s := r.Status; s != nil && r.Document == nil { // a call or an op that was declined
+		v.Class, v.Target, v.Name, v.Role, v.DocumentSHA256 = string(s.Class), ops.TargetOf(s.Target), s.Name, s.Role, ""
+	}
 	// The desk wrote the document, so it parses.
 	if raw, err := signedop.Assemble(r.Document); err == nil {
 		if u, err := signedop.Parse(raw); err == nil {
@@ -145,7 +148,9 @@ func requestItem(r *request.Request) OpRequest {
 // showRequest returns a whole request, with the state of its op.
 func (a *api) showRequest(ctx context.Context, r *request.Request) OpRequest {
 	v, plan := requestItem(r), ops.PlanOf(r.Plan)
-	v.Document, v.Plan = r.Document, &plan
+	if r.Document != nil {
+		v.Document, v.Plan = r.Document, &plan
+	}
 	if r.State == request.StateSubmitted {
 		v.Op = a.requestedOp(ctx, r.Nonce)
 	}

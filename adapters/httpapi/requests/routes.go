@@ -147,6 +147,7 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw or decline a request",
 		Description: "The operation can then never run. If the request made a guest wait, the guest is kept. " +
+			"It also takes a call at the gateway, or an operation that isn't announced yet. The response then has no document. " +
 			"Holders of the request's role need the scope submit. " +
 			"Other callers, except the requester, need the scope void. It is safe to retry.",
 	}, map[int]string{200: "The request, withdrawn."}, map[int]string{
@@ -166,6 +167,7 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
 		Description: "Earlier orders can then no longer remove data from the guest. " +
+			"If the guest doesn't wait, this declines the orders that could take its data, and returns one of them. " +
 			"Callers other than the requester need the scope void. It is safe to retry.",
 	}, map[int]string{
 		200: "The request that was the guest's order. " +

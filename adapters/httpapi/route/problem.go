@@ -77,6 +77,7 @@ type Problem struct {
 
 	Halted  bool `json:"halted,omitzero" doc:"The service has halted, so a retry only helps after people have ended the halt."`
 	Damaged bool `json:"damaged,omitzero" doc:"A record is damaged, or needs a newer version, so a retry doesn't help."`
+	Lasting bool `json:"lasting,omitzero" doc:"The cause is no outage of the ledger. For example, another instance leads."`
 
 	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 

@@ -23,7 +23,7 @@ func (cl *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, e
 	}](ctx, cl)
 	all := make(map[int]host.ListedGuest)
 	for _, row := range rows {
-		all[int(row.VMID)] = host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup"}
+		all[int(row.VMID)] = host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup", Locked: row.Lock != ""}
 	}
 	return all, err
 }

@@ -24,7 +24,7 @@ func (cl *Cluster) StorageUses(ctx context.Context) ([]StorageUse, error) {
 	return slices.DeleteFunc(rows, func(u StorageUse) bool { return u.Status != "available" }), err
 }
 
-// ActiveStorages names each storage that a node can use, as node/storage.
+// ActiveStorages names each storage that a node can use, as node/storage. One that has gone off stays listed for five minutes.
 func (cl *Cluster) ActiveStorages(ctx context.Context) (names []string, _ error) {
 	uses, err := cl.StorageUses(ctx)
 	for _, u := range uses {

@@ -141,7 +141,7 @@ func addUsers(seen *op.Observed, uses []VolumeUse, skipped SkippedGuests) {
 		if u.Value != "" && u.Value == u.VolID {
 			text += " (" + u.VolID + ")"
 		}
-		seen.Users = append(seen.Users, text)
+		seen.Users, seen.UserVMIDs = append(seen.Users, text), append(seen.UserVMIDs, u.Guest.Guest.VMID)
 	}
 	all, refused := skipped.Texts()
 	seen.Users = slices.Compact(slices.Sorted(slices.Values(seen.Users)))

@@ -102,20 +102,25 @@ func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacl
 	case !s.On(at.node):
 		return op.Becausef("storage %s is not defined for node %s", at.storage, at.node), nil
 	}
-	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(at.node), url.PathEscape(at.storage))
+	if active, err := st.host.IsStorageActive(ctx, at.node, at.storage); active || err != nil {
+		return op.Obstacle{}, err
+	}
+	return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
+}
+
+// IsStorageActive asks a node whether it can use a storage now.
+func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
+	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(node), url.PathEscape(storage))
 	var status struct {
 		Active *api.Flag `json:"active"`
 	}
-	if err := st.host.ReadNode(ctx, at.node, path, &status); err != nil {
-		return op.Obstacle{}, err
+	if err := cl.ReadNode(ctx, node, path, &status); err != nil {
+		return false, err
 	}
 	if status.Active == nil {
-		return op.Obstacle{}, fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
+		return false, fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
 	}
-	if !*status.Active {
-		return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
-	}
-	return op.Obstacle{}, nil
+	return bool(*status.Active), nil
 }
 
 // size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
@@ -71,6 +72,8 @@ type Storage struct {
 	backing     string // identifies the backend
 	ClusterWide bool   // the same on all nodes
 	PercentUsed int64  // 0: the same amount as on a fresh node
+	// ListedUntil is how long the cluster's list calls it available, even if it is off.
+	ListedUntil time.Time
 }
 
 // Volume is a volume on a backend.

@@ -25,6 +25,32 @@ export const getText = (path, options) => call('GET', path, undefined, options);
 // post sends a request once: only its caller knows what a lost response means.
 export const post = async (path, body, options) => json(await call('POST', path, body, options));
 
+/**
+ * insisting returns a post for one click that says no. While the ledger is unavailable, it repeats its requests for a minute in all,
+ * even after the reader has left the view.
+ * @param {(warning: string) => void} warn gets a text for the reader at the first failure
+ * @returns {(path: string, body: object) => Promise<any>}
+ */
+export function insisting(warn) {
+  const pause = 1000;
+  let until;
+  return async (path, body) => {
+    for (;;) {
+      const began = performance.now();
+      try {
+        return await post(path, body);
+      } catch (problem) {
+        if (problem.reason !== 'unavailable' || problem.halted || problem.damaged || problem.lasting) throw problem;
+        if (!until) warn(`${textOf(problem)} Trying again for up to a minute.`);
+        until ??= began + 60_000;
+        const now = performance.now();
+        if (until - now <= pause + now - began) throw problem;
+        await new Promise(resolve => setTimeout(resolve, pause));
+      }
+    }
+  };
+}
+
 export const remove = async (path, options) => json(await call('DELETE', path, undefined, options));
 
 async function call(method, path, body, { signal, patience: most = patience[method] } = {}) {

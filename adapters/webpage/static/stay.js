@@ -1,6 +1,6 @@
 // A guest's stay in the recycle bin, as GET /v1/bin lists it.
 
-import { textOf } from './api.js';
+import { insisting, textOf } from './api.js';
 import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
@@ -62,15 +62,15 @@ export function burstsOf(guests) {
 }
 
 // keeper makes the buttons with which a view keeps guests. `draw` shows the view, and `look` reads it again.
-export function keeper({ post, session, signal }, draw, look) {
+export function keeper({ session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
 
   // keepOne ends the guest's wait, whichever order it has by now. Repeating that is safe.
-  async function keepOne(g) {
+  async function keepOne(g, post) {
     try {
-      const { type, vmid } = g.target.guest, outlivesView = { signal: undefined };
-      const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }, outlivesView), { wait } = kept;
+      const { type, vmid } = g.target.guest;
+      const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }), { wait } = kept;
       return { kept, text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
     } catch (problem) {
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
@@ -86,7 +86,11 @@ export function keeper({ post, session, signal }, draw, look) {
     for (const g of guests) keeping.add(g.nonce);
     draw();
     const results = [];
-    for (const g of guests) results.push(await keepOne(g));
+    const post = insisting(warning => {
+      said = warning;
+      if (!signal.aborted) draw();
+    });
+    for (const g of guests) results.push(await keepOne(g, post));
     if (signal.aborted) return;
     const plain = results.filter(r => r.plain), notable = results.filter(r => !r.plain);
     const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;

@@ -33,7 +33,9 @@ type guestEntry struct {
 	node       string // where the host has last shown it
 	// historyLost is the result of the last look. It only postpones a new order's day: bin.Next detects the gap.
 	historyLost bool
-	clones      []int     // the VMIDs of the linked clones that hold it back
+	clones      []int     // the VMIDs of the linked clones and other users that hold it back
+	storages    []lane    // that may hold it back
+	locked      bool      // a temporary lock holds it back
 	counted     time.Time // the end of the last outage that was added to its recorded day
 	backup      *bin.Backup
 	failures    int
@@ -62,7 +64,7 @@ func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		entry.failures, entry.retryAt = 0, time.Time{}
 	}
-	entry.clones = nil
+	entry.clones, entry.locked = nil, false
 	if !g.State.Active() || g.State == bin.StateEntering {
 		entry.backup = nil
 	}
@@ -126,6 +128,7 @@ const (
 // backOff pauses a guest that can't move on, but not beyond the step's time, if that is still ahead.
 func (a *advance) backOff(s bin.Step) {
 	why, by, now := s.Why, s.At, a.cfg.Clock.Now()
+	storages := a.suspectStorages(s)
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
 		if g := a.guest; g.State == bin.StateEntering && g.InBin() && a.look.Failure == "" && now.Sub(g.At) < time.Hour {
@@ -137,8 +140,10 @@ func (a *advance) backOff(s bin.Step) {
 			if isNew {
 				entry.failures = firstSurveyPause
 			}
-			entry.clones = a.watch.listedOwners(a.look.Survey.Clones)
+			entry.clones = append(a.watch.listedOwners(a.look.Survey.Clones), a.look.Survey.UserVMIDs...)
 		}
+		seen := cmp.Or(a.look.Survey, a.look.Guest, new(bin.Seen))
+		entry.storages, entry.locked = storages, seen.HasTemporaryLock()
 		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
 		if by.After(now) && by.Before(entry.retryAt) {
 			entry.retryAt = by

@@ -138,7 +138,16 @@ func (a *advance) survey(ctx context.Context) error {
 	if err != nil {
 		return refusal.Unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
 	}
-	survey := &bin.Seen{Observed: seen, Obstacles: obstacles}
+	survey := &bin.Seen{Observed: seen, Obstacles: obstacles, UsersAhead: len(seen.UserVMIDs) > 0}
+	for _, vmid := range seen.UserVMIDs {
+		user, err := a.Load(ctx, bin.GuestStream(vmid))
+		if err != nil {
+			return err
+		}
+		requested := a.guest.Order.MadeAt
+		wasWaiting := user.OrderedAt.Before(requested) && (user.InBin() || user.At.After(requested))
+		survey.UsersAhead = survey.UsersAhead && wasWaiting
+	}
 	if err := a.checkSurveyedDisks(ctx, survey); err != nil {
 		return refusal.Unavailable("its day has come, but the disks of %s can't be checked: %v", a.guest.Name(), err)
 	}

@@ -3,6 +3,7 @@ package keeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -24,8 +25,8 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			// writ no longer watches it, and people mean the guest that has the VMID now.
 			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
-				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v",
-					g.Name(), err)
+				why := fmt.Sprintf("%s no longer waits, and writ can't check whether it still has its VMID: %v", g.Name(), err)
+				return g, &refusal.UnavailableError{Why: why, Lasting: true}
 			}
 			if !seen.Found {
 				return g, isGone(g)

@@ -83,6 +83,11 @@ type StorageHost interface {
 	ActiveStorages(ctx context.Context) ([]string, error)
 }
 
+// A StorageProber is a Host that can ask a storage itself whether it is active.
+type StorageProber interface {
+	IsStorageActive(ctx context.Context, node, storage string) (bool, error)
+}
+
 // A Desk is the keeper's view of the request desk.
 type Desk interface {
 	// Request reads a request that must exist.

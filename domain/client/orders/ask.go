@@ -31,7 +31,9 @@ func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Cal
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: call.kept != nil,
 		Reason: reason(call, p.meaning, why.String()), Cover: p.verdict.cover,
 		Means: func(seen op.Observed) string {
-			if call.guest != nil && client.GuestOf(seen).Compare(*call.guest) != op.MatchSame && seen.Digest != call.seen.Digest {
+			if t := d.task(ctx, o); t.Phase == Ended && !t.untried { // people have said no while the target was being read
+				cant = op.Because(t.Exit)
+			} else if call.guest != nil && client.GuestOf(seen).Compare(*call.guest) != op.MatchSame && seen.Digest != call.seen.Digest {
 				cant = op.Becausef("guest %d has changed while writ was checking it: try again", seen.VMID)
 			} else {
 				cant = d.whyCannotRun(ctx, call, host.Obstacles(o.Intent, call.by.visible(seen)))

@@ -1,13 +1,14 @@
 package orders
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -69,7 +70,7 @@ type precedent struct {
 // findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
 // people or a standing order, because all older ones had ended by then.
 func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) precedent {
-	var p precedent
+	p := precedent{askedAt: d.lastDecline(ctx, call, h, m, now)}
 	overtaken := false // a different call has reached people or a standing order since
 	for _, o := range h.OrdersOn(call.in.Target) {
 		if !call.matches(o) || o.Needless != call.needless {
@@ -89,8 +90,8 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			continue // people look for their click at the top of the list of tasks
 		case !call.repeats(before):
 			overtaken = overtaken || !before.untried
-			if before.isWithPeople(now) && p.askedAt.IsZero() {
-				p.askedAt = o.At // other options don't get a call past people, under a standing order that they knew
+			if before.isWithPeople(now) {
+				p.askedAt = later(p.askedAt, before.askedAt) // other options don't get a call past people, under a standing order that they knew
 			}
 			continue
 		case before.untried:
@@ -98,9 +99,9 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			p.offer(before)
 			continue
 		}
-		if before.isWithPeople(now) && !before.unread {
+		if before.isWithPeople(now) {
 			p.refusal = op.Because(before.refusal(call.by))
-			p.askedAt = cmp.Or(p.askedAt, o.At)
+			p.askedAt = later(p.askedAt, before.askedAt)
 		}
 		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {
 			p.offer(before)
@@ -109,6 +110,28 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 	}
 	return p
 }
+
+// lastDecline returns the askedAt of the same call if people have declined it, and it hasn't run since. Otherwise a tool would only
+// have to repeat its call until a standing order takes it.
+func (d *Desk) lastDecline(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) time.Time {
+	for _, o := range h.OrdersOn(call.in.Target) {
+		if !call.matches(o) || o.Needless {
+			continue
+		}
+		p, err := d.progressOf(ctx, o)
+		switch before := p.task; {
+		case err != nil:
+			return o.At // people may have declined it
+		case before.isForEarlierGuest(m), before.isForEarlierRun(call.seen, now), host.Succeeded(before.Exit):
+			return time.Time{}
+		case before.declined:
+			return before.askedAt
+		}
+	}
+	return time.Time{}
+}
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // offer lets the call join a task, unless a newer one was offered.
 func (p *precedent) offer(t Task) {

@@ -3,9 +3,9 @@ package orders
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -96,7 +96,8 @@ func (t Task) WithoutOthers() Task {
 	case t.delayed:
 		t.Waits = "delayed: " + hiddenReason(t.Order.Nonce, t.Waits)
 	case t.untried:
-		t.Exit = whyTimedOut(&client.Delayed{Why: hiddenReason(t.Order.Nonce, t.Exit)})
+		end, why, _ := strings.Cut(t.Exit, ": ")
+		t.Exit = end + ": " + hiddenReason(t.Order.Nonce, why)
 	default:
 		t.Exit = inUseElsewhere
 	}

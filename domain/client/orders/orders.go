@@ -311,7 +311,7 @@ type opCall struct {
 	kept *bin.Keep
 	// held is the wait from which the call would take data; nil if there is none.
 	held *hold
-	// askedAt is when people were asked for the same, if they are still deciding or have recently refused it. Only
+	// askedAt is when people were asked for the same, if they are still deciding or have refused it. Only
 	// standing orders that were added later can let it run.
 	askedAt time.Time
 	// delayedSince is when the call arrived, if this is a later try.

@@ -15,13 +15,20 @@ const (
 	mostEnded = 10 // of each kind of end
 )
 
-// Noteworthy returns the newest tasks of all clients that wait for approval, or have put a guest into the recycle bin. It only
-// counts orders that match. The error is an *UnavailableError.
+// Noteworthy returns the newest tasks of all clients that are delayed, wait for approval, or have put a guest into the recycle
+// bin. It only counts orders that match. The error is an *UnavailableError.
 func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) ([]Task, error) {
 	if d.cfg.Nonces == nil {
 		return nil, nil
 	}
 	var tasks []Task
+	for _, pending := range d.pendingCalls() {
+		if len(tasks) < mostOpen && match(pending.order) {
+			if _, p, _ := d.reread(ctx, pending.order); p.task.delayed {
+				tasks = append(tasks, p.task)
+			}
+		}
+	}
 	for _, state := range []request.State{request.StateOpen, request.StateWithdrawn, request.StateSubmitted, request.StateExpired} {
 		all, err := d.ordersInState(ctx, state, match)
 		if err != nil {

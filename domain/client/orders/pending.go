@@ -3,7 +3,6 @@ package orders
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,7 +12,8 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// A call that can't be prepared is tried again, whether or not its client polls. After client.CallTimeout, it ends with its reason.
+// A call that can't be prepared is only tried again while its caller waits for it, and for client.CallTimeout at most. It then ends
+// with its reason.
 
 const (
 	// ReconcileEvery is how often [Desk.Reconcile] should be called. It is also the shortest pause between two tries.
@@ -33,12 +33,14 @@ type pendingCall struct {
 	since    time.Time // when the call arrived
 	disks    []string  // see client.Delayed
 	retryAt  time.Time
-	polledAt time.Time // when its client last asked for its task
+	polledAt time.Time // when its client last asked for its task, or repeated the call
+	// adoptedAt is when this leader found the call in the ledger. Polls aren't on record, so its client gets time for another.
+	adoptedAt time.Time
 }
 
-// isAwaited reports whether the client has called or polled so recently that the op would be no surprise.
+// isAwaited reports whether the op would be no surprise to the caller. The host's page never polls.
 func (pending pendingCall) isAwaited(now time.Time) bool {
-	return now.Sub(pending.since) < client.CallTimeout || now.Sub(pending.polledAt) < pollTimeout
+	return pending.by.clicks() || now.Sub(pending.since) < pollTimeout || now.Sub(pending.polledAt) < pollTimeout
 }
 
 // schedule plans the next look at a call. The pauses grow with its age.
@@ -47,23 +49,23 @@ func (d *Desk) schedule(pending pendingCall) {
 	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(pending.since)/4)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	pending.polledAt = d.pending[pending.order.Nonce].polledAt
+	if polledAt := d.pending[pending.order.Nonce].polledAt; polledAt.After(pending.polledAt) {
+		pending.polledAt = polledAt
+	}
 	d.pending[pending.order.Nonce] = pending
 }
 
-// notePoll returns the call whose task its client is asking for. A look at a task that the client has abandoned doesn't count.
+// notePoll returns the call for which its client has just asked.
 func (d *Desk) notePoll(o *client.Order) pendingCall {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	pending, known := d.pending[o.Nonce]
 	if !known {
-		return pendingCall{order: o, since: o.At}
+		pending = pendingCall{order: o, since: o.At}
 	}
-	if pending.isAwaited(now) {
-		pending.polledAt = now
-		d.pending[o.Nonce] = pending
-	}
+	pending.polledAt = now
+	d.pending[o.Nonce] = pending
 	return pending
 }
 
@@ -73,13 +75,16 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 		return nil
 	}
 	errs := []error{d.adoptOpenCalls(ctx)}
-	d.mu.Lock()
-	calls := slices.Collect(maps.Values(d.pending))
-	d.mu.Unlock()
-	for _, pending := range calls {
+	for _, pending := range d.pendingCalls() {
 		errs = append(errs, d.reconcileCall(ctx, pending))
 	}
 	return cmp.Or(errs...)
+}
+
+func (d *Desk) pendingCalls() []pendingCall {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.pending))
 }
 
 // adoptOpenCalls finds the calls that a crash or a lost reply of the ledger has left behind, once a minute.
@@ -100,7 +105,7 @@ func (d *Desk) adoptOpenCalls(ctx context.Context) error {
 	d.listedAt = now
 	for _, o := range open {
 		if _, known := d.pending[o.Nonce]; !known {
-			d.pending[o.Nonce] = pendingCall{order: o, since: o.At}
+			d.pending[o.Nonce] = pendingCall{order: o, since: o.At, adoptedAt: now}
 		}
 	}
 	return nil
@@ -116,9 +121,9 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	case busy && p.delay == nil && age >= slowAfter && pending.by.Client != "":
 		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")
 	case busy:
-	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < client.CallTimeout:
+	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < pollTimeout:
 		// Its client may have got an error, so it only goes on if the client polls or repeats it.
-	case p.task.Phase == Preparing, p.task.clientView().unread && pending.isAwaited(d.cfg.Clock.Now()):
+	case p.task.Phase == Preparing:
 		d.resume(pending) //nolint:contextcheck // it outlives this call
 	default:
 		d.mu.Lock()
@@ -130,11 +135,10 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	return nil
 }
 
-// Follow is Task for the client that was given the task. It also continues a call that is delayed, or that went to people because
-// a node was off, for as long as its client keeps waiting.
+// Follow is Task for the client that was given the task. It also keeps a delayed call alive.
 func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error) {
 	t, err := d.Task(ctx, by.Client, upid)
-	if err == nil && (t.Phase == Preparing || t.unread) {
+	if err == nil && t.Phase == Preparing && d.cfg.Engine.Leadership().Leads {
 		pending := d.notePoll(t.Order)
 		if pending.by.Client == "" && !t.delayed {
 			pending.by = by
@@ -147,7 +151,7 @@ func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error)
 // resume tries a call again once its pause is over, or ends it.
 func (d *Desk) resume(pending pendingCall) {
 	lead := d.cfg.Engine.Leadership()
-	if !lead.Leads || d.cfg.Clock.Now().Before(pending.retryAt) {
+	if now := d.cfg.Clock.Now(); !lead.Leads || (now.Before(pending.retryAt) && pending.isAwaited(now)) {
 		return
 	}
 	d.inBackground(pending.order, func(ctx context.Context) error {
@@ -156,19 +160,17 @@ func (d *Desk) resume(pending pendingCall) {
 			return err
 		}
 		pending = pending.withRecord(o, p.delay)
-		left := pending.since.Add(client.CallTimeout).Sub(d.cfg.Clock.Now())
-		switch {
-		case p.task.unread && !pending.isAwaited(d.cfg.Clock.Now()):
-			return nil
-		case p.task.unread:
-			left, pending.by.OnRefusal = prepareTime, nil // its request stays open, whatever this try finds
+		now := d.cfg.Clock.Now()
+		left := pending.since.Add(client.CallTimeout).Sub(now)
+		switch awaited := pending.isAwaited(now); {
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
 			return nil
 		case left <= 0:
-			return d.refuse(ctx, pending, whyTimedOut(p.delay))
-		}
-		if pending.by.Client == "" || lead.Suspended != nil {
-			return nil //nolint:nilerr // its status names a halt
+			return d.refuse(ctx, pending, whyGivenUp("after "+text.DurationInWords(client.CallTimeout), p.delay))
+		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
+			return d.refuse(ctx, pending, whyGivenUp("when its caller stopped waiting", p.delay))
+		case !awaited, pending.by.Client == "", lead.Suspended != nil:
+			return nil
 		}
 		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
 			call, m, err := d.rereadCall(ctx, pending)
@@ -193,12 +195,15 @@ func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pe
 	return pending
 }
 
-func whyTimedOut(last *client.Delayed) string {
+// gaveUp begins the reason of a call that has ended while it was delayed. It is on record, so it is part of the format.
+const gaveUp = "writ gave up on this call "
+
+func whyGivenUp(when string, last *client.Delayed) string {
 	why := "writ was interrupted, or couldn't reach its ledger"
 	if last != nil {
 		why = last.Why
 	}
-	return journal.FitText(fmt.Sprintf("writ gave up on this call after %s, and it won't run later: %s", text.DurationInWords(client.CallTimeout), why))
+	return journal.FitText(gaveUp + when + ", and it won't run later: " + why)
 }
 
 // reread returns an order and its progress as they are on record now.
@@ -220,16 +225,4 @@ func (d *Desk) recordDelay(ctx context.Context, pending pendingCall, why string)
 	return d.cfg.Book.Delay(ctx, pending.order, client.Delayed{
 		Why: why, AuthID: by.AuthID, Address: by.Address, Page: by.Page, Disks: pending.disks, Since: pending.since.UTC(),
 	})
-}
-
-// stopPreparation ends a call that is being prepared, unless its present try gets it to people or a standing order.
-func (d *Desk) stopPreparation(ctx context.Context, o *client.Order, why string) error {
-	if lead := d.cfg.Engine.Leadership(); !lead.Leads {
-		return unavailable("this instance of writ is not the leader (%s): stop the task there", lead.DescribeLeader())
-	}
-	if d.awaitPrepared(ctx, o.Nonce) != nil || !d.startPreparing(o.Nonce) {
-		return unavailable("writ is checking its target right now: try again")
-	}
-	defer d.finishPreparing(o.Nonce)
-	return d.recordRefusal(ctx, o, why)
 }

@@ -86,6 +86,7 @@ func (d *Desk) inBackground(o *client.Order, work func(ctx context.Context) erro
 
 // prepareCall prepares the order of a call that has just arrived.
 func (d *Desk) prepareCall(o *client.Order, call opCall, m client.Meaning) {
+	defer d.notePoll(o) // a repeat also counts while an earlier try is running
 	d.inBackground(o, func(ctx context.Context) error {
 		pending := pendingCall{order: o, by: call.by, since: d.cfg.Clock.Now(), disks: append([]string{}, call.seen.Volumes...)}
 		return d.try(ctx, pending, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, call, o, m) })
@@ -188,6 +189,7 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 	if !task.untried && task.Phase != Waiting {
 		return nil
 	}
+	call.askedAt = later(call.askedAt, task.askedAt)
 	v, err := d.orderStanding(ctx, call, o, m)
 	switch {
 	case v.submitted, err != nil:

@@ -3,7 +3,7 @@ package orders
 import (
 	"cmp"
 	"context"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -64,7 +64,6 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 		p.task.delayed, p.task.namesOthers, p.task.Waits = true, true, "delayed: "+p.delay.Why
 	}
 	if p.task.Phase == Waiting && s.StandingOrder == "" {
-		p.task.unread = in.Request.Made != nil && host.HasOfflineGuests(in.Request.Made.Plan)
 		if err := d.addWaits(ctx, &p.task); err != nil {
 			return p, err
 		}
@@ -110,8 +109,11 @@ func (d *Desk) addWaits(ctx context.Context, t *Task) error {
 func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 	doc, at := in.Request.Order, cmp.Or(s.EndedAt, in.Op.Since, in.Wait.At)
 	t := Task{Order: o, asked: in.Request.State != "", untried: !o.Needless && in.Request.State == "" && in.Op.State == op.Absent}
+	if t.asked {
+		t.askedAt = s.OrderedAt
+	}
 	if !s.RecycledAt.IsZero() && !doc.AtOnce {
-		t.recycledAt = slices.MaxFunc([]time.Time{s.RecycledAt, o.At}, time.Time.Compare) // it may have been there already
+		t.recycledAt = later(s.RecycledAt, o.At) // it may have been there already
 	}
 	timedOut := s.EndedBy == "" && in.Request.State != "" && !at.Before(doc.ExpiresAt)
 	// A repeated removal joins this order, instead of replacing it before people have decided.
@@ -140,9 +142,13 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.end(s.Why, at)
 		t.Until = o.Refused.Until
 		// A call that has timed out ends with the reason of its delay.
-		t.namesOthers = len(in.Delays) > 0 && s.Why == whyTimedOut(in.Delays[len(in.Delays)-1])
+		t.namesOthers = len(in.Delays) > 0 && strings.HasPrefix(s.Why, gaveUp)
+	case timedOut && in.Op.Voided != nil && len(s.ApprovedBy) > 0:
+		t.end("its request expired before it could run", at)
 	case s.Outcome == request.OutcomeExpired, timedOut:
 		t.end("it was not approved in time", at)
+	case s.EndedBy == o.Client && !t.asked:
+		t.end(s.Why, at)
 	case s.EndedBy == o.Client: // the client may order again
 		t.end(personOf(s.EndedBy)+" withdrew the request", at)
 	default:
@@ -150,7 +156,7 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 			s.Why = reasonOfKeep(s.Why)
 		}
 		t.end(withReason("refused by "+cmp.Or(s.EndedBy, "writ"), s.Why), at)
-		t.Until = at.Add(rememberRefusal)
+		t.Until, t.askedAt, t.declined = at.Add(rememberRefusal), cmp.Or(t.askedAt, at), s.Outcome == request.OutcomeDeclined
 	}
 	return t
 }

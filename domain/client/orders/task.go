@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -50,8 +51,10 @@ type Task struct {
 	recycled bool
 	// recycledAt is when the order put its guest there; zero if it hasn't.
 	recycledAt time.Time
-	// unread: it waits for people, and no standing order could decide about it because a node was off.
-	unread bool
+	// askedAt is when people were asked, or declined it without being asked; zero otherwise.
+	askedAt time.Time
+	// declined: another caller than its client has said no.
+	declined bool
 	// untried: it has reached neither people nor a standing order.
 	untried bool
 	// asked: it has a request.
@@ -141,24 +144,25 @@ func (t *Task) end(exit string, at time.Time) {
 	t.EndAt = at
 }
 
-// Withdraw withdraws an order that is being prepared, or waits for approval. Ops that have begun can't be stopped.
+// Withdraw is StopTask for the task's own client.
 func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
-	reason := personOf(clientName) + " stopped the task in Proxmox VE"
 	t, err := d.Task(ctx, clientName, upid)
-	if err == nil && t.Phase == Preparing {
-		if err = d.stopPreparation(ctx, t.Order, reason); err == nil {
-			t, err = d.Task(ctx, clientName, upid)
-		}
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case t.Phase == Ended:
+	}
+	return d.StopTask(ctx, clientName, t)
+}
+
+// StopTask declines an order for a caller that may stop its task. That works until its op is announced.
+func (d *Desk) StopTask(ctx context.Context, name string, t Task) error {
+	if t.Phase == Ended {
 		return nil
-	case t.Phase != Waiting:
+	}
+	by := request.Caller{Name: name, Voids: true}
+	_, err := d.cfg.Requests.Withdraw(ctx, by, t.Order.Nonce, personOf(name)+" stopped the task in Proxmox VE")
+	if no, ok := errors.AsType[*RefusedError](err); ok && no.Reason == refusal.InFlight {
 		return refused("it has begun, and can't be stopped any more")
 	}
-	_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, t.Order.Nonce, reason)
 	return convertRequestError(err)
 }
 

@@ -398,6 +398,16 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 		if got, err := s.call(op.GuestDestroy); err == nil || len(s.Host.Launches()) != 0 {
 			t.Errorf("got %+v, %v", got, err)
 		}
+		clocktest.Pass(time.Hour)
+		for range 2 { // the tool can't get rid of the no by withdrawing its next request
+			got, err := s.call(op.GuestDestroy)
+			if err != nil || got.Phase != orders.Waiting || !strings.Contains(string(s.open()[0].Document), "since people were asked") {
+				t.Fatalf("after an hour: got %+v, %v", got, err)
+			}
+			if err := s.orders.Withdraw(t.Context(), standingtest.Client, got.Order.UPID); err != nil {
+				t.Fatal(err)
+			}
+		}
 	})
 }
 
@@ -488,10 +498,10 @@ func TestTaskLogOnlyGrows(t *testing.T) {
 		grows("waiting for approval: "+task.Order.Nonce.Short(), "it runs as soon as it is approved")
 		s.approvesAs("alice", s.open()[0])
 		grows("approved by alice at ")
-		s.Host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
+		s.Host.Change(105, func(g *op.Observed) { g.Lock = "rollback" })
 		s.approvesAs("bob", s.open()[0])
 		synctest.Wait()
-		grows("approved by bob at ", "TASK ERROR: lock: the guest is locked (backup)")
+		grows("approved by bob at ", "TASK ERROR: lock: the guest is locked (rollback)")
 		s.Host.Change(105, func(g *op.Observed) { g.Lock = "" })
 		clocktest.Pass(time.Minute)
 		if err := s.requests.Reconcile(t.Context()); err != nil {

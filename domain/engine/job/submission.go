@@ -30,6 +30,8 @@ type Submission struct {
 	// BatchBegan is set by the request desk for ops that it submits together. They may share what is read about other guests
 	// from then on. All of their approvals had reached the service by then.
 	BatchBegan time.Time
+	// WaitsOutLocks is set by the request desk if a temporary lock only interrupts the attempt.
+	WaitsOutLocks bool
 }
 
 func (s Submission) clone() Submission {
@@ -121,6 +123,8 @@ type Answer struct {
 	LeftBehind []string
 	// ExitStatus is how the host's task ended: "OK" or "WARNINGS: n". Set for Succeeded.
 	ExitStatus string
+	// Lasting is set if a void is Unavailable for another cause than an outage of the ledger.
+	Lasting bool
 }
 
 // AnswerFor returns the state of an op.

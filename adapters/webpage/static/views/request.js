@@ -1,6 +1,7 @@
 // A request. What people decide on fits a phone's screen, and is read from the bytes that are signed. After the
 // last signature the page follows the operation.
 
+import { insisting } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import {
@@ -207,7 +208,11 @@ export async function show(place, [nonce], context) {
 
   async function decline(reason) {
     await act('Declining…', async () => {
-      const declined = await post(`${path}/withdraw`, { reason });
+      const insist = insisting(warning => {
+        state.said = warning;
+        if (!context.signal.aborted) draw();
+      });
+      const declined = await insist(`${path}/withdraw`, { reason });
       request = asSigned(declined, order);
       state.said = rotationWarning([declined]);
     }, () => ['declined', 'kept'].includes(request.status?.outcome) ? 'It is declined.' : '');
@@ -286,7 +291,7 @@ function warnings(request, guest, fresh, signed) {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
       return { title, more: up ? `${capital(up)}. ${more}` : more };
     }),
-    obstacles.length > 0 &&
+    obstacles.some(o => !['lock', 'locked'].includes(decodeObstacle(o).field)) && // those say what an approval does
       {
         more: `If it ${signed ? 'runs' : 'is approved'} before that, ` +
           `nothing ${signed ? 'is done' : 'runs'} and it must be requested again.`,

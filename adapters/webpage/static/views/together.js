@@ -1,7 +1,7 @@
 // Several requests that one signature approves. The page reads each order from the bytes that it hashes,
 // and signs the list of exactly these hashes.
 
-import { textOf } from '../api.js';
+import { insisting, textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
@@ -60,10 +60,14 @@ export async function show(place, [list], context) {
   // declineAll goes on after a failure: a request that has begun to run must not keep the others open.
   async function declineAll(reason) {
     const open = undecided(), failed = [];
+    const insist = insisting(warning => {
+      state.said = warning;
+      if (!context.signal.aborted) draw();
+    });
     for (const [i, entry] of open.entries()) {
       Object.assign(state, { busy: `Declining: ${i + 1} of ${open.length}…`, said: '', signature: undefined });
       if (!context.signal.aborted) draw();
-      await post(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
+      await insist(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
         problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
     }
     if (context.signal.aborted) return;

@@ -165,7 +165,10 @@ func (s *site) changesAreShown(t *testing.T, p *person) {
 func (s *site) keeps(p *person, vmid int, name string) {
 	s.T.Helper()
 	before := get[string](p, `location.hash`)
+	p.meets(`return options.method === 'POST' ? Response.json({reason: 'unavailable', detail: 'NOT SAFE'}, {status: 503}) : real(path, options)`)
 	p.clicks("Keep it")
+	p.sees("NOT SAFE. Trying again") // the database is electing a leader
+	p.meetsNothing()
 	p.sees(name + " was kept.")
 	if g, there := s.Sim.Guest(vmid); !there || g.Protection {
 		s.T.Errorf("the host has %+v", g)

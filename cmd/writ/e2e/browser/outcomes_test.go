@@ -35,7 +35,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s.reuses(107, "payments-db")
 	blocked := s.signs(reused, alice)
 	locked := alice.asksWhy(110, "OPS-127")
-	s.Sim.EditGuest(110, map[string]string{"lock": "backup"})
+	s.Sim.EditGuest(110, map[string]string{"lock": "rollback"})
 	s.signs(locked, alice)
 	alice.open("/" + alice.asksWhy(111, "OPS-128"))
 	alice.clicks("Decline")

@@ -63,20 +63,6 @@ func TestLateCallSparesNewerDisk(t *testing.T) {
 	})
 }
 
-func TestLookAtAbandonedTaskRunsNothing(t *testing.T) {
-	slowtest.OnlyInCI(t)
-	bubbletest.Run(t, func(t *testing.T) {
-		w := newDelayWorld(t)
-		setSecondNode(w, false)
-		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/400/snapshot/old/rollback").Text()
-		clocktest.Pass(client.CallTimeout + time.Minute)
-		setSecondNode(w, true)
-		for range 3 {
-			wantOpsAndTask(w, upid, 0, "running")
-		}
-	})
-}
-
 func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {

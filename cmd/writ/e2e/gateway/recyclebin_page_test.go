@@ -267,9 +267,9 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 				t.Errorf("an auditor of the node gets %s", a.Body)
 			}
 		}
-		if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping),
-			""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.Requests()) != 2 {
-			t.Errorf("a colleague stops the task: got %+v", a)
+		if a := ofNodes.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping),
+			""); !strings.HasPrefix(a.Message, "Permission check failed (/nodes/pve1, Sys.Modify)") || len(w.Requests()) != 2 {
+			t.Errorf("an auditor stops the task: got %+v", a)
 		}
 		w.Keep(105)
 		log := strings.Join(dave.log(removed), "\n")

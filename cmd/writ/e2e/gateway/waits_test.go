@@ -40,6 +40,10 @@ func sendPrune(w *servicetest.World) string {
 	return w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/400/snapshot/old").Text()
 }
 
+const rollback400 = "/nodes/pve1/qemu/400/snapshot/old/rollback"
+
+func sendRollback(w *servicetest.World) string { return w.Call(w.Gateway, "POST", rollback400).Text() }
+
 func countEvents(w *servicetest.World, eventType string) (n int) {
 	for e, err := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err == nil && e.Type == eventType {
@@ -81,7 +85,20 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 		then func(w *servicetest.World, upid string)
 		exit string
 	}{
-		"its time is up": {func(*servicetest.World, string) { clocktest.Pass(client.CallTimeout) }, "storage 'nas'"},
+		"its time is up": {func(w *servicetest.World, upid string) {
+			for range 13 {
+				wantOpsAndTask(w, upid, 0, "running")
+			}
+			clocktest.Pass(time.Minute)
+		}, "after 15 minutes"},
+		"its tool stopped polling": {func(*servicetest.World, string) { clocktest.Pass(2 * time.Minute) }, "storage 'nas'"},
+		"its tool stopped polling during a restart": {func(w *servicetest.World, _ string) {
+			w.Stop()
+			setOffline(w, false)
+			clocktest.Pass(2 * time.Minute)
+			w.Start()
+			clocktest.Pass(2 * time.Minute)
+		}, "stopped waiting"},
 		"writ was down": {func(w *servicetest.World, _ string) {
 			w.Stop()
 			clocktest.Pass(client.CallTimeout)
@@ -93,16 +110,15 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
 				w := newDelayWorld(t)
-				rollBack := func() string { return w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/400/snapshot/old/rollback").Text() }
 				setOffline(w, true)
-				upid := rollBack()
+				upid := sendRollback(w)
 				wantOpsAndTask(w, upid, 0, "running")
 				c.then(w, upid)
 				setOffline(w, false)
 				wantOpsAndTask(w, upid, 0, c.exit)
 
 				setOffline(w, true) // a repeated call has its own 15 minutes
-				upid = rollBack()
+				upid = sendRollback(w)
 				wantOpsAndTask(w, upid, 0, "running")
 				setOffline(w, false)
 				wantOpsAndTask(w, upid, 1, "OK")
@@ -111,24 +127,19 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 	}
 }
 
-func TestCallGoesOnWhenTheNodeIsBack(t *testing.T) {
+func TestRequestNeverRunsUnderAnEarlierStandingOrder(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for _, polls := range []int{0, 20} {
-		bubbletest.Run(t, func(t *testing.T) {
-			w := newDelayWorld(t)
-			setSecondNode(w, false)
-			upid := sendPrune(w)
-			clocktest.Pass(time.Minute)
-			for range polls {
-				wantOpsAndTask(w, upid, 0, "running")
-			}
-			if len(w.Requests()) != 1 || countEvents(w, op.TypeRefused) > 0 {
-				t.Fatalf("got the requests %+v, and %d refusals", w.Requests(), countEvents(w, op.TypeRefused))
-			}
-			setSecondNode(w, true)
-			wantOpsAndTask(w, upid, 1, "OK")
-		})
-	}
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newDelayWorld(t)
+		setSecondNode(w, false)
+		upid := sendRollback(w)
+		wantOpsAndTask(w, upid, 0, "running")
+		setSecondNode(w, true)
+		wantOpsAndTask(w, upid, 0, "running")
+		wantOpsAndTask(w, sendRollback(w), 0, "running")
+		w.Sign(w.Requests()[0])
+		wantOpsAndTask(w, upid, 1, "OK")
+	})
 }
 
 func TestRefusedForceStopsNothingWhenTheQuotaIsFull(t *testing.T) {

@@ -108,7 +108,7 @@ func (w *world) removeKept(d *dice) bool {
 }
 
 func (w *world) removeAs(client string, g *guest) {
-	isNew := g.orderedAt.IsZero() && g.keptAt.IsZero() && !w.mayStay(g) && !w.excused(reusedVMID, g.looksNew)
+	isNew := g.orderedAt.IsZero() && g.keptAt.IsZero() && g.declinedAt.IsZero() && !w.mayStay(g) && !w.excused(reusedVMID, g.looksNew)
 	w.removalsBy[client]++
 	g.did("requested", client, false)
 	g.ordered()

@@ -78,6 +78,16 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"wait: call survives a restart", "1 snap-guest:0 storage-fails:0 prune:0 restart:0 repair:0 wait:3"},
 		{"wait: one alarm despite a restart", "1 sign:0 remove:0 remove:1 storage-fails:0 wait:3 wait:3 restart:0 wait:3"},
 		{"wait: keep at a halted copy", "1 sign:0 remove:0 snapshot:0 remove:1 roll-back:0 keep-at-halt:0 accept:0 wait:0"},
+		{"no: keep of a delayed call", "1 sign:60 stop-delayed:0"},
+		{"no: decline of a delayed call", "1 sign:60 stop-delayed:9001"},
+		{"no: void of a delayed call", "1 sign:60 stop-delayed:2"},
+		{"no: stop of a delayed call", "1 sign:60 stop-delayed:3"},
+		{"no: interrupted tool", "1 sign:60 stop-delayed:4"},
+		{"no: election", "2 sign:0 remove:0 election:33 election:34 election:35"},
+		{"lock: shutdown waits for a backup", "1 shut-down:144144 wait-out:0"},
+		{"lock: guest is already off", "1 shut-down:145"},
+		{"lock: backup on its day", "1 sign:0 remove:0 backup-lock:0"},
+		{"rotation while a node is off", "1 sign-snaps:1 rotate-while-off:0 rotate-while-off:1"},
 		{"removed person's token stays revoked", "1 invite:0 token:0 back-up:0 remove-person:0 restore:0"},
 	} {
 		t.Run(known[0], func(t *testing.T) {
@@ -95,7 +105,7 @@ func TestWorkGoesOnDespiteNodeThatIsOff(t *testing.T) {
 		"local disk":                    "1 sign:0 host-fails:0 remove:0 wait:3",
 		"approver was shown its guests": "1 host-fails:0 request:2 approve:2 wait:3",
 		"people approve a held removal": "1 sign:0 host-fails:0 remove:2 wait:3 request:2 approve:2 wait:3",
-		"tool repeats its call":         "1 sign:60 host-fails:0 remove:2 repair:0 remove:2",
+		"people approve a tool's call":  "1 sign:60 host-fails:0 remove:2 repair:0 approve:2 wait:3",
 		"people destroy at once":        "1 request:2 destroy-now:2 host-fails:0 approve:2",
 	} {
 		t.Run(name, func(t *testing.T) {

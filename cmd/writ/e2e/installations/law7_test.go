@@ -158,7 +158,7 @@ func (a answer) saysSafe() bool { return strings.Contains(a.text, "can't be dest
 
 // judgeKeep checks that an undecided keep says whether the guest is safe.
 func (w *world) judgeKeep(g *guest, a answer) {
-	safe, unsafe := a.saysSafe(), strings.Contains(a.text, "NOT SAFE")
+	safe, unsafe := a.saysSafe(), strings.Contains(string(a.out), "NOT SAFE")
 	switch {
 	case a.code != console.ExitTryAgain:
 	case safe == unsafe:

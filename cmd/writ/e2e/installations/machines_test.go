@@ -306,5 +306,6 @@ func (w *world) restore(d *dice) bool {
 	w.ledgerReplaced()
 	w.oldCopyAccepted()
 	w.startAll()
+	w.judgeHiddenHeirs()
 	return true
 }

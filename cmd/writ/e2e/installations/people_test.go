@@ -105,7 +105,11 @@ func (w *world) approve(d *dice) bool {
 	if g == nil {
 		return false
 	}
-	person := w.pickPerson(d)
+	w.approveAs(w.pickPerson(d), r, g)
+	return true
+}
+
+func (w *world) approveAs(person string, r row, g *guest) answer {
 	w.say("%s reads the request for %s.", person, g)
 	at := time.Now()
 	a := w.run(person, "approve --yes --key", w.keys[person], r.Nonce[:8])
@@ -115,7 +119,7 @@ func (w *world) approve(d *dice) bool {
 		for _, s := range g.snapshots {
 			s.approved = s.approved || regexp.MustCompile(s.name+`\b`).MatchString(a.text)
 		}
-		return true
+		return a
 	}
 	atOnce := strings.Contains(a.text, "NO RECYCLE BIN")
 	g.approvals = append(g.approvals, approval{w.keys[person], at, atOnce, a.text})
@@ -127,7 +131,7 @@ func (w *world) approve(d *dice) bool {
 			g.grant.notBefore, _ = time.Parse("2006-01-02 15:04", strings.TrimSpace(day)[:16])
 		}
 	}
-	return true
+	return a
 }
 
 func (w *world) decline(d *dice) bool {

@@ -97,6 +97,11 @@ var kinds = []kind{
 	{"database-fails", "waits", (*world).databaseFails},
 	{"calls-while-off", "waits", (*world).callsWhileOff},
 	{"keep-at-halt", "waits", (*world).keepAtHalt},
+	{"stop-delayed", "rules", (*world).stopDelayed},
+	{"shut-down", "rules", (*world).approveShutdown},
+	{"backup-lock", "rules", (*world).backUpOnItsDay},
+	{"rotate-while-off", "rules", (*world).rotateWhileOff},
+	{"election", "rules", (*world).noDuringElection},
 	{"repair", everyday, (*world).repair},
 	{"old-file", "", (*world).putOldPolicyBack},
 	{"remove-kept", "", (*world).removeKept},
@@ -107,6 +112,7 @@ var kinds = []kind{
 var motifs = map[string]string{
 	"waits":     "remove snapshot remove roll-back keep-at-halt accept",
 	"disks":     "sign share host-fails remove-kept approve wait-out",
+	"rules":     "sign stop-delayed sign-snaps rotate-while-off",
 	"snaps":     "sign-snaps sign-snaps snap-guest prune",
 	"numbers":   "back-up remove keep reuse restore remove-kept",
 	"rollbacks": "snapshot sign tidy roll-back remove",
@@ -134,6 +140,9 @@ func randomHistory(seed uint64) history {
 	topics = topics[:[]int{1, 2, 2, 3, 4, len(topics)}[r.IntN(6)]]
 	if seed%8 == 0 { // these steps are long
 		topics = append(topics, "waits")
+	}
+	if seed%3 == 0 {
+		topics = append(topics, "rules")
 	}
 	var urn []string
 	for _, k := range kinds {

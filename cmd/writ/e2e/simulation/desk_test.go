@@ -61,8 +61,9 @@ func (l openRequests) Open(ctx context.Context) (open []op.Nonce, err error) {
 	return open, err
 }
 
-func (openRequests) List(context.Context, string, request.Query, eventstore.Position) ([]op.Nonce, string, error) {
-	panic("nothing here asks for pages")
+func (l openRequests) List(ctx context.Context, _ string, q request.Query, _ eventstore.Position) (open []op.Nonce, _ string, err error) {
+	open, err = l.Open(ctx)
+	return open[:min(len(open), q.Limit)], "", err
 }
 
 // guestsInCare lists no more guests than it must.

@@ -230,9 +230,15 @@ type Reply struct {
 	RetryAfter time.Duration
 }
 
-// Do sends one request. After an error it is unknown whether the service received it.
+// Do sends one request, unless ctx comes from Insist. After an error it is unknown whether the service received it.
 func (c *Client) Do(ctx context.Context, method, path string, body any) (Reply, error) {
-	return c.DoWith(ctx, http.Header{}, method, path, body)
+	for {
+		began := time.Now()
+		r, err := c.DoWith(ctx, http.Header{}, method, path, body)
+		if !awaitRepeat(ctx, r.Problem, began) {
+			return r, err
+		}
+	}
 }
 
 // DoWith is Do with more headers, such as Idempotency-Key.

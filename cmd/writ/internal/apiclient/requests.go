@@ -108,6 +108,16 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 	return n, err
 }
 
+// FindOrder is FindRequest, but also finds the id of a call at the gateway, or of an op.
+func (c *Client) FindOrder(ctx context.Context, given string) (op.Nonce, error) {
+	n, err := c.FindRequest(ctx, given)
+	var o requests.Order
+	if errors.Is(err, ErrUnknownID) && c.Get(ctx, "/v1/orders/"+BareID(given), &o) == nil {
+		return o.Nonce, nil
+	}
+	return n, err
+}
+
 // isForGuest reports whether a request's target is the guest with a name or VMID.
 func isForGuest(r *requests.OpRequest, guest string) bool {
 	g := r.Target.Guest

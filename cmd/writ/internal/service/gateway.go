@@ -31,6 +31,7 @@ var maxGatewayConnections = 2048
 
 // A gatewayServer serves tools that only know the API of Proxmox VE, if configured.
 type gatewayServer struct {
+	settled sync.Once // see lastRecycled
 	service *Service
 
 	server  *http.Server // nil unless it serves

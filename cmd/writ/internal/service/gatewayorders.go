@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -27,7 +28,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	taskWatcher.Snapshots = &client.Snapshots{Host: s.Host, Wanted: s.standingOrders.NeedsSnapshotsOf}
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
-		recycled, lastRecycled = s.views.bin.Current, s.views.bin.Guests // reads must also pass while the ledger is unavailable
+		recycled, lastRecycled = s.views.bin.Current, g.lastRecycled
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book:            book,
@@ -93,6 +94,19 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		VMIDs:     g.vmids,
 		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
+}
+
+// lastRecycled returns the guests in the recycle bin, even while the ledger is unavailable. A restored ledger can list a guest whose
+// VMID has gone to another one, so it is compared with the host first.
+func (g *gatewayServer) lastRecycled(ctx context.Context) (map[int]*bin.Guest, error) {
+	if g.service.Engine.Leadership().Leads {
+		g.settled.Do(func() {
+			brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second) // some tools wait 5 s
+			defer cancel()
+			_ = g.service.Desk.SettleRestore(brief) // requestsPart tries again
+		})
+	}
+	return g.service.views.bin.Guests(ctx)
 }
 
 // vmids returns the VMIDs of all guests.

@@ -15,12 +15,13 @@ import (
 // Released interfaces get no new methods, so packages find newer ones by type assertions, and silently do without them. These
 // lines check the types that the service passes. A wrapper around one of them needs a line, too.
 var (
-	_ keeper.StorageHost  = (*proxmox.Host)(nil)
-	_ request.AheadReader = (*proxmox.Host)(nil)
-	_ request.Index       = (*requests.List)(nil)
-	_ request.Recovery    = keepingEngine{}
-	_ httprequests.Orders = (*request.Desk)(nil)
-	_ httprequests.Finder = (*status.Ops)(nil)
-	_ eventstore.Stepper  = (*pebblestore.Store)(nil)
-	_ eventstore.Stepper  = (*ledger.Ledger)(nil)
+	_ keeper.StorageProber = (*proxmox.Host)(nil)
+	_ keeper.StorageHost   = (*proxmox.Host)(nil)
+	_ request.AheadReader  = (*proxmox.Host)(nil)
+	_ request.Index        = (*requests.List)(nil)
+	_ request.Recovery     = keepingEngine{}
+	_ httprequests.Orders  = (*request.Desk)(nil)
+	_ httprequests.Finder  = (*status.Ops)(nil)
+	_ eventstore.Stepper   = (*pebblestore.Store)(nil)
+	_ eventstore.Stepper   = (*ledger.Ledger)(nil)
 )

@@ -40,8 +40,8 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
-		Ended:   orderview.Reader(s.views.orders, s.Store),
-		InBin:   s.views.bin.Current,
+		Ended: orderview.Reader(s.views.orders, s.Store),
+		InBin: s.views.bin.Current, Unfinished: s.unfinished,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
@@ -80,4 +80,14 @@ func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) 
 // openCalls lists the gateway's calls that are being prepared.
 func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order, error) {
 	return requests.New(s.views.requests, s.Store).OpenCalls(ctx, now)
+}
+
+// unfinished lists the open calls, and then the ops in flight, so that it can't miss a call that becomes an op.
+func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
+	calls, err := s.openCalls(ctx, clock.System{}.Now())
+	nonces, unread := recoveryqueue.InFlight(s.Store, s.views.inFlight)(ctx)
+	for _, call := range calls {
+		nonces = append(nonces, call.Nonce)
+	}
+	return nonces, cmp.Or(err, unread)
 }

@@ -29,6 +29,7 @@ To end it, click the freeze on the web page, or run:
   writ unfreeze freeze-NUMBER.unfreeze` + standingExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := apiclient.Insist(cmd.Context(), a.Console, "the standing orders may not be frozen yet")
 			if reason == "" {
 				return console.Usagef("--reason is required: what has happened; people will read it before they end the freeze")
 			}
@@ -37,7 +38,7 @@ To end it, click the freeze on the web page, or run:
 				return err
 			}
 			body := map[string]string{"reason": reason}
-			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze", body, freezeText); err != nil {
+			if err := changeStanding(ctx, a, c, "/v1/freeze", body, freezeText); err != nil {
 				return err
 			}
 			// The freeze comes first, and also works with a token that may not read the policy.

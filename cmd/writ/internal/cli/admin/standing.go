@@ -150,7 +150,8 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			n, err := findStanding(cmd.Context(), c, args[0])
+			ctx := apiclient.Insist(cmd.Context(), a.Console, "the standing order may still be in force")
+			n, err := findStanding(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -163,7 +164,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 				return a.Show(effect, effect.Print)
 			}
 			plan.Show(cmd.Context(), a.Err, c, a.Now())
-			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
+			return changeStanding(ctx, a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
 					standingText(w, s)
 					warnOfOtherOrders(cmd.Context(), console.SafeWriter{W: a.Err}, c, s)

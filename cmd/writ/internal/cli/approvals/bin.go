@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -235,7 +237,10 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 	if g, err := writfile.FindGuest(waiting, name); !errors.Is(err, writfile.ErrNoSuchGuest) {
 		return g, err
 	}
-	found, err := c.FindGuests(ctx, name)
+	found, err := c.FindGuests(apiclient.Once(ctx), name)
+	if vmid, _ := strconv.Atoi(name); vmid >= op.MinVMID && errors.As(err, new(*route.Problem)) {
+		return op.Guest{Type: op.QEMU, VMID: vmid}, nil // without the host, a keep still declines the orders for that VMID
+	}
 	if err != nil {
 		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w\nTo list the guests there: writ bin", name, err)
 	}

@@ -17,7 +17,7 @@ import (
 
 // compareWithHost reads the host directly, and returns an error if it differs from the request.
 // Temporary obstacles are only shown.
-func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) error {
+func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (err error) {
 	onHost, err := f.Open()
 	if err != nil {
 		return err
@@ -42,6 +42,14 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 		return fmt.Errorf("nothing is signed: the host's state differs from the request: %w", no)
 	case err != nil:
 		return errHostUnread(err)
+	}
+	if seen.HasTemporaryLock() {
+		defer func() {
+			if err != nil { // the request itself may be fine
+				err = fmt.Errorf("%w\nThe guest is locked (%s), which can change it for a while. "+
+					"Approve it afterwards, or without --config and --host-url", err, seen.Lock)
+			}
+		}()
 	}
 	if err := onHost.CompareBeforeUID(ctx, &seen, v.order.Expect.Digest); err != nil {
 		return errHostUnread(err)

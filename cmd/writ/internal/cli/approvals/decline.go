@@ -16,6 +16,8 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
+const notDeclined = "it may still run. If its guest waits, " + request.NotSafe
+
 func newDeclineCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var reason string
@@ -24,7 +26,8 @@ func newDeclineCmd(a *app) *cobra.Command {
 		Short: "Say no to requests, so that they never run",
 		Long: `Declines requests. They never run, even if people have approved them. A guest
 that waits for such a request is kept. Declining needs no key, and repeating
-it is safe.
+it is safe. It also takes the id of a tool's delayed call, or of an operation
+that writ hasn't sent to Proxmox VE yet.
 
 Who may decline:
   - the people who hold the role that approves the request
@@ -41,6 +44,7 @@ Exit codes:
 		Example: `  writ decline 6f1c9a0e
   writ decline 6f1c9a0e 9b2f4c1d --reason 'still needed'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := apiclient.Insist(cmd.Context(), a.Console, notDeclined)
 			if len(args) == 0 {
 				return console.Usagef("name the requests to decline, as writ requests ls shows them")
 			}
@@ -50,7 +54,7 @@ Exit codes:
 			}
 			var nonces []op.Nonce // all are found first, so that a typo declines nothing
 			for _, arg := range args {
-				n, err := c.FindRequest(cmd.Context(), arg)
+				n, err := c.FindOrder(ctx, arg)
 				if err != nil {
 					return err
 				}
@@ -60,7 +64,7 @@ Exit codes:
 			}
 			var all outcomes
 			for _, n := range nonces {
-				o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw",
+				o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/withdraw",
 					map[string]string{"reason": cmp.Or(reason, request.NoReason)}, "Decline it again to be certain.")
 				if o.Problem != nil {
 					o.Code = apiclient.ExitCodeOfVoid(o.Problem)

@@ -35,6 +35,7 @@ func newKeepCmd(a *app) *cobra.Command {
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
 and stays switched off. No earlier writ can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
+If the guest doesn't wait, this declines the calls and requests that could take its data.
 
 Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
 still are, and the exit code is that of the first failure.
@@ -51,21 +52,22 @@ Exit codes:
 		Example: "  writ keep web-3\n  writ keep 105 110-112\n  writ keep --removed-by terraform --since 12h",
 		Args:    writfile.GuestArgs(math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := apiclient.Insist(cmd.Context(), a.Console, request.NotSafe)
 			switch selects, err := removal.given(cmd, args); {
 			case err != nil:
 				return err
 			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
-				return warnIfUnavailable(a.keepSeveral(cmd.Context(), f.NamingSudoer(), removal, args, reason))
+				return warnIfUnavailable(a.keepSeveral(ctx, f.NamingSudoer(), removal, args, reason))
 			case len(vmids) > 1:
-				return a.keepNumbered(cmd.Context(), f.NamingSudoer(), guest, vmids, reason)
+				return a.keepNumbered(ctx, f.NamingSudoer(), guest, vmids, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
 				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
 			}
-			c, g, err := guest.open(cmd.Context(), f.NamingSudoer(), args)
+			c, g, err := guest.open(ctx, f.NamingSudoer(), args)
 			if err != nil {
 				return warnIfUnavailable(err)
 			}
-			return a.keep(cmd.Context(), c, g, reason)
+			return a.keep(ctx, c, g, reason)
 		},
 	}
 	f.Register(cmd)
@@ -146,6 +148,8 @@ func isKept(w *requests.GuestWait) bool {
 func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
+	case wait == nil && r.Status != nil && r.Status.Outcome == request.OutcomeDeclined:
+		fmt.Fprintf(w, "kept: %s\nIt wasn't waiting, so writ has declined its open orders. Standing orders still cover other calls.\n", name)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {

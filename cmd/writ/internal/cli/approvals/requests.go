@@ -136,6 +136,7 @@ Exit codes:
   8  undecided: withdraw it again`,
 		Args: console.OneArg("the request's id, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := apiclient.Insist(cmd.Context(), a.Console, notDeclined)
 			if reason == "" {
 				return console.Usagef("--reason is required: why you withdraw it; people and auditors will read it")
 			}
@@ -143,17 +144,17 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			n, err := c.FindRequest(cmd.Context(), args[0])
+			n, err := c.FindRequest(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw",
+			o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/withdraw",
 				map[string]string{"reason": reason}, "Withdraw it again to be certain.")
 			if o.Problem != nil {
 				o.Code = apiclient.ExitCodeOfVoid(o.Problem)
 			}
 			if o.Code == console.ExitInFlight && !a.JSON {
-				if r, err := c.Request(cmd.Context(), n); err == nil && opOf(&r).Code != console.ExitInFlight {
+				if r, err := c.Request(ctx, n); err == nil && opOf(&r).Code != console.ExitInFlight {
 					fmt.Fprintln(a.Out, "Too late to withdraw it: the operation has ended.")
 					endedText(console.SafeWriter{W: a.Out}, &r)
 					return console.ExitWith(o.Code)

@@ -34,6 +34,7 @@ Exit codes:
   8  undecided: the service can't be reached; void it again`,
 		Args: console.OneArg("the writ's id or file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := apiclient.Insist(cmd.Context(), a.Console, "the writ may still run")
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
@@ -41,11 +42,11 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			n, err := nonceOrWrit(cmd.Context(), c, args[0])
+			n, err := nonceOrWrit(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			s := postSettlement(cmd.Context(), c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason},
+			s := postSettlement(ctx, c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason},
 				"Void it again to be certain.")
 			if s.Problem != nil {
 				s.Code = apiclient.ExitCodeOfVoid(s.Problem)
@@ -77,7 +78,7 @@ func nonceOrWrit(ctx context.Context, c *apiclient.Client, arg string) (op.Nonce
 func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.Nonce, error) {
 	n, err := c.FindNonce(ctx, id)
 	if errors.Is(err, apiclient.ErrUnknownID) {
-		if n, err = c.FindRequest(ctx, id); errors.Is(err, apiclient.ErrUnknownID) {
+		if n, err = c.FindOrder(ctx, id); errors.Is(err, apiclient.ErrUnknownID) {
 			err = fmt.Errorf("no op or request has an id that begins with %s. "+
 				"If the writ was never submitted, give its file or its complete id (writ inspect)", id)
 		}

@@ -1,0 +1,50 @@
+package apiclient
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+const (
+	// insistFor outlasts the election of a database, and the takeover that can follow.
+	insistFor   = time.Minute
+	insistPause = time.Second
+)
+
+// An insistence is shared by all calls of one command. It is not safe for concurrent use.
+type insistence struct {
+	console *console.Console
+	warning string
+	until   time.Time // zero before the first failure
+}
+
+type insistenceKey struct{}
+
+// Insist returns a context for a command that says no, and is safe to repeat. While the service's ledger is unavailable, its calls
+// are repeated, for a minute in all. People read the warning at the first failure.
+func Insist(ctx context.Context, c *console.Console, warning string) context.Context {
+	return context.WithValue(ctx, insistenceKey{}, &insistence{console: c, warning: warning})
+}
+
+// Once undoes Insist, for a call that can fail because of the host.
+func Once(ctx context.Context) context.Context { return context.WithValue(ctx, insistenceKey{}, nil) }
+
+// awaitRepeat reports whether a call that began at a time is to be repeated, and pauses first.
+func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
+	in, insists := ctx.Value(insistenceKey{}).(*insistence)
+	if !insists || p == nil || p.Reason != route.Unavailable || p.Halted || p.Damaged || p.Lasting {
+		return false
+	}
+	if in.until.IsZero() {
+		in.until = began.Add(insistFor)
+		if !in.console.JSON {
+			fmt.Fprintf(in.console.Err, "Warning: %s.\nThe service can't confirm it now. Trying again for up to a minute.\n", in.warning)
+		}
+	}
+	return time.Until(in.until) > insistPause+time.Since(began) && clock.System{}.Wait(ctx, insistPause) == nil
+}

@@ -1,0 +1,119 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// People can say no to any order until its op is announced, with or without a request. The no is always the void of the order's
+// nonce, so it doesn't need the host, and no later step can get past it.
+
+// lockNonce orders the void of a call and the recording of its request. Audits reject a request that follows its own void.
+func (d *Desk) lockNonce(ctx context.Context, n op.Nonce) (unlock func(), _ error) {
+	mine := make(chan struct{})
+	for {
+		other, taken := d.nonceLocks.LoadOrStore(n, mine)
+		if !taken {
+			return func() { d.nonceLocks.Delete(n); close(mine) }, nil
+		}
+		released, _ := other.(chan struct{})
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil, unavailable("the ledger is slow to answer").AdviseRetry()
+		}
+	}
+}
+
+// recordCall is record for a call at the gateway, which people may have declined while its target was being read.
+func (d *Desk) recordCall(ctx context.Context, made *Made) (History, error) {
+	unlock, err := d.lockNonce(ctx, made.Nonce)
+	var o op.Op
+	if err == nil {
+		defer unlock()
+		o, err = d.loadOp(ctx, made.Nonce)
+	}
+	if err == nil && o.Voided == nil {
+		return d.record(ctx, made)
+	}
+	d.releaseQuota(made.Nonce)
+	if err != nil {
+		return History{}, unavailable("its op can't be read: %v; nothing was asked for", journal.Redact(made.Nonce, err))
+	}
+	return History{}, refused(reasonNotOpen, "", "it was declined: %s", o.Voided.Reason)
+}
+
+// holdsRole reports whether a caller's person approves in a role. A call has no role yet, so any role counts for it.
+func (d *Desk) holdsRole(ctx context.Context, by Caller, role string) bool {
+	p, err := d.policy(ctx)
+	if err != nil || !by.Approves || by.Agent {
+		return false
+	}
+	for name, r := range p.Document().Roles {
+		if name == cmp.Or(role, name) && slices.Contains(r.Holders, by.Requester()) {
+			return true
+		}
+	}
+	return false
+}
+
+// declineOrder is Withdraw for a call at the gateway or an op. The result has no document.
+func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
+	by.ReadsAll = by.ReadsAll || by.Voids
+	s, err := d.Status(ctx, by, n)
+	if err != nil {
+		return Request{}, err
+	}
+	if !by.Voids && !d.holdsRole(ctx, by, s.Role) {
+		return Request{}, refused(reasonScopeMissing, "", "only approvers and tokens with the scope void can decline this")
+	}
+	switch a := d.Void(ctx, n, by.Name, reason); a.Outcome { //nolint:exhaustive // the others mean that it was announced
+	case job.Voided:
+	case job.Unavailable, job.Corrupt:
+		return Request{}, &UnavailableError{Why: a.Detail, Damaged: a.Outcome == job.Corrupt, Lasting: a.Lasting}
+	default:
+		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun", s.Class, n.Short())
+	}
+	s, err = d.Status(ctx, by, n)
+	return Request{
+		Status: &s, Nonce: n, State: StateWithdrawn, RequestedBy: s.RequestedBy, AskedBy: s.RequestedBy, MadeAt: s.OrderedAt,
+		EndedAt: s.EndedAt, EndedBy: s.EndedBy, Why: s.Why,
+	}, err
+}
+
+// unfinishedTimeout limits how long a view that is being rebuilt can delay a keep.
+const unfinishedTimeout = 3 * time.Second
+
+// declineAllOn declines the orders that could take data from a guest, and returns one of them, if there are any. If the guest waits,
+// it leaves the requests that haven't begun to the keep, which bars them.
+func (d *Desk) declineAllOn(ctx context.Context, by Caller, vmid int, waits bool, reason string) (declined Request, failed error) {
+	var nonces []op.Nonce
+	if d.cfg.Unfinished != nil {
+		brief, cancel := context.WithTimeout(ctx, unfinishedTimeout)
+		defer cancel()
+		if nonces, failed = d.cfg.Unfinished(brief); failed != nil {
+			failed = unavailable("the calls and operations can't be listed: %v", failed)
+		}
+	}
+	if !waits { // last, because a call can become a request
+		nonces = append(nonces, d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == vmid })...)
+	}
+	for _, n := range nonces {
+		s, err := d.Status(ctx, Caller{ReadsAll: true}, n)
+		takesData := s.Target.Owner() == vmid && bin.CanBeHeld(op.Intent{Class: s.Class, Target: s.Target})
+		if err == nil && takesData && !s.IsOver() && (!waits || s.Guest == "") {
+			declined, err = d.Withdraw(ctx, by, n, reason)
+		}
+		if !isCorrupt(err) { // such an order can't run
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return declined, failed
+}
