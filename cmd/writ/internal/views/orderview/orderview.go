@@ -154,7 +154,7 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 		}
 		return guest.Guest, err
 	})
-	if err != nil || !in.Exists() {
+	if err != nil || (in.Request.State == "" && in.Op.Started == nil) { // a void alone may belong to a call, which this view lacks
 		return orderRow{}, err
 	}
 	row, g := orderRow{Guest: in.Guest.Stream, Stay: in.Request.Order.SetAside}, in.Guest
