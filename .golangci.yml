@@ -267,6 +267,10 @@ linters:
       - path: ^cmd/writ/internal/(apiclient/requests|cli/approvals/(approve|together|keep))\.go$
         linters: [forbidigo]
         text: OrderStatus
+      # Deprecated names must keep working, so tests call them.
+      - path: _test\.go$
+        linters: [staticcheck]
+        text: SA1019.*(leader|period|[Hh]istory)
       # Tests use their own files and random numbers.
       - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|exampletest|servicetest|sitetest|golden)/
         linters: [gosec]

@@ -28,9 +28,6 @@ func IsCaller(voidedBy string) bool {
 	return !strings.HasPrefix(voidedBy, "(") || !strings.HasSuffix(voidedBy, ")")
 }
 
-// Keeps is the earlier name of [VoidedByKeep].
-func Keeps(o *op.Op) bool { return VoidedByKeep(o) }
-
 // VoidedByKeep reports whether an order's void is the first step of a keep.
 func VoidedByKeep(o *op.Op) bool { return o.State == op.StateVoided && keepInVoid(o.Voided) != nil }
 

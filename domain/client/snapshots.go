@@ -121,9 +121,6 @@ func (m *TaskWatcher) confirmSnapshot(ctx context.Context, at op.Target, guest o
 	return Snapshot{Guest: id, Name: name, Time: seen.Time}, m.Snapshots.Host.CheckNotRemade(ctx, upid, seen.Time)
 }
 
-// NoteLaunch is NoteOp for an unknown op, so the record ends for good.
-func (b *Book) NoteLaunch(ctx context.Context, in op.Intent) error { return b.NoteOp(ctx, "", in) }
-
 // NoteOp ends the record of a snapshot that a launched op deletes, whoever ordered it. Otherwise a later snapshot could match the
 // record after a node's clock was set back.
 func (b *Book) NoteOp(ctx context.Context, n op.Nonce, in op.Intent) error {

@@ -196,11 +196,6 @@ func (h History) LoadObstacle(file PolicyDocument, instance string, now time.Tim
 	return why
 }
 
-// Outdated is like LoadObstacle, but returns the obstacle's text.
-func (h History) Outdated(file PolicyDocument, instance string, now time.Time) string {
-	return h.LoadObstacle(file, instance, now).String()
-}
-
 // wasReplaced finds the newest policy that matches, and reports whether a later policy is a replacement for it.
 func (h History) wasReplaced(matches func(PolicyDocument) bool, isReplacement func(later Loaded) bool) bool {
 	for i, l := range slices.Backward(h) {

@@ -138,11 +138,6 @@ func CoverageObstacle(now time.Time, p *Policy, site Site, s Submission, facts o
 	return op.Because(cmp.Or(d.Detail, "it names no standing order"))
 }
 
-// WhyNotCovered is like CoverageObstacle, but returns the obstacle's text.
-func WhyNotCovered(now time.Time, p *Policy, site Site, s Submission, facts op.Facts) string {
-	return CoverageObstacle(now, p, site, s, facts).String()
-}
-
 // InStandingScope reports whether a standing order's terms name a guest. Made is the guest that the client made under the VMID;
 // nil if there is none. The policy and the order's record don't count here.
 func InStandingScope(order signedop.StandingOrder, doc signedop.Document, made *signedop.GuestIdentity, facts op.Facts) bool {

@@ -2,7 +2,6 @@ package audit
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,16 +25,9 @@ type Candidate struct {
 	benign bool
 }
 
-// CandidatesFor returns the requests and ops for the guests that had a name or VMID, oldest first. Harmless ops, such as the
+// CandidatesIn returns the requests and ops in the stories of some guests, oldest first. Harmless ops, such as the
 // recycle bin's own steps, only count if there are no others. It reads the whole source. If a part is damaged, it returns an
 // error besides the candidates, because that part may have more.
-func CandidatesFor(ctx context.Context, src Reader, guest string) (all []Candidate, damage error) {
-	r := NewGuestRecord(guest)
-	damage = r.Read(ctx, src)
-	return CandidatesIn(r.Stories()), damage
-}
-
-// CandidatesIn is CandidatesFor with the stories of the guests.
 func CandidatesIn(stories []*GuestStory) (all []Candidate) {
 	for _, s := range stories {
 		all = append(all, s.candidates...)

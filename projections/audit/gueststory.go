@@ -248,12 +248,8 @@ func (s *GuestStory) finish(restores []time.Time) {
 	}
 }
 
-// WriteGuestStories writes what became of each guest that had a name or VMID, and then their stories.
-func WriteGuestStories(w io.Writer, guest string, all []*GuestStory) error {
-	return WriteNewestStories(w, guest, all, len(all))
-}
-
-// WriteNewestStories is WriteGuestStories for the newest of count guests.
+// WriteNewestStories writes what became of the newest guests that had a name or VMID, and then their stories. count includes the
+// older guests.
 func WriteNewestStories(w io.Writer, guest string, all []*GuestStory, count int) error {
 	var b bytes.Buffer
 	if count > len(all) {

@@ -112,12 +112,6 @@ func (k *Keeper) ProgressOf(ctx context.Context, g bin.Guest) Progress {
 	return p
 }
 
-// Findings returns the obstacle and the backup of [Keeper.ProgressOf].
-func (k *Keeper) Findings(ctx context.Context, g bin.Guest) (obstacle op.Obstacle, _ *bin.Backup) {
-	p := k.ProgressOf(ctx, g)
-	return p.Obstacle, p.Backup
-}
-
 // IsListed reports whether the host's last list of guests has a VMID. Only the leader knows that.
 func (k *Keeper) IsListed(vmid int) (listed, known bool) {
 	leads := k.cfg.Engine.Leadership().Leads

@@ -23,11 +23,6 @@ type Condition struct {
 	Why string
 }
 
-// VolumePlaceholder stood for a disk's volume in Condition.Why.
-//
-// Deprecated: refusals no longer name the volume, and nothing replaces this text.
-const VolumePlaceholder = "--volume ID"
-
 // A Fact is the property that a condition requires.
 type Fact uint8
 
@@ -105,12 +100,6 @@ func (j *ConditionChecker) FindObstacle(ctx context.Context, name string, condit
 		}
 	}
 	return l, why, err
-}
-
-// Judge is like FindObstacle, but returns the obstacle's text.
-func (j *ConditionChecker) Judge(ctx context.Context, name string, conditions []Condition) (l Evidence, why string, err error) {
-	l, obstacle, err := j.FindObstacle(ctx, name, conditions)
-	return l, obstacle.String(), err
 }
 
 // Unprotected returns a look at an unprotected guest whose protection the client could later remove: its own guest, or any guest

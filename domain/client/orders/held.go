@@ -131,9 +131,3 @@ func (d *Desk) KeepOrHoldObstacle(ctx context.Context, seen op.Observed) (op.Obs
 	}
 	return op.Because(whyHeld(g)), nil
 }
-
-// KeptOrHeld is like KeepOrHoldObstacle, but returns the obstacle's text.
-func (d *Desk) KeptOrHeld(ctx context.Context, seen op.Observed) (string, error) {
-	obstacle, err := d.KeepOrHoldObstacle(ctx, seen)
-	return obstacle.String(), err
-}

@@ -24,12 +24,6 @@ func (d *Desk) KeepObstacle(ctx context.Context, seen op.Observed) (op.Obstacle,
 	return whyKept(k), err
 }
 
-// Kept is like KeepObstacle, but returns the obstacle's text.
-func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
-	obstacle, err := d.KeepObstacle(ctx, seen)
-	return obstacle.String(), err
-}
-
 // keepOfGuest returns the newest keep of a guest; nil if there is none.
 func (d *Desk) keepOfGuest(ctx context.Context, seen op.Observed) (*bin.Keep, error) {
 	if !seen.Found {

@@ -19,11 +19,6 @@ import (
 // A guest in the recycle bin keeps its VMID. If its tool creates another guest with it, the host answers "already exists". Some
 // programs treat that as success, and would use the old guest as the new one.
 
-// FreeNumber is the earlier name of [Desk.CheckVMID].
-func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
-	return d.CheckVMID(ctx, by, vmid)
-}
-
 // CheckVMID must be called before a client creates a guest. It returns a *RefusedError if a guest that the client has removed
 // still has the VMID. For a tool, it also requests that guest's early destroy, and the refusal has the link. Other errors are an
 // *UnavailableError.

@@ -147,12 +147,6 @@ func (d *Desk) VolumeObstacle(ctx context.Context, name string, in op.Intent) (o
 	return d.whyVolumeUnclear(ctx, name, in, d.KeepObstacle)
 }
 
-// WhyVolumeUnclear is like VolumeObstacle, but returns the obstacle's text.
-func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) (string, error) {
-	obstacle, err := d.VolumeObstacle(ctx, name, in)
-	return obstacle.String(), err
-}
-
 // A keepCheck returns why a guest's keep stops a call, or no obstacle.
 type keepCheck func(ctx context.Context, seen op.Observed) (op.Obstacle, error)
 

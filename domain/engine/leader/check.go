@@ -38,9 +38,6 @@ func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 	return op.Obstacle{}
 }
 
-// ReasonNotToSend is like ObstacleToSending, but returns the obstacle's text.
-func (e *Elector) ReasonNotToSend(epoch uint64) string { return e.ObstacleToSending(epoch).String() }
-
 // ReportOtherCopy handles an attempt that the host knows and this ledger doesn't. Either a successor made or fenced
 // it, or another copy of the ledger is in use, which stops launching for good. Launching also stops until the
 // ledger shows which of them it was.

@@ -64,12 +64,6 @@ func (e *Elector) AwaitTermOrObstacle(ctx context.Context) (t *Term, why op.Obst
 	}
 }
 
-// AwaitTerm is like AwaitTermOrObstacle, but returns the obstacle's text.
-func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
-	t, obstacle := e.AwaitTermOrObstacle(ctx)
-	return t, obstacle.String()
-}
-
 // TermOf returns the term of an epoch if it is the present one.
 func (e *Elector) TermOf(epoch uint64) *Term {
 	e.mu.Lock()

@@ -155,9 +155,6 @@ func CompareRequest(s *op.Started, l *op.Launching) op.Obstacle {
 	return op.Becausef("%s %s, where %s %s was ordered", l.Request.Method, l.Request.URI(), want.Method, want.URI())
 }
 
-// RequestMismatch is like CompareRequest, but returns the obstacle's text.
-func RequestMismatch(s *op.Started, l *op.Launching) string { return CompareRequest(s, l).String() }
-
 // sameForm compares parameters in any order.
 func sameForm(sent, form string) bool {
 	if sent == form {

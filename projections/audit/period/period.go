@@ -32,11 +32,6 @@ type Scope struct {
 	VMID        int
 }
 
-// ParseScope is ParseScopeAt without a clock. It rejects ages, and days without a year.
-func ParseScope(from, until string, vmid int) (Scope, error) {
-	return ParseScopeAt(from, until, vmid, time.Time{})
-}
-
 // ParseScopeAt parses days or times as writ shows them, which may be empty. Its errors begin with the name of the field.
 func ParseScopeAt(from, until string, vmid int, now time.Time) (s Scope, err error) {
 	if s.From, err = parseTime("from", from, now); err != nil {

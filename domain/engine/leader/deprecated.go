@@ -9,16 +9,20 @@ import (
 	"github.com/writ-pve/writ/domain/internal/trace"
 )
 
-// This file only keeps released names. Traces belong to package restore.
-
 type (
 	// A Trace is the host's entry for a decision.
+	//
+	// Deprecated: Package restore handles traces.
 	Trace trace.Trace
 	// Traces keeps the host's traces up to date.
+	//
+	// Deprecated: Use restore.NewTraces.
 	Traces struct{ *trace.Traces }
 )
 
 // ParseTrace parses the full name of a credential. It returns false if the credential is no trace.
+//
+// Deprecated: Package restore handles traces.
 func ParseTrace(credential string) (Trace, bool) {
 	t, ok := trace.Parse(credential)
 	return Trace(t), ok
@@ -33,6 +37,8 @@ func (t Trace) AttachedPolicy(ctx context.Context, store eventstore.Reader, entr
 }
 
 // NewTraces is restore.NewTraces without an index, so the first Sync reads the whole ledger.
+//
+// Deprecated: Use restore.NewTraces.
 func NewTraces(ctx context.Context, store eventstore.Reader, entries host.Entries, p Provenance, _ Detection) (*Traces, error) {
 	empty := func(context.Context) ([]trace.Ref, eventstore.Position, error) { return nil, 0, nil }
 	t, err := trace.Follow(ctx, store, entries, p.Accepted, empty)
@@ -40,6 +46,8 @@ func NewTraces(ctx context.Context, store eventstore.Reader, entries host.Entrie
 }
 
 // Witness makes sure that the host has a trace of an event. Pass Provenance.Accepted as accepted.
+//
+// Deprecated: Use the traces that restore.NewTraces returns.
 func Witness(
 	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
 	stream string, revision uint64,
@@ -48,6 +56,21 @@ func Witness(
 }
 
 // Unwitnessed filters out the traces whose events are in the ledger, and returns the remaining credentials.
+//
+// Deprecated: Use restore.Unwitnessed.
 func Unwitnessed(ctx context.Context, store eventstore.Reader, credentials []string) ([]string, error) {
 	return trace.Unwitnessed(ctx, store, credentials)
+}
+
+// ReasonNotToSend is like ObstacleToSending, but returns the obstacle's text.
+//
+// Deprecated: Use [Elector.ObstacleToSending].
+func (e *Elector) ReasonNotToSend(epoch uint64) string { return e.ObstacleToSending(epoch).String() }
+
+// AwaitTerm is like AwaitTermOrObstacle, but returns the obstacle's text.
+//
+// Deprecated: Use [Elector.AwaitTermOrObstacle].
+func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
+	t, obstacle := e.AwaitTermOrObstacle(ctx)
+	return t, obstacle.String()
 }
