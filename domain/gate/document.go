@@ -236,3 +236,10 @@ type Loaded struct {
 	SourceSHA256 op.Digest      `json:"source_sha256"`
 	Policy       PolicyDocument `json:"policy"`
 }
+
+// IsTemplate reports whether the document is the empty policy that packages install. It allows nothing.
+func (d PolicyDocument) IsTemplate() bool {
+	got, err := d.Digest()
+	want, _ := PolicyDocument{Version: 1, People: map[string]Person{}, Roles: map[string]Role{}}.Digest() // never fails
+	return err == nil && got == want
+}

@@ -231,3 +231,17 @@ func (cl *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
 }
 
 func (p Placement) String() string { return string(p.Guest.Type) + "/" + api.FormatVMID(p.Guest.VMID) }
+
+// Rights returns the token's own privileges on one object.
+func (cl *Cluster) Rights(ctx context.Context, object string) (map[string]bool, error) {
+	return cl.token().rights(ctx, object)
+}
+
+// Version asks the front node for its version. It is the cheapest call that needs a valid token.
+func (cl *Cluster) Version(ctx context.Context) (*api.Version, error) {
+	v, err := cl.Typed().Version(ctx)
+	if err == nil && v.Version == "" {
+		return nil, errors.New("GET /version: the answer holds no version, is this Proxmox VE?")
+	}
+	return v, err
+}

@@ -301,3 +301,11 @@ func checkFilledIn(path string) error {
 	}
 	return fmt.Errorf("config %s: holds nothing: move it away, then run writ setup, or writ init %s", path, filepath.Dir(path))
 }
+
+// ShippedPolicy is the /etc/writ/policy.yaml of packages. Like Shipped it must never change.
+//
+//go:embed shipped_policy.yaml
+var ShippedPolicy string
+
+// PackagedState is the folder of a packaged service's ledger.
+const PackagedState = "/var/lib/writ"

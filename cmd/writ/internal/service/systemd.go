@@ -2,10 +2,15 @@ package service
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/writ-pve/writ/domain/engine/leader"
 )
 
 // This file reports the service's state to systemd, if that runs the service.
@@ -46,4 +51,24 @@ func notify(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		log.Warn("can't notify systemd", "err", err)
 	}
+}
+
+// ExplainReadOnly adds the remedy to the error of a write that the unit's sandbox prevents.
+func ExplainReadOnly(err error) error {
+	if !errors.Is(err, syscall.EROFS) {
+		return err
+	}
+	return fmt.Errorf("%w; the systemd unit allows writing below /var/lib/writ only: see Another disk in docs/installing.md", err)
+}
+
+// answerTime is how long to wait for an unreachable ledger.
+const answerTime = 10 * time.Second
+
+// Ping returns once engine and ledger have responded, even with an error. Restarting helps if a
+// call hangs, but not if a database is down.
+func (s *Service) Ping(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	_ = s.Engine.Leadership()
+	_, _ = leader.ReadProvenance(ctx, s.Store)
 }
