@@ -35,11 +35,6 @@ const ManagementAdvice = "unless the IP set exists, create it with your local ne
 	"because an empty set can lock you out: pvesh create /cluster/firewall/ipset --name " + Management +
 	" && pvesh create /cluster/firewall/ipset/" + Management + " --cidr YOUR_NETWORK"
 
-// SetAdvice advises an empty set.
-//
-// Deprecated: That locks people out of older nodes with nftables. Use ManagementAdvice.
-const SetAdvice = "create the IP set, which may stay empty, unless it exists: pvesh create /cluster/firewall/ipset --name " + Management
-
 // Exposes reports whether a node's firewall opens the gateway's port to addresses that can't reach APIPort. It judges all addresses
 // and the set Management. Other sources are their author's choice.
 func Exposes(o Options, rules []Rule, gatewayPort int) bool {

@@ -142,12 +142,8 @@ func (w waitingTarget) entered(text string) Notice {
 	return n
 }
 
-// OfKeep returns the notice of a keep that no person chose; nil for others.
-func OfKeep(e *bin.Kept, r request.Request, d signedop.Document) *Notice {
-	return OfKeepWithWarning(e, r, d, "")
-}
-
-// OfKeepWithWarning is OfKeep, but any keep with a warning gets a notice: Proxmox VE shows none to a person who clicks Start.
+// OfKeepWithWarning returns the notice of a keep that no person chose, or that has a warning; nil for others. Proxmox VE shows no
+// warning to a person who clicks Start.
 func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warning string) *Notice {
 	byAgent := r.ByAgent && e.By == r.AskedBy
 	if e.Cause == bin.KeptByPerson && !byAgent && warning == "" {

@@ -111,12 +111,7 @@ func (a *api) isIndeterminate(n op.Nonce) bool {
 	})
 }
 
-// Register adds the routes.
-func Register(routes *route.Routes, desk Desk, engine Engine) {
-	RegisterWithStanding(routes, desk, engine, nil)
-}
-
-// RegisterWithStanding is like Register, but the response to a keep names the tools that it stops.
+// RegisterWithStanding adds the routes. Unless orders is nil, the response to a keep names the tools that it stops.
 func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders StandingDesk) {
 	a := &api{Routes: routes, desk: desk, engine: engine}
 	a.rotations, _ = orders.(rotationDesk)
