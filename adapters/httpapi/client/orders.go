@@ -74,7 +74,8 @@ func (c *Client) Request(ctx context.Context, r Request) (*requests.OpRequest, e
 	return post[requests.OpRequest](ctx, c, "/v1/requests", header, r)
 }
 
-// Keep takes a guest out of the recycle bin and cancels its removal. The guest's type is qemu or lxc. It is safe to repeat.
+// Keep takes a guest out of the recycle bin and cancels its removal. If the guest isn't waiting, Keep declines its open requests.
+// The guest's type is qemu or lxc. It is safe to repeat.
 func (c *Client) Keep(ctx context.Context, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
 	path := fmt.Sprintf("/v1/bin/%s/%d/keep", url.PathEscape(guestType), vmid)
 	return post[requests.OpRequest](ctx, c, path, http.Header{}, map[string]string{"reason": reason})

@@ -111,9 +111,10 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 // FindOrder is FindRequest, but also finds the id of a call at the gateway, or of an op.
 func (c *Client) FindOrder(ctx context.Context, given string) (op.Nonce, error) {
 	n, err := c.FindRequest(ctx, given)
-	var o requests.Order
-	if errors.Is(err, ErrUnknownID) && c.Get(ctx, "/v1/orders/"+BareID(given), &o) == nil {
-		return o.Nonce, nil
+	if errors.Is(err, ErrUnknownID) {
+		if o, err := c.API().Order(ctx, BareID(given), ""); err == nil {
+			return o.Nonce, nil
+		}
 	}
 	return n, err
 }

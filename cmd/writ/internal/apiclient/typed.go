@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/client"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 // API returns the public client, which commands use for the routes that it has.
@@ -18,18 +19,27 @@ func (c *Client) API() *client.Client { return &client.Client{URL: c.Base, HTTP:
 // A transport gives the public client the commands' socket, credentials and advice.
 type transport struct{ client *Client }
 
-// Do returns a problem as an error, because it adds advice about flags.
-func (t transport) Do(req *http.Request) (*http.Response, error) {
-	c, path := t.client, req.URL.RequestURI()
-	var body io.Reader
+// Do sends one request, unless its context comes from Insist.
+func (t transport) Do(req *http.Request) (resp *http.Response, err error) {
+	var body []byte
 	if req.Body != nil {
-		data, err := io.ReadAll(req.Body)
-		if err != nil {
+		if body, err = io.ReadAll(req.Body); err != nil {
 			return nil, err
 		}
-		body = bytes.NewReader(data)
 	}
-	resp, err := c.send(req.Context(), req.Method, path, req.Header, body)
+	for {
+		began := time.Now()
+		resp, err = t.sendOnce(req, body)
+		if problem, _ := errors.AsType[*route.Problem](err); !awaitRepeat(req.Context(), problem, began) {
+			return resp, err
+		}
+	}
+}
+
+// sendOnce returns a problem as an error, because it adds advice about flags.
+func (t transport) sendOnce(req *http.Request, body []byte) (*http.Response, error) {
+	c, path := t.client, req.URL.RequestURI()
+	resp, err := c.send(req.Context(), req.Method, path, req.Header, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -97,8 +97,10 @@ func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
 
 func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) (requestOutcome, error) {
 	const again = "Keep it again to be certain."
-	body := map[string]string{"reason": reason}
-	o := postRequest(ctx, c, fmt.Sprintf("/v1/bin/%s/%d/keep", g.Type, g.VMID), body, again)
+	var o requestOutcome
+	o.Request, o.Failure = apiclient.Change(ctx, again, func(ctx context.Context) (*requests.OpRequest, error) {
+		return c.API().Keep(ctx, string(g.Type), g.VMID, reason)
+	})
 	if p := o.Problem; p != nil && (p.Reason == route.NotFound || p.Reason == route.InFlight) {
 		there, err := findInBin(ctx, c, g)
 		switch {
@@ -107,7 +109,7 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 		case err != nil:
 			return o, err
 		case p.Reason == route.NotFound: // an older service lacks the route
-			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", body, again)
+			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", map[string]string{"reason": reason}, again)
 		}
 	}
 	if o.Problem != nil {
