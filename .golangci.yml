@@ -274,8 +274,8 @@ linters:
       # Tests use their own files and random numbers.
       - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|exampletest|servicetest|sitetest|golden)/
         linters: [gosec]
-      # An example calls the address that its user gives it.
-      - path: ^docs/examples/
+      # Examples and commands call the address that their user gives them.
+      - path: ^(docs/examples|cmd/writ/internal/apiclient)/
         linters: [gosec]
         text: G704
       # Packages that tests share count as tests.
