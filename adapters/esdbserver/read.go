@@ -20,6 +20,7 @@ type streamsService struct {
 	view     *linkView
 	writer   *writer         // nil: read-only
 	stopping context.Context //nolint:containedctx // ends subscriptions when the server stops
+	encoded  *encodedEvents  // nil if subscribers share no messages
 }
 
 // Read reads and subscribes.

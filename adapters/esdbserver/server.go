@@ -97,6 +97,9 @@ func New(cfg Config) (*Server, error) {
 	s.grpc = grpc.NewServer(append(options, cfg.Options...)...)
 	view := newLinkView(cfg.Store)
 	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock}, view: view, stopping: stopping}
+	if len(cfg.Options) == 0 { // an interceptor couldn't read a shared message
+		service.encoded = new(encodedEvents)
+	}
 	if cfg.Writer != nil {
 		service.writer = &writer{ledger: &ledger{store: cfg.Store, now: cfg.Clock}, store: cfg.Writer}
 		s.writes = service.writer.underWay.Load

@@ -3,11 +3,13 @@ package esdbserver
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/EventStore/EventStore-Client-Go/v4/protos/streams"
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 )
@@ -158,7 +160,7 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 	v.at = max(v.at, e.Position)
 	v.considered++
 	if v.filter.passes(e) {
-		message, err := v.service.message(ctx, v.readRequest, e)
+		message, err := v.message(ctx, e)
 		if err == nil {
 			err = v.out.Send(message)
 		}
@@ -189,6 +191,37 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 		return v.sendCaughtUp()
 	}
 	return nil
+}
+
+// encodedEvents holds the newest messages, so that only the first subscriber has to encode each.
+type encodedEvents [509]atomic.Pointer[encodedEvent]
+
+type encodedEvent struct {
+	position eventstore.Position
+	form     uuidForm
+	message  *streams.ReadResp
+}
+
+// maxShared limits the size of an event in encodedEvents.
+const maxShared = 32 << 10
+
+// message returns the message for an event. Subscribers that have caught up share it.
+func (v *subscription) message(ctx context.Context, e eventstore.Recorded) (*streams.ReadResp, error) {
+	if v.service.encoded == nil || !v.live || isLink(e) || len(e.Data)+len(e.Metadata) > maxShared {
+		return v.service.message(ctx, v.readRequest, e)
+	}
+	slot := &v.service.encoded[(2*uint64(e.Position)+uint64(v.uuids))%uint64(len(v.service.encoded))]
+	if known := slot.Load(); known != nil && known.position == e.Position && known.form == v.uuids {
+		return known.message, nil
+	}
+	data, err := proto.Marshal(plainEvent(e, v.uuids))
+	if err != nil {
+		return nil, err
+	}
+	message := new(streams.ReadResp)
+	message.ProtoReflect().SetUnknown(data) // which each Send only copies
+	slot.Store(&encodedEvent{e.Position, v.uuids, message})
+	return message, nil
 }
 
 // atEnd reports whether no event is left in the store.
