@@ -147,7 +147,7 @@ func (d *Desk) problemOf(ctx context.Context, in *Streams) op.Obstacle {
 	switch {
 	case d.cfg.Engine.Leadership().Leads:
 		return d.cachedRequest(in.Op.Nonce).problem
-	case in.Request.hasWait():
+	case in.Request.State != "" && in.Request.hasWait():
 		return op.Obstacle{}
 	}
 	found, _ := journal.LoadObstacle(ctx, d.cfg.Store, in.Op.Nonce, in.Op.Since) // without it, the status still names the wait

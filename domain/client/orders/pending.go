@@ -170,7 +170,7 @@ func (d *Desk) resume(pending pendingCall) {
 		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
 			return d.refuse(ctx, pending, whyGivenUp("when its caller stopped waiting", p.delay))
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
-			return nil
+			return nil //nolint:nilerr // its status names a halt
 		}
 		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
 			call, m, err := d.rereadCall(ctx, pending)

@@ -84,7 +84,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"no: stop of a delayed call", "1 sign:60 stop-delayed:3"},
 		{"no: interrupted tool", "1 sign:60 stop-delayed:4"},
 		{"no: election", "2 sign:0 remove:0 election:33 election:34 election:35"},
-		{"lock: shutdown waits for a backup", "1 shut-down:144144 wait-out:0"},
+		{"lock: shutdown waits for a backup", "2 shut-down:144144 wait-out:0"},
 		{"lock: guest is already off", "1 shut-down:145"},
 		{"lock: backup on its day", "1 sign:0 remove:0 backup-lock:0"},
 		{"rotation while a node is off", "1 sign-snaps:1 rotate-while-off:0 rotate-while-off:1"},
