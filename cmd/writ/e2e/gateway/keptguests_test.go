@@ -127,7 +127,7 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.AddSnapshot(105, "before", "")
 		first := w.Call(w.Gateway, "DELETE", snapshot).Text()
-		w.Sim.EditGuest(105, map[string]string{"lock": "migrate"})
+		w.Sim.EditGuest(105, map[string]string{"lock": "rollback"})
 		w.Sign(w.Requests()[0])
 		if got := w.Ended(first); !strings.Contains(got, "lock") {
 			t.Fatalf("got %q, want a failure because of the lock", got)
