@@ -35,7 +35,8 @@ func newKeepCmd(a *app) *cobra.Command {
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
 and stays switched off. No earlier writ can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
-If the guest doesn't wait, this declines the calls and requests that could take its data.
+If the guest doesn't wait, this only declines the calls and requests that could take its data.
+Signed writ files and standing orders then stay valid.
 
 Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
 still are, and the exit code is that of the first failure.
@@ -151,7 +152,8 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
 	case wait == nil && r.Status != nil && r.Status.Outcome == request.OutcomeDeclined:
-		fmt.Fprintf(w, "kept: %s\nIt wasn't waiting, so writ has declined its open orders. Standing orders still cover other calls.\n", name)
+		fmt.Fprintf(w, "kept: %s\nIt wasn't waiting, so writ has declined its open orders. Standing orders still cover other calls.\n"+
+			"A signed writ file can still destroy it: to prevent that, run writ void FILE.\n", name)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
