@@ -189,12 +189,13 @@ func (w *world) judgeReport() {
 		}
 	}
 	dir := w.newFile("report")
-	if len(before) == 0 || !w.execute(alice, "audit report --out", dir).ok() {
+	if (len(before) == 0 && !w.isOver) || !w.execute(alice, "audit report --out", dir).ok() {
 		return // judgeAudit judges the verdict
 	}
 	page, table := w.read(dir+"/report.html"), w.read(dir+"/operations.csv")
 	rows, err := csv.NewReader(strings.NewReader(table)).ReadAll()
 	w.must(err)
+	w.judgeReportedFacts(page, rows)
 	outcomes := map[string]string{}
 	for _, cells := range rows {
 		outcomes[cells[slices.Index(rows[0], "nonce")]] = cells[slices.Index(rows[0], "outcome")]

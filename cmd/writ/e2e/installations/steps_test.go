@@ -209,9 +209,13 @@ func (w *world) play(steps []step) {
 			w.actedAt = time.Now()
 		}
 		w.pass(settling)
+		if steps[i].dice%7 == 6 {
+			w.judgeAnswers()
+		}
 	}
 	w.isOver = true
 	w.look()
+	w.judgeAnswers()
 	w.judgeStories()
 	w.judgeAudit()
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
@@ -151,6 +152,7 @@ func (w *world) execute(person, command string, args ...string) answer {
 		approvals.Commands(c, "test"), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
 		backup.Commands(c), admin.Commands(c),
 	)...)
+	root.AddCommand(doctor.NewCommand(c))
 	console.Strict(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		w.T.Fatalf("writ %s: %v", command, err)
