@@ -96,7 +96,7 @@ func (in *Streams) subject() Status {
 	if e == nil {
 		return s
 	}
-	s.Class, s.Target, s.Name = e.Class, e.Target, cmp.Or(e.Facts.Name, s.Name)
+	s.Class, s.Target = e.Class, e.Target
 	s.OrderedAt, s.Role, s.ApprovedBy = cmp.Or(s.OrderedAt, e.At), e.Role, nil
 	for _, signer := range e.Signers {
 		s.addApprover(signer.Person)
@@ -110,8 +110,15 @@ func (in *Streams) subject() Status {
 			in.Writ, _ = signedop.Parse(e.Envelope) // benign ops have none
 		}
 		if in.Writ != nil {
-			s.RequestedBy = in.Writ.UnverifiedDocument().RequestedBy
+			doc := in.Writ.UnverifiedDocument()
+			s.RequestedBy, s.Name = doc.RequestedBy, doc.Expect.Name
 		}
+	} else if e.PayloadSHA256 != in.Request.Made.DocumentSHA256 {
+		s.Name = ""
+	}
+	// As in the guest's story, an order is about the guest that people signed for. The claim may have found the next one with its VMID.
+	if f := in.Op.Failed; f == nil || f.Evidence == nil || !op.DecodeObstacles(f.Evidence.Reasons).Has(op.FieldExpect) {
+		s.Name = cmp.Or(s.Name, e.Facts.Name)
 	}
 	return s
 }

@@ -213,7 +213,7 @@ func (t *storyBuilder) failed(o *guestOrder, f *GuestFact) {
 			t.beginStory(f)
 		}
 		spared := t.storyOfObserved(f, op.Identity{Guest: s.id.Guest, Name: o.claim.Name})
-		spared.add(f, "protected", "", fmt.Sprintf("%s was protected: %s was for an earlier guest with its number", spared.name(), o.what()))
+		spared.add(f, "protected", "", fmt.Sprintf("%s was spared: %s was for an earlier guest with its number", spared.name(), o.what()))
 	}
 }
 

@@ -34,7 +34,7 @@ type Op struct {
 	Class       string    `json:"class,omitempty"`
 	Title       string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target      *Target   `json:"target,omitempty"`
-	Name        string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
+	Name        string    `json:"name,omitempty" doc:"The name of the guest that the operation was ordered for."`
 	Reason      string    `json:"reason,omitempty" doc:"Why it was ordered, as signed."`
 	RequestedBy string    `json:"requested_by,omitempty" doc:"Who requested it, as signed."`
 	Keyless     bool      `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature. Its nonce authorizes nothing, and never counts as applied."`
@@ -153,8 +153,8 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		body.Events = append(body.Events, eventOf(rec))
 	}
 	body.describe(&o)
-	body.Status, _ = a.statusOf(ctx, n)                                    // people need the events most when a stream is damaged
-	if s := body.Status; s != nil && body.Target == nil && s.Class != "" { // it was voided before it began
+	body.Status, _ = a.statusOf(ctx, n)              // people need the events most when a stream is damaged
+	if s := body.Status; s != nil && s.Class != "" { // it knows what people ordered, even if the op never began
 		body.Class, body.Target, body.Name = string(s.Class), new(TargetOf(s.Target)), s.Name
 	}
 	return &opOutput{Body: body}, nil

@@ -96,7 +96,7 @@ type OpItem struct {
 	Class         string    `json:"class,omitempty"`
 	Title         string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target        Target    `json:"target"`
-	Name          string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
+	Name          string    `json:"name,omitempty" doc:"The name of the guest that the operation was ordered for."`
 	Identity      string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id. It distinguishes guests that had the same number. Omitted if unknown."`
 	Node          string    `json:"node,omitempty" doc:"The node that the request went to."`
 	UPID          string    `json:"upid,omitempty" doc:"The host's task, if known."`

@@ -71,7 +71,9 @@ func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
 	}
 	for i, s := range a.statusesOf(ctx, nonces...) {
 		items[i] = itemOf(&rows[i])
-		items[i].Status = s
+		if items[i].Status = s; s != nil {
+			items[i].Name = s.Name
+		}
 	}
 	return items
 }

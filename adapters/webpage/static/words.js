@@ -69,7 +69,7 @@ export function newsText(op, unknown = false) {
   if (!op.class) return 'A request was declined';
   const what = sentence(objectText(op)), how = done(op);
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
-  if (isBlocked(op)) return `${sentence(targetText(op))} was protected`;
+  if (isBlocked(op)) return `${sentence(targetText({ ...op, name: nameNow(op.detail) ?? op.name }))} was spared`;
   if (isKept(op)) return `${sentence(targetText(op))} was kept`;
   if (isRetried(op)) return `${what} was not ${how} yet`;
   return {
@@ -179,8 +179,8 @@ export function whyText(op, before) {
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (isBlocked(op)) {
     if (obstaclesIn(op.detail).some(isAnotherGuest)) {
-      const old = before ?? namesIn(op.detail)?.signed;
-      return `The request was for ${old && old !== op.name ? old : `an earlier ${op.name || 'machine'}`}, which had this number before.`;
+      const old = before ?? namesIn(op.detail)?.signed, now = nameNow(op.detail) ?? op.name;
+      return `The request was for ${old && old !== now ? old : `an earlier ${now || 'machine'}`}, which had this number before.`;
     }
     return 'It had changed since people approved it. Nothing was done.';
   }

@@ -7,7 +7,7 @@ import { decodeObstacle, differenceOf } from '../phrases.js';
 import { unknownText } from '../rows.js';
 import { withReadersTimes } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
-import { capital, fullStop, isBlocked, isKept, isRetried, named, newsText, plain, targetText, whyText } from '../words.js';
+import { capital, fullStop, isBlocked, isKept, isRetried, named, nameNow, newsText, plain, targetText, whyText } from '../words.js';
 
 const over = ['succeeded', 'failed', 'voided'];
 
@@ -53,6 +53,7 @@ export async function show(place, [nonce], context) {
       name: answer.status?.name,
       ended_by: answer.status?.ended_by,
       ...answer,
+      ...nameNow(answer.detail) && { name: nameNow(answer.detail) }, // the guest that was spared
       params: started?.intent?.params,
       kind: failed?.kind,
     };

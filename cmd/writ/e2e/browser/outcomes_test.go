@@ -22,7 +22,7 @@ func (s *site) reuses(vmid int, name string) {
 	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:8"}, MACs: []string{""}})
 }
 
-// Outcomes differ at a glance, even without colour. The page explains the best one: another guest was protected.
+// Outcomes differ at a glance, even without colour. The page explains the best one: another guest was spared.
 func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
 	alice := s.signsIn("alice")
@@ -46,7 +46,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	s.signs(alice.asksWhy(106, "OPS-129"), alice)
 
 	alice.goes("#/")
-	alice.sees("Was cache-2 destroyed?", "payments-db was protected",
+	alice.sees("Was cache-2 destroyed?", "payments-db was spared",
 		"The request was for db-2, which had this number before.", "sandbox was not destroyed", "It was locked. Nothing was changed.")
 	alice.goes("#/ops")
 	alice.sees("Five operations in 30 days, one blocked", "cache-2 may have been destroyed", "mail-1: the request was declined")
@@ -64,7 +64,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	if len(seen) != 15 {
 		t.Errorf("five outcomes have %d different signs, colours and words: %v", len(seen), seen)
 	}
-	for _, c := range [][2]string{{"Trouble 2", "cache-2 may have been destroyed"}, {"Not done 2", "payments-db was protected"}} {
+	for _, c := range [][2]string{{"Trouble 2", "cache-2 may have been destroyed"}, {"Not done 2", "payments-db was spared"}} {
 		alice.clicks(c[0])
 		alice.until("sees "+c[1]+" and one other",
 			`() => document.querySelectorAll('tbody tr:not(.day)').length === 2 && read().includes(`+quoted(c[1])+`)`)
@@ -72,12 +72,12 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	if hash := get[string](alice, `location.hash`); hash != "#/ops//blocked%2Crefused%2Cwithdrawn//month" {
 		t.Errorf("the filter's address is %s", hash)
 	}
-	alice.clicks("payments-db was protected")
+	alice.clicks("payments-db was spared")
 	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The request was for db-2",
 		"It is now payments-db", "SMBIOS UUID", "sent nothing", "writ audit why "+string(blocked)[:8])
 	alice.looks("blocked")
 	alice.clicks("History of payments-db")
-	alice.sees("Switched off on pve1", "payments-db was protected", "Open in Proxmox VE")
+	alice.sees("Switched off on pve1", "payments-db was spared", "Open in Proxmox VE")
 	link := get[string](alice, `[...document.querySelectorAll('a')].find(a => a.innerText.startsWith('Open in Proxmox VE')).href`)
 	if !strings.HasSuffix(link, "/#v1:0:=qemu/107") {
 		t.Errorf("the link to the guest in Proxmox VE leads to %s", link)

@@ -45,7 +45,7 @@ test('what becomes of an operation', () => {
     [{ ...destroy, state: 'failed', effect: 'partial', detail: 'it broke' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'It broke.'],
     [{ ...destroy, state: 'failed', effect: 'unknown' }, 'Destroy web-3', 'web-3 may have been destroyed', 'Unknown'],
     [{ ...destroy, state: 'task-running' }, 'Destroy web-3', 'web-3 is being destroyed', 'Running', ''],
-    [blocked, 'Destroy payments-db', 'payments-db was protected', 'Blocked', 'The request was for worker-1, which had this number before.'],
+    [blocked, 'Destroy payments-db', 'payments-db was spared', 'Blocked', 'The request was for worker-1, which had this number before.'],
     [locked, 'Roll back web-3 to “before”', 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
     [{ ...back, state: 'succeeded' }, 'Roll back web-3 to “before”', 'web-3 was rolled back to “before”', 'Rolled back', ''],
     [{ ...cut, state: 'succeeded' }, 'Delete snapshot “old” of container 200', 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
