@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/internal/region"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -239,4 +241,22 @@ func orList[T any](items []T) string {
 		fmt.Fprint(&b, item)
 	}
 	return b.String()
+}
+
+// TermsText describes a standing order as people signed it. The policy and other orders can narrow it.
+func TermsText(o signedop.StandingOrder) string {
+	targets := (&RecordedOrder{Terms: o}).targets(region.And())
+	var verbs []string
+	p := power{order: &o, from: o.NotBefore, until: o.ExpiresAt}
+	p.on = append(p.on, targets)
+	for _, p.class = range o.Classes {
+		object, conditions := p.targetsInWords()
+		if p.class == op.GuestDestroy && o.Undo != "" {
+			conditions = append(conditions, "with "+text.DurationInWords(o.UndoTime())+" to undo")
+		} else if takesData(p.class) {
+			conditions = append(conditions, "at once")
+		}
+		verbs = append(verbs, p.verb()+strings.Join(append([]string{object}, conditions...), ", "))
+	}
+	return o.Client + " may " + strings.Join(verbs, "; ") + p.orderInWords()
 }

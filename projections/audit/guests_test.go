@@ -296,7 +296,7 @@ func TestReportListsGuestsThatWaitAtTheEndOfThePeriod(t *testing.T) {
 	w.keep()
 	w.tell(&request.Withdrawn{Header: w.filed.header(), By: "bot", Reason: "no"})
 
-	handIn(t, w.memory, period.Scope{Until: unapproved}).says(t, "Destroy web-3", "Status: waiting", "No one had approved it")
+	handIn(t, w.memory, period.Scope{Until: unapproved}).says(t, "Destroy web-3", "Status: waiting", "It has no approval that counts")
 	handIn(t, w.memory, period.Scope{Until: approved}).says(t, "Guests that still wait (1)", "Approved by alice, bob")
 	handIn(t, w.memory, period.Scope{}).says(t, "Kept by bot")
 	for _, s := range []period.Scope{{}, {Until: requested}, {Until: approved, VMID: 106}} {

@@ -195,7 +195,7 @@ func (d *Decision) matches(q *Query) bool {
 	onGuest := d.Target.Guest != nil && d.Target.Guest.VMID == q.VMID
 	switch {
 	case q.VMID != 0 && !onGuest,
-		q.Signer != "" && (d.Kind != Approval || !slices.Contains(d.By, q.Signer)),
+		q.Signer != "" && (d.Kind == Freeze || !slices.Contains(d.By, q.Signer)),
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):
 		return false

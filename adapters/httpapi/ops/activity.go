@@ -33,7 +33,7 @@ type activityInput struct {
 	Cursor string `query:"cursor" maxLength:"200" doc:"The value of next from the previous page. It also works with different filters."`
 
 	// Older clients don't expect that member of an item.
-	Decisions bool `query:"decisions" doc:"Also list approvals, freezes and changes of the policy, unless kind or outcome is given."`
+	Decisions bool `query:"decisions" doc:"Also list approvals, standing orders, freezes and changes of the policy, unless kind or outcome is given."`
 }
 
 // An Activity is one page of operations and changes.
@@ -64,7 +64,7 @@ type Decision struct {
 	Kind   string    `json:"kind" enum:"approval,freeze,unfreeze,policy"`
 	By     []string  `json:"by,omitempty" nullable:"false" doc:"Who decided. The author of a policy isn't on record."`
 	Text   string    `json:"text" doc:"What was decided, in a sentence."`
-	Detail string    `json:"detail,omitempty" doc:"The reason for a freeze, or how the policy changed. Long texts are truncated."`
+	Detail string    `json:"detail,omitempty" doc:"The reason for a freeze, the terms of a standing order, or how the policy changed. Long texts are truncated."`
 	Nonce  string    `json:"nonce,omitempty" doc:"The request that was approved."`
 }
 
@@ -142,7 +142,7 @@ func (p *activityPart) newest() time.Time {
 }
 
 // beginning is the cursor for the first page of all lists.
-const beginning = "0_0_0_0"
+const beginning = "0_0_0_0_0"
 
 var errActivityCursor = errors.New("the cursor doesn't belong to this list: start again with the first page")
 
@@ -156,20 +156,23 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	lag := a.Status.Lag()
 	out := &activityOutput{Body: Activity{CaughtUp: lag.CaughtUp, RecordsChanges: a.RecordsChanges}}
 	lists := []func(context.Context, status.Query, string) (activityPart, error){
-		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions,
+		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders,
 	}
 	parts := make([]activityPart, len(lists))
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
+	if len(from) == len(lists)-1 { // from a version without the last list
+		from = append(from, "")
+	}
 	if !ours || len(from) != len(lists) {
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
 	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
 	filtersByWrit := q.Class != "" || q.Identity != "" || q.ID != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
-	withDecisions := in.Decisions && in.Kind == "" && len(q.Outcomes) == 0
+	noDecisions := onlyOps || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
 	noChanges := onlyOps || q.Signer != ""
-	excluded := []bool{in.Kind == "change", noChanges, noChanges, onlyOps || !withDecisions} // in the order of lists
+	excluded := []bool{in.Kind == "change", noChanges, noChanges, noDecisions, noDecisions} // in the order of lists
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {
 			continue

@@ -44,7 +44,7 @@ var headings = []heading{
 		WithoutOrder, "Destroyed outside writ",
 		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
 	},
-	{SkippedWait, "Skipped waits", "People ordered these guests destroyed at once, which ended the time in which others could keep them."},
+	{SkippedWait, "Skipped waits", "These guests were destroyed without the usual time in which others could keep them."},
 	{Alarm, "Alarms", "The service reported a problem that needed a person."},
 	{
 		Forgotten, "Periods that the host had forgotten",
@@ -235,7 +235,7 @@ func (row *Operation) ownExceptions() (all []Exception) {
 		all = row.exceptions(row.Began)
 	}
 	if row.skipped != "" && row.Outcome != NoEffect {
-		all = append(all, Exception{Kind: SkippedWait, At: row.Attempted, Text: row.skipped})
+		all = append(all, Exception{Kind: SkippedWait, At: row.Attempted, Text: row.skipped, topic: row.skipped})
 	}
 	for _, s := range row.settlements {
 		all = append(all, Exception{Kind: SettledByHand, At: s.at, Text: s.said})

@@ -71,7 +71,7 @@ type page struct {
 	CSV    string
 
 	Groups []group // the kinds that have exceptions
-	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Stories listing }
+	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Standing, Stories listing }
 
 	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
 	overflow []*Operation
@@ -85,6 +85,7 @@ const (
 	declinedRow = "declined"
 	waitingRow  = "waiting"
 	freezeRow   = "freeze"
+	standingRow = "standing-order"
 	policyRow   = "policy-change"
 )
 
@@ -108,6 +109,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.Lists.Waiting = fit(&l, "note", r.Waiting, roomForOthers)
 	p.Lists.Declined = fit(&l, "note", r.Declined, roomForOthers)
 	p.Lists.Freezes = fit(&l, "note", r.Freezes, roomForOthers)
+	p.Lists.Standing = fit(&l, "note", r.Standing, roomForKind)
 
 	var changes []Note
 	for _, c := range r.Changes {
@@ -117,6 +119,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.addOverflow(p.Lists.Waiting, waitingRow, r.Waiting)
 	p.addOverflow(p.Lists.Declined, declinedRow, r.Declined)
 	p.addOverflow(p.Lists.Freezes, freezeRow, r.Freezes)
+	p.addOverflow(p.Lists.Standing, standingRow, r.Standing)
 	return p, l.err
 }
 

@@ -80,6 +80,7 @@ type Report struct {
 	Declined   []Note           // requests
 	Waiting    []Note           // guests and volumes, at the period's end
 	Freezes    []Note
+	Standing   []Note // orders, with their terms
 	// Changes lists the policy changes. Policy is the policy at the period's end; its Serial is 0 if there was none.
 	Changes []Change
 	Policy  gate.Loaded
@@ -108,6 +109,7 @@ type replay struct {
 	declined  map[string]int            // the index in Declined of each order
 	keys      keys
 	newest    gate.Loaded
+	policy    *gate.Policy // newest, compiled; nil if it is invalid
 	freezes   []freeze
 	// newSignatures are those that new keys made for requests and ops that haven't ended.
 	newSignatures map[op.Nonce][]newKey
@@ -151,7 +153,10 @@ func Build(
 	return p.Report, nil
 }
 
-var orderStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix}}
+// orderStreams are those on which the status of an order depends.
+var orderStreams = eventstore.Filter{
+	StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, standing.Register, gate.PolicyStream},
+}
 
 // observe collects an event. It skips unreadable ones, which the audit reports.
 func (p *replay) observe(e audit.Observed) {
@@ -200,7 +205,7 @@ const maxText = 4096
 func texts(all []string) []string {
 	safe := make([]string, len(all))
 	for i, s := range all {
-		safe[i] = audit.SafeLine(s)
+		safe[i] = audit.SafeText(s, maxText)
 	}
 	return safe
 }

@@ -7,10 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	words "github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/launch"
 )
@@ -244,8 +247,10 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 			row.Approved = row.Order.Signed
 		}
 	}
-	if doc.AtOnce {
-		row.skipped = skippedWait(row, in, e.At)
+	if row.skipped = p.skippedWait(doc, e, in); row.skipped != "" && row.Order != nil {
+		row.skipped += fmt.Sprintf(" %s destroyed it %s %s.", row.Requester, row.Order.Under(), row.Order.Nonce)
+	} else if row.skipped != "" {
+		row.skipped += fmt.Sprintf(" %s requested that, and %s approved.", row.Requester, list(row.Approvers))
 	}
 	x := doc.Expect
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
@@ -268,14 +273,27 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	}
 }
 
-// skippedWait describes the wait that an order to destroy at once has skipped. It is empty if the guest's day had come.
-func skippedWait(row *Operation, in *asked, at time.Time) string {
-	who := fmt.Sprintf("%s requested that, and %s approved.", row.Requester, list(row.Approvers))
+// skippedWait describes the wait that a destroy has skipped: the guest's own, or the one that an ordinary request would have got. It is
+// empty if there was none, or if the guest's day had come.
+func (p *replay) skippedWait(doc signedop.Document, e *op.Started, in *asked) string {
+	if e.Class != op.GuestDestroy || e.Target.Guest == nil || (doc.SetAside != "" && !doc.AtOnce) {
+		return ""
+	}
+	var day, since time.Time
+	if g := p.waits[bin.StreamOf(e.Target)].guest; g.IsHeld() && !g.Order.Identity.Other(bin.IdentityIn(doc)) {
+		day, since = g.Day, g.OrderedAt
+	}
+	if in != nil && !in.earlierDay.IsZero() {
+		day = in.earlierDay
+	}
+	usual, _ := gate.RoleFor(p.policy, gate.Site{}, e.Intent, e.Facts, "", doc.RequestedBy, false)
 	switch {
-	case in == nil || in.earlierDay.IsZero():
-		return "The guest didn't have to wait. " + who
-	case in.earlierDay.After(at):
-		return fmt.Sprintf("The guest would have waited until %s. %s", when(in.earlierDay), who)
+	case day.After(e.At):
+		return fmt.Sprintf("The guest would have waited until %s.", when(day))
+	case doc.AtOnce && (in == nil || in.earlierDay.IsZero()):
+		return "The guest didn't have to wait."
+	case !doc.AtOnce && e.At.Sub(cmp.Or(since, e.At)) < usual.Undo:
+		return fmt.Sprintf("The guest didn't get its %s in the recycle bin.", words.DurationInWords(usual.Undo))
 	}
 	return ""
 }
@@ -301,6 +319,9 @@ func (row *Operation) launched(in op.Intent, e *op.Launching) {
 func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Resolved) {
 	s := request.StatusOf(request.Streams{Op: *o, Writ: row.writ}, nil, time.Time{})
 	row.Ended, row.Outcome, row.Evidence, row.writ = s.EndedAt, Unknown, text(s.Why), nil
+	if o.Launching == nil {
+		row.Name = audit.SafeLine(s.Name)
+	}
 	switch {
 	case s.Outcome == request.OutcomeSucceeded:
 		row.Outcome = Done
@@ -369,6 +390,7 @@ func (p *replay) sumUp() {
 		}
 	}
 	p.listFreezes()
+	p.listStandingOrders()
 	p.tellStories()
 	if !p.periodEnded {
 		p.listWaiting()

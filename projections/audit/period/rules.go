@@ -30,6 +30,7 @@ func (p *replay) policyLoaded(e gate.Loaded) {
 		p.Policy = e
 	}
 	p.newest, p.active = e, e.At
+	p.policy, _ = gate.Compile(e.Policy, e.Serial) // the audit reports an error
 }
 
 // newFor is how long a key counts as new.

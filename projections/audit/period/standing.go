@@ -1,10 +1,13 @@
 package period
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -20,6 +23,9 @@ type StandingOrder struct {
 	Undo                  string // in words; empty if guests were destroyed at once
 	Signed                time.Time
 	Operations            []*Operation
+
+	record gate.StandingRecord // without its uses
+	voided *standing.Voided
 }
 
 // Under returns words such as "under alice's standing order".
@@ -35,6 +41,12 @@ func (p *replay) standingEvent(rec *eventstore.Recorded) {
 	switch rec.Type {
 	case standing.TypeMade:
 		decoded(rec.Data, p.standingMade)
+	case standing.TypeVoided:
+		decoded(rec.Data, func(e standing.Voided) {
+			if o := p.orders[e.Order]; o != nil && p.before(e.At) {
+				o.voided, o.record.Voided = &e, "by "+e.By
+			}
+		})
 	case standing.TypeFrozen:
 		decoded(rec.Data, func(e standing.Frozen) { p.freezes = append(p.freezes, freeze{began: e}) })
 	case standing.TypeUnfrozen:
@@ -52,10 +64,29 @@ func (p *replay) standingMade(e standing.Made) {
 	p.orders[e.Order] = &StandingOrder{
 		Approval: approvalOf(p.requesterNamed(doc.RequestedBy), e.Signers, newKeys, doc.Role, e.PolicySerial),
 		Nonce:    short(e.Order), Client: audit.SafeLine(doc.Client), Reason: text(doc.Reason), Signed: e.At,
+		record: gate.StandingRecord{Order: u},
 	}
 	if doc.Undo != "" {
 		p.orders[e.Order].Undo = words.DurationInWords(doc.UndoTime())
 	}
+}
+
+// listStandingOrders lists those that were valid or used in the period. Their terms can name other guests.
+func (p *replay) listStandingOrders() {
+	for _, o := range p.orders {
+		terms := o.record.Order.Unverified()
+		wasValid := p.before(o.Signed) && terms.ExpiresAt.After(p.From) && (o.voided == nil || o.voided.At.After(p.From))
+		if p.VMID != 0 || (len(o.Operations) == 0 && !wasValid) {
+			continue
+		}
+		said := fmt.Sprintf("%s. Requested by %s: “%s”.", text(gate.TermsText(terms)), o.Requester, o.Reason)
+		if o.voided != nil {
+			said += fmt.Sprintf(" Voided by %s on %s.", audit.SafeLine(o.voided.By), when(o.voided.At))
+		}
+		title := fmt.Sprintf("%s signed standing order %s as %s", list(o.Approvers), o.Nonce, o.Role)
+		p.Standing = append(p.Standing, Note{At: o.Signed, Title: title, Text: said})
+	}
+	slices.SortFunc(p.Standing, func(a, b Note) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Title, b.Title)) })
 }
 
 // endFreezes ends all active freezes, because a second freeze replaces the first.

@@ -1,14 +1,16 @@
 package period
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -62,7 +64,7 @@ func (p *replay) listWaiting() {
 		for _, earlier := range w.orders[:len(w.orders)-1] {
 			in.Others = append(in.Others, earlier.streams.Op)
 		}
-		s := request.StatusOf(in, nil, time.Time{})
+		s := p.statusAtEnd(in)
 		isLeaving := s.Outcome == request.OutcomeSucceeded || s.Outcome == request.OutcomeKept
 		if !isLeaving && p.concerns(in.Request.Order.Intent()) {
 			p.Waiting = append(p.Waiting, a.note(w.guest.OrderedAt, p.waitText(w.guest, s)))
@@ -71,11 +73,39 @@ func (p *replay) listWaiting() {
 	slices.SortStableFunc(p.Waiting, func(a, b Note) int { return a.At.Compare(b.At) })
 }
 
+// statusAtEnd returns the status of an order at the end of the period, or of the record. The audit reports unreadable parts.
+func (p *replay) statusAtEnd(in request.Streams) request.Status {
+	doc, now := in.Request.Order, p.Until
+	if !p.Last.IsZero() && p.before(p.Last) {
+		now = p.Last
+	}
+	if in.Request.Made != nil {
+		envelope, _ := in.Request.Envelope()
+		in.Writ, _ = signedop.Parse(envelope)
+	}
+	if in.Writ == nil {
+		return request.StatusOf(in, nil, now)
+	}
+	if o := p.orders[doc.StandingOrder]; o != nil { // the audit has checked its limits, and whose guest it is
+		guest, _ := gate.Destroyed(doc)
+		in.Standing = o.record
+		in.Standing.Uses = []gate.StandingUse{{Nonce: doc.Nonce, Document: in.Writ.Digest(), At: in.Request.Made.At, Destroys: guest, Made: guest}}
+	}
+	in.Frozen = len(p.freezes) > 0 && p.freezes[len(p.freezes)-1].ended == nil
+	return request.StatusOf(in, p.policy, now)
+}
+
 func (p *replay) waitText(g bin.Guest, s request.Status) string {
 	said := "Status: " + s.Word()
-	if s.Phase == request.PhaseWaiting {
-		said += ", at least until " + when(g.Day)
-	} else if s.Why != "" && p.VMID == 0 { // the reason can name other guests
+	switch {
+	case s.Blocked:
+		said += ", but it can't run"
+	case s.IsHeld():
+		said += " for " + s.HeldBy().What()
+	case s.Phase == request.PhaseWaiting:
+		said += ", at least until " + when(cmp.Or(s.RunsAt, g.Day))
+	}
+	if s.Why != "" && p.VMID == 0 { // the reason can name other guests
 		said += fmt.Sprintf(" (%s)", text(s.Why))
 	}
 	if g.Removed() {
@@ -88,7 +118,7 @@ func (p *replay) waitText(g bin.Guest, s request.Status) string {
 	case order != nil:
 		return said + ". Removed " + order.Under() + "."
 	case len(s.ApprovedBy) == 0:
-		return said + ". No one had approved it."
+		return said + ". It has no approval that counts."
 	}
 	return said + ". Approved by " + audit.SafeLine(list(s.ApprovedBy)) + "."
 }

@@ -5,7 +5,7 @@ import { answerText, callText, callerText, changeText, originText, outcomeOfChan
 import { element, icon, renew } from '../element.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
-import { capital, countText, fullStop, listText, named, newsText, outcomeOf, targetText, underOrderOf, whyText } from '../words.js';
+import { capital, countText, fullStop, listText, named, newsText, outcomeOf, plain, targetText, underOrderOf, whyText } from '../words.js';
 
 const day = 86_400_000;
 const spans = { week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
@@ -168,7 +168,7 @@ const decisions = {
 const decisionRow = d => ({
   key: `decision ${d.id}`, at: d.at, is: decisions[d.kind], who: listText(d.by ?? []),
   what: [element(d.nonce ? 'a' : 'b', { class: 'what', href: d.nonce && `#/request/${d.nonce}` }, d.text),
-    d.detail && element('small', {}, d.detail)],
+    d.detail && element('small', {}, plain(d.detail))],
 });
 
 const opRow = o => ({

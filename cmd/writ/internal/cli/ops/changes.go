@@ -43,7 +43,7 @@ func newChangesLsCmd(a *app) *cobra.Command {
 		Long: `Lists operations, all other changes that passed the gateway for
 Proxmox VE, the attempts that it refused, and what was destroyed outside
 writ, the newest first. Filters are combined with "and". Without --json, it also
-lists approvals, freezes and changes of the policy.
+lists approvals, standing orders, freezes and changes of the policy.
 
 A change has the outcome "started" if Proxmox VE runs it as a task. writ doesn't
 follow those: Proxmox VE's task history says how they ended.
@@ -113,7 +113,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 	fl := cmd.Flags()
 	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
 	fl.String("class", "", "only operations of this class, such as guest-destroy")
-	fl.String("signer", "", "only this person's approvals, and the operations that they signed")
+	fl.String("signer", "", "only this person's approvals, and the operations and standing orders that they signed")
 	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID")
 	fl.Int("vmid", 0, "changes of the guest with this VMID")
 	fl.String("node", "", "changes on this node")
