@@ -91,7 +91,7 @@ func (c *Callers) identify(ctx context.Context, r *http.Request, write bool) (Ca
 		c.rememberReader(who)
 	}
 	c.accept(ctx)
-	return Caller{Client: c.clients().nameOf(who.AuthID), AuthID: who.AuthID}, nil
+	return Caller{Client: c.clients().Names().Of(who.AuthID), AuthID: who.AuthID}, nil
 }
 
 // May checks with the host that the sender of a request may make the call. If not, the error is a *Refusal

@@ -16,7 +16,7 @@ func (c *Callers) Answered(r *http.Request) (Caller, error) {
 }
 
 // NameOf returns the name of the client that uses a credential, or authID if the credential has no name.
-func (c *Callers) NameOf(authID string) string { return c.clients().nameOf(authID) }
+func (c *Callers) NameOf(authID string) string { return c.clients().Names().Of(authID) }
 
 // claimedUser returns the user that a request's credential names, without checking it; "" if it names none.
 func claimedUser(r *http.Request) string {

@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"net/http"
+	"slices"
+
+	"github.com/writ-pve/writ/domain/client"
 )
 
 // A Client is a named credential. Several may have the same name.
@@ -23,13 +26,13 @@ type OwnSecret struct {
 // Clients are the named credentials.
 type Clients []Client
 
-func (all Clients) nameOf(authID string) string {
-	for _, c := range all {
-		if c.AuthID == authID {
-			return c.Name
-		}
+// Names returns the lookup by which the gateway names its callers. The first entry of a credential counts.
+func (all Clients) Names() client.Names {
+	names := make(client.Names, len(all))
+	for _, c := range slices.Backward(all) {
+		names[c.AuthID] = c.Name
 	}
-	return authID
+	return names
 }
 
 // hostCredential returns the credential to use on the host. It differs from who only in a secret that the host

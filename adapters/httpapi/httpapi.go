@@ -90,6 +90,10 @@ type Config struct {
 	Situation func(ctx context.Context, p *gate.Policy) (gate.Situation, error)
 	// GuestFacts reads what rules ask about a guest; optional.
 	GuestFacts func(ctx context.Context, vmid int) (op.Facts, error)
+	// FindGuest reads the guest that has a VMID now; optional.
+	FindGuest func(ctx context.Context, vmid int) (op.Observed, error)
+	// Unreachable returns why no call at the gateway belongs to a client; optional.
+	Unreachable func(client string) op.Obstacle
 
 	// LastUses returns when each key was last used, by fingerprint; nil disables the routes for people.
 	LastUses func(ctx context.Context) (map[string]time.Time, error)

@@ -3,8 +3,8 @@ package attention
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -19,20 +19,19 @@ func OfBlockedTool(name string, why error, remedy string) Entry {
 
 // OfUnreachableOrders lists the standing orders that no call can use, because a client has got or lost its name.
 func OfUnreachableOrders(orders []standing.Shown, clients []Client) (all []Entry) {
+	names := make(client.Names)
+	for _, c := range slices.Backward(clients) {
+		names[c.Credential] = c.Name
+	}
 	for i := range orders {
 		s := &orders[i]
-		name, why := s.Order.Client, "the gateway has no client of that name"
-		switch named := slices.IndexFunc(clients, func(c Client) bool { return c.Credential == name }); {
-		case s.State != standing.StateActive:
-			continue
-		case named >= 0:
-			why = "that client is now called " + clients[named].Name
-		case strings.Contains(name, "@"), slices.ContainsFunc(clients, func(c Client) bool { return c.Name == name }):
+		name, why := s.Order.Client, names.Unreachable(s.Order.Client)
+		if s.State != standing.StateActive || !why.Exists() {
 			continue
 		}
 		all = append(all, Entry{
 			Kind: OrderEnds, Subject: "client of " + s.Nonce.Short(), Notify: IfLasting,
-			Text: "The standing order for " + name + " doesn't apply, because " + why,
+			Text: "The standing order for " + name + " doesn't apply, because " + why.String(),
 			Remedy: fmt.Sprintf("It applies again if the client gets its old name back. "+
 				"To end it: writ standing void %.8s --reason TEXT", string(s.Nonce)),
 		})

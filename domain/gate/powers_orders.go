@@ -144,6 +144,12 @@ func (all Powers) OfOrders() Powers {
 	return all.where(func(p power) bool { return p.route == byStandingOrder })
 }
 
+// WithoutOrders drops the powers of standing orders that are barred for a reason outside the situation, such as a guest's keep. For
+// the orders that people could still sign, isBarred gets nil.
+func (all Powers) WithoutOrders(isBarred func(*signedop.StandingOrder, op.Class) bool) Powers {
+	return all.where(func(p power) bool { return (p.order == nil && p.route != byDelegation) || !isBarred(p.order, p.class) })
+}
+
 // An Overruling says that a standing order covers fewer removals than it names, because orders with undo decide about them.
 type Overruling struct {
 	Text   string // completes "The standing order ..."

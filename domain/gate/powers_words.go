@@ -19,6 +19,10 @@ import (
 type Statement struct {
 	// Sentence has the targets and all conditions. Its times are in RFC 3339.
 	Sentence string `json:"sentence"`
+	// Brief is the sentence for a list that explains each role once, with Needs. A delegation reads like an approval there.
+	// It is empty if only the whole sentence is true.
+	Brief string `json:"brief,omitempty"`
+	Needs string `json:"needs,omitempty"`
 	// Way is approval, delegation, standing-order, without-approval, benign, settle or unfreeze.
 	Way string `json:"way"`
 	// Takes is "guest" if whole guests are lost, "data" if other data can be, and otherwise "nothing".
@@ -84,8 +88,34 @@ func (all Powers) Statements(now time.Time) []Statement {
 			verbs[key] = append(verbs[key], p.verb())
 		}
 		s.Sentence = subject + orList(verbs[key]) + rest + "."
+		s.Brief = p.brief(orList(verbs[key]))
 	}
 	return statements
+}
+
+func (p power) brief(verbs string) string {
+	if p.route == byDelegation && len(p.except) > 0 { // its conditions are about the order
+		return ""
+	}
+	if p.signers.Quorum > 0 {
+		p.route, p.signers = byApproval, signers{}
+	}
+	if !isGrantedByTopic(p.class) {
+		return p.subject() + verbs + p.afterVerb()
+	}
+	var does []string
+	topics := slices.DeleteFunc(slices.Clone(p.on[0].topics), func(t class.Topic) bool { return t == class.Shell })
+	if len(topics) > 0 {
+		does = append(does, "change the cluster ("+orList(topics)+")")
+	}
+	if len(topics) < len(p.on[0].topics) {
+		does = append(does, "open a node's shell, where root can destroy anything")
+	}
+	_, conditions := p.targetsInWords()
+	if p.route == byGateway {
+		conditions = append(conditions, "without approval")
+	}
+	return p.subject() + strings.Join(append([]string{orList(does)}, conditions...), ", ")
 }
 
 // delay returns how soon a power can take effect. One that needs another change first comes last.
@@ -103,6 +133,12 @@ func (p power) statement() Statement {
 	}
 	if p.route == byRequest {
 		s.Way = string(byApproval)
+	}
+	if p.signers.Quorum > 0 {
+		s.Needs = p.signers.String()
+	}
+	if p.route == byDelegation {
+		s.Needs += ". Its standing orders last up to " + text.DurationInWords(p.signers.lifetime)
 	}
 	if p.actor != "" {
 		s.Who = []string{p.actor}

@@ -44,6 +44,8 @@ type Config struct {
 	Clock    journal.Clock
 	// CheckSpace returns why nothing more should be recorded, or nil.
 	CheckSpace func() error
+	// Unreachable returns why no call at the gateway belongs to a client; optional. It only informs people.
+	Unreachable func(client string) op.Obstacle
 }
 
 // A Desk manages standing orders, and submits what clients order under them. Its methods may be

@@ -40,6 +40,8 @@ type Shown struct {
 	VoidedAt time.Time
 	// Overruled says which of its removals other orders decide. It is zero if they decide none.
 	Overruled gate.Overruling
+	// Unreachable says why no call belongs to its client. It is empty if one can, or the order has ended.
+	Unreachable op.Obstacle
 	// RenewedBy is the newer order with undo that replaces this one, now or from a later day; empty if there is none.
 	RenewedBy op.Nonce
 	// Lapse says when the policy stops accepting the order. It is nil if no such time is known, or the order is void or expired.
@@ -170,6 +172,9 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 		} else if now.Before(doc.NotBefore) {
 			s.State, s.Why = StateLater, "valid from "+doc.NotBefore.Format(time.RFC3339)
 		}
+	}
+	if d.cfg.Unreachable != nil && s.State != StateVoid && s.State != StateExpired {
+		s.Unreachable = d.cfg.Unreachable(doc.Client)
 	}
 	if unknown == nil && s.State != StateVoid && s.State != StateExpired {
 		s.Lapse = p.LapseOf(now, d.cfg.Identity.Site, h.Order)

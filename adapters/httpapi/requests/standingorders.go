@@ -53,6 +53,7 @@ type StandingOrder struct {
 	VoidedAt    time.Time       `json:"voided_at,omitzero"`
 
 	Overruled       string `json:"overruled,omitempty" doc:"Says which of its removals other standing orders decide. An order with undo does so even after its end."`
+	Unreachable     string `json:"unreachable,omitempty" doc:"Why no call at this instance's gateway belongs to its client, so that it doesn't apply."`
 	CoversNoRemoval bool   `json:"covers_no_removal,omitzero" doc:"Other standing orders decide about all guests that this one names."`
 
 	Snapshots  []string `json:"snapshots,omitempty" nullable:"false" doc:"The names of the snapshots that the program may delete, whoever made them. A final * matches any ending."`
@@ -185,6 +186,7 @@ func standingView(s *standing.Shown) StandingOrder {
 	}
 	o := s.Order
 	v.Client = o.Client
+	v.Unreachable = s.Unreachable.String()
 	v.Undo = o.Undo
 	v.Snapshots = o.Only.Snapshots
 	for _, g := range s.Lifts {

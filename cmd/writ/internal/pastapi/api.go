@@ -46,6 +46,9 @@ func (l *Ledger) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("guest") {
 		needs = slices.Concat(needs, l.prepare["stories"])
 	}
+	if topic == "policy" && r.URL.Query().Has("vmid") {
+		needs = l.prepare["requests"]
+	}
 	for _, prepare := range needs {
 		if err := prepare(); err != nil {
 			return nil, err

@@ -54,6 +54,15 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 	return slices.Concat(all, attention.OfUsedUpOrders(orders), attention.OfUnreachableOrders(orders, clients))
 }
 
+// unreachable returns why no call at the gateway belongs to a client. An unreadable file proves nothing, and has its own entry.
+func (s *Service) unreachable(client string) op.Obstacle {
+	file, err := s.opts.Config.ReadGatewayClients()
+	if err != nil {
+		return op.Obstacle{}
+	}
+	return file.Callers().Names().Unreachable(client)
+}
+
 // toolCredentials returns the credentials of each tool, and the tools whose standing orders let them remove guests. It ignores
 // read errors, because other sources report them.
 func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]config.GatewayClient, removes map[string]bool) {

@@ -125,6 +125,15 @@ func (s *Service) guestFacts(ctx context.Context, vmid int) (op.Facts, error) {
 	return s.Host.Facts(ctx, target)
 }
 
+// findGuest reads the guest that has a VMID now.
+func (s *Service) findGuest(ctx context.Context, vmid int) (op.Observed, error) {
+	target, found, err := s.Host.FindGuest(ctx, vmid)
+	if err != nil || !found {
+		return op.Observed{}, err
+	}
+	return s.Host.ReadGuest(ctx, target)
+}
+
 // policyEvery is how often an instance looks for a policy that another one has put in force.
 const policyEvery = 5 * time.Second
 

@@ -15,7 +15,7 @@ func (p standingPart) start(context.Context, *workers) error {
 	var err error
 	s.StandingDesk, err = standing.NewDesk(standing.Config{
 		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},
-		Engine: s.promptEngine(), Host: s.Host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace,
+		Engine: s.promptEngine(), Host: s.Host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace, Unreachable: s.unreachable,
 	})
 	return err
 }

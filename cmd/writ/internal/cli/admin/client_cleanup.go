@@ -155,7 +155,7 @@ func (a *app) agreeToCleanup(
 	p.effect.Print(a.Err)
 	fmt.Fprintln(a.Err)
 	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
-	powerchange.Plan{Sign: &p.signing.Order, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
+	powerchange.Plan{Sign: &p.signing.Order, AddsClient: true, Policy: new(change.Document())}.Show(ctx, a.Err, service, a.Now())
 	if len(terms.Only.Snapshots) > 0 {
 		showMatchingSnapshots(ctx, console.SafeWriter{W: a.Err}, c, terms.Only, f.perDay)
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -92,21 +94,53 @@ func powersText(w io.Writer, list httpapi.PowerList) {
 	if list.VMID != 0 {
 		guests = fmt.Sprintf("guest %d", list.VMID)
 	}
+	for _, s := range list.Orders {
+		fmt.Fprintf(w, "Already ordered: %s of %s (%.8s), %s.\n",
+			s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name), s.Nonce, apiclient.StatusText(&s))
+		if s.WillRun {
+			fmt.Fprintf(w, "It needs no further approval, and runs by itself from %s.\n", console.Time(s.RunsAt))
+		}
+		fmt.Fprintln(w)
+	}
 	fmt.Fprintf(w, "Ways to destroy %s, the quickest first:\n", guests)
 	takes := "guest"
 	if len(list.Powers) == 0 || list.Powers[0].Takes != takes {
 		fmt.Fprintln(w, "  none")
 	}
-	titles := map[string]string{"data": "Other ways to lose data:", "nothing": "Other powers:"}
+	titles, needs := map[string]string{"data": "Other ways to lose data:", "nothing": "Other powers:"}, map[string]string{}
 	for _, p := range list.Powers {
+		if len(p.Needs) > len(needs[p.Role]) { // a delegation's also has the lifetime
+			needs[p.Role] = p.Needs
+		}
 		if p.Takes != takes {
 			takes = p.Takes
 			fmt.Fprintf(w, "\n%s\n", titles[takes])
 		}
-		fmt.Fprintf(w, "  - %s\n", p.Sentence)
+		if line := powerText(p, list.Powers); line != "" {
+			fmt.Fprintf(w, "  - %s\n", line)
+		}
+	}
+	fmt.Fprintln(w)
+	for _, role := range slices.Sorted(maps.Keys(needs)) {
+		fmt.Fprintf(w, "Role %s needs %s.\n", role, needs[role])
 	}
 	for _, note := range list.Notes {
-		fmt.Fprintln(w)
 		console.Paragraph(w, note)
 	}
+}
+
+// powerText returns one line for a role's approval and the same delegation, and nothing for the latter.
+func powerText(p httpapi.Power, all []httpapi.Power) string {
+	hasTwin := slices.ContainsFunc(all, func(o httpapi.Power) bool { return o.Brief == p.Brief && o.Way != p.Way })
+	switch delegates := p.Way == "delegation"; {
+	case p.Brief == "":
+		return p.Sentence
+	case hasTwin && delegates:
+		return ""
+	case hasTwin:
+		return p.Brief + ", also by standing order."
+	case delegates:
+		return p.Brief + ", by standing order."
+	}
+	return p.Brief + "."
 }

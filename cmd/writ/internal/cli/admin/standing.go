@@ -297,6 +297,9 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 	if s.Overruled != "" {
 		fmt.Fprintf(w, "  but       it %s\n", s.Overruled)
 	}
+	if s.Unreachable != "" {
+		fmt.Fprintf(w, "  but       it doesn't apply, because %s\n", s.Unreachable)
+	}
 	if s.Client == "" {
 		return
 	}
@@ -354,6 +357,9 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	for _, s := range list.StandingOrders {
 		if standing.State(s.State) == standing.StateActive && s.Why != "" {
 			fmt.Fprintf(w, "\nStanding order %.8s has ended in part: %s.\n", s.Nonce, s.Why)
+		}
+		if s.Unreachable != "" {
+			fmt.Fprintf(w, "\nStanding order %.8s doesn't apply, because %s.\n", s.Nonce, s.Unreachable)
 		}
 		if s.Overruled != "" {
 			fmt.Fprintf(w, "\nStanding order %.8s %s.\n", s.Nonce, s.Overruled)

@@ -6,9 +6,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -25,7 +27,9 @@ type Plan struct {
 	Sign *signedop.StandingOrder // it may still lack its nonce and audience
 	// InFile means that the order goes into a file, which people may add at any time while it is valid.
 	InFile bool
-	Void   []op.Nonce
+	// AddsClient means that the order's client is about to get its name.
+	AddsClient bool
+	Void       []op.Nonce
 	// Policy is the policy afterwards; nil if it stays.
 	Policy *gate.PolicyDocument
 }
@@ -45,10 +49,24 @@ type Effect struct {
 
 // Show prints the plan's effect, or a warning that it is unknown.
 func (p Plan) Show(ctx context.Context, w io.Writer, service *apiclient.Client, now time.Time) {
+	if p.Sign != nil && !p.AddsClient {
+		warnOfUnreachable(ctx, w, service, p.Sign.Client)
+	}
 	if e, err := p.Effect(ctx, service, now); err != nil {
 		WarnOfUnknown(w, err)
 	} else {
 		e.Print(w)
+	}
+}
+
+func warnOfUnreachable(ctx context.Context, w io.Writer, service *apiclient.Client, client string) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	var found httpapi.ClientLookup // older services lack the route, and Effect reports other errors
+	if service.Get(ctx, "/v1/policy/client?name="+url.QueryEscape(client), &found) == nil && found.Unreachable != "" {
+		fmt.Fprintf(console.SafeWriter{W: w}, "\nWARNING: a standing order for %s applies to no call, because %s.\n"+
+			"It neither allows nor limits anything until a client has that name. For the names: sudo writ gateway client ls\n",
+			client, found.Unreachable)
 	}
 }
 
