@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -86,6 +87,32 @@ func (d PolicyDocument) Undercuts() (all []string) {
 				}
 			}
 		}
+	}
+	return all
+}
+
+// Withdraws names the people, keys and powers of the policy in force that this one lacks.
+func (d PolicyDocument) Withdraws(inForce PolicyDocument, now time.Time) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(inForce.People)) {
+		if !d.HasPerson(name, now) {
+			if inForce.HasPerson(name, now) {
+				all = append(all, name)
+			}
+			continue
+		}
+		for _, k := range inForce.People[name].Keys {
+			if !k.HasEnded(now) && !d.hasKey(k.Fingerprint(), now) {
+				all = append(all, fmt.Sprintf("%s's %s %s", name, k.noun(), k.short()))
+			}
+		}
+		for _, role := range slices.Sorted(maps.Keys(inForce.Roles)) {
+			if slices.Contains(inForce.Roles[role].Holders, name) && !slices.Contains(d.Roles[role].Holders, name) {
+				all = append(all, name+" as "+role)
+			}
+		}
+	}
+	for _, s := range inForce.powers(now).beyond(d.withPeopleOf(inForce).powers(now)).Statements(now) {
+		all = append(all, "“"+strings.TrimSuffix(s.Sentence, ".")+"”")
 	}
 	return all
 }

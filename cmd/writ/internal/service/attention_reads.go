@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
@@ -165,16 +166,8 @@ func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 }
 
 func (l look) policyFile(ctx context.Context) attention.PolicyFile {
-	path := l.service.opts.Config.Policy.Path
 	history, _ := l.service.pastPolicies.Read(ctx) // the entry then only says that the file differs
-	file, err := policyFile{l.service}.readForTakeover(history)
-	if outdated, ok := errors.AsType[*gate.OutdatedError](err); ok {
-		return attention.PolicyFile{Path: path, Document: file.Document, Outdated: outdated.Why}
-	}
-	if err != nil {
-		return attention.PolicyFile{Path: path, Rejected: err}
-	}
-	return attention.PolicyFile{Path: path, Document: file.Document}
+	return policychange.Inspect(l.service.opts.Config, history, l.service.provenance, l.now)
 }
 
 func (l look) passkeyOrigins(k gate.Key) []string {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -13,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/restore"
 )
 
 // ReloadPolicy reads the policy file and puts it in force. After an error the old policy stays in
@@ -54,7 +51,7 @@ func (f policyFile) enforceAtTakeover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file, unfit := f.readForTakeover(history)
+	file, unfit := policychange.ReadForStart(s.opts.Config, history, s.provenance, clock.System{}.Now())
 	if unfit == nil {
 		_, err = f.enforceFile(ctx, file)
 		return err
@@ -65,28 +62,6 @@ func (f policyFile) enforceAtTakeover(ctx context.Context) error {
 	}
 	s.opts.Log.Warn("going on under the ledger's policy, because "+unfit.Error(), "file", s.opts.Config.Policy.Path, "serial", policy.Serial())
 	return nil
-}
-
-// readForTakeover reads the file, and returns why no start or takeover may load it. With a *gate.OutdatedError, it also returns
-// the file.
-func (f policyFile) readForTakeover(history gate.History) (*config.PolicyFile, error) {
-	c, now := f.service.opts.Config, clock.System{}.Now()
-	file, err := config.ReadPolicy(c.Policy.Path)
-	if err == nil {
-		_, err = file.Compile(1)
-	}
-	if err == nil {
-		err = f.checkUndoIsSafe(file.Document)
-	}
-	if err != nil || len(history) == 0 {
-		return file, err
-	}
-	on := gate.Occasion{Now: now, Agreed: policychange.WasAgreed(file, history[len(history)-1].Serial)}
-	on.Retired = restore.RetiredKeys(slices.Collect(maps.Keys(f.service.provenance.Accepted)))
-	if c.Store.Remote() { // an embedded ledger has only one instance, even if that has got another name
-		on.Instance = c.Instance
-	}
-	return file, history.CheckLoad(file.Document, on)
 }
 
 func (f policyFile) enforceFile(ctx context.Context, file *config.PolicyFile) (*gate.Policy, error) {
@@ -109,11 +84,7 @@ func (f policyFile) enforceFile(ctx context.Context, file *config.PolicyFile) (*
 }
 
 func (f policyFile) checkUndoIsSafe(doc gate.PolicyDocument) error {
-	if f.service.opts.Config.Host.Proxmox.User == "" && doc.HasUndo() {
-		return errors.New("policy: undo needs a service user (host.proxmox.user): " +
-			"without one, a lost request could destroy a guest that was kept")
-	}
-	return nil
+	return policychange.CheckUndoIsSafe(f.service.opts.Config, doc)
 }
 
 // guestFacts reads what the policy's rules ask about a guest.

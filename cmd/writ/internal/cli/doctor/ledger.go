@@ -19,6 +19,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
@@ -41,10 +45,10 @@ func (dr *doctor) checkLedger(ctx context.Context) {
 		dr.askService(ctx, err)
 		return
 	}
-	dr.checkStore(ctx, store)
 	if dr.conf.Store.Remote() {
 		dr.askAboutMark(ctx)
 	}
+	dr.checkStore(ctx, store)
 	if err := store.Close(); err != nil {
 		dr.diagnosis.add(Fail, "ledger", "", "close it: %v", err)
 	}
@@ -86,7 +90,7 @@ func (dr *doctor) askPolicyInForce(ctx context.Context) {
 	if err != nil || p.SHA256 == (op.Digest{}) {
 		return // the caller may not read it, or the service is older
 	}
-	dr.comparePolicy(p.SHA256, fmt.Sprintf("serial %d", p.Serial))
+	dr.comparePolicy(ctx, p.SHA256, fmt.Sprintf("serial %d", p.Serial), nil)
 }
 
 // askAboutMark asks the service whether it can write the high-water mark: this process runs outside the service's sandbox,
@@ -191,29 +195,35 @@ func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) 
 		dr.diagnosis.add(Fail, check, "", "%v", err)
 		return
 	}
-	dr.comparePolicy(digest, fmt.Sprintf("serial %d, since %s,", l.Serial, console.Time(l.At)))
+	var atStart []attention.Entry
+	history, unread := engine.NewPolicyHistory(store).Read(ctx)
+	from, unknown := leader.ReadProvenance(ctx, store.Store)
+	if policy, err := gate.Compile(l.Policy, l.Serial); errors.Join(unread, unknown, err) == nil {
+		atStart = attention.OfPolicyFile(policychange.Inspect(dr.conf, history, from, dr.now()), policy, true)
+	}
+	dr.comparePolicy(ctx, digest, fmt.Sprintf("serial %d, since %s,", l.Serial, console.Time(l.At)), atStart)
 }
 
-// comparePolicy compares the policy file with the policy in force.
-func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
+// comparePolicy compares the policy file with the policy in force. It gives the advice of the running service, or else that for a start.
+func (dr *doctor) comparePolicy(ctx context.Context, inForce op.Digest, which string, atStart []attention.Entry) {
 	file, err := config.ReadPolicy(dr.conf.Policy.Path)
 	if err != nil {
 		return // already reported
 	}
-	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
-		dr.diagnosis.add(Warn, policyCheck, reloadAdvice(dr.conf.Store.Remote()), "%s differs from the file", which)
+	if digest, err := file.Document.Digest(); err == nil && digest == inForce {
+		dr.diagnosis.ok(policyCheck, "%s as in the file", which)
 		return
 	}
-	dr.diagnosis.ok(policyCheck, "%s as in the file", which)
-}
-
-// reloadAdvice says what to do about a file that isn't in force. With a shared ledger, the file may be the older of the two, and a
-// reload would bring back the people whom another instance has removed.
-func reloadAdvice(shared bool) string {
-	if shared {
-		return "follow writ status: if another instance has changed the policy, a reload here would undo that"
+	said, remedy := "", "follow writ status: reloading an old file would undo later changes"
+	for _, e := range atStart {
+		said, remedy = "\n"+e.Text, e.Remedy
 	}
-	return "put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same"
+	for _, e := range dr.askStatus(ctx).Attention {
+		if attention.Kind(e.Kind) == attention.Policy {
+			said, remedy = "\n"+e.Text, e.Remedy
+		}
+	}
+	dr.diagnosis.add(Warn, policyCheck, remedy, "%s differs from the file%s", which, said)
 }
 
 // checkFeatures reports whether older versions can read the ledger.

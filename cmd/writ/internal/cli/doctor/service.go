@@ -4,31 +4,32 @@ import (
 	"context"
 	"slices"
 
+	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/domain/attention"
 )
 
 // checkAttention adds what only the running service knows, such as work that keeps failing.
 func (dr *doctor) checkAttention(ctx context.Context) {
-	if !dr.options.askAttention || !dr.serviceAnswers {
+	if !dr.options.askAttention {
 		return
-	}
-	c, err := dr.service()
-	if err != nil {
-		return
-	}
-	dr.progress("ask the service what needs attention")
-	ctx, cancel := context.WithTimeout(ctx, readyTime)
-	defer cancel()
-	status, err := c.API().Status(ctx)
-	if err != nil {
-		return // the caller may not read it, or the service is older
 	}
 	own := Diagnosis{Checks: slices.Clone(dr.diagnosis.Checks)}
-	for _, e := range status.Attention {
+	for _, e := range dr.askStatus(ctx).Attention {
 		if state, isNews := own.stateOf(attention.Kind(e.Kind)); isNews {
 			dr.diagnosis.add(state, "attention", e.Remedy, "%s", e.Text)
 		}
 	}
+}
+
+// askStatus returns nothing if no service is running, the caller may not read its status, or the service is older.
+func (dr *doctor) askStatus(ctx context.Context) (status httpapi.ServiceStatus) {
+	dr.progress("ask the service what needs attention")
+	ctx, cancel := context.WithTimeout(ctx, readyTime)
+	defer cancel()
+	if c, err := dr.service(); err == nil && dr.serviceAnswers {
+		status, _ = c.API().Status(ctx)
+	}
+	return status
 }
 
 // stateOf returns how an entry counts for doctor, which only fails for the installation. What is wrong with a single guest or op
