@@ -45,3 +45,18 @@ func isHostUser(caller string) bool { return strings.Contains(caller, "@") && !I
 func IsHostUserOf(hostUser, person string) bool {
 	return strings.EqualFold(ownerOf(hostUser, map[string]gate.Person{person: {}}), person)
 }
+
+// hasUnknownRequester reports whether a request needs a second person, and comes from a login that matches no one in the policy. The
+// gate then can't rule out the requester's own approval. A token doesn't count as a login.
+func (h History) hasUnknownRequester(p *gate.Policy) bool {
+	if p == nil || h.isStanding() || h.End != nil {
+		return false
+	}
+	by := h.Made.AskedBy
+	_, _, isClick := DecodeClick(h.Order.Reason)
+	if isLogin := isClick || IsClaim(by) || (isHostUser(by) && !strings.Contains(by, "!")); !isLogin {
+		return false
+	}
+	policy := p.Document()
+	return !policy.Roles[h.Order.Role].RequesterCounts && policy.WarnAboutRequester(h.Order.RequestedBy) != nil
+}

@@ -170,6 +170,10 @@ type Request struct {
 	GuestInBin bool
 	// GuestWaits is the same for a guest that waits outside the recycle bin.
 	GuestWaits bool
+	// GuestEntering: the guest of GuestInBin is only on its way there, and may still be running.
+	GuestEntering bool
+	// UnknownRequester: the role demands a second person, but the requester's login matches no one in the policy.
+	UnknownRequester bool
 	// KeptAt is when the target's guest was last kept; zero if it never was.
 	KeptAt time.Time
 	// Document is exactly what people sign: the payload of the writ.

@@ -199,6 +199,7 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 		count = gate.CountApprovals(cmp.Or(r.EndedAt, now), p, in.Writ)
 	}
 	r.addApprovals(h, count)
+	r.UnknownRequester = h.hasUnknownRequester(p)
 	d.addOwner(ctx, &r, h, in.Guest)
 	if g := in.Guest; g.Request == r.Nonce {
 		d.addWait(ctx, &r, g)
@@ -227,6 +228,7 @@ func (d *Desk) addOwner(ctx context.Context, r *Request, h History, target bin.G
 		owner, _ = d.keeper.Load(ctx, bin.GuestStream(vmid))
 	}
 	r.GuestInBin = mayBeMarked(owner) && owner.State != bin.StateLeaving && owner.Request != r.Nonce
+	r.GuestEntering = r.GuestInBin && !owner.Removed()
 	r.GuestWaits = r.State == StateOpen && !r.GuestInBin && h.takesFromWaiting(owner)
 	if k := bin.Covering(owner.Keeps, bin.IdentityIn(h.Order)); k != nil && k.At.Before(r.MadeAt) {
 		r.KeptAt = k.At

@@ -79,6 +79,9 @@ type OpRequest struct {
 	Op *RequestedOp `json:"op,omitempty" doc:"The state of the operation, once the request is submitted. Omitted in lists."`
 
 	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
+
+	GuestEntering    bool `json:"guest_entering,omitzero" doc:"The guest of guest_in_bin is only on its way into the recycle bin, and may still be running."`
+	UnknownRequester bool `json:"unknown_requester,omitzero" doc:"The role demands a second person, but the requester's login matches no one in the policy. So the requester's own approval would count."`
 }
 
 // An Approval describes a valid signature, without its bytes.
@@ -115,6 +118,7 @@ func requestItem(r *request.Request) OpRequest {
 		MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why, Status: r.Status,
 		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
+		GuestEntering: r.GuestEntering, UnknownRequester: r.UnknownRequester,
 		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(), Standing: standingOf(r),
 	}
 	if !r.EndedAt.IsZero() {

@@ -190,10 +190,10 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
     !isLeaving(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
 }
 
-// earlierDecisions lists what an approver must know about the guest of a request, as titles with more text.
+// earlierDecisions lists what an approver must know about a request's guest and requester, as titles with more text.
 export const earlierDecisions = r => [
   r.guest_in_bin && {
-    title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} in the recycle bin`,
+    title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} ${r.guest_entering ? 'on its way to' : 'in'} the recycle bin`,
     more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.'
       : r.set_aside ? 'Once approved, this replaces its earlier request.'
       : 'Keeping the guest won’t bring back what this takes.',
@@ -202,5 +202,6 @@ export const earlierDecisions = r => [
     title: `${targetText(r)} ${r.target.guest ? 'waits' : 'belongs to a guest that waits'} for the day of another request`,
     more: 'Keeping the guest won’t bring back what this takes.',
   },
+  r.unknown_requester && { title: `writ can’t tell who ${r.requested_by} is`, more: 'If it is you, let a second person approve.' },
   r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
 ].filter(Boolean);

@@ -2,6 +2,7 @@ package installations
 
 import (
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -173,7 +174,8 @@ func TestPeopleReadWhatWritCannotKnowOrHasNotDone(t *testing.T) {
 		w.mustRun("invite ben --no-passkey --approve-shell no --destroy-now yes --second-person yes --void-clicks no")
 		w.Sim.AddUser("alice.smith@pve", "")
 		w.wantAnswer("doctor", `logins .*alice.smith@pve`, `logins .*(terraform|writ)@`)
-		w.execute("asmith", "request --reason unused", w.guests[0].flag())
+		w.must(w.call(clicker, http.MethodDelete, fmt.Sprint("/nodes/pve1/qemu/", w.guests[0].VMID), "", nil))
+		clocktest.Pass(settling)
 		w.execute(ben, "request --reason unused", w.guests[1].flag())
 		w.wantAnswer("requests show "+w.guests[0].Name, "can't tell who", "")
 		w.wantAnswer("requests show "+w.guests[1].Name, "", "can't tell who")

@@ -33,7 +33,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	case s.RunsAt.After(r.MadeAt):
 		keep := "to keep the target, decline the request"
 		if r.SetAside != "" && r.Target.Guest != nil {
-			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it",
+			keep = fmt.Sprintf("until then, writ keep --%s %d keeps it",
 				r.Target.Guest.Type, r.Target.Guest.VMID)
 		}
 		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", console.Time(s.RunsAt), keep)
@@ -84,6 +84,8 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	case r.GuestWaits:
 		notes = append(notes, "The guest waits for the day of another request. Keeping it won't bring back what this takes.")
 	case !r.GuestInBin:
+	case r.GuestEntering:
+		notes = append(notes, "Another request is taking the guest to the recycle bin. Keeping it won't bring back what this takes.")
 	case r.AtOnce:
 		notes = append(notes,
 			"The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
@@ -91,6 +93,10 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces its earlier request.")
 	default:
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
+	}
+	if r.UnknownRequester {
+		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
+			"If it is you, leave the approval to a second person.", r.RequestedBy))
 	}
 	if !r.KeptAt.IsZero() {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))

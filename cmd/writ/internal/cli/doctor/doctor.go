@@ -157,6 +157,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkRights(ctx)
 	dr.checkUserConfig(ctx)
 	dr.diagnosis.Checks = append(dr.diagnosis.Checks, policy...)
+	dr.checkLogins(ctx)
 	dr.checkListening()
 	dr.checkOwnPorts(ctx)
 	dr.checkReadable(ctx)
