@@ -22,6 +22,8 @@ func OfDelivery(d Delivery, now time.Time) []Entry {
 		e.Text = "Notices don't reach " + d.Recipient + ": " + brief(d.Lost)
 	case !d.WaitingSince.IsZero() && now.Sub(d.WaitingSince) >= failingFor:
 		e.Text = "Notices haven't reached " + d.Recipient + " since " + d.WaitingSince.UTC().Format(time.RFC3339)
+		e.Remedy = "One notice keeps failing, and holds back the later ones, even if a test arrives. " +
+			"The service's log says why: sudo journalctl -u writ -e. After a change of the configuration, restart the service"
 	default:
 		return nil
 	}

@@ -205,3 +205,12 @@ func TestApproveFitsOneScreen(t *testing.T) {
 		}
 	})
 }
+
+func TestNotifyTestNamesAStuckQueue(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.wantAnswer("notify test hook", "taken", "BUT")
+		w.mustRun("request --reason "+breaksHook, w.guests[0].flag())
+		clocktest.Pass(longUndo)
+		w.wantAnswer("notify test hook", "BUT: Notices haven't reached hook", "taken")
+	})
+}

@@ -42,6 +42,7 @@ const (
 	longUndo  = 15 * time.Minute
 
 	recipientAddress = "127.0.0.1:2586"
+	breaksHook       = "indigestible" // the webhook fails on a notice with this word
 )
 
 // A world is a stock site with the machines that run writ, its people and their judge.
@@ -96,10 +97,12 @@ func newWorld(t *testing.T, instances int) *world {
 func (w *world) startRecipient() string {
 	l, err := localenv.Listen(w.T.Context(), "tcp", recipientAddress)
 	w.must(err)
-	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	server := &http.Server{Handler: http.HandlerFunc(func(reply http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.URL.Path == "/hook" {
-			w.receiveWebhook(body)
+			if w.receiveWebhook(body); bytes.Contains(body, []byte(breaksHook)) {
+				reply.WriteHeader(http.StatusInternalServerError)
+			}
 			return
 		}
 		w.detail("notice: %s", body)

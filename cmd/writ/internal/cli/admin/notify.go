@@ -12,9 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/notice"
 )
 
@@ -44,6 +47,8 @@ type notifyTest struct {
 	Name  string `json:"name"`
 	OK    bool   `json:"ok"`
 	Error string `json:"error,omitempty"`
+	// Stuck is set if the service's own notices don't arrive. A test bypasses their queue.
+	Stuck string `json:"stuck,omitempty"`
 }
 
 func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error {
@@ -67,12 +72,13 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 	}
 	results := []notifyTest{}
 	failed := false
+	stuck := stuckRecipients(cmd.Context(), c)
 	for _, t := range tests {
 		if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return named(t, name) }) {
 			continue
 		}
 		err := t.send(cmd.Context())
-		result := notifyTest{Name: t.name, OK: err == nil}
+		result := notifyTest{Name: t.name, OK: err == nil, Stuck: stuck[t.name]}
 		if err != nil {
 			result.Error, failed = err.Error(), true
 		}
@@ -85,6 +91,23 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 		return console.ExitWith(console.ExitFailed)
 	}
 	return nil
+}
+
+// stuckRecipients returns what the running service says about each recipient that it can't reach.
+func stuckRecipients(ctx context.Context, c *config.Config) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var status httpapi.ServiceStatus
+	if service, err := apiclient.Local(c); err == nil {
+		_ = service.Get(ctx, "/v1/status", &status) // people also test before the first start
+	}
+	stuck := make(map[string]string)
+	for _, e := range status.Attention {
+		if attention.Kind(e.Kind) == attention.Notices {
+			stuck[e.Subject] = e.Text
+		}
+	}
+	return stuck
 }
 
 // A notifyTry sends a test to one recipient.
@@ -119,7 +142,9 @@ func notifyTests(c *config.Config, now func() time.Time) ([]notifyTry, error) {
 func notifyTestText(w io.Writer, results []notifyTest) {
 	t := console.NewTable(w)
 	for _, r := range results {
-		if r.OK {
+		if r.OK && r.Stuck != "" {
+			fmt.Fprintf(t, "%s\tthe test arrived, BUT: %s. See writ status\n", r.Name, r.Stuck)
+		} else if r.OK {
 			fmt.Fprintf(t, "%s\ttaken\n", r.Name)
 		} else {
 			fmt.Fprintf(t, "%s\tFAILED: %s\n", r.Name, r.Error)
