@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -92,7 +93,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.IsWaiting() && unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
-	v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
+	v.printForApprover(a.Err, a.Now())
 	switch {
 	case v.differs != "":
 		return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
@@ -111,7 +112,6 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 			return f.host.Explain(err)
 		}
 	}
-	fmt.Fprintln(a.Err)
 	if f.sign.PAE != "" {
 		pae, err := signedop.PAEOf(v.unsigned)
 		if err != nil {
@@ -174,7 +174,11 @@ func approvedText(w io.Writer, r *requests.OpRequest) {
 	short := op.Nonce(r.Nonce).Short()
 	if r.IsOpen() {
 		fmt.Fprintf(w, "signed: request %s\n", short)
-		signersText(w, r)
+		brief := *r
+		if r.OrderStatus().Guest == bin.StateWaiting { // the approver has just read that
+			brief.Wait = nil
+		}
+		signersText(w, &brief)
 		if r.NeverRuns() {
 			endedText(w, r)
 		}

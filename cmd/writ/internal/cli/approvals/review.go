@@ -70,15 +70,30 @@ func (v *review) print(w io.Writer, now time.Time) {
 	v.printDetails(w, now)
 }
 
-// printForApprover leaves the details out on a terminal, where they would push the decision off the screen.
-func (v *review) printForApprover(w io.Writer, terminal bool, now time.Time) {
-	if !terminal {
-		v.print(w, now)
-		return
+// printForApprover fits an ordinary request on one screen. It leaves out identifiers and blank lines, but no warning and no loss.
+func (v *review) printForApprover(w io.Writer, now time.Time) {
+	var out strings.Builder
+	v.printDecision(&out, now)
+	fmt.Fprintf(&out, "Identifiers, digests and what remains: writ requests show %.8s\n", string(v.order.Nonce))
+	for line := range strings.Lines(out.String()) {
+		if line != "\n" {
+			fmt.Fprint(console.SafeWriter{W: w}, line)
+		}
 	}
-	w = console.SafeWriter{W: w}
-	v.printDecision(w, now)
-	fmt.Fprintf(w, "\nIdentifiers and digests: writ requests show %.8s\n", string(v.order.Nonce))
+}
+
+// otherLosses names what a destroy takes besides the guest and the disks that the writ's own words name.
+func (v *review) otherLosses(plan op.Plan) (all []string) {
+	for _, i := range plan.TakesAway {
+		switch {
+		case i.Kind == op.PlanConfig && i.Note != "":
+			all = append(all, strings.TrimPrefix(i.Note, "with "))
+		case v.isBound() && !v.listIsDetail(): // the whole list was printed
+		case i.Kind != op.PlanConfig && !slices.Contains(v.order.Expect.Volumes, i.Name):
+			all = append(all, string(i.Kind)+" "+i.Name)
+		}
+	}
+	return all
 }
 
 func (v *review) printDecision(w io.Writer, now time.Time) {
@@ -113,6 +128,9 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	}
 	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
 		fmt.Fprintf(w, "  in all    %s, as it is now\n", lostTotal(v.lost.TakesAway))
+	}
+	if others := v.otherLosses(plan); len(others) > 0 {
+		fmt.Fprintf(w, "  also lost %s\n", console.OneLine(strings.Join(others, "; ")))
 	}
 	by := console.OneLine(v.said.AskedBy)
 	if v.said.ByAgent {

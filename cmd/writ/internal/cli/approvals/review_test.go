@@ -36,19 +36,17 @@ func TestApproverReadsDecisionFirst(t *testing.T) {
 				Reason: "retire web-1", Expect: signedop.Expect{SMBIOSUUID: uuid, Volumes: []string{lost[0].Name}}, NotBefore: now,
 			},
 		}
-		for terminal, last := range map[bool]string{true: "writ requests show 6f1c9a0e\n", false: uuid} {
-			var out strings.Builder
-			v.printForApprover(&out, terminal, now)
-			rest := out.String()
-			for _, want := range append(append([]string{c.before}, signed...), c.after, last) {
-				var found bool
-				if _, rest, found = strings.Cut(rest, want); !found {
-					t.Fatalf("%s: %q is missing, or too early:\n%s", name, want, out.String())
-				}
+		var out strings.Builder
+		v.printForApprover(&out, now)
+		rest := out.String()
+		for _, want := range append(append([]string{c.before}, signed...), c.after, "writ requests show 6f1c9a0e\n") {
+			var found bool
+			if _, rest, found = strings.Cut(rest, want); !found {
+				t.Fatalf("%s: %q is missing, or too early:\n%s", name, want, out.String())
 			}
-			if terminal && strings.Contains(out.String(), uuid) {
-				t.Errorf("%s: a terminal shows identifiers:\n%s", name, out.String())
-			}
+		}
+		if strings.Contains(out.String(), uuid) {
+			t.Errorf("%s: approvers read identifiers:\n%s", name, out.String())
 		}
 	}
 }

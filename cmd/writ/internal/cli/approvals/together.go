@@ -66,7 +66,8 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 	}
 	var open []*review
 	for _, v := range all {
-		v.printForApprover(a.Err, console.IsTerminal(a.Err), a.Now())
+		fmt.Fprintln(a.Err)
+		v.printForApprover(a.Err, a.Now())
 		switch {
 		case v.differs != "":
 			return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
