@@ -60,13 +60,15 @@ export async function show(place, [type, vmid], context) {
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, 'Request an operation'),
-          element('p', { class: 'lead' }, 'Nothing happens until enough others have approved it.')),
+          element('p', { class: 'lead' }, 'Nothing is lost until it is approved.',
+            state.class === 'guest-destroy' && ' If the policy has a recycle bin, the guest can go there at once.')),
         element('form', { key: 'form', onchange: event => preview(event.currentTarget), onsubmit: event => {
           event.preventDefault();
           ask(new FormData(event.target));
         } },
+          // A host-call has no target, and only comes from the gateway.
           field('class', 'Operation', element('select', { name: 'class', onchange: event => { state.class = event.target.value; draw(); } },
-            [...new Set(classes.filter(c => !c.benign).map(c => c.name))].map(name => element('option', { value: name }, verbOf(name))))),
+            [...new Set(classes.filter(c => !c.benign && c.on.length > 0).map(c => c.name))].map(name => element('option', { value: name }, verbOf(name))))),
           onGuest ? guestFields() : otherFields(state.class),
           names.filter(name => !ticks.includes(name)).map(name => parameter(state.class, name, required(name))),
           field('reason', 'Reason', input('reason', { required: true, maxlength: 1024 }), 'One line, for approvers and the record'),

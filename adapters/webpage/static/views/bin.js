@@ -91,8 +91,7 @@ export async function show(place, _params, context) {
             : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
           : waiting.length > 0 &&
-            `${one ? 'It is' : 'They are'} switched off and protected. ` +
-              (waiting.some(holdText) ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
+            (waiting.some(g => holdText(g) || guestState(g) === 'stranded') ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
                 : waiting.some(lacksApproval) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
@@ -111,13 +110,13 @@ export async function show(place, _params, context) {
             '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
         guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
           element('p', { class: 'measure' },
-            'It gets its autostart back, loses its protection, and stays switched off until it is started. ' +
+            'writ takes back its own changes to the guest’s autostart and protection, but doesn’t start it. ' +
               'The record says who kept it.'))));
   }
 
   function table() {
     const head = text => element('th', { role: 'columnheader', scope: 'col' }, text);
-    return element('table', { class: 'cards labelled bin', role: 'table', key: 'table' },
+    return element('table', { class: 'cards bin', role: 'table', key: 'table' },
       element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
         ['Guest', 'Destroyed for good', 'Size', 'Backup', 'Requested by'].map(head), head(element('span', { class: 'unseen' }, 'Decide')))),
       element('tbody', { role: 'rowgroup' }, guests.map(row)));

@@ -3,7 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { isMoving, keeper, requester, stayNote } from '../stay.js';
-import { dayText } from '../time.js';
+import { dayText, time } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
 
 export async function show(place, [number, order], context) {
@@ -126,6 +126,6 @@ const colours = {
 function line({ at, kind, text, order }, index) {
   const view = ['destroyed', 'done', 'failed', 'unknown', 'protected', 'withdrawn', 'kept'].includes(kind) && order && `#/op/${order}`;
   return element('li', { key: `${at} ${index}`, class: colours[kind] },
-    element('time', { datetime: at }, dayText(new Date(at))),
+    element('span', {}, dayText(new Date(at)), ' ', time(at, 'clock')),
     element('div', {}, view ? element('a', { href: view }, plain(text)) : plain(text)));
 }

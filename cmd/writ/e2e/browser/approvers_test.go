@@ -66,13 +66,39 @@ func TestWhatApproversRead(t *testing.T) {
 			text := fmt.Sprintf("%s: %s %s\n\n== Terminal\n%s\n== Notice\n%s\n%s\n\n== Page\n%s\n",
 				c.login(), c.call, c.form, s.run("requests", "show", r.Nonce), n.Title, n.Text, reader.readsRequest(r))
 			golden.Compare(t, "testdata/approvers/"+c.name+".txt", withoutWhatVaries(text))
+			reader.opensViews("", "bin", "request/"+r.Nonce, "together/"+r.Nonce)
 			s.run("decline", r.Nonce, "--reason", "read")
+			reader.opensViews("op/"+r.Nonce, "request/"+r.Nonce, "settle/"+r.Nonce)
 		})
+	}
+	reader.opensViews("", "ops", "guest/100", "guest/110", "guest/111", "guest/112", "record", "freeze", "people", "you", "ask")
+	for i := range get[int](reader, `document.querySelector('[name=class]').length`) {
+		get[bool](reader, fmt.Sprintf(`(s => (s.selectedIndex = %d, s.dispatchEvent(new Event('change'))))(document.querySelector('[name=class]'))`, i))
+		reader.seesNoMissingValue("ask")
 	}
 	for name, lacksFile := range unseen {
 		if lacksFile {
 			t.Errorf("%s: add a click to furnish, and read what approvers get", name)
 		}
+	}
+}
+
+// opensViews opens each view, and checks its text.
+func (p *person) opensViews(views ...string) {
+	p.t.Helper()
+	for _, view := range views {
+		get[string](p, `document.querySelector('main h1')?.remove(), location.hash = '#/`+view+`'`)
+		p.until("shows #/"+view, `() => document.querySelector('main h1') !== null`)
+		p.seesNoMissingValue(view)
+	}
+}
+
+var missingValue = regexp.MustCompile(`.{0,60}(undefined|\bnull\b|NaN|\[object |Invalid Date).{0,60}`)
+
+func (p *person) seesNoMissingValue(view string) {
+	p.t.Helper()
+	if found := missingValue.FindString(get[string](p, `document.title + document.body.textContent`)); found != "" {
+		p.t.Errorf("%s shows a missing value: %s", view, found)
 	}
 }
 

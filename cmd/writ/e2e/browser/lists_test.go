@@ -43,6 +43,9 @@ func TestListsShowTheirRowsOnTheFirstScreen(t *testing.T) {
 	alice.sees("alice removed 4 guests", "bob removed 4 guests")
 	alice.seesOnFirstScreen(1280, 860, "tbody tr", 8)
 	alice.seesOnFirstScreen(390, 664, `tbody button[aria-label^="Keep it"]`, 1) // a phone, without the browser's bars
+	if height := get[int](alice, `document.querySelector('tbody').offsetHeight`); 5*height/8 > 664 {
+		t.Errorf("eight guests take %d pixels, so a phone doesn't show five", height)
+	}
 	alice.looks("bin")
 
 	alice.goes("#/ops")

@@ -41,6 +41,7 @@ func (p *person) looks(name string) {
 		}
 	}
 	p.usesEverydayWords(name)
+	p.seesNoMissingValue(name)
 	p.prefers("light")
 	if *keepsLooks || p.t.Failed() {
 		p.pictures(name)
