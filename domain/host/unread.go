@@ -35,6 +35,24 @@ func UnreadIn(plan op.Plan) (shown []string) {
 	return shown
 }
 
+// OfflineWarning tells approvers which nodes were off when a plan was made; empty if that didn't matter. It names no guest, because
+// a task's log has readers who may not see those.
+func OfflineWarning(plan op.Plan) string {
+	var nodes []string
+	for _, gap := range plan.Unknown {
+		if entries, ok := strings.CutPrefix(gap.Why, GapOffline); ok {
+			for entry := range strings.SplitSeq(entries, "; ") {
+				_, onNode := splitEntry(entry)
+				nodes = append(nodes, strings.TrimSpace(onNode))
+			}
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "Guests on a node that was off may use its disks: check those " + strings.Join(nodes, " and ") + " before you approve it"
+}
+
 // HasOfflineGuests reports whether a plan names guests whose node was off.
 func HasOfflineGuests(plan op.Plan) bool {
 	return slices.ContainsFunc(plan.Unknown, func(gap op.PlanGap) bool { return strings.HasPrefix(gap.Why, GapOffline) })

@@ -44,8 +44,8 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		s.waitFor(NeedObstacle, h.Made.At, h.Made.At.Add(entryPatience))
 	case !approved:
 		s.waitFor(NeedApproval, h.Made.At, due)
-		if !h.hasWait() && host.HasOfflineGuests(h.Made.Plan) {
-			s.Why += ". Guests on a node that was off may use its disks: check that before you approve it"
+		if warning := host.OfflineWarning(h.Made.Plan); warning != "" {
+			s.Why += ". " + warning
 		}
 	case h.Order.Class.About().SubmittedByCaller:
 		s.waitFor(NeedCall, decided, due)

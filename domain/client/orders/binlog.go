@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -77,6 +78,8 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		}
 	} else if !r.KeptAt.IsZero() {
 		log = append(log, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))
+	} else if warning := host.OfflineWarning(r.Plan); warning != "" {
+		log = append(log, warning)
 	}
 	warnings := r.Plan.PruneWarnings()
 	if reader.SeesJobs {

@@ -54,6 +54,9 @@ func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []strin
 		for _, warning := range r.Plan.Warnings() {
 			log = append(log, warning.String())
 		}
+		if warning := host.OfflineWarning(r.Plan); warning != "" {
+			log = append(log, warning)
+		}
 		for _, a := range r.Approvals {
 			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, text.Time(a.At)))
 		}

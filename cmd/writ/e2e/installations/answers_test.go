@@ -214,3 +214,10 @@ func TestNotifyTestNamesAStuckQueue(t *testing.T) {
 		w.wantAnswer("notify test hook", "BUT: Notices haven't reached hook", "taken")
 	})
 }
+
+func TestVoidNamesTheGuestsThatItStrands(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.play(parseHistory(w.T, "1 sign:0 remove:0 request:1").steps)
+		w.wantAnswer("standing void --reason runaway "+w.orders[0].id, "stranded .*"+w.guests[0].Name, w.guests[1].Name)
+	})
+}

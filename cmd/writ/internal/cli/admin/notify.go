@@ -99,7 +99,7 @@ func stuckRecipients(ctx context.Context, c *config.Config) map[string]string {
 	defer cancel()
 	var status httpapi.ServiceStatus
 	if service, err := apiclient.Local(c); err == nil {
-		_ = service.Get(ctx, "/v1/status", &status) // people also test before the first start
+		status, _ = service.API().Status(ctx) // people also test before the first start
 	}
 	stuck := make(map[string]string)
 	for _, e := range status.Attention {

@@ -74,9 +74,9 @@ func guestInWords(r requests.OpRequest) string {
 		return "The guest was kept. "
 	case s == bin.StateLeaving:
 		return "The guest was kept, and still has the marks of the recycle bin. "
-	case s.Active() && !r.SetAsideAt.IsZero(), r.GuestInBin:
-		return "The guest is in the recycle bin, switched off and protected. "
-	case s == bin.StateEntering && r.SetAside != "":
+	case s.Active() && !r.SetAsideAt.IsZero(), r.GuestInBin && !r.GuestEntering:
+		return "The guest is in the recycle bin. "
+	case s == bin.StateEntering && r.SetAside != "", r.GuestEntering:
 		return "The guest is on its way into the recycle bin. "
 	}
 	return ""

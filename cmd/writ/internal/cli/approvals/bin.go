@@ -85,7 +85,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "GUEST\tSTATE\tDESTROYED\tSIZE\tFOR\tREASON")
+	fmt.Fprintln(t, "GUEST\tSTATE\tDUE\tSIZE\tFOR\tREASON")
 	for i := range list.Guests {
 		g, size := &list.Guests[i], "unknown"
 		if g.Size > 0 {

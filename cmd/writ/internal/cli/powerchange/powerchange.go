@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
@@ -16,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -40,7 +42,7 @@ type Effect struct {
 	Lost   []gate.Statement `json:"lost"` // wholly or in part
 	// Others are the powers that the clients' other orders give afterwards.
 	Others []gate.Statement `json:"other_orders"`
-	// Warnings name the orders that cover less than they say.
+	// Warnings name the orders that cover less than they say, and the guests that a void strands.
 	Warnings []string `json:"warnings,omitempty"`
 
 	kept  []gate.Statement // the new order's powers, if they are no gain
@@ -78,6 +80,8 @@ func WarnOfUnknown(w io.Writer, err error) {
 
 // Effect compares the powers in force with those after the plan. It assumes that enough people sign.
 func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Time) (e Effect, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	before, err := p.read(ctx, service, now)
 	if err != nil {
 		return e, err
@@ -103,6 +107,7 @@ func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Ti
 		}
 	}
 	e = compare(before, after, signed)
+	e.Warnings = append(e.Warnings, p.stranded(ctx, service)...)
 	if p.InFile {
 		alone := after
 		alone.Orders = after.Orders[len(before.Orders):]
@@ -110,6 +115,27 @@ func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Ti
 		e.later = further.Statements(after.Now)
 	}
 	return e, nil
+}
+
+// stranded names the guests that wait under the orders that the plan voids.
+func (p Plan) stranded(ctx context.Context, service *apiclient.Client) []string {
+	if len(p.Void) == 0 {
+		return nil
+	}
+	list, err := service.Bin(ctx)
+	if err != nil {
+		return []string{"The guests that this strands can't be listed: see writ bin."}
+	}
+	var names []string
+	for _, g := range list.Guests {
+		if s := g.OrderStatus(); s.Phase == request.PhaseWaiting && slices.Contains(p.Void, s.StandingOrder) {
+			names = append(names, apiclient.TargetText(g.Target, g.Name))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"These guests will be stranded until people keep them, or request them again: " + strings.Join(names, ", ") + "."}
 }
 
 func compare(before, after gate.Situation, signed signedop.StandingOrder) Effect {
@@ -156,8 +182,6 @@ func remedy(s signedop.StandingOrder, by gate.Overruling) string {
 
 // read returns the situation, with only the orders of the clients that the plan concerns.
 func (p Plan) read(ctx context.Context, service *apiclient.Client, now time.Time) (s gate.Situation, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
 	session, err := service.Session(ctx)
 	if err != nil {
 		return s, err
