@@ -175,7 +175,7 @@ func approvedText(w io.Writer, r *requests.OpRequest) {
 	if r.IsOpen() {
 		fmt.Fprintf(w, "signed: request %s\n", short)
 		brief := *r
-		if r.OrderStatus().Guest == bin.StateWaiting { // the approver has just read that
+		if r.OrderStatus().Guest == bin.StateWaiting { // the line about its day says enough
 			brief.Wait = nil
 		}
 		signersText(w, &brief)

@@ -61,7 +61,7 @@ To sign elsewhere, such as with a key on a FIDO token or on another machine:
 With --standing it makes a standing order: a client of the Proxmox VE gateway may then run certain
 operations without asking. The terms are in a file:
 
-  client: terraform                       # its name, or its user or token on the host
+  client: terraform                       # its name; without one, its user or token
   classes: [guest-destroy, guest-stop]
   only: {own: true}                       # guests that it created through the gateway
   on: {pools: [ci]}                       # optional with own
