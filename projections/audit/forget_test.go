@@ -115,8 +115,8 @@ func TestVerifyFindsMistakesAboutForgottenUses(t *testing.T) {
 		f.run(func(*signedop.Document, *op.Started) {}) // claims the first use again
 	})
 	var events list
-	for e := range audit.NewStoreReader(w.Memory).Events(t.Context(), eventstore.Filter{}) {
-		if !strings.HasPrefix(string(e.Stream), client.StreamPrefix) { // so that the client has made none of its guests
+	for e, err := range audit.NewStoreReader(w.Memory).Events(t.Context(), eventstore.Filter{}) {
+		if err == nil && !strings.HasPrefix(string(e.Stream), client.StreamPrefix) { // so that the client has made none of its guests
 			events = append(events, e)
 		}
 	}

@@ -60,7 +60,8 @@ func (w *world) judgeChanges() {
 	w.ask(&list, "changes --class guest-destroy")
 	for _, g := range w.guests {
 		for _, item := range list.Items {
-			if _, isOwn := g.statuses[item.Op.Nonce]; isOwn && !g.wasCalled(item.Op.Name) {
+			// The judge assigns orders by VMID, and a restore can bring back that of an earlier guest.
+			if _, isOwn := g.statuses[item.Op.Nonce]; isOwn && !g.wasCalled(item.Op.Name) && !w.excused(lostRecords, g.forgotten) {
 				w.breach("law 6, wrong guest", "order %.8s was for %s, but writ changes names %q", item.Op.Nonce, g, item.Op.Name)
 			}
 		}
