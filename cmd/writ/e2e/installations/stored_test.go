@@ -18,7 +18,11 @@ func (w *world) judgeStored() {
 	}
 	ctx := w.T.Context()
 	var nonces []op.Nonce
-	for e := range s.Store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.RequestPrefix}}) {
+	orders := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.RequestPrefix}}
+	for e, err := range s.Store.ReadAll(ctx, eventstore.Cursor{}, orders) {
+		if err != nil {
+			return // the database is down
+		}
 		if _, n, found := strings.Cut(string(e.Stream), "-"); found && e.Revision == 0 {
 			nonces = append(nonces, op.Nonce(n))
 		}

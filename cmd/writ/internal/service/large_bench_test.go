@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,10 +40,10 @@ var (
 //
 //	go test ./cmd/writ/internal/service -run '^$' -bench LargeLedger -benchtime 1x -timeout 2h -ops 100000
 func BenchmarkLargeLedger(b *testing.B) {
-	dir, program, smallest := cmp.Or(*largeDir, b.TempDir()), buildProgram(b), make(map[string]float64)
+	dir, r := cmp.Or(*largeDir, b.TempDir()), &largeRun{whole: b, program: buildProgram(b), smallest: make(map[string]float64)}
 	for _, ops := range largeSizes(*largeOps) {
 		b.Run(fmt.Sprint("ops=", ops), func(b *testing.B) {
-			r := &largeRun{program: program, dir: filepath.Join(dir, strconv.Itoa(ops)), name: b.Name(), smallest: smallest}
+			r.dir, r.name = filepath.Join(dir, strconv.Itoa(ops)), b.Name()
 			fillLedger(b, r.dir, agedPlan{periods: ops / agedOpsPerDay / agedPeriod, workdays: agedPeriod, until: time.Now()})
 			b.Run("service", r.benchService)
 			b.Run("export", r.benchExport)
@@ -59,10 +60,12 @@ func largeSizes(largest int) []int {
 	return append(sizes, largest)
 }
 
-// A largeRun measures the program on one ledger.
+// A largeRun measures the program on one ledger after another.
 type largeRun struct {
 	program, dir, name string
 	smallest           map[string]float64 // the figures of the first ledger
+	baseline           *servingProcess    // serves the first ledger
+	whole              *testing.B
 }
 
 func (r *largeRun) report(b *testing.B, figure float64, unit string) {
@@ -77,35 +80,53 @@ func (r *largeRun) report(b *testing.B, figure float64, unit string) {
 
 func (r *largeRun) benchService(b *testing.B) {
 	work := r.dir + "-work"
-	linkFolder(b, r.dir, work)
-	site := newAgedSite(b, work)
-	start := func(name string) *servingProcess {
-		p := site.serve(b, r.program)
-		b.Run(name, func(b *testing.B) {
-			_, peak := p.memory(b)
-			r.report(b, p.processor(b).Seconds(), "cpu-s")
-			r.report(b, peak, "MiB")
-		})
-		settle(b, filepath.Join(site.conf.Store.Views, "db"))
-		return p
+	reportStart := func(b *testing.B, p *servingProcess) {
+		_, peak := p.memory(b)
+		r.report(b, p.processor(b).Seconds(), "cpu-s")
+		r.report(b, peak, "MiB")
+		settle(b, filepath.Join(work, "ledger-views", "db"))
 	}
-	start("first-start").stop()
-	p := start("start")
+	// The fixture's high-water mark is at the beginning, so this start also compares the whole ledger with that. A run without this
+	// part needs the views of an earlier one.
+	b.Run("first-start", func(b *testing.B) {
+		linkFolder(b, r.dir, work)
+		reportStart(b, newAgedSite(b, work).serve(b, r.program))
+	})
+	site := newAgedSite(r.whole, work)
+	p := site.serve(r.whole, r.program)
+	b.Run("restart", func(b *testing.B) { reportStart(b, p) })
 	for i := range agedInBin {
 		p.remove(b, firstCIVMID+i)
 	}
+	p.awaitIdle(b)
+	r.baseline = cmp.Or(r.baseline, p)
 	for _, path := range everydayQuestions(100) {
-		b.Run(strings.TrimPrefix(path, "/v1/"), func(b *testing.B) {
-			p.call(b, path, "")
-			calls, before := 0, p.processor(b)
-			for ; p.processor(b)-before < time.Second/2; calls++ {
-				p.call(b, path, "")
-			}
-			r.report(b, (p.processor(b)-before).Seconds()*1e3/float64(calls), "cpu-ms")
-		})
+		if p != r.baseline || len(largeSizes(*largeOps)) == 1 {
+			b.Run(strings.TrimPrefix(path, "/v1/"), func(b *testing.B) { benchQuestion(b, p, r.baseline, path) })
+		}
 	}
 	b.Run("why", func(b *testing.B) { r.benchCommand(b, "audit", "why", "ci-runner", "--url", p.url) })
-	b.Run("subscribers", func(b *testing.B) { benchSubscribers(b, site, p) })
+	if r.name == fmt.Sprint(r.whole.Name(), "/ops=", *largeOps) { // last, because it changes what the lists show
+		b.Run("subscribers", func(b *testing.B) { benchSubscribers(b, site, p) })
+	}
+}
+
+// benchQuestion asks two services in turn, because the speed of a virtual machine drifts.
+func benchQuestion(b *testing.B, p, baseline *servingProcess, path string) {
+	services := slices.Compact([]*servingProcess{p, baseline})
+	ask := func() {
+		for _, s := range services {
+			s.call(b, path, "")
+		}
+	}
+	ask()
+	calls, before, baseBefore := 0.0, p.processor(b), baseline.processor(b)
+	for ; p.processor(b)-before < time.Second/2; calls++ {
+		ask()
+	}
+	b.ReportMetric((p.processor(b)-before).Seconds()*1e3/calls, "cpu-ms")
+	b.ReportMetric((baseline.processor(b)-baseBefore).Seconds()*1e3/calls, "cpu-ms-smallest")
+	b.ReportMetric(0, "ns/op")
 }
 
 func (r *largeRun) benchExport(b *testing.B) {

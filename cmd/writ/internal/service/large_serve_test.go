@@ -76,6 +76,18 @@ func (s *binSite) serve(b *testing.B, program string) *servingProcess {
 	}
 }
 
+// awaitIdle waits until the service has done the work that follows a start, such as checking the ledger's files.
+func (p *servingProcess) awaitIdle(b *testing.B) {
+	b.Helper()
+	for range 30 {
+		before := p.processor(b)
+		if time.Sleep(10 * time.Second); p.processor(b)-before < 200*time.Millisecond {
+			return
+		}
+	}
+	b.Error("the service doesn't become idle")
+}
+
 // try sends a GET, or a POST if there is a body.
 func (p *servingProcess) try(ctx context.Context, path, body string) (string, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+path, strings.NewReader(body))
