@@ -57,7 +57,11 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	}
 	declined, failed := d.declineAllOn(ctx, by, guest.VMID, g.State.Active(), reason) // first, as an op would make the keep wait
 	r, err := d.keepWaiting(ctx, epoch, by, guest, g, reason)
-	if err != nil && !g.State.Active() && (declined.Nonce != "" || failed != nil) {
+	// Repeating an earlier keep succeeds even if an op has taken the guest's data meanwhile.
+	no, isRefused := errors.AsType[*RefusedError](failed)
+	tooLate := isRefused && no.Reason == reasonRunning
+	onlyDeclines := err != nil && (declined.Nonce != "" || failed != nil)
+	if !g.State.Active() && (tooLate || onlyDeclines) {
 		return declined, failed
 	}
 	return r, err

@@ -2,13 +2,16 @@ package gateway
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -148,5 +151,30 @@ func TestDelayedCallLivesOnRepeatsAndClicks(t *testing.T) {
 		}
 		setOffline(w, false)
 		wantOpsAndTask(w, upid, 1, "OK")
+	})
+}
+
+// A keep says whether its guest is safe, even if it only repeats an earlier keep.
+func TestRepeatedKeepIsTooLateForAnAnnouncedDestroy(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		approveDestroy := func(after time.Duration) op.Nonce {
+			spec := sitetest.Destroy105()
+			spec.Intent.Target.Guest.VMID, spec.In = 911, after
+			r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, spec)
+			sitetest.NoError(t, err)
+			w.Sign(r)
+			clocktest.Pass(time.Second)
+			return r.Nonce
+		}
+		approveDestroy(time.Hour)
+		w.Keep(911)
+		release, _ := w.Sim.HoldConfigLock("pve1", pvesim.QEMU, 911)
+		n := approveDestroy(0)
+		time.AfterFunc(time.Second, release)
+		_, err := w.Service.Desk.Keep(t.Context(), bob, op.Guest{Type: op.QEMU, VMID: 911}, "")
+		if s := statusAfter(w, time.Minute, n); s.Outcome != request.OutcomeSucceeded || !errors.As(err, new(*request.RefusedError)) {
+			t.Errorf("the destroy is %s, and the keep got %v", s.Word(), err)
+		}
 	})
 }
