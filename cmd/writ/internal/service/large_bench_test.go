@@ -86,8 +86,7 @@ func (r *largeRun) benchService(b *testing.B) {
 		r.report(b, peak, "MiB")
 		settle(b, filepath.Join(work, "ledger-views", "db"))
 	}
-	// The fixture's high-water mark is at the beginning, so this start also compares the whole ledger with that. A run without this
-	// part needs the views of an earlier one.
+	// A run without this part continues the ledger of an earlier run, whose kept guests make the recycle bin slower to list.
 	b.Run("first-start", func(b *testing.B) {
 		linkFolder(b, r.dir, work)
 		reportStart(b, newAgedSite(b, work).serve(b, r.program))

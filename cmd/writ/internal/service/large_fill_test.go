@@ -10,11 +10,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -180,6 +182,10 @@ func fillLedger(tb testing.TB, dir string, plan agedPlan) {
 	if _, isBenchmark := tb.(*testing.B); isBenchmark {
 		settle(tb, s.conf.Store.Embedded.Path)
 	}
+	last, err := store.Head(tb.Context(), seal.Stream) // each day ends with a seal
+	s.must(err)
+	mark := leader.Mark{Ledger: store.LedgerID(), Position: last.Position, Event: last.ID, At: last.RecordedAt}
+	s.must(highwater.At(s.conf.Store.HighWater).Keep(tb.Context(), mark))
 	s.must(store.Close())
 	s.must(os.Rename(unfinished, dir))
 }
