@@ -24,9 +24,9 @@ func (r *Runner) LimitWaits(patience time.Duration) { r.patience = patience }
 
 // A build is the way of a view from its checkpoint to the end of the ledger. It is zero unless waits are limited.
 type build struct {
-	view     string
-	end      eventstore.Position // of the ledger, when the build began
-	giveUpAt time.Time
+	view   string
+	end    eventstore.Position // of the ledger, when the build began
+	giveUp chan struct{}       // closed when the patience is over
 }
 
 func (r *Runner) newBuild(ctx context.Context) build {
@@ -34,13 +34,15 @@ func (r *Runner) newBuild(ctx context.Context) build {
 		return build{}
 	}
 	end, _ := r.store.Newest(ctx) // the subscription reports the error
-	return build{view: r.projection.Name(), end: end, giveUpAt: time.Now().Add(r.patience)}
+	b := build{view: r.projection.Name(), end: end, giveUp: make(chan struct{})}
+	time.AfterFunc(r.patience, func() { close(b.giveUp) })
+	return b
 }
 
 // Behind returns a *BehindError while the view is being built, if its runner limits waits. A view that fails has Err instead.
 func (l Lag) Behind() error {
 	if l.CaughtUp || l.Err != nil || l.build.end == 0 {
-		return nil
+		return nil //nolint:nilerr // see above
 	}
 	at, _ := l.Applied.Position()
 	return &BehindError{View: l.build.view, Percent: int(min(99, 100*float64(at)/float64(l.build.end)))}

@@ -258,9 +258,9 @@ func (r *Runner) wait(ctx context.Context, what string, isLimited bool, reached 
 		case ended:
 			return lag, fmt.Errorf("view %s: wait for %s: the view is no longer updated: %w", r.projection.Name(), what, lag.Err)
 		}
-		var giveUp <-chan time.Time
+		var giveUp <-chan struct{}
 		if isLimited && lag.Behind() != nil {
-			giveUp = time.After(time.Until(lag.build.giveUpAt))
+			giveUp = lag.build.giveUp
 		}
 		select {
 		case <-changed:

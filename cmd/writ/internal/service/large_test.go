@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
@@ -210,7 +211,10 @@ func TestOldStandingOrdersAreSkippedButStillCountAgainstLongLimits(t *testing.T)
 	all, _, err := h.standing.List(t.Context())
 	h.must(err)
 	recent, older, _, err := h.standing.ListRecent(t.Context())
-	if err != nil || older == 0 || len(recent)+older != periods+1 || !reflect.DeepEqual(recent, all[:len(recent)]) {
+	same := func(a, b standing.Shown) bool {
+		return a.Nonce == b.Nonce && a.State == b.State && a.Overruled == b.Overruled && slices.Equal(a.Limits, b.Limits)
+	}
+	if err != nil || older == 0 || len(recent)+older != periods+1 || !slices.EqualFunc(recent, all[:len(recent)], same) {
 		t.Fatalf("got %d recent and %d older orders and %v, want the newest of %d", len(recent), older, err, len(all))
 	}
 	yearly := all[0].Order

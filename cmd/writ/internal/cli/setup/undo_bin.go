@@ -60,7 +60,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *requests.RecycledGuest) error {
 	name := apiclient.TargetText(g.Target, g.Name)
 	kept, failure := apiclient.Change(ctx, "", func(ctx context.Context) (*requests.OpRequest, error) {
-		return service.API().Keep(ctx, string(g.Target.Guest.Type), g.Target.Guest.VMID, "writ is being removed")
+		return service.API().Keep(ctx, g.Target.Guest.Type, g.Target.Guest.VMID, "writ is being removed")
 	})
 	switch {
 	case failure.Problem != nil:
