@@ -212,8 +212,8 @@ func TestExceededStandingOrders(t *testing.T) {
 			})
 		}, "unknown-key"},
 		"a freeze that people have ended with what they signed for an earlier one": {func(f *intruder) {
-			for range 2 {
-				if _, err := f.s.Desk.Freeze(context.Background(), "desk", "stop"); err != nil {
+			for _, reason := range []string{"an incident", "another incident"} {
+				if _, err := f.s.Desk.Freeze(context.Background(), "desk", reason); err != nil {
 					f.t.Fatal(err)
 				}
 			}

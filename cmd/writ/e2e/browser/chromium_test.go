@@ -51,6 +51,7 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 	const unusedRenderers = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton," +
 		"PreloadTopChromeWebUI,SpareRendererForSitePerProcess"
 	options = append(options, chromedp.Flag("disable-features", "Translate,OptimizationHints,MediaRouter,"+unusedRenderers),
+		chromedp.Flag("disable-ipc-flooding-protection", true), // or Chromium ignores navigations after 200 in ten seconds
 		chromedp.Flag("password-store", "basic"))
 	allocator, _ := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ := chromedp.NewContext(allocator)

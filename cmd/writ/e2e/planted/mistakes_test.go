@@ -233,7 +233,7 @@ var mistakes = []mistake{
 	{
 		is:   "request does not show the recorded state",
 		cost: "people believe that a stranded guest will be destroyed, or miss that its day has moved",
-		in:   "request.showWith", change: alwaysFalse("Request", "Nonce"),
+		in:   "request.describe", change: alwaysFalse("Request", "Nonce"),
 		test: "TestDayThatMovesPastTheExpiryStrandsTheGuest",
 	},
 	{
@@ -245,7 +245,7 @@ var mistakes = []mistake{
 	{
 		is:   "keep ignores requests of an older version",
 		cost: "after an upgrade, writ tells people that their guest isn't in the recycle bin",
-		in:   "request.keep", change: alwaysFalse("Active"),
+		in:   "request.keep", change: alwaysFalse("err", "Active"),
 		test: "TestGuestInAnOldLedgerCanBeKeptAtOnce",
 	},
 	{
@@ -375,7 +375,7 @@ var mistakes = []mistake{
 	{
 		is:   "takeover loads a file that brings a person back",
 		cost: "a removed person destroys guests",
-		in:   "service.readForTakeover", change: ignoredError("CheckLoad"),
+		in:   "policychange.ReadForStart", change: ignoredError("CheckLoad"),
 		test: "TestLawsHoldInKnownHistories/removed_person_stays_out",
 	},
 	{

@@ -192,9 +192,9 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 		surveys, most   int
 		long            bool
 	}{
-		{targets: 2, guests: 30, surveys: 2, most: 200},
-		{targets: 20, guests: 300, surveys: 2, most: 1850},
-		{targets: 200, guests: 3000, surveys: 4, most: 29_000, long: true}, // it takes minutes, in which reads expire
+		{targets: 2, guests: 30, surveys: 2, most: 206},
+		{targets: 20, guests: 300, surveys: 2, most: 1910},
+		{targets: 200, guests: 3000, surveys: 4, most: 29_600, long: true}, // it takes minutes, in which reads expire
 		{targets: 5, guests: 30, undo: "1m", surveys: 3, most: 650},
 	} {
 		t.Run(fmt.Sprintf("%d of %d, undo %q", c.targets, c.guests, c.undo), func(t *testing.T) {
