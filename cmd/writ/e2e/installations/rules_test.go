@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
-// This file has the steps for two rules: nothing goes on behind people's backs, and what passes by itself uses up no approval.
+// These steps test two rules: a call only continues while its caller or people want it, and a temporary lock wastes no approval.
 
 // pollTimeout is how long a delayed call outlives its tool.
 const pollTimeout = 2 * time.Minute

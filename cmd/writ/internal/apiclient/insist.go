@@ -37,7 +37,10 @@ func Once(ctx context.Context) context.Context { return context.WithValue(ctx, i
 // awaitRepeat reports whether a call that began at a time is to be repeated, and pauses first.
 func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 	in, insists := ctx.Value(insistenceKey{}).(*insistence)
-	if !insists || p == nil || p.Reason != route.Unavailable || p.Halted || p.Damaged || p.Lasting {
+	if !insists || p == nil || p.Reason != route.Unavailable {
+		return false
+	}
+	if p.Halted || p.Damaged || p.Lasting { // a retry wouldn't help
 		return false
 	}
 	if in.until.IsZero() {

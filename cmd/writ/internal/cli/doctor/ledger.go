@@ -204,7 +204,7 @@ func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) 
 	dr.comparePolicy(ctx, digest, fmt.Sprintf("serial %d, since %s,", l.Serial, console.Time(l.At)), atStart)
 }
 
-// comparePolicy compares the policy file with the policy in force. It gives the advice of the running service, or else that for a start.
+// comparePolicy compares the policy file with the policy in force. It repeats the service's advice, or uses atStart if there is none.
 func (dr *doctor) comparePolicy(ctx context.Context, inForce op.Digest, which string, atStart []attention.Entry) {
 	file, err := config.ReadPolicy(dr.conf.Policy.Path)
 	if err != nil {

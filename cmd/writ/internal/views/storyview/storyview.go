@@ -130,13 +130,16 @@ func (h *head) endsBefore(f *audit.GuestFact) bool {
 }
 
 func (h *head) follow(f *audit.GuestFact, o order) {
-	switch d := f.Outside; {
+	d := f.Outside
+	isGuestTask := d != nil && d.Target.Guest != nil && d.UPID != ""
+	destroyedOutside := isGuestTask && d.Failed == "" && !d.Replaced
+	switch {
 	case !h.GoneAt.IsZero():
 	case f.Identity != nil:
 		h.SeenAt = f.At
 	case o.Destroys && f.Type == op.TypeSucceeded:
 		h.GoneAt = f.At
-	case d != nil && d.Target.Guest != nil && d.UPID != "" && d.Failed == "" && !d.Replaced && !h.SeenAt.After(d.Time):
+	case destroyedOutside && !h.SeenAt.After(d.Time):
 		h.GoneAt = slices.MinFunc([]time.Time{f.At, d.Time.Add(time.Second)}, time.Time.Compare) // the host's times are whole seconds
 	}
 }
