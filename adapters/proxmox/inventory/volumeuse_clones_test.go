@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
@@ -49,6 +50,21 @@ func TestLinkedClones(t *testing.T) {
 			r.Order(in).Play().Want(t, "none", op.EffectDone)
 		})
 	}
+}
+
+func TestHostRefusesTemplateInRecycleBinWhoseFileStorageIsNotListed(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, false)
+	r.Sim.AddStorage(pvesim.Storage{ID: "pool", Type: "nfs", Content: []string{"images"}})
+	r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{"pool:1"} })
+	r.AsRoot("POST", "/nodes/pve1/qemu/107/template")
+	r.AsRoot("POST", "/nodes/pve1/qemu/107/clone?newid=108")
+	r.Sim.EditGuest(108, map[string]string{"scsi0": ""}) // so no configuration names the clone
+	in := proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)
+	r.Sim.EditGuest(107, map[string]string{"description": inventory.BinLine(strings.Repeat("a", 32), *in.Target.Guest, "2027-01-01")})
+	if seen, why := r.Look(in); seen.InBin == "" || why != "" || r.Calls.ListedInFull() {
+		t.Errorf("got the mark %q and the obstacle %q, and listed the storage: %v", seen.InBin, why, r.Calls.ListedInFull())
+	}
+	r.Order(in).Play().Want(t, "none", op.EffectNone, "is still in use by linked cloned")
 }
 
 // A snapshot, or an interrupted clone, can be all that knows of a linked clone. The host removes a container's

@@ -165,10 +165,12 @@ func addNew(list, more []string) []string {
 func (st *Storages) mayHaveUnnamedClones(seen op.Observed, volid string) bool {
 	storage, _, _ := strings.Cut(volid, ":")
 	mayFollowClones := seen.Template && seen.InBin != "" // whose destroys can leave their disks behind
-	switch st.byName(storage).Type {
-	case "zfspool", "rbd":
+	switch kind := st.byName(storage).Type; {
+	case kind == "zfspool", kind == "rbd":
 		return seen.Type == op.LXC || mayFollowClones
-	case "lvmthin":
+	case kind == "lvmthin":
+		return false
+	case families[kind] == "files" && seen.Type == op.QEMU: // listing a few hundred images takes longer than the host allows
 		return false
 	}
 	return mayFollowClones || (seen.Template && IsNamedByPlugin(volid))
