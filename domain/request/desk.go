@@ -99,6 +99,8 @@ type Config struct {
 	// WaitingPerCaller is PerCaller for requests whose op waits for its day. They don't count for PerCaller, because a few
 	// would block a caller for weeks. InAll limits them separately, too.
 	WaitingPerCaller int // 0: 1,000
+	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
+	Go func(func())
 }
 
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its

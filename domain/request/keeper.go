@@ -21,7 +21,7 @@ func (d *Desk) newKeeper() *keeper.Keeper {
 		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
 		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
 		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause, Detacher: c.Detacher,
-		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since,
+		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since, Go: c.Go,
 	})
 }
 

@@ -202,7 +202,7 @@ func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 			continue
 		}
 		reported := k.cachedGuest(stream).why
-		if _, err := k.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported.String() {
+		if err := k.takeUp(ctx, epoch, stream); err != nil && err.Error() != reported.String() {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
 		}
 	}

@@ -155,6 +155,8 @@ type Config struct {
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
 	// Batch returns a context under which a request's surveys share the reads of other guests since a time. Optional.
 	Batch func(ctx context.Context, since time.Time) context.Context
+	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
+	Go func(func())
 	// PastPolicy reads a policy that is or was in force. Optional.
 	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)
 }
@@ -164,6 +166,7 @@ type Config struct {
 type Keeper struct {
 	cfg       Config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
+	slow      atomic.Int32          // see takeUp
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream

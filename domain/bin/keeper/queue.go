@@ -21,6 +21,38 @@ const (
 	busyLanesFor = 10 * time.Second
 )
 
+// Reconcile goes on without a guest that takes longer than patience. Only maxSlow guests are left behind at a time, because new
+// requests share the same few reads of the host.
+const (
+	patience = 5 * time.Second
+	maxSlow  = 2
+)
+
+// takeUp advances a guest for Reconcile. A guest that it skips stays due.
+func (k *Keeper) takeUp(ctx context.Context, epoch uint64, stream string) error {
+	entry, full := k.cachedGuest(stream), k.slow.Load() >= maxSlow
+	switch isBusy := len(entry.lock) > 0; {
+	case isBusy, full && entry.failures > 0:
+		return nil
+	case full, k.cfg.Go == nil:
+		_, err := k.advance(ctx, epoch, stream, onTime)
+		return err
+	}
+	waiting, finish := context.WithCancel(ctx)
+	result := make(chan error, 1)
+	k.slow.Add(1)
+	k.cfg.Go(func() {
+		defer finish()
+		defer k.slow.Add(-1)
+		_, err := k.advance(ctx, epoch, stream, onTime)
+		result <- err
+	})
+	if k.cfg.Clock.Wait(waiting, patience) == nil {
+		return nil // the guest's status names a later error
+	}
+	return <-result
+}
+
 // A lane is a storage on a node. The node is empty if the storage is shared, or may be.
 type lane struct{ storage, node string }
 
@@ -68,7 +100,8 @@ func (k *Keeper) isStillQueued(stream string) bool {
 	return !entry.woken && k.isTaken(stream, entry.queuedFor, now)
 }
 
-// enqueue claims the guest's storages before a step towards its release. It returns true if the guest has to wait for them.
+// enqueue reports whether a step towards the guest's release has to wait for its storages. Only the release itself claims them, so
+// that a guest whose survey hangs doesn't block them.
 func (a *advance) enqueue(ctx context.Context, step bin.Step) (waits bool) {
 	g := a.guest
 	_, releases := step.Event.(*bin.Released)
@@ -82,7 +115,7 @@ func (a *advance) enqueue(ctx context.Context, step bin.Step) (waits bool) {
 		if waits = a.isTaken(g.Stream, lanes, now); waits {
 			entry.schedule(g, bin.Step{At: now})
 			entry.queuedFor = lanes
-		} else {
+		} else if releases {
 			a.claims[g.Stream] = claim{lanes, now}
 		}
 	})

@@ -202,16 +202,19 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 	}{
 		"both go":                       {"local-zfs", func(*binSite) {}, bin.StateGone},
 		"the clone is kept":             {"local-zfs", keep, bin.StateDue},
+		"both go on files":              {"files", func(*binSite) {}, bin.StateGone},
+		"the clone is kept on files":    {"files", keep, bin.StateDue},
 		"the clone is kept on LVM-thin": {"local-lvm", keep, bin.StateGone},
 		"the clone leaves its disk": {"local-zfs", func(s *binSite) {
 			s.inject(cluster.Fault{Kind: cluster.VolumeBusy, Volume: "local-zfs:*/vm-106-disk-0", Times: -1})
 		}, bin.StateDue},
 	} {
 		withTool(t, name, 0, func(s *binSite, remove func(int) error) {
+			s.sim.AddStorage(pvesim.Storage{ID: "files", Type: "nfs", Content: []string{"images"}})
 			s.createVM("scsi0", c.storage+":1")
 			s.call("POST", onPVE1+"/template")
 			s.call("POST", onPVE1+"/clone", "newid", "106")
-			if c.storage == "local-zfs" && remove(105) == nil {
+			if c.storage != "local-lvm" && remove(105) == nil {
 				s.tb.Fatal("the template was removed before its clone")
 			}
 			s.must(remove(106))
@@ -220,7 +223,7 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 			wantHeld := func() {
 				got, err := s.service.Desk.Status(s.tb.Context(), request.Caller{ReadsAll: true}, s.loadWait(105).Request)
 				held := !got.WillRun && strings.Contains(got.Remedy, "writ keep 105")
-				if err != nil || held != (name == "the clone is kept") {
+				if err != nil || held != (strings.Contains(name, "kept") && c.want == bin.StateDue) {
 					s.tb.Errorf("the template's status is %+v, %v", got, err)
 				}
 			}
@@ -232,6 +235,25 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestGuestWhoseSurveyHangsHoldsNoOtherOnItsStorage(t *testing.T) {
+	withTool(t, "two hang", 0, func(s *binSite, remove func(int) error) {
+		for vmid := 104; vmid <= 106; vmid++ {
+			_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, Node: "pve1", VMID: vmid, Disks: []string{"local-lvm:1"}})
+			s.must(err)
+			s.sim.AddSnapshot(vmid, "before", "")
+			s.must(remove(vmid))
+		}
+		sleep(ciUndo - time.Minute)
+		for _, path := range []string{"/nodes/pve1/qemu/104/snapshot", "/nodes/pve1/qemu/105/snapshot"} {
+			s.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Path: path, Delay: time.Minute, Times: -1})
+		}
+		sleep(time.Minute + 20*time.Second)
+		if held, next := s.loadWait(105).State, s.loadWait(106).State; held != bin.StateDue || next != bin.StateGone {
+			s.tb.Errorf("the guest that hangs is %s, and the next one is %s", held, next)
+		}
+	})
 }
 
 func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
